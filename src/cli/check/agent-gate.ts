@@ -2,25 +2,13 @@
  * Can this host hold the gate that the agent's file asks for? Its own rules are tried, under another name, in a
  * transaction that removes them again. An agent that is running is not disturbed.
  */
-import type { GroupResources, PortFence } from "../../drivers/host/contract.js";
+import type { GroupResources } from "../../drivers/host/contract.js";
 import { gateFeatures, tryRules } from "../../drivers/host/gate-features.js";
 import { firstLine } from "../../drivers/host/host-error.js";
 import { NftShell } from "../../drivers/host/nft-shell.js";
 import { type HostFinding, warning, wordsOf } from "./finding.js";
 
 const WHAT = "nftables";
-
-/** What an older kernel refuses, and the same file without it. */
-const DEMANDS: readonly (readonly [string, (ports: PortFence) => PortFence])[] = [
-  [
-    "`refuse: reset` needs Linux 5.9; with `refuse: drop` it works",
-    (ports) => ({ ...ports, refuse: "drop" }),
-  ],
-  [
-    "ranges of ports need Linux 5.6; list single ports instead",
-    (ports) => ({ ...ports, ports: ports.ports.map((one) => ({ ...one, to: one.from })) }),
-  ],
-];
 
 export async function checkGate(groups: readonly GroupResources[]): Promise<HostFinding[]> {
   const shell = new NftShell();
@@ -30,15 +18,14 @@ export async function checkGate(groups: readonly GroupResources[]): Promise<Host
     const plain = { ...features, egress: false };
     const refusal = await tryRules(shell, groups, plain);
     if (refusal !== "") {
-      const reasons: string[] = [];
-      for (const [reason, without] of DEMANDS) {
-        const simpler = groups.map((group) => ({
-          ...group,
-          ports: group.ports === null ? null : without(group.ports),
-        }));
-        if ((await tryRules(shell, simpler, plain)) === "") reasons.push(reason);
-      }
-      const why = reasons.join("; ") || "it refuses the rules of this file";
+      const dropping = groups.map((group) => ({
+        ...group,
+        ports: group.ports && { ...group.ports, refuse: "drop" as const },
+      }));
+      const why =
+        (await tryRules(shell, dropping, plain)) === ""
+          ? "`refuse: reset` needs Linux 5.9; with `refuse: drop` it works"
+          : "it refuses the rules of this file";
       return [{ what: WHAT, problem: `${why} (nft said: ${firstLine(refusal)})`, isNeeded: true }];
     }
     const lacks = [

@@ -11,18 +11,18 @@ import { nftAddress } from "./nft-address.js";
 
 export function portsArriving({ group, ports }: GroupResources): string[] {
   if (ports === null) return [];
-  return [`fib daddr type local meta l4proto . th dport ${portSet(ports)} jump ports-${group}`];
+  return jumps(ports, "to", `ports-${group}`);
 }
 
 export function portsLeaving({ group, ports }: GroupResources): string[] {
   if (ports === null) return [];
-  return [`fib saddr type local meta l4proto . th sport ${portSet(ports)} jump answers-${group}`];
+  return jumps(ports, "from", `answers-${group}`);
 }
 
 /** With `reset` the service's own end of a connection is cut too, before its answer is dropped further on. */
 export function portsCut({ group, ports }: GroupResources): string[] {
   if (ports?.refuse !== "reset") return [];
-  return [`fib saddr type local meta l4proto . th sport ${portSet(ports)} jump cuts-${group}`];
+  return jumps(ports, "from", `cuts-${group}`);
 }
 
 /** Whoever is allowed in any case returns early; all others meet the gate. */
@@ -48,9 +48,16 @@ export function portChains(group: string, { allow, refuse }: PortFence): string[
   ];
 }
 
-function portSet({ ports }: PortFence): string {
-  const elements = ports.map(
-    ({ protocol, from, to }) => `${protocol} . ${from === to ? from : `${from}-${to}`}`,
-  );
-  return `{ ${elements.join(", ")} }`;
+/**
+ * One rule for each protocol. One set of protocols and ranges together would need Linux 5.6, and Linux 7.3 refuses it
+ * from nft 1.0.6.
+ */
+function jumps({ ports }: PortFence, way: "to" | "from", chain: string): string[] {
+  const [address, port] = way === "to" ? ["daddr", "dport"] : ["saddr", "sport"];
+  return [...new Set(ports.map(({ protocol }) => protocol))].map((protocol) => {
+    const ranges = ports
+      .filter((one) => one.protocol === protocol)
+      .map(({ from, to }) => (from === to ? from : `${from}-${to}`));
+    return `fib ${address} type local ${protocol} ${port} { ${ranges.join(", ")} } jump ${chain}`;
+  });
 }

@@ -92,8 +92,8 @@ test("a kernel that is too old for the file is told, with what it refuses", { sk
     before59["nftables"] ?? "",
     /^`refuse: reset` needs Linux 5\.9; .* \(nft said: Error: Could not/,
   );
-  const before56 = check(reset, { tools: { nft: nft('*"8000-8099"*', refused) } });
-  assert.match(before56["nftables"] ?? "", /^ranges of ports need Linux 5\.6; /);
+  const other = check(reset, { tools: { nft: nft('*"8000-8099"*', refused) } });
+  assert.match(other["nftables"] ?? "", /^it refuses the rules of this file /);
 });
 
 test("a flowtable is told, because its connections pass by the gate", { skip }, () => {
