@@ -25,10 +25,14 @@ export interface ClientRequest {
     | "replace"
     | "add"
     | "promote"
-    | "remove";
+    | "remove"
+    | "grant"
+    | "revoke";
   readonly group: string;
-  /** The site, or the witness that shall lead, that is lost, that is new. */
+  /** The site, or the witness that shall lead, that is lost, that is new; the token or certificate. */
   readonly to?: string;
+  /** What the clock of whoever revokes a certificate shows. */
+  readonly wallMs?: number;
   /** Whom it is asked of first. */
   readonly at: string;
   readonly patient: boolean;
@@ -72,6 +76,8 @@ export class Clients {
   ask(wish: ClientRequest): void {
     const process = this.#world.process(wish.at);
     if (process.witness === null && !wish.patient) return;
+    // The first release has no such call.
+    if ((wish.wish === "grant" || wish.wish === "revoke") && process.release.logVersion === 0) return;
     const name = `client-${String(this.asked.length).padStart(5, "0")}`;
     const session = wish.patient ? { session: { id: `session-of-${name}`, sequence: 1 } } : {};
     const asked: AskedRequest = {
@@ -137,7 +143,7 @@ export class Clients {
 }
 
 function requestOf(
-  { wish, group, to = "" }: ClientRequest,
+  { wish, group, to = "", wallMs = 0 }: ClientRequest,
   by: string,
   named: { readonly session?: { readonly id: string; readonly sequence: number } },
 ): AdminRequest {
@@ -163,6 +169,10 @@ function requestOf(
       return { kind: "member_promote", witness: witnessId(to), by, ...named };
     case "remove":
       return { kind: "member_remove", witness: witnessId(to), force: false, by, ...named };
+    case "grant":
+      return { kind: "access_grant", name: to, role: "viewer", sha256: by, expiresWallMs: 1, by, ...named };
+    case "revoke":
+      return { kind: "access_revoke", name: to, untilWallMs: wallMs, by, ...named };
     case "switchover":
       return { kind: "switchover", group, to: siteId(to), by, reason: "", ...named };
   }

@@ -13,8 +13,29 @@ import type { Ending, Plan } from "./plan.js";
 export function drawPlan(seed: number): Plan {
   const dice = new Dice(seed, "hostile");
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
-  const plan = withLackedMeans(withReleases(drawMixedPlan(seed)));
+  const plan = withAccess(withLackedMeans(withReleases(drawMixedPlan(seed))));
   return withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan);
+}
+
+/** In some clusters tokens are granted, and tokens and certificates revoked, by people whose clocks differ. */
+function withAccess(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "access");
+  if (!dice.chance(0.2)) return plan;
+  const { witnesses } = faultTargetsOf(plan.cluster, dice);
+  const more = Array.from({ length: dice.between(5, 25) }, (): Fault => {
+    const to = dice.pick(["ci", "grafana", "operator/anna", "admin/ben"]);
+    const wish = to.includes("/") || dice.chance(0.4) ? "revoke" : "grant";
+    const asked = {
+      wish,
+      to,
+      wallMs: dice.between(1, 1000),
+      group: "",
+      at: dice.pick(witnesses),
+      patient: false,
+    } as const;
+    return { kind: "ask", atMs: dice.between(0, plan.stormMs), forMs: 0, ...asked };
+  });
+  return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
 /** Some clusters take over from people, whose names point somewhere already. The first release did not look. */

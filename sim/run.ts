@@ -3,6 +3,7 @@
  */
 import { siteId } from "../src/core/base/ids.js";
 import { THIS_RELEASE } from "../src/core/model/log-version.js";
+import { watchAccess } from "./checks/access.js";
 import { watchAlarms } from "./checks/alarms.js";
 import { checkAnswers } from "./checks/answers.js";
 import { Audit } from "./checks/audit.js";
@@ -140,6 +141,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   const audit = new Audit(world);
   const clients = new Clients(world);
   const checkReads = watchReads(world, clients);
+  const checkAccess = watchAccess(world, clients);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
   const endOutsiders = hasOnlyOutsiderFaults(plan) ? watchHostileOutsiders(world, hosts) : null;
   storm.storm();
@@ -147,6 +149,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   const isOver = checkLiveness({ world, clients, hosts, play: storm }, plan.ending);
   audit.finish();
   checkReads();
+  checkAccess();
   checkHistory(
     clients,
     world.options.config.groups.map(({ id }) => id),

@@ -19,10 +19,13 @@ import { createLog, type Log, type LogFormat, type LogLevel } from "./drivers/lo
 import { AgentRuntime } from "./drivers/runtime/agent-runtime.js";
 import { sleepClock } from "./drivers/runtime/sleep-clock.js";
 import { EpochFile } from "./drivers/storage/epoch-file.js";
+import type { TlsEndpoint } from "./drivers/tls/endpoint.js";
+import { TlsPins } from "./drivers/tls/pins.js";
 import { openAgentTransport } from "./drivers/transport/agent-transport.js";
 import { warnOfCommands } from "./process/command-warnings.js";
 import { codeOf, EXIT_CONFIG, EXIT_UNAVAILABLE, logFailure, messageOf } from "./process/failure.js";
 import { onStopSignal } from "./process/stop.js";
+import { openAgentTls, watchFiles } from "./process/tls.js";
 
 export interface AgentOptions {
   readonly configFile: string;
@@ -115,11 +118,13 @@ export async function startAgent(config: AgentConfig, log: Log): Promise<Running
     );
     const found = await addressesFound(groups);
     await host.start();
+    const tls = await openAgentTls(config, log);
+    const pins = await TlsPins.open(config.dataDir, (message) => log.error({ code: "tls_files" }, message));
     log.info(
       { site, groups: groups.map(({ group }) => group), data: config.dataDir },
       `agent ${agent} of site ${site} started; it lets no traffic in until the witnesses give it a ticket`,
     );
-    return run(config, log, { host, epochs, release, found });
+    return run(config, log, { host, epochs, release, found, tls, pins });
   } catch (thrown) {
     await host?.stop().catch(() => undefined);
     release();
@@ -131,11 +136,17 @@ interface Parts {
   readonly host: LinuxHost;
   readonly epochs: Awaited<ReturnType<typeof EpochFile.open>>;
   readonly release: () => void;
+  readonly tls: TlsEndpoint;
+  readonly pins: TlsPins;
   /** What served the groups here until now. */
   readonly found: Readonly<Record<string, string>>;
 }
 
-function run(config: AgentConfig, log: Log, { host, epochs, release, found }: Parts): RunningAgent {
+function run(
+  config: AgentConfig,
+  log: Log,
+  { host, epochs, release, found, tls, pins }: Parts,
+): RunningAgent {
   const { cluster, agent, site, groups } = config;
   const incarnation = randomInt(2 ** 47);
   const holder = new Holder({ agent, site, incarnation, groups: groups.map(({ group }) => group), found });
@@ -152,14 +163,19 @@ function run(config: AgentConfig, log: Log, { host, epochs, release, found }: Pa
     onReply: (reply) => runtime.post({ kind: "reply", reply }),
     // Neighbours may have learnt something else while the line was cut.
     onBack: () => host.announce(),
+    tls,
+    pins,
     log,
   });
+  const stopWatching = watchFiles(tls.files, log);
   let stopClock = (): void => undefined;
   const close = async (code: number): Promise<void> => {
     stopClock();
     await transport.settle(LAST_REPORT_MS);
     transport.close();
+    stopWatching();
     await host.stop().catch((thrown: unknown) => logFailure(log, thrown));
+    await pins.saved;
     release();
     end(code);
   };

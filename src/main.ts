@@ -6,6 +6,7 @@
  */
 import { randomInt } from "node:crypto";
 import { keepAgent } from "./agent.js";
+import { NO_ACCESS } from "./core/model/access.js";
 import type { ClusterConfig, WitnessConfig } from "./core/model/config.js";
 import { siteOfAgent } from "./core/model/lease.js";
 import { Witness } from "./core/witness/witness.js";
@@ -21,6 +22,9 @@ import { createProber } from "./drivers/probe/probe.js";
 import { Runtime } from "./drivers/runtime/runtime.js";
 import { boottimeClock } from "./drivers/runtime/sleep-clock.js";
 import { openStorage } from "./drivers/storage/storage.js";
+import { TlsFiles } from "./drivers/tls/files.js";
+import { Logins } from "./drivers/tls/logins.js";
+import { modeWarning } from "./drivers/tls/warnings.js";
 import { openTransport } from "./drivers/transport/transport.js";
 import type { StartupState } from "./format/startup-state.js";
 import { warnOfCommands } from "./process/command-warnings.js";
@@ -31,6 +35,7 @@ import { lookAheadOf, refuseForwarded } from "./process/look-ahead.js";
 import { reconcileRoutes } from "./process/route-reconciler.js";
 import { startServers } from "./process/servers.js";
 import { type Closer, closeAll, onStopSignal } from "./process/stop.js";
+import { watchFiles } from "./process/tls.js";
 import { WitnessWorld } from "./process/world.js";
 
 export interface RunOptions {
@@ -49,6 +54,8 @@ interface Loaded {
   readonly config: ClusterConfig;
   readonly hash: string;
   readonly self: WitnessConfig;
+  /** Absent: the configuration has no `tls`. */
+  readonly files: TlsFiles | undefined;
   /** The agent that lives in this process, or null. */
   readonly agent: AgentConfig | null;
 }
@@ -103,9 +110,14 @@ async function load({ configFile, witness, agentFile }: RunOptions, log: Log): P
     );
     return null;
   }
-  if (agentFile === undefined) return { config, hash, self, agent: null };
+  const files =
+    config.tls &&
+    new TlsFiles({ directory: config.tls.directory, kind: "witness", id: self.id, isOptional: false, log });
+  await files?.read();
+  if (files?.current === null) return null;
+  if (agentFile === undefined) return { config, hash, self, files, agent: null };
   const agent = await loadInChild("agent", agentFile);
-  if (agent.kind === "accepted") return { config, hash, self, agent: agent.config };
+  if (agent.kind === "accepted") return { config, hash, self, files, agent: agent.config };
   for (const problem of agent.errors) log.error({ code: problem.code }, formatProblem(problem));
   return null;
 }
@@ -131,7 +143,7 @@ export function http2Weakness({
 /** Starts everything, and waits for the end; resolves with the exit code. `closers` end what was opened. */
 async function run(
   dataDir: string,
-  { config, hash, self, agent }: Loaded,
+  { config, hash, self, files, agent }: Loaded,
   onTerm: (term: number) => void,
   log: Log,
   closers: Closer[],
@@ -140,6 +152,10 @@ async function run(
   const { storage, restored } = await openStorage({ directory: dataDir, identity });
   closers.push(() => storage.close());
   logRepairs(restored, log);
+  const open = modeWarning(config);
+  // Scripts that set up clusters go on working, but nobody should begin without TLS unawares.
+  if (open?.code === "no_tls" && restored.hardState.term === 0)
+    log.error({ code: open.code }, `this witness is new, and ${open.message}. ${open.remedy}`);
 
   // Peers and the leader tell a new incarnation from the former one by this number; it only has to differ.
   const incarnation = randomInt(2 ** 47);
@@ -153,6 +169,13 @@ async function run(
   closers.push(() => actuator.close());
   // Agents may connect before the witness knows its own state.
   let isRestored = false;
+  const tls = files &&
+    config.tls && {
+      ...config.tls,
+      files,
+      access: () => (isRestored ? witness.state.access : null) ?? NO_ACCESS,
+    };
+  if (files !== undefined) closers.push(watchFiles(files, log));
   const transport = await openTransport({
     cluster: config.cluster,
     self: self.id,
@@ -177,6 +200,7 @@ async function run(
       siteOf: (name) => siteOfAgent((isRestored ? witness.state.config : null) ?? config, name),
       onReport: (report) => runtime.postSoon({ kind: "agent_report", report }),
     },
+    tls,
     log,
   });
   closers.push(() => transport.close());
@@ -197,7 +221,11 @@ async function run(
   closers.push(reconcileRoutes(runtime, actuator));
   announceFailures(runtime, actuator);
   const lookAhead = lookAheadOf(self.id, runtime, actuator);
-  await startServers({ self, witness, runtime, drivers, lookAhead, monoMs }, closers);
+  const logins = new Logins(tls ?? null, log);
+  await startServers(
+    { config, dataDir, logins, self, witness, runtime, drivers, lookAhead, monoMs },
+    closers,
+  );
 
   const { hardState, base, entries, snapshot, adopted, diskId: disk, recovering } = restored;
   runtime.post({

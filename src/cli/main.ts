@@ -7,6 +7,7 @@
  * `{"error":{"code":…,"message":…}}` there, and the sentence for people goes to stderr.
  */
 import { CommanderError } from "commander";
+import { TlsFileError } from "../drivers/tls/credentials.js";
 import { CliError, EXIT } from "./exit-codes.js";
 import { buildProgram } from "./program.js";
 import { checkResult } from "./render/summary.js";
@@ -30,14 +31,7 @@ async function run(cli: Cli, argv: readonly string[]): Promise<number> {
       const isCheck = argv[0] === "status" && argv.includes("--check");
       return isCheck ? checkResult("unknown", message).exit : EXIT.usage;
     }
-    const failure =
-      error instanceof CliError
-        ? error
-        : new CliError(
-            EXIT.internal,
-            "internal",
-            error instanceof Error ? (error.stack ?? error.message) : String(error),
-          );
+    const failure = failureOf(error);
     if (argv.includes("--json")) {
       cli.json({
         error: { code: failure.code, message: failure.message, exit: failure.exit, ...failure.facts },
@@ -46,6 +40,16 @@ async function run(cli: Cli, argv: readonly string[]): Promise<number> {
     cli.note(`pointsman: ${failure.message} [${failure.code}]`);
     return failure.exit;
   }
+}
+
+function failureOf(error: unknown): CliError {
+  if (error instanceof CliError) return error;
+  if (error instanceof TlsFileError) return new CliError(EXIT.usage, error.code, error.message);
+  return new CliError(
+    EXIT.internal,
+    "internal",
+    error instanceof Error ? (error.stack ?? error.message) : String(error),
+  );
 }
 
 // Set to nothing is not set.

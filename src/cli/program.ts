@@ -8,6 +8,7 @@ import { packageVersion } from "../version.js";
 import { exitCodeHelp } from "./exit-codes.js";
 import type { Cli } from "./terminal.js";
 import { registerAbort } from "./verbs/abort.js";
+import { registerAccess } from "./verbs/access.js";
 import { registerAgent } from "./verbs/agent.js";
 import { registerAgents } from "./verbs/agents.js";
 import { registerApprove } from "./verbs/approve.js";
@@ -18,6 +19,7 @@ import { registerDemo } from "./verbs/demo.js";
 import { registerExplain } from "./verbs/explain.js";
 import { registerHistory } from "./verbs/history.js";
 import { registerHold } from "./verbs/hold.js";
+import { registerInit } from "./verbs/init.js";
 import { registerMembers } from "./verbs/members.js";
 import { registerPlan } from "./verbs/plan.js";
 import { registerReject } from "./verbs/reject.js";
@@ -27,6 +29,7 @@ import { registerRun } from "./verbs/run.js";
 import { registerSim } from "./verbs/sim.js";
 import { registerStatus } from "./verbs/status.js";
 import { registerSwitchover } from "./verbs/switchover.js";
+import { registerTls } from "./verbs/tls.js";
 import { registerTransfer } from "./verbs/transfer.js";
 import { registerUnsafeRecover } from "./verbs/unsafe-recover.js";
 import { registerWatch } from "./verbs/watch.js";
@@ -69,11 +72,16 @@ export function buildProgram(cli: Cli): Command {
   registerRestore(program, cli);
   registerUnsafeRecover(program, cli);
 
+  program.commandsGroup("Control who may do what:");
+  registerTls(program, cli, user);
+  registerAccess(program, cli, user);
+
   program.commandsGroup("Run it:");
   registerRun(program, cli);
   registerAgent(program, cli);
 
   program.commandsGroup("Prepare and try out:");
+  registerInit(program, cli, user);
   registerConfigCheck(program.command("config").description("check configuration files"), cli);
   registerSim(program, cli);
   registerDemo(program, cli);

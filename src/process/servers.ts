@@ -2,8 +2,10 @@
  * What a witness serves to people and programs: the admin API, and where they are configured the name server and the
  * metrics.
  */
+
+import { resolve } from "node:path";
 import type { AdminResponse } from "../core/model/admin.js";
-import type { WitnessConfig } from "../core/model/config.js";
+import type { ClusterConfig, WitnessConfig } from "../core/model/config.js";
 import type { Witness } from "../core/witness/witness.js";
 import type { AdminBackend } from "../drivers/admin/calls.js";
 import { startAdminServer } from "../drivers/admin/server.js";
@@ -11,16 +13,22 @@ import { startMetricsServer } from "../drivers/metrics/server.js";
 import { type DnsServer, startDnsServer } from "../drivers/name-server/server.js";
 import { ZoneView } from "../drivers/name-server/zone-data.js";
 import type { Runtime } from "../drivers/runtime/runtime.js";
+import type { Logins } from "../drivers/tls/logins.js";
 import { parseAddress } from "../drivers/transport/address.js";
 import type { Transport } from "../drivers/transport/transport.js";
 import { packageVersion } from "../version.js";
 import { answerWithLook, type LookAhead } from "./look-ahead.js";
 import type { Closer } from "./stop.js";
+import { reportTls } from "./tls.js";
 import type { Drivers } from "./world.js";
 
 /** What the servers show and ask. */
 export interface Served {
+  /** This witness's own file. */
+  readonly config: ClusterConfig;
   readonly self: WitnessConfig;
+  readonly dataDir: string;
+  readonly logins: Logins;
   readonly witness: Witness;
   readonly runtime: Runtime;
   readonly drivers: Drivers;
@@ -35,13 +43,14 @@ export async function startServers(served: Served, closers: Closer[]): Promise<v
   await startMetrics(served, dns, closers);
 }
 
-async function startAdmin({ self, runtime, drivers, lookAhead }: Served, closers: Closer[]): Promise<void> {
+async function startAdmin(served: Served, closers: Closer[]): Promise<void> {
+  const { self, runtime, drivers, lookAhead, logins, dataDir } = served;
   const { transport, tallies, log } = drivers;
   const backend: AdminBackend = {
     request: async (request, signal) => {
       const ask: LookAhead["ask"] = (asked) => runtime.request(asked, signal);
       const answer = await answerWithLook(request, { ...lookAhead, ask });
-      const response = withSnapshots(answer, transport.snapshots());
+      const response = withTls(withSnapshots(answer, transport.snapshots()), served);
       tallies.onAnswer(request, response);
       return response;
     },
@@ -49,11 +58,27 @@ async function startAdmin({ self, runtime, drivers, lookAhead }: Served, closers
     state: () => runtime.state(),
     subscribe: (listener) => runtime.subscribe(listener),
   };
-  const admin = await startAdminServer({ address: self.admin, backend, log, version: packageVersion() });
+  const local = { path: resolve(dataDir, "admin.sock"), name: `local at ${self.id}` };
+  const admin = await startAdminServer({
+    address: self.admin,
+    backend,
+    log,
+    version: packageVersion(),
+    logins,
+    local,
+  });
   closers.push(() => admin.close(1000));
   runtime.subscribe((event) => {
     if (event.kind === "role") admin.setServing(event.leader !== null);
   });
+}
+
+function withTls(response: AdminResponse, { config, logins, drivers }: Served): AdminResponse {
+  if (response.kind !== "status") return response;
+  return {
+    kind: "status",
+    status: { ...response.status, tls: reportTls(config, logins, drivers.transport.machines()) },
+  };
 }
 
 /** How far the transport is with the snapshots that it sends: the core orders them and does not know. */
@@ -84,17 +109,20 @@ async function startNameServer(
   return dns;
 }
 
-async function startMetrics(
-  { self, runtime, drivers }: Served,
-  dns: DnsServer | null,
-  closers: Closer[],
-): Promise<void> {
+async function startMetrics(served: Served, dns: DnsServer | null, closers: Closer[]): Promise<void> {
+  const { config, self, runtime, drivers, logins } = served;
   if (self.metrics === undefined) return;
   const { storage, transport, tallies, log } = drivers;
   const metrics = await startMetricsServer({
     ...parseAddress(self.metrics, "metrics"),
     version: packageVersion(),
-    status: () => runtime.request({ kind: "status", linearizable: false }, new AbortController().signal),
+    status: async () =>
+      withTls(
+        await runtime.request({ kind: "status", linearizable: false }, new AbortController().signal),
+        served,
+      ),
+    logins,
+    isOpen: config.tls?.metrics === "open",
     peers: () => transport.stats(),
     disk: () => storage.stats,
     dns: () => dns?.stats() ?? null,

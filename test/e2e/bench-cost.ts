@@ -3,6 +3,7 @@
  * other things too. `--against DIR` compares with another checkout that is built: so a change is judged.
  *
  *   --against DIR  the other checkout; it needs the command `run` and the admin API's Exercise
+ *   --tls          the witnesses of this checkout require TLS
  *   --turns N      of each checkout (default 4)
  *   --idle N       seconds at rest in each turn (default 60)
  *   --writes N     with 64 clients, after as many to warm up (default 40000); an eighth with one client
@@ -12,7 +13,7 @@
  * median of the ratios is the result, the lowest and the highest say how far it can be trusted. The services and the
  * client are processes of their own and not counted. The last line is one JSON object.
  */
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { connect } from "node:http2";
 import { tmpdir } from "node:os";
@@ -33,6 +34,7 @@ const ATTEMPTS = 5;
 
 const values = readOptions(import.meta.url, {
   against: { type: "string" },
+  tls: { type: "boolean", default: false },
   turns: { type: "string", default: "4" },
   idle: { type: "string", default: "60" },
   writes: { type: "string", default: "40000" },
@@ -71,6 +73,7 @@ async function turn(roots: readonly (string | null)[], clusters: readonly Cluste
     serviceMachines: { a: LOOPBACK, b: LOOPBACK },
     dataOf: Object.fromEntries(WITNESSES.map((id) => [id, join(data, id)])),
     embeddedDns: true,
+    tls: values.tls && root === null,
     // As the systemd unit and the image have it.
     environment: UNIT_ENVIRONMENT,
     extra: { timings: { profile: "wan" }, probes: { interval: "1s" } },
@@ -110,7 +113,13 @@ async function writesOf(cluster: Cluster, rest: number): Promise<Omit<Cost, "res
     let refusal: string | null = null;
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const { admin } = cluster.place(await cluster.leader());
-      const session = connect(`http://${admin}`, { settings: { initialWindowSize: 1 << 20 } });
+      const pem = existsSync(cluster.identityFile) ? readFileSync(cluster.identityFile) : undefined;
+      const session = connect(`${pem ? "https" : "http"}://${admin}`, {
+        key: pem,
+        cert: pem,
+        ca: pem,
+        settings: { initialWindowSize: 1 << 20 },
+      });
       const send = exerciseSend(session);
       const listen: Send = (client, value, done) =>
         send(client, value, (why) => {
@@ -159,4 +168,6 @@ const figures = (Object.keys(ours[0] ?? {}) as (keyof Cost)[]).map((field) => {
   const spread = [round(Math.min(...ratios)), round(Math.max(...ratios))];
   return [field, { ours: medianOf(ours), other: medianOf(others), ratio: round(median(ratios)), spread }];
 });
-console.log(JSON.stringify({ against: other, turns, idle, writes, ...Object.fromEntries(figures) }));
+console.log(
+  JSON.stringify({ against: other, tls: values.tls, turns, idle, writes, ...Object.fromEntries(figures) }),
+);

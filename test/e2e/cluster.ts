@@ -14,9 +14,13 @@ import { cp, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { parse, stringify } from "yaml";
+import { loadConfigOrEnd } from "../../src/cli/load-config.js";
+import { createFolder } from "../../src/cli/setup/tls-folder.js";
 import type { AdminRequest, AdminResponse, StatusReport } from "../../src/core/model/admin.js";
 import type { AuditRecord, GroupState } from "../../src/core/model/state.js";
-import { connectAdmin } from "../../src/drivers/admin/client.js";
+import { type AdminConnection, connectAdmin } from "../../src/drivers/admin/client.js";
+import { readIdentityFile } from "../../src/drivers/tls/credentials.js";
 import {
   GROUP,
   SERVICES,
@@ -48,6 +52,8 @@ export interface ClusterOptions {
   readonly extra?: Section;
   /** True: each witness has an embedded name server for ZONE. */
   readonly embeddedDns?: boolean;
+  /** True: the cluster requires TLS from its first start. */
+  readonly tls?: boolean;
   readonly environment?: Readonly<Record<string, string>>;
   /** Data directories that are not below the cluster's own. */
   readonly dataOf?: Readonly<Partial<Record<WitnessName, string>>>;
@@ -76,6 +82,10 @@ export class Cluster {
   private readonly services: ReadonlyMap<string, ServicePlace>;
   private readonly running = new Map<string, Running>();
   private moves = 0;
+  /** What the document says now. */
+  private tlsMode: "require" | "prefer" | null = null;
+  /** The witnesses that were last started with TLS. */
+  private readonly secured = new Set<string>();
 
   private constructor(
     directory: string,
@@ -108,6 +118,10 @@ export class Cluster {
     await writeFile(cluster.configFile, cluster.document(WITNESSES));
     try {
       await options.beforeStart?.(cluster);
+      if (options.tls === true) {
+        await cluster.makeCertificates();
+        await cluster.setTls("require");
+      }
       if (options.startServices !== false)
         await Promise.all([...services.keys()].map((id) => cluster.startService(id)));
       if (options.startWitnesses !== false)
@@ -121,6 +135,35 @@ export class Cluster {
 
   get configFile(): string {
     return join(this.directory, "pointsman.yaml");
+  }
+
+  /** As `pointsman tls init` writes it. */
+  get tlsFolder(): string {
+    return join(this.directory, "tls");
+  }
+
+  /** Of the admin as whom the test asks. */
+  get identityFile(): string {
+    return join(this.tlsFolder, "admin-e2e.pem");
+  }
+
+  async makeCertificates(): Promise<void> {
+    await createFolder(this.tlsFolder, await loadConfigOrEnd(this.configFile), "e2e");
+  }
+
+  /** Changes `tls` in the document and raises its version, for the next start of each witness. Null: no TLS. */
+  async setTls(mode: "require" | "prefer" | null): Promise<void> {
+    const document = parse(await readFile(this.configFile, "utf8")) as { readonly version: number };
+    // All witnesses share one document and one file system, so each is started in its own folder.
+    const tls = mode === null ? undefined : { mode, directory: "/proc/self/cwd" };
+    await writeFile(this.configFile, stringify({ ...document, version: document.version + 1, tls }));
+    this.tlsMode = mode;
+  }
+
+  /** To the admin port of a witness; with TLS if it has that. */
+  async connect(id: string, timeoutMs = 2000): Promise<AdminConnection> {
+    const login = this.secured.has(id) ? { trust: await readIdentityFile(this.identityFile) } : undefined;
+    return connectAdmin(this.place(id).admin, timeoutMs, undefined, login);
   }
 
   /** All witnesses that have a place, those that came later too. */
@@ -199,14 +242,21 @@ export class Cluster {
   }
 
   /** Starts a witness on its data directory. `flags`: further words for `pointsman run`. */
-  async startWitness(id: string, flags: readonly string[] = []): Promise<void> {
+  async startWitness(
+    id: string,
+    flags: readonly string[] = [],
+    environment: Readonly<Record<string, string>> = {},
+  ): Promise<void> {
+    if (this.tlsMode === null) this.secured.delete(id);
+    else this.secured.add(id);
     const { machine, data, log, config } = this.place(id);
     await mkdir(data, { recursive: true });
     const output = openSync(log, "a");
     const words = ["run", "--config", config, "--witness", id, "--data", data, ...flags];
     const child = machine.spawn(process.execPath, [COMMAND, ...words], {
       stdio: ["ignore", output, output],
-      env: { ...process.env, UV_THREADPOOL_SIZE: "8", ...this.options.environment },
+      env: { ...process.env, UV_THREADPOOL_SIZE: "8", ...this.options.environment, ...environment },
+      cwd: this.tlsMode === null ? undefined : join(this.tlsFolder, id),
     });
     closeSync(output);
     this.adopt(id, child);
@@ -259,7 +309,7 @@ export class Cluster {
 
   /** Asks one witness. Throws when it gives no word. */
   async ask(id: string, request: AdminRequest, timeoutMs = 5000): Promise<AdminResponse> {
-    const connection = await connectAdmin(this.place(id).admin, 2000);
+    const connection = await this.connect(id);
     try {
       return await connection.request(request, timeoutMs);
     } finally {
@@ -275,7 +325,7 @@ export class Cluster {
 
   /** The audit records that a witness keeps, oldest first. */
   async history(id: string): Promise<AuditRecord[]> {
-    const connection = await connectAdmin(this.place(id).admin, 2000);
+    const connection = await this.connect(id);
     try {
       const records: AuditRecord[] = [];
       for (;;) {

@@ -8,7 +8,6 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js";
-import { connectAdmin } from "../../src/drivers/admin/client.js";
 import type { Cluster } from "./cluster.js";
 import { GROUP } from "./document.js";
 import { Ledger } from "./soak-ledger.js";
@@ -32,6 +31,9 @@ const PASSING: readonly string[] = [
   "not_ready",
   "busy",
 ];
+
+/** By all clients of this process, so that no two writes to one cluster have the same text. */
+let written = 0;
 
 export class Writers {
   readonly ledger = new Ledger();
@@ -64,7 +66,8 @@ export class Writers {
 
   private async work(client: number): Promise<void> {
     for (let turn = client; !this.stopped.signal.aborted && this.count < WRITES_MAX; turn++) {
-      const text = `[write ${++this.count}]`;
+      const text = `[write ${++written}]`;
+      this.count++;
       const session = { id: randomUUID(), sequence: 1 };
       const request: AdminRequest =
         turn % 8 !== 7
@@ -89,7 +92,7 @@ export class Writers {
       const { witnesses } = this.cluster;
       const place = witnesses[turn % witnesses.length];
       if (place === undefined || !this.cluster.isRunning(place.id)) continue;
-      const answer = await ask(place.admin, request);
+      const answer = await ask(this.cluster, place.id, request);
       if (answer !== "not asked") last = { via: place.id, answer };
       const isPassing =
         answer === "not asked" || (answer.kind === "refused" && PASSING.includes(answer.code));
@@ -100,8 +103,12 @@ export class Writers {
   }
 }
 
-async function ask(address: string, request: AdminRequest): Promise<AdminResponse | "not asked"> {
-  const connection = await connectAdmin(address, 1_000).catch(() => null);
+async function ask(
+  cluster: Cluster,
+  id: string,
+  request: AdminRequest,
+): Promise<AdminResponse | "not asked"> {
+  const connection = await cluster.connect(id, 1_000).catch(() => null);
   if (connection === null) return "not asked";
   try {
     return await connection.request(request, TRY_MS);

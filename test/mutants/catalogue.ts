@@ -1,4 +1,6 @@
 /** All mutants, in the order of the table. */
+
+import { ACCESS } from "./catalogue/access.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
@@ -24,4 +26,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...TICKETS,
   ...OUTSIDERS,
   ...UPGRADES,
+  ...ACCESS,
 ];

@@ -7,7 +7,6 @@ import type { MembersReport } from "../../src/core/model/admin.js";
 import { LOG_VERSION } from "../../src/core/model/log-version.js";
 import { decodeState } from "../../src/core/model/snapshot.js";
 import type { State } from "../../src/core/model/state.js";
-import { connectAdmin } from "../../src/drivers/admin/client.js";
 import type { Cluster } from "../e2e/cluster.js";
 import { WITNESSES } from "../e2e/document.js";
 import { testimonies } from "../e2e/testimony.js";
@@ -23,7 +22,7 @@ export class Rolling {
   /** What is started from now on. */
   build: Build = "released";
   private readonly released: string;
-  private readonly builds = new Map<string, Build>(WITNESSES.map((id) => [id, "released"]));
+  readonly builds = new Map<string, Build>(WITNESSES.map((id) => [id, "released"]));
 
   private readonly tell: (line: string) => void;
 
@@ -56,7 +55,8 @@ export class Rolling {
     }
   }
 
-  private async restart(cluster: Cluster, id: string, to: Build): Promise<void> {
+  /** Restarts one witness on that build; resolves when it has caught up. */
+  async restart(cluster: Cluster, id: string, to: Build): Promise<void> {
     assert.deepEqual(await cluster.stop(id), { code: 0, signal: null });
     // What it misses it has to catch up with.
     await cluster.leader(WITNESSES.filter((other) => other !== id));
@@ -122,7 +122,7 @@ export async function primaries(cluster: Cluster): Promise<Record<string, string
 
 /** The whole replicated state of a witness, as its backup has it. */
 async function stateOf(cluster: Cluster, id: string): Promise<State> {
-  const connection = await connectAdmin(cluster.place(id).admin, 2000);
+  const connection = await cluster.connect(id);
   try {
     const parts: Uint8Array[] = [];
     for await (const chunk of connection.backup(5000)) if (chunk.kind === "part") parts.push(chunk.data);

@@ -3,7 +3,7 @@
  * witness after the other while clients write.
  */
 import assert from "node:assert/strict";
-import { cpSync, existsSync, readdirSync, readFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { queryDns } from "../../src/drivers/dns-client/query.js";
@@ -30,6 +30,7 @@ import {
   Rolling,
   type Turn,
 } from "./rolling.js";
+import { changeOverAndBack, expectNoGrant } from "./tls.js";
 
 // Builds are compared here, and not what else uses the disk. Every directory of this process is made below it.
 if (existsSync("/dev/shm")) process.env["TMPDIR"] = "/dev/shm";
@@ -160,14 +161,6 @@ function withNames(document: Section, { lab }: TicketsNetwork): Section {
 /** What scripts ask about agents. */
 const OF_AGENTS = [["agents"], ["status", GROUP]];
 
-/** How often the gate of a host was opened, and shut, as its agent tells. */
-function gates(cluster: Cluster, host: HostName): { readonly opened: number; readonly shut: number } {
-  const text = readFileSync(join(cluster.directory, `agent-${host}.log`), "utf8");
-  const events = text.split("\n").filter((line) => line.includes('"event":"gate"'));
-  const opened = events.filter((line) => line.includes('"epoch":')).length;
-  return { opened, shut: events.length - opened };
-}
-
 test("witnesses and agents are upgraded, go back, and are upgraded again; the primary keeps its lease", {
   skip: skipWithoutHistory() || skipTickets(),
   timeout: 600_000,
@@ -179,6 +172,7 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
   const renewAgent = async (host: HostName): Promise<void> => {
     await cluster.stop(`agent-${host}`);
     rolling.build = "this";
+    scene.showAgentItsFolder(host);
     scene.startAgent(host);
   };
   try {
@@ -193,6 +187,9 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
         await renewAgent("b");
         await scene.calm();
       });
+      await act(t, "no token is granted while a member could not read it", () =>
+        expectNoGrant(scene, rolling),
+      );
       await act(t, "both go back while the third has not moved, and all goes on", () =>
         rolling.change(cluster, "released", ["follower", "leader"]),
       );
@@ -205,8 +202,8 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
     t.diagnostic(`${Math.round(performance.now() - fromMs)} ms; ${writers.summary}`);
     await act(t, "nothing was lost and nothing moved: the primary kept its lease", async () => {
       assert.deepEqual(await primaries(cluster), atFirst);
-      assert.deepEqual(gates(cluster, "a"), { opened: 1, shut: 0 });
-      assert.deepEqual(gates(cluster, "b"), { opened: 0, shut: 0 });
+      assert.deepEqual(scene.gates("a"), { opened: 1, shut: 0 });
+      assert.deepEqual(scene.gates("b"), { opened: 0, shut: 0 });
       await expectNothingLost(cluster, writers);
       await named(servers, "a");
     });
@@ -224,6 +221,9 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
       assert.deepEqual([report.overlapMs, report.fence], [0, "released"]);
       assert.equal(await scene.calm(), "a");
     });
+    await act(t, "from plain to required TLS and back: no write and no lease is lost", () =>
+      changeOverAndBack(scene, rolling, WRITTEN),
+    );
     await expectNoErrors(cluster);
   } catch (error) {
     process.stderr.write(`${scene.agentTails()}\n${await cluster.tails()}\n`);

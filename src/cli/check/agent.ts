@@ -8,7 +8,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type AgentConfig, loadAgentConfig } from "../../drivers/config/agent-file.js";
 import type { ConfigProblem } from "../../drivers/config/problem.js";
 import type { GroupResources } from "../../drivers/host/contract.js";
+import type { TlsEndpoint } from "../../drivers/tls/endpoint.js";
+import { expiryWarning } from "../../drivers/tls/warnings.js";
 import { openAgentTransport, type WitnessContact } from "../../drivers/transport/agent-transport.js";
+import { openAgentTls } from "../../process/tls.js";
 import { checkHost } from "./agent-host.js";
 import type { HostFinding } from "./finding.js";
 
@@ -28,6 +31,8 @@ export interface AgentCheck {
 /** So long a witness has to answer. Unit: ms. */
 const ANSWER_MS = 3_000;
 
+const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
+
 /** Checks everything. Never rejects for what it finds. */
 export async function checkAgent(file: string): Promise<AgentCheck> {
   const loaded = await loadAgentConfig(file);
@@ -36,7 +41,9 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
     return { ok: false, file, errors: loaded.errors, ...nothing };
   }
   const { config } = loaded;
-  const [host, witnesses] = await Promise.all([checkHost(config), askWitnesses(config)]);
+  const tls = await openAgentTls(config, SILENT);
+  const [found, witnesses] = await Promise.all([checkHost(config), askWitnesses(config, tls)]);
+  const host = [...found, ...checkCertificate(tls)];
   const isFit = host.every(({ problem, isNeeded }) => problem === null || !isNeeded);
   return {
     // Whom a majority does not hear is taken for lost.
@@ -51,9 +58,16 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
   };
 }
 
+function checkCertificate({ files: { current, problem } }: TlsEndpoint): HostFinding[] {
+  const what = "certificate";
+  if (problem !== null) return [{ what, problem, isNeeded: true }];
+  if (current === null) return [];
+  const expiry = expiryWarning([current.identity]);
+  return [{ what, problem: expiry && `${expiry.message}. ${expiry.remedy}`, isNeeded: false }];
+}
+
 /** Connects to every witness, and waits until each has answered or refused. */
-async function askWitnesses(config: AgentConfig): Promise<AgentCheck["witnesses"]> {
-  const silent = { debug() {}, info() {}, warn() {}, error() {} };
+async function askWitnesses(config: AgentConfig, tls: TlsEndpoint): Promise<AgentCheck["witnesses"]> {
   const { cluster, agent, site, witnesses } = config;
   // No report is sent, so an agent that is running is not disturbed.
   const transport = openAgentTransport({
@@ -63,7 +77,8 @@ async function askWitnesses(config: AgentConfig): Promise<AgentCheck["witnesses"
     incarnation: 0,
     witnesses,
     onReply: () => undefined,
-    log: silent,
+    tls,
+    log: SILENT,
   });
   try {
     const endMs = performance.now() + ANSWER_MS;

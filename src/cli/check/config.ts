@@ -14,6 +14,7 @@ import { readConfigText } from "../../drivers/config/read-file.js";
 import { checkSecretFiles, type SecretFinding } from "../../drivers/config/secret-check.js";
 import { adviseNameServers } from "./name-servers.js";
 import { measureConnectRtt } from "./round-trip.js";
+import { checkTlsFiles, type TlsFinding } from "./tls.js";
 
 export interface CheckOptions {
   /** The witness that runs on this machine: its keys and programs are tried, and round trips are measured from it. */
@@ -30,7 +31,7 @@ export interface ConfigCheck {
   readonly version: number | null;
   readonly hash: string | null;
   readonly errors: readonly (Omit<ConfigProblem, "code"> & {
-    readonly code: ConfigProblem["code"] | SecretFinding["code"];
+    readonly code: ConfigProblem["code"] | SecretFinding["code"] | TlsFinding["code"];
   })[];
   readonly warnings: readonly {
     readonly code: string;
@@ -72,7 +73,8 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
   if (self !== null && !config.witnesses.some((witness) => witness.id === self)) {
     return { ...nothing, ok: false, errors: [unknownWitness(file, self, config)] };
   }
-  const secrets = self === null ? [] : await checkSecretFiles(config);
+  const secrets =
+    self === null ? [] : [...(await checkSecretFiles(config)), ...(await checkTlsFiles(config, self))];
   const unusable = secrets.filter(({ isError }) => isError);
   if (unusable.length > 0) {
     const errors = unusable.map(({ code, path, message, remedy }) => {

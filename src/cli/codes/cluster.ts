@@ -42,6 +42,11 @@ const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
   stopping: "ask another witness",
   session_expired: "`pointsman status` and `history`, then ask with a new session",
   session_stale: "`pointsman history`",
+  no_identity: "give `--identity` or `--token-file`; on a witness's machine `sudo pointsman` needs neither",
+  not_allowed: "the message names the [role](security.md#roles) that is needed",
+  tls_required: "give `--identity`; revoke a token that was sent without TLS",
+  token_exists: "revoke it first, or choose another name",
+  unknown_token: "`pointsman access list`",
 };
 
 const RECOVERY_REMEDIES: Readonly<Record<RecoveryCode, string>> = {
@@ -89,13 +94,16 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       ["admin_unreachable", String(EXIT.unreachable), ADMIN_CLIENT_CODES.admin_unreachable],
       ["admin_no_answer", String(EXIT.unreachable), ADMIN_CLIENT_CODES.admin_no_answer],
       ["admin_failed", String(EXIT.unreachable), ADMIN_CLIENT_CODES.admin_failed],
+      ["admin_no_tls", String(EXIT.unreachable), ADMIN_CLIENT_CODES.admin_no_tls],
+      ["admin_untrusted", String(EXIT.unreachable), ADMIN_CLIENT_CODES.admin_untrusted],
+      [
+        "file_exists",
+        String(EXIT.refused),
+        "`init`, `tls`: a file would have been overwritten; nothing was written",
+      ],
       ["usage", String(EXIT.usage), "with `--json`: the command line is wrong; the message says how"],
       ["unknown_code", String(EXIT.refused), "`codes`: this release has no such code"],
-      [
-        "unwritable",
-        String(EXIT.usage),
-        "`sim --html`: the page cannot be written; the run itself is reported",
-      ],
+      ["unwritable", String(EXIT.usage), "`init`, `tls`, `sim --html`: a file cannot be written"],
       ["still_running", String(EXIT.unknown), "`--wait` ended first; what it waited for is still running"],
       ["plan_failed", String(EXIT.unfinished), "the switch failed or was rolled back"],
       ["called_off", String(EXIT.unfinished), "the change was cancelled"],

@@ -147,6 +147,11 @@ What was acknowledged before is safe as long as a majority of witnesses keeps it
     columns: [MEANING, REMEDY],
     rows: [
       ...explained(SECRETS),
+      [
+        "tls_files",
+        "a file with a key, a certificate or a token is missing, damaged, readable by everybody, or does not fit the others",
+        "the message names file and remedy; a running process keeps its previous certificate, and a witness without one does not start (exit 78)",
+      ],
       ["secret_file_open", "a warning: every user of the machine can read the file", "`chmod 600`"],
     ],
   },
@@ -179,6 +184,10 @@ What was acknowledged before is safe as long as a majority of witnesses keeps it
       [
         "config_refused",
         "the leader's own configuration is newer than the replicated one and may not replace it; the message says why, and what has to come first",
+      ],
+      [
+        "admin_socket",
+        "the [local socket](security.md#when-everything-has-expired) could not be made, often because the path of the data directory is too long; the witness runs without it",
       ],
       ["agent_twice", "two agents have the same name: give each host its own"],
       [

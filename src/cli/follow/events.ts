@@ -28,7 +28,7 @@ interface Watch {
 /** Keeps one watch going over all addresses until interrupted; throws when no address ever answered. */
 export async function followEvents(
   { group, from, onMessage }: Watch,
-  { address: addresses, timeout }: ClientOptions,
+  { address: addresses, timeout, ...login }: ClientOptions,
   cli: Cli,
 ): Promise<void> {
   const { AdminClientError } = await import("../../drivers/admin/client.js");
@@ -44,7 +44,7 @@ export async function followEvents(
     // As many have failed if none can be reached.
     let failed = addresses.length;
     try {
-      const connection = await connectAny(order, timeout, stop);
+      const connection = await connectAny(order, timeout, stop, login);
       const { address } = connection;
       failed = 1;
       first = (addresses.indexOf(address) + 1) % addresses.length;

@@ -11,12 +11,18 @@ import { renderMatrix } from "./matrix.js";
 import { renderPlan } from "./plan.js";
 import { renderSummary } from "./summary.js";
 import { indent } from "./table.js";
+import { tlsLines } from "./tls.js";
 import { clusterWarnings, groupWarnings } from "./warnings.js";
 
 /** The whole screen. */
 export function renderStatus(report: StatusReport, paint: Paint): string {
   const status = printable(report);
-  const lines = [...renderSummary(status, paint), "", headline(status, paint)];
+  const lines = [
+    ...renderSummary(status, paint),
+    "",
+    headline(status, paint),
+    ...tlsLines(status.tls, paint),
+  ];
   for (const warning of clusterWarnings(status)) lines.push(paint.yellow(`! ${warning}`));
   for (const group of status.groups) {
     lines.push("", ...renderGroup(group, status, paint));

@@ -4,6 +4,7 @@
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { listed, span } from "./format.js";
 import { memberWarnings } from "./members.js";
+import { tlsWarnings } from "./tls.js";
 
 /** Contact with the leader older than this makes the whole report doubtful. Unit: ms. */
 const CONTACT_OLD_MS = 5_000;
@@ -73,7 +74,7 @@ export function clusterWarnings(status: StatusReport): string[] {
     .filter((peer) => (!peer.active || peer.silentMs !== null) && peer.witness !== witness)
     .map((peer) => (peer.silentMs === null ? peer.witness : `${peer.witness} for ${span(peer.silentMs)}`));
   if (silent.length > 0) warnings.push(`the leader hears nothing from ${listed(silent)}`);
-  return warnings;
+  return [...warnings, ...tlsWarnings(status.tls)];
 }
 
 /** That the newer configuration file of the answering witness is not used. `refusal`: why, and what to do. */

@@ -34,7 +34,7 @@ type Done = Answered<Exclude<AdminResponse, Refusal>>;
 
 /** Asks until a witness says what became of the write; throws `CliError` when none does in time. */
 export async function askPatiently(
-  options: Pick<WriteOptions, "address" | "timeout" | "patience">,
+  options: Omit<WriteOptions, "json">,
   note: (text: string) => void,
   write: WriteRequest,
 ): Promise<Done> {
@@ -61,7 +61,7 @@ export async function askPatiently(
   };
 
   for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
-    const reach = new Reach(addresses, Deadline.in(shareMs()));
+    const reach = new Reach(addresses, Deadline.in(shareMs()), options);
     // Once somebody has answered, whoever is silent is waited for no longer than the pause.
     let pause: Deadline | undefined;
     try {

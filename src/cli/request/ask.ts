@@ -12,7 +12,7 @@ import { isRefusal } from "../../drivers/admin/requests.js";
 import { Deadline } from "../../drivers/net/deadline.js";
 import { CliError, EXIT, exitOfRefusal } from "../exit-codes.js";
 import { Failures } from "./failures.js";
-import type { ClientOptions } from "./options.js";
+import type { AskOptions } from "./options.js";
 import { Reach } from "./reach.js";
 
 /** An answer, and which address gave it. */
@@ -27,14 +27,14 @@ export interface Answered<T> {
  * `note` is told of each witness that was passed over.
  */
 export async function ask<T extends object>(
-  options: Pick<ClientOptions, "address" | "timeout">,
+  options: AskOptions,
   note: (text: string) => void,
   work: (connection: AdminConnection, deadline: Deadline) => Promise<T | Refusal>,
 ): Promise<Answered<T>> {
   const { AdminClientError } = await import("../../drivers/admin/client.js");
   const deadline = Deadline.in(options.timeout);
   const failures = new Failures(options.address);
-  const reach = new Reach(options.address, deadline);
+  const reach = new Reach(options.address, deadline, options);
   const passOver = (address: string, error: AdminClientError): void => {
     failures.addSilence(address, error);
     if (reach.hasMore) note(`${error.message}; trying the next one`);
@@ -66,7 +66,7 @@ export async function ask<T extends object>(
 
 /** One request; gives the answer of the kind that belongs to it. */
 export async function askRequest<K extends AdminResponse["kind"]>(
-  options: Pick<ClientOptions, "address" | "timeout">,
+  options: AskOptions,
   note: (text: string) => void,
   request: AdminRequest,
   kind: K,

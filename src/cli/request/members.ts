@@ -8,7 +8,7 @@ import type { AdminResponse, MembersReport } from "../../core/model/admin.js";
 import { Deadline } from "../../drivers/net/deadline.js";
 import { CliError } from "../exit-codes.js";
 import { ask, cutOff, expectKind } from "./ask.js";
-import type { ClientOptions } from "./options.js";
+import type { AskOptions } from "./options.js";
 
 /** The longest that the leader is waited for when another witness has answered already. */
 const LEADER_TIMEOUT_MS = 2_000;
@@ -19,7 +19,7 @@ const LEADER_TIMEOUT_MS = 2_000;
  * its disk is empty.
  */
 export async function askMembers(
-  options: Pick<ClientOptions, "address" | "timeout">,
+  options: AskOptions,
   note: (text: string) => void,
   changedAt = 0,
 ): Promise<MembersReport> {
@@ -28,16 +28,18 @@ export async function askMembers(
   const at = first.members.findLast(({ member }) => member.node === first.leaderNode)?.member.admin;
   if (first.leader === null || first.leader === first.witness || at === undefined) return first;
   const timeout = deadline.within(LEADER_TIMEOUT_MS).leftMs;
-  const second = await askOnce({ address: [at], timeout }, () => undefined, 0).catch((error: unknown) => {
-    if (error instanceof CliError) return first;
-    throw error;
-  });
+  const second = await askOnce({ ...options, address: [at], timeout }, () => undefined, 0).catch(
+    (error: unknown) => {
+      if (error instanceof CliError) return first;
+      throw error;
+    },
+  );
   // An admin address such as 0.0.0.0 may lead anywhere.
   return second.witness === first.leader ? second : first;
 }
 
 async function askOnce(
-  options: Pick<ClientOptions, "address" | "timeout">,
+  options: AskOptions,
   note: (text: string) => void,
   changedAt: number,
 ): Promise<MembersReport> {

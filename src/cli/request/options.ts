@@ -1,18 +1,32 @@
 /**
  * The options and arguments that several verbs share: which addresses to ask, for how long, and how to print.
  */
+
+import { accessSync, constants } from "node:fs";
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { NAME_MAX, NAME_PATTERN, type Place, TEXT_MAX } from "../../drivers/admin/requests.js";
 import { splitHostPort } from "../../drivers/net/host-port.js";
 
-export interface ClientOptions {
-  /** `host:port` of witnesses, tried in order. At least one. */
+/** Paths of files; absent or empty: not given. */
+export interface LoginOptions {
+  readonly identity?: string;
+  readonly tokenFile?: string;
+  readonly caFile?: string;
+}
+
+/** Whom to ask, as whom, and for how long. */
+export interface AskOptions extends LoginOptions {
+  /** `host:port` or `unix:PATH` of witnesses, tried in order. At least one. */
   readonly address: readonly string[];
   /** For the whole command; writes, `watch` and `--wait` apply it to each connection. Unit: ms. */
   readonly timeout: number;
+}
+
+export interface ClientOptions extends AskOptions {
   readonly json: boolean;
 }
 
+const LOCAL_SOCKET = "/var/lib/pointsman/admin.sock";
 const DEFAULT_ADDRESS = "127.0.0.1:7401";
 /** Compared by identity: the value that stands for "none given". */
 const DEFAULT_ADDRESSES: readonly string[] = [DEFAULT_ADDRESS];
@@ -22,18 +36,43 @@ export function isDefault(address: readonly string[]): boolean {
   return address === DEFAULT_ADDRESSES;
 }
 
-/** Adds --address, --timeout and --json. Call it last: the help shows a verb's own options first. */
+/** Adds --address, the login, --timeout and --json. Call it last: the help shows a verb's own options first. */
 export function withClientOptions(command: Command): Command {
+  command.hook("preAction", () => {
+    const { address, identity, tokenFile } = command.opts<ClientOptions>();
+    // What is typed counts more than what is in the environment.
+    if (
+      command.getOptionValueSource("identity") === "cli" &&
+      command.getOptionValueSource("tokenFile") === "env"
+    )
+      command.setOptionValue("tokenFile", undefined);
+    if (isDefault(address) && !identity && !tokenFile && mayWrite(LOCAL_SOCKET))
+      command.setOptionValue("address", [`unix:${LOCAL_SOCKET}`, ...address]);
+  });
   return command
     .optionsGroup("Common options:")
     .addOption(
       new Option(
         "-a, --address <host:port>",
-        "admin address of a witness; repeat it to try several in this order",
+        "admin address of a witness, or the path of its admin.sock; repeat it to try several in this order",
       )
         .argParser(collectAddresses)
         .env("POINTSMAN_ADDRESS")
-        .default(DEFAULT_ADDRESSES, DEFAULT_ADDRESS),
+        .default(DEFAULT_ADDRESSES, `${LOCAL_SOCKET}, then ${DEFAULT_ADDRESS}`),
+    )
+    .addOption(
+      new Option(
+        "--identity <file>",
+        "your key and certificate, or `none`; otherwise ~/.config/pointsman/identity.pem if it exists",
+      ).env("POINTSMAN_IDENTITY"),
+    )
+    .addOption(
+      new Option("--token-file <file>", "log in with the token in this file instead").env(
+        "POINTSMAN_TOKEN_FILE",
+      ),
+    )
+    .addOption(
+      new Option("--ca-file <file>", "with --token-file: the cluster's ca.crt").env("POINTSMAN_CA_FILE"),
     )
     .addOption(
       new Option("--timeout <duration>", "give up after this time, such as 500ms or 10s")
@@ -41,6 +80,15 @@ export function withClientOptions(command: Command): Command {
         .default(10_000, "10s"),
     )
     .option("--json", "print JSON for programs", false);
+}
+
+function mayWrite(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Adds --by: the history names whoever asked for a change. */
@@ -117,6 +165,14 @@ export function parseName(text: string): string {
   return text;
 }
 
+/** --days: for how long a certificate or a token is valid. */
+export function daysOption(description: string): Option {
+  return new Option("--days <number>", description).argParser((text) => {
+    if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= 3650) return Number(text);
+    throw new InvalidArgumentError("Give a whole number from 1 to 3650.");
+  });
+}
+
 /** A line of text. */
 export function parseText(text: string): string {
   if (text.trim() === "" || text.length > TEXT_MAX) {
@@ -140,7 +196,10 @@ export function parsePlace(text: string): Place {
 
 /** One value may hold several, separated by commas or spaces: there is only one environment variable. */
 function collectAddresses(value: string, previous: readonly string[]): string[] {
-  const added = parseAddresses(value);
+  const added =
+    value.includes("/") && value.endsWith(".sock")
+      ? [`unix:${value.replace(/^unix:/, "")}`]
+      : parseAddresses(value);
   return previous === DEFAULT_ADDRESSES ? added : [...previous, ...added];
 }
 

@@ -8,6 +8,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClientError, AdminConnection } from "../../drivers/admin/client.js";
 import { Deadline } from "../../drivers/net/deadline.js";
+import type { LoginOptions } from "./options.js";
 
 /** So long an address is tried alone. Unit: ms. */
 const HEAD_START_MS = 500;
@@ -21,11 +22,13 @@ export interface Reached {
 export class Reach {
   readonly #untried: string[];
   readonly #deadline: Deadline;
+  readonly #login: LoginOptions;
   readonly #pending = new Map<object, Promise<Reached & { readonly attempt: object }>>();
   readonly #closed = new AbortController();
 
   /** Every connection has to be ready before `deadline`. */
-  constructor(addresses: readonly string[], deadline: Deadline) {
+  constructor(addresses: readonly string[], deadline: Deadline, login: LoginOptions = {}) {
+    this.#login = login;
     this.#untried = [...addresses];
     this.#deadline = deadline;
   }
@@ -75,10 +78,11 @@ export class Reach {
   }
 
   async #connect(address: string, attempt: object): Promise<Reached & { readonly attempt: object }> {
-    const { connectAdmin, AdminClientError } = await import("../../drivers/admin/client.js");
+    const { AdminClientError } = await import("../../drivers/admin/client.js");
+    const { connectWith } = await import("./login.js");
     const { signal } = this.#closed;
     try {
-      const connection = await connectAdmin(address, this.#deadline.leftMs, signal);
+      const connection = await connectWith(this.#login, address, this.#deadline, signal);
       // It became ready just when nobody wanted it any more.
       if (signal.aborted) connection.close();
       return { address, attempt, connection };
@@ -97,8 +101,9 @@ export async function connectAny(
   addresses: readonly string[],
   timeoutMs: number,
   stop: AbortSignal,
+  login: LoginOptions = {},
 ): Promise<AdminConnection> {
-  const reach = new Reach(addresses, Deadline.in(timeoutMs));
+  const reach = new Reach(addresses, Deadline.in(timeoutMs), login);
   const close = (): void => reach.close();
   stop.addEventListener("abort", close);
   try {

@@ -170,6 +170,7 @@ function registerReplace(members: Command, cli: Cli, user: string): void {
         if (running === null) throw error;
         return running;
       });
+      if (!options.json) cli.note(stolenHint(witness));
       if (options.wait) return waitForMember("replace", name, accepted, options, cli);
       printAccepted(accepted, options, cli);
       cli.note(startHint(name));
@@ -234,6 +235,11 @@ function withWait(command: Command): Command {
 function adminBeside(peers: readonly string[]): string {
   const [first = ""] = peers;
   return `${first.slice(0, first.lastIndexOf(":"))}:${ADMIN_PORT}`;
+}
+
+/** Nothing is revoked by itself, because the new machine may use the same files. */
+function stolenHint(witness: string): string {
+  return `If the old machine may have been stolen with its TLS key: pointsman access revoke witness/${witness}, then pointsman tls renew witness/${witness}`;
 }
 
 function startHint(witness: string): string {

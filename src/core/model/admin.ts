@@ -5,6 +5,7 @@
  * turns this into gRPC, `cli` into words. Refusals carry one of the closed codes of code.ts.
  */
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
+import type { AccessCommand, AccessReport, TlsReport } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { Member } from "./members.js";
 import type { SiteVerdict } from "./observation.js";
@@ -64,7 +65,12 @@ export type AdminRequest =
   | { readonly kind: "members" }
   /** What a switchover to that site would do now, and what would refuse it. */
   | { readonly kind: "plan"; readonly group: string; readonly to: SiteId }
+  | { readonly kind: "access" }
+  | AccessWrite
   | MemberWrite;
+
+/** Requests that change who may use the cluster. */
+export type AccessWrite = AccessCommand & WithSession;
 
 /** Requests that change who takes part in the log. */
 export type MemberWrite = WithSession &
@@ -118,12 +124,12 @@ export interface ExerciseRequest {
 /** Requests that change the replicated state or the leadership. */
 export type WriteRequest = Exclude<
   AdminRequest,
-  { kind: "status" } | { kind: "explain" } | { kind: "members" } | { kind: "plan" }
+  { kind: "status" } | { kind: "explain" } | { kind: "members" } | { kind: "plan" } | { kind: "access" }
 >;
 
 /** Whether the request may have been decided when its answer is lost. */
 export function isWrite(request: AdminRequest | ExerciseRequest): request is WriteRequest | ExerciseRequest {
-  return !["status", "explain", "members", "plan"].includes(request.kind);
+  return !["status", "explain", "members", "plan", "access"].includes(request.kind);
 }
 
 /** Whether the write changes who takes part in the log. */
@@ -141,11 +147,19 @@ export function isMemberWrite(write: WriteRequest): write is MemberWrite {
     case "reject":
     case "abort":
     case "transfer":
+    case "access_grant":
+    case "access_revoke":
       return false;
   }
 }
 
+/** Whether the write grants or revokes access. */
+export function isAccessWrite(write: WriteRequest): write is AccessWrite {
+  return write.kind === "access_grant" || write.kind === "access_revoke";
+}
+
 export type AdminResponse =
+  | { readonly kind: "access"; readonly report: AccessReport }
   | { readonly kind: "status"; readonly status: StatusReport }
   | { readonly kind: "explain"; readonly explanation: Explanation }
   | { readonly kind: "members"; readonly report: MembersReport }
@@ -205,6 +219,8 @@ export interface StatusReport {
   readonly members: readonly MemberReport[];
   readonly groups: readonly GroupReport[];
   readonly agents: readonly AgentHeard[];
+  /** Added by the process, as the core knows no connections. Absent in the answer of an older release. */
+  readonly tls?: TlsReport;
 }
 
 /** Who takes part in the log, as the answering witness has it applied; the leader adds how far each one is. */

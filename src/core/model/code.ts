@@ -36,6 +36,12 @@ export const REFUSAL_CODES = {
   session_expired:
     "the client's session was forgotten; the request may have been decided when it was first asked",
   session_stale: "the client's session has gone on to a later write; what became of this one is not kept",
+  no_identity:
+    "the caller has no certificate or token, or one that is foreign, expired or revoked; nothing was done",
+  not_allowed: "the caller's role does not allow it; nothing was done",
+  tls_required: "the request came without TLS; nothing was done",
+  token_exists: "there is a token of that name already",
+  unknown_token: "there is no token of that name",
 } as const satisfies Record<string, string>;
 
 export type RefusalCode = keyof typeof REFUSAL_CODES;

@@ -35,6 +35,8 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   member_promote: true,
   member_remove: true,
   member_bind: true,
+  access_grant: true,
+  access_revoke: true,
   upgrade: true,
   refuse: true,
 };

@@ -5,6 +5,8 @@
  * document is wise is `config check`'s. A document is checked whole, because the whole core reads the replicated
  * one without asking.
  */
+
+import { type TlsConfig, TOKEN_ROLES } from "./access.js";
 import { REFUSAL_CODE_LIST } from "./code.js";
 import type { Command, Envelope } from "./command.js";
 import type {
@@ -236,6 +238,14 @@ const config = shape<ClusterConfig>({
     maxClockDrift: optional(amount),
   }),
   dns: orNull(dns),
+  tls: optional(
+    shape<TlsConfig>({
+      mode: oneOf("require", "prefer"),
+      directory: text,
+      expired: oneOf("accept", "refuse"),
+      metrics: oneOf("login", "open"),
+    }),
+  ),
 });
 
 const evidence = shape<Evidence>({
@@ -314,6 +324,8 @@ const command = union<Command>({
   member_promote: { node: count, by: text },
   member_remove: { node: count, by: text },
   member_bind: { node: count, disk: text },
+  access_grant: { name: text, role: oneOf(...TOKEN_ROLES), sha256: text, expiresWallMs: count, by: text },
+  access_revoke: { name: text, untilWallMs: count, by: text },
   upgrade: { version: count, nodes: list(count) },
   refuse: { code: oneOf(...REFUSAL_CODE_LIST), message: text },
 });

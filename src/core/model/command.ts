@@ -5,6 +5,7 @@
  * (compare-and-set on epoch, step and attempt), because a deposed leader's wishes may be committed by its successor.
  */
 import type { Epoch, LogIndex, NodeId, SiteId, WitnessId } from "../base/ids.js";
+import type { AccessCommand } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig } from "./config.js";
 import type { MemberCommand } from "./members.js";
@@ -13,6 +14,7 @@ import type { PlanKind, SessionKey, StepKey, StepName, StepOutcome } from "./sta
 
 export type Command =
   | MemberCommand
+  | AccessCommand
   /** The leader's document replaces an older version. */
   | {
       readonly kind: "configure";

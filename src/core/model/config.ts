@@ -7,6 +7,7 @@
  * the secret, so this document may stand in the replicated log and in any answer.
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
+import type { TlsConfig } from "./access.js";
 import type { RouteConfig } from "./route.js";
 import type { RetryConfig, StepsConfig } from "./step.js";
 
@@ -34,6 +35,8 @@ export interface ClusterConfig {
   readonly timings: Timings;
   /** The embedded authoritative name server, or null when no witness answers DNS. */
   readonly dns: EmbeddedDnsConfig | null;
+  /** Absent: no port has TLS or a login. */
+  readonly tls?: TlsConfig;
 }
 
 export interface WitnessConfig {

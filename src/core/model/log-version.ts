@@ -33,6 +33,14 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "configure.config.groups[].announce[]:webhook.caFile",
     "configure.config.groups[].announce[]:webhook.failures",
     "configure.config.groups[].announce[]:exec.failures",
+    "configure.config.tls",
+    "access_grant",
+    "access_revoke",
+    "refuse.code=no_identity",
+    "refuse.code=not_allowed",
+    "refuse.code=tls_required",
+    "refuse.code=token_exists",
+    "refuse.code=unknown_token",
   ],
 ];
 

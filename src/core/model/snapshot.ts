@@ -109,6 +109,8 @@ function isHead(value: unknown): value is State {
     isCount(head.logVersion ?? 0) &&
     (head.config === null || isObject(head.config)) &&
     [head.groups, head.retired ?? {}, head.witnesses].every(isRecordOfObjects) &&
+    (head.access === undefined ||
+      (isObject(head.access) && [head.access.tokens, head.access.revocations].every(isListOfObjects))) &&
     [head.members, head.sessions].every(isListOfObjects)
   );
 }

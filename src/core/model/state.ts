@@ -6,6 +6,7 @@
  * Lists and records are kept in a fixed order so that equal states have equal encodings.
  */
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
+import type { Access } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { Member } from "./members.js";
@@ -40,6 +41,8 @@ export interface State {
   readonly history: readonly AuditRecord[];
   /** What clients wrote last, by session (state-machine/sessions.ts): the one that wrote longest ago first. */
   readonly sessions: readonly SessionRecord[];
+  /** Absent: nothing was ever granted or revoked. */
+  readonly access?: Access;
 }
 
 /** How many audit records the state keeps. */
@@ -248,6 +251,7 @@ export type AuditKind =
   | "hold"
   | "resume"
   | "member"
+  | "access"
   | "note";
 
 /**

@@ -14,6 +14,7 @@ import type { Command, Envelope } from "../model/command.js";
 import { envelopeFlaw } from "../model/command-shape.js";
 import { type AuditRecord, HISTORY_MAX, type State, type WriteOutcome } from "../model/state.js";
 import { abort } from "./abort.js";
+import { changeAccess } from "./apply-access.js";
 import { configure } from "./apply-config.js";
 import { hold, note, resume } from "./apply-group.js";
 import { lease } from "./apply-lease.js";
@@ -154,6 +155,9 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return memberRemove(state, stamp, command);
     case "member_bind":
       return memberBind(state, command);
+    case "access_grant":
+    case "access_revoke":
+      return changeAccess(state, command);
     case "upgrade":
       return upgrade(state, command);
     case "refuse":

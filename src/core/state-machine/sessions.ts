@@ -74,6 +74,10 @@ function raceCode(command: Command): RefusalCode {
   switch (command.kind) {
     case "abort":
       return "too_late";
+    case "access_grant":
+      return "token_exists";
+    case "access_revoke":
+      return "unknown_token";
     case "reject":
       return "outdated";
     case "decide":

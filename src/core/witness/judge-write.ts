@@ -6,7 +6,7 @@
 import { assertNever } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
 import { judgeGroup } from "../health/health.js";
-import type { MemberWrite, PlanPreview, Refusal, WriteRequest } from "../model/admin.js";
+import type { AccessWrite, MemberWrite, PlanPreview, Refusal, WriteRequest } from "../model/admin.js";
 import type { Command } from "../model/command.js";
 import { type ClusterConfig, findGroup } from "../model/config.js";
 import type { State } from "../model/state.js";
@@ -18,7 +18,7 @@ import { nextEpoch } from "./conductor.js";
 import { refuse } from "./pending-requests.js";
 
 /** Writes that name a group. */
-export type GroupWrite = Exclude<WriteRequest, { kind: "transfer" } | MemberWrite>;
+export type GroupWrite = Exclude<WriteRequest, { kind: "transfer" } | MemberWrite | AccessWrite>;
 
 /** The refusal for a group that is not configured. */
 export function unknownGroup(config: ClusterConfig | null, group: string): Refusal {

@@ -3,17 +3,21 @@
  * state and from what it knows beyond it. Who waits for what is in pending-requests.ts.
  */
 import { type LogIndex, NO_NODE, type Term, type WitnessId } from "../base/ids.js";
+import { NO_ACCESS } from "../model/access.js";
 import {
   type AdminRequest,
   type AdminResponse,
   type ExerciseRequest,
+  isAccessWrite,
   isMemberWrite,
   type Refusal,
   type WriteRequest,
 } from "../model/admin.js";
+import type { Command } from "../model/command.js";
 import { votersOf } from "../model/members.js";
 import type { State } from "../model/state.js";
 import type { HeardView } from "../policy/policy.js";
+import { accessRefusal } from "../state-machine/apply-access.js";
 import { judgeMemberWrite, membersReport } from "../state-machine/judge-members.js";
 import { recall } from "../state-machine/sessions.js";
 import type { PeerMessage } from "./contract.js";
@@ -114,14 +118,23 @@ export class RequestHandler {
         return this.onExercise(id, request);
       case "members":
         return this.context.reply(id, this.members());
-      default:
+      case "access": {
+        const { tokens, revocations } = state.access ?? NO_ACCESS;
+        const report = { tokens: tokens.map(({ sha256: _, ...token }) => token), revocations };
+        return this.context.reply(id, { kind: "access", report });
+      }
+      default: {
         if (isLeader) return this.onWrite(id, { kind: "client" }, request);
         if (role.leader === null)
           return this.context.reply(
             id,
             refuse("no_leader", `no leader is known${whoIsNeeded(state)}; nothing was done`),
           );
+        // A leader of an older release would drop what it cannot read, and the outcome would stay unknown.
+        const tooNew = isAccessWrite(request) ? this.membership.upgrade.refusalOf(request) : null;
+        if (tooNew !== null) return this.context.reply(id, tooNew);
         return this.requests.forward(id, request, role.leader);
+      }
     }
   }
 
@@ -191,14 +204,7 @@ export class RequestHandler {
     const known = write.session === undefined ? null : recall(state.sessions, write.session);
     if (known !== null) return answer(responseOf(known));
     if (this.requests.joins(id, origin, write.session)) return;
-    const judged = isMemberWrite(write)
-      ? judgeMemberWrite(state, this.membership.view(), write)
-      : judgeGroupWrite(
-          state,
-          { witnesses: this.knowledge.currentRecords(), heard: this.knowledge.heard() },
-          this.context.moment.nowMs,
-          write,
-        );
+    const judged = this.judge(write);
     if (judged.kind !== "refused" && this.leadershipTransfer.handsOverBefore(judged)) {
       const message = `${self} leads and is to leave: it hands over first; nothing was done, try again`;
       return answer(refuse("not_ready", message));
@@ -218,6 +224,18 @@ export class RequestHandler {
     const proposed = this.context.propose(`request ${id}`, command, id, write.session);
     if (proposed) this.requests.onProposed(id, origin, write.session);
     else answer(refuse("busy", "the leader cannot take proposals now; nothing was done, try again"));
+  }
+
+  /** The command that carries the write out, or why there is none. */
+  private judge(write: Exclude<WriteRequest, { kind: "transfer" }>): Command | Refusal {
+    const { state, moment } = this.context;
+    if (isMemberWrite(write)) return judgeMemberWrite(state, this.membership.view(), write);
+    if (isAccessWrite(write)) {
+      const { session: _, ...command } = write;
+      return accessRefusal(state, command) ?? command;
+    }
+    const known = { witnesses: this.knowledge.currentRecords(), heard: this.knowledge.heard() };
+    return judgeGroupWrite(state, known, moment.nowMs, write);
   }
 
   /** On the leader only: it is not forwarded. */

@@ -31,6 +31,8 @@ import {
   WATCHES_MAX,
 } from "../limits/tcp-ports.js";
 import type { WireObject } from "../protobuf/codec.js";
+import { formatDate } from "../tls/verify.js";
+import { callerOf } from "./authorize.js";
 import { serveBackup } from "./backup.js";
 import { type Exercise, serveExercise } from "./exercise.js";
 import { type GrpcStatus, toGrpcStatus } from "./grpc-status.js";
@@ -44,6 +46,7 @@ import {
   readRequest,
   watchQuery,
 } from "./requests.js";
+import { askedBy } from "./roles.js";
 import { serveWatch, type Watch } from "./watch.js";
 import { answerCodec, historyPage } from "./wire.js";
 
@@ -89,6 +92,7 @@ export class AdminCalls {
   readonly handlers: Handlers;
   private readonly backend: AdminBackend;
   private readonly log: AdminLog;
+  private readonly hasTls: boolean;
   private readonly watches = new Set<Watch>();
   private readonly exercises = new Set<Exercise>();
   private readonly greeting = new Metadata();
@@ -96,7 +100,8 @@ export class AdminCalls {
   private isDraining = false;
   private onIdle: (() => void) | null = null;
 
-  constructor(backend: AdminBackend, log: AdminLog, version: string) {
+  constructor(backend: AdminBackend, log: AdminLog, version: string, hasTls = false) {
+    this.hasTls = hasTls;
     this.backend = withFewQuestions(backend);
     this.log = log;
     this.greeting.set("pointsman-version", version);
@@ -115,6 +120,9 @@ export class AdminCalls {
       Abort: this.request("Abort"),
       TransferLeader: this.request("TransferLeader"),
       Exercise: (call) => this.exercise(call),
+      ListAccess: this.request("ListAccess"),
+      GrantAccess: this.request("GrantAccess"),
+      RevokeAccess: this.request("RevokeAccess"),
       Members: this.request("Members"),
       AddMember: this.request("AddMember"),
       PromoteMember: this.request("PromoteMember"),
@@ -135,16 +143,22 @@ export class AdminCalls {
 
   /** A method that carries an `AdminRequest`. */
   private request(method: RequestMethod): UnaryHandler {
-    return this.unary(method, async (wire, signal) => {
-      const request = readRequest(method, wire);
+    return this.unary(method, async (wire, signal, caller) => {
+      const read = readRequest(method, wire);
+      if (isRefusal(read)) return read;
+      const named = "by" in read ? { ...read, by: askedBy(caller, read.by, this.hasTls) } : read;
+      const request = named.kind === "access_revoke" ? withTime(named) : named;
       if (isRefusal(request)) return request;
+      // It leaves no record in the history.
+      if (request.kind === "transfer")
+        this.log.info({ by: caller }, `${caller} asks that ${request.to} lead`);
       return encodeResponse(await answerOf(this.backend, request, signal));
     });
   }
 
   private unary(
     method: string,
-    work: (wire: WireObject, signal: AbortSignal) => Promise<WireObject | Refusal>,
+    work: (wire: WireObject, signal: AbortSignal, caller: string) => Promise<WireObject | Refusal>,
   ): UnaryHandler {
     return (call, callback) => {
       const refusal = this.refusal(this.active >= UNARY_CALLS_MAX);
@@ -160,7 +174,7 @@ export class AdminCalls {
         // After a cancellation grpc-js drops what is sent; nothing is left to tell the client.
         answer();
       };
-      work(call.request, gone.signal).then(
+      work(call.request, gone.signal, callerOf(call.metadata)).then(
         (answer) =>
           finish(() => (isRefusal(answer) ? callback(toGrpcStatus(answer)) : callback(null, answer))),
         (error: unknown) => finish(() => callback(this.fault(error, method))),
@@ -253,6 +267,19 @@ export class AdminCalls {
       metadata: new Metadata(),
     };
   }
+}
+
+/** By so much the clock of whoever revokes may be ahead. Unit: ms. */
+const CLOCK_AHEAD_MS = 300_000;
+
+/** A revocation cannot be taken back, so one that reaches into the future would block new certificates until then. */
+function withTime(request: Extract<AdminRequest, { kind: "access_revoke" }>): AdminRequest | Refusal {
+  const nowMs = Date.now();
+  const untilWallMs = request.untilWallMs || nowMs;
+  if (untilWallMs <= nowMs + CLOCK_AHEAD_MS || !request.name.includes("/"))
+    return { ...request, untilWallMs };
+  const message = `until_wall_ms is ${formatDate(untilWallMs)}, and it is ${formatDate(nowMs)} at this witness: correct the clock that is wrong, or ask another witness`;
+  return { kind: "refused", code: "invalid", message, leader: null };
 }
 
 /**

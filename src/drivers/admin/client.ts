@@ -11,6 +11,8 @@ import { type AdminRequest, type AdminResponse, isWrite, type Refusal } from "..
 import { Deadline } from "../net/deadline.js";
 import { dial } from "../net/dial.js";
 import type { Codec, WireObject } from "../protobuf/codec.js";
+import type { Identity } from "../tls/verify.js";
+import { type Login, WitnessCredentials } from "./client-tls.js";
 import { fromGrpcStatus } from "./grpc-status.js";
 import { type AdminMethodName, adminMethod } from "./proto.js";
 import { type HistoryQuery, historyQuery, type WatchQuery, watchQuery, writeRequest } from "./requests.js";
@@ -29,6 +31,9 @@ export const ADMIN_CLIENT_CODES = {
   admin_unreachable: "no connection to that address in time; nothing was sent",
   admin_no_answer: "the connection broke or the time ran out before a read was answered",
   admin_failed: "what answers at that address is no witness of this release, or failed",
+  admin_no_tls: "a login was given, and the witness does not answer with TLS; nothing was sent",
+  admin_untrusted:
+    "what answers at that address has no certificate of a witness of this cluster; nothing was sent",
 } as const satisfies Record<string, string>;
 
 export type AdminClientCode = keyof typeof ADMIN_CLIENT_CODES;
@@ -50,6 +55,8 @@ export class AdminClientError extends Error {
 /** One connection to one witness. */
 export interface AdminConnection {
   readonly address: string;
+  /** What the certificate of the witness proves; absent without TLS. */
+  readonly witness?: Identity | undefined;
   /** Refusals are values; throws `AdminClientError` as described there. */
   request(request: AdminRequest, timeoutMs: number): Promise<AdminResponse>;
   history(query: HistoryQuery, timeoutMs: number): Promise<HistoryPage | Refusal>;
@@ -80,23 +87,45 @@ const CHANNEL_OPTIONS = {
 
 /**
  * Connects to a witness; throws `AdminClientError` `admin_unreachable` when that takes longer than `timeoutMs`, or when
- * `signal` says that nobody waits for it any more.
+ * `signal` says that nobody waits for it any more. `address` is `host:port`, or `unix:PATH` of a local socket, where
+ * `login` is not needed. With a `login` nothing is sent to a port without TLS.
  */
 export async function connectAdmin(
   address: string,
   timeoutMs: number,
   signal?: AbortSignal,
+  login?: Login,
 ): Promise<AdminConnection> {
   const deadline = Deadline.in(timeoutMs);
+  const tls = login === undefined || address.startsWith("unix:") ? null : new WitnessCredentials(login.trust);
+  const metadata = new Metadata();
+  if (tls !== null && login?.token !== undefined) metadata.set("authorization", `Bearer ${login.token}`);
   let client: Client;
   try {
-    client = new Client(address, credentials.createInsecure(), CHANNEL_OPTIONS);
+    client = new Client(address, tls ?? credentials.createInsecure(), CHANNEL_OPTIONS);
   } catch (thrown) {
     throw new AdminClientError("admin_unreachable", `${address} is no address: give host:port`, thrown);
   }
   const said = await ready(client, deadline, signal);
-  if (said === null) return connection(client, address);
+  const handshake = tls?.handshake;
+  if (said === null)
+    return {
+      ...connection(client, address, metadata),
+      witness: handshake?.kind === "verified" ? handshake.identity : undefined,
+    };
   client.close();
+  if (handshake?.kind === "invalid")
+    throw new AdminClientError(
+      "admin_untrusted",
+      `${address} is not trusted: ${handshake.what}. Is the identity or CA file that of this cluster?`,
+      null,
+    );
+  if (handshake?.kind === "failed")
+    throw new AdminClientError(
+      "admin_no_tls",
+      `${address}: ${handshake.what}. If this cluster has no TLS, give --identity none`,
+      null,
+    );
   const failure = said === "refused" ? await whatIsThere(address, deadline) : said;
   throw new AdminClientError(
     "admin_unreachable",
@@ -138,6 +167,8 @@ function ready(client: Client, deadline: Deadline, signal: AbortSignal | undefin
 
 const NETWORK_WORDS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
+  ENOENT: "there is no such socket",
+  EACCES: "permission denied; try sudo",
   EHOSTUNREACH: "no route to it",
   ENETUNREACH: "no route to it",
   ENOTFOUND: "its name does not resolve",
@@ -156,7 +187,9 @@ function whatIsThere(address: string, deadline: Deadline): Promise<string> {
       stop();
       resolve(words);
     };
-    const to = { host, port: Number(address.slice(colon + 1)) };
+    const to = address.startsWith("unix:")
+      ? { path: address.slice("unix:".length) }
+      : { host, port: Number(address.slice(colon + 1)) };
     const stop = dial({ to, timeoutMs: leftMs }, (result) => {
       if (result instanceof Error) {
         const { code, message } = result as NodeJS.ErrnoException;
@@ -169,7 +202,7 @@ function whatIsThere(address: string, deadline: Deadline): Promise<string> {
   });
 }
 
-function connection(client: Client, address: string): AdminConnection {
+function connection(client: Client, address: string, metadata: Metadata): AdminConnection {
   function unary(
     name: AdminMethodName,
     wire: WireObject,
@@ -182,7 +215,7 @@ function connection(client: Client, address: string): AdminConnection {
         method.requestSerialize,
         method.responseDeserialize,
         wire,
-        new Metadata(),
+        metadata,
         { deadline: Date.now() + timeoutMs },
         (error, answer) => resolve(error ?? answer ?? {}),
       );
@@ -220,6 +253,7 @@ function connection(client: Client, address: string): AdminConnection {
         method.requestSerialize,
         method.responseDeserialize,
         {},
+        metadata,
       );
       const timer = setTimeout(() => call.cancel(), silenceMs);
       try {
@@ -246,6 +280,7 @@ function connection(client: Client, address: string): AdminConnection {
         method.requestSerialize,
         method.responseDeserialize,
         watchQuery.encode(query),
+        metadata,
       );
       const cancel = () => call.cancel();
       signal.addEventListener("abort", cancel, { once: true });

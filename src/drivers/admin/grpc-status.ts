@@ -41,6 +41,11 @@ export const GRPC_STATUS: Readonly<Record<RefusalCode, status>> = {
   stopping: status.UNAVAILABLE,
   session_expired: status.FAILED_PRECONDITION,
   session_stale: status.FAILED_PRECONDITION,
+  no_identity: status.UNAUTHENTICATED,
+  not_allowed: status.PERMISSION_DENIED,
+  tls_required: status.UNAUTHENTICATED,
+  token_exists: status.ALREADY_EXISTS,
+  unknown_token: status.NOT_FOUND,
 };
 
 /** Trailing metadata: the stable code. */

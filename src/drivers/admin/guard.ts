@@ -35,7 +35,10 @@ export interface GuardHooks {
 export class GuardedServer extends Server {
   constructor(options: ServerOptions, hooks: GuardHooks) {
     const guard = new AdminGuard(hooks);
-    super({ ...options, interceptors: [(method, call) => new GuardedCall(guard, method, call)] });
+    super({
+      ...options,
+      interceptors: [(method, call) => new GuardedCall(guard, method, call), ...(options.interceptors ?? [])],
+    });
   }
 
   /** Answers may also be given as bytes: they are serialized where their size counts. */

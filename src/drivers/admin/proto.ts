@@ -30,7 +30,10 @@ export type AdminMethodName =
   | "AddMember"
   | "PromoteMember"
   | "RemoveMember"
-  | "ReplaceMember";
+  | "ReplaceMember"
+  | "ListAccess"
+  | "GrantAccess"
+  | "RevokeAccess";
 
 let loaded: PackageDefinition | null = null;
 

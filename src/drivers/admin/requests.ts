@@ -7,6 +7,7 @@
  * read, and refused with the code `invalid`. A client writes what it was given and leaves the judgement to the witness.
  */
 import { siteId } from "../../core/base/ids.js";
+import { IDENTITY_KINDS } from "../../core/model/access.js";
 import type { AdminRequest, Refusal } from "../../core/model/admin.js";
 import type { SessionKey } from "../../core/model/state.js";
 import { formatHostPort, readHostPort } from "../net/host-port.js";
@@ -108,6 +109,17 @@ function addresses(least: number): Codec<readonly string[]> {
 
 const tables = writeTables({
   name,
+  accessName: strict((value) => {
+    const kind = IDENTITY_KINDS.find((one) => value.startsWith(`${one}/`));
+    if (kind !== undefined) return `${kind}/${name.decode(value.slice(kind.length + 1))}`;
+    if (!value.includes("/")) return name.decode(value);
+    throw new FieldError(`is ${show(value)}: before the slash give one of ${IDENTITY_KINDS.join(", ")}`);
+  }),
+  sha256: strict((value) => {
+    if (/^[0-9a-f]{64}$/.test(value)) return value;
+    // Not shown: it may be the token itself.
+    throw new FieldError("is not a hash: give the SHA-256 of the token as 64 lower-case hexadecimal digits");
+  }),
   by: line("say who asks"),
   reason: line(null),
   requiredReason: line("say why"),
@@ -152,6 +164,9 @@ const requests: { readonly [K in Kind]: readonly [RequestMethod, MessageCodec<Fi
   reject: ["Reject", write("reject")],
   abort: ["Abort", write("abort")],
   transfer: ["TransferLeader", message(tables.transfer)],
+  access: ["ListAccess", message<Fields<"access">>({})],
+  access_grant: ["GrantAccess", write("access_grant")],
+  access_revoke: ["RevokeAccess", write("access_revoke")],
   member_add: ["AddMember", write("member_add")],
   member_promote: ["PromoteMember", write("member_promote")],
   member_remove: ["RemoveMember", write("member_remove")],

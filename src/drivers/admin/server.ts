@@ -1,6 +1,6 @@
 /**
  * The admin server of a witness: the service pointsman.v1.Admin, the standard health service, and reflection,
- * on one port.
+ * on one port and on the local socket.
  *
  * It knows nothing of Raft or policy: requests go to an `AdminBackend`, answers come back as data
  * (core/model/admin.ts). calls.ts holds the handlers, watch.ts the stream, requests.ts the border,
@@ -9,6 +9,7 @@
  * Health: "" (the process) and "pointsman.v1.Admin" follow `setServing`, for load balancers and orchestrators.
  */
 import { lookup } from "node:dns/promises";
+import type { Socket } from "node:net";
 import {
   logVerbosity,
   type Server,
@@ -29,11 +30,14 @@ import {
   ADMIN_REQUEST_BYTES,
   FIRST_REQUEST_MS,
 } from "../limits/tcp-ports.js";
+import { Logins } from "../tls/logins.js";
 import { parseAddress } from "../transport/address.js";
+import { authorizing, type CheckCaller } from "./authorize.js";
 import { type AdminBackend, AdminCalls, type AdminLog } from "./calls.js";
 import { describedFiles } from "./described.js";
 import { listenError } from "./error.js";
 import { GuardedServer } from "./guard.js";
+import { listenLocally } from "./local-socket.js";
 import { ADMIN_SERVICE, adminPackage, adminService } from "./proto.js";
 
 export type { AdminBackend, AdminLog } from "./calls.js";
@@ -68,8 +72,13 @@ export async function startAdminServer(options: {
   readonly backend: AdminBackend;
   readonly log: AdminLog;
   readonly version: string;
+  /** Absent: there is no TLS, and everybody may do everything. */
+  readonly logins?: Logins;
+  /** The local socket, and the name of whoever calls there; absent: there is none. */
+  readonly local?: { readonly path: string; readonly name: string };
 }): Promise<AdminServer> {
-  const { address, backend, log, version } = options;
+  const { address, backend, log, version, local, logins = new Logins(null, log) } = options;
+  const { endpoint } = logins;
   quietGrpc();
   const front: Front = new Front({
     port: "admin",
@@ -79,27 +88,56 @@ export async function startAdminServer(options: {
     remembers: false,
     log,
     nowMs: () => performance.now(),
-    serve: (socket) => injector.injectConnection(socket),
+    tls: endpoint === null ? undefined : { files: endpoint.files, protocol: "h2", minVersion: "TLSv1.2" },
+    serve: (socket) => serveRemote(socket),
   });
-  const server = new GuardedServer(OPTIONS, {
-    onRequest: (remote) => front.identified(remote),
-    drop: (remote) => front.drop(remote),
-    onFault: (remote, thrown) =>
-      log.error(
-        { err: thrown, remote },
-        `a request from ${remote} could not be worked on: ${String(thrown)}`,
-      ),
-  });
-  const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
-  const calls = new AdminCalls(backend, log, version);
-  server.addService(adminService(), calls.handlers);
-
+  const calls = new AdminCalls(backend, log, version, endpoint !== null);
   const health = new HealthImplementation({ "": "NOT_SERVING", [ADMIN_SERVICE]: "NOT_SERVING" });
-  addHealth(health, server);
-  addReflection(new ReflectionService(describedFiles(adminPackage(), loadSync(healthProtoPath))), server);
+  const reflection = new ReflectionService(describedFiles(adminPackage(), loadSync(healthProtoPath)));
+  const servers: Server[] = [];
 
+  /** Gives the function that hands it a connection. */
+  function addServer(check: CheckCaller): (socket: Socket) => void {
+    const server = new GuardedServer(
+      { ...OPTIONS, interceptors: [authorizing(check)] },
+      {
+        onRequest: (remote) => front.identified(remote),
+        drop: (remote) => front.drop(remote),
+        onFault: (remote, thrown) =>
+          log.error(
+            { err: thrown, remote },
+            `a request from ${remote} could not be worked on: ${String(thrown)}`,
+          ),
+      },
+    );
+    server.addService(adminService(), calls.handlers);
+    addHealth(health, server);
+    addReflection(reflection, server);
+    servers.push(server);
+    const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+    return (socket) => injector.injectConnection(socket);
+  }
+
+  const serveRemote = addServer((remote, authorization, needed) =>
+    logins.check(
+      { port: "admin", address: remote.replace(/:\d+$/, ""), proof: front.proofOf(remote), authorization },
+      needed,
+    ),
+  );
   const port = await listenAt(front, address);
   log.info({ address, port }, "admin API listens");
+  // It has a server of its own: gRPC calls its clients "unknown", as it does those at the port that have just left.
+  const localListener =
+    local &&
+    (await listenLocally(
+      local.path,
+      addServer(() => ({ kind: "caller", name: local.name, role: "admin" })),
+    ).catch((error: Error) =>
+      log.warn(
+        { code: "admin_socket" },
+        `there is no local socket at ${local.path} (${error.message}): this witness can only be asked at ${address}`,
+      ),
+    ));
   let closing: Promise<void> | null = null;
 
   function setServing(healthy: boolean): void {
@@ -111,15 +149,16 @@ export async function startAdminServer(options: {
   async function shutDown(graceMs: number): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
     void front.stop();
+    localListener?.close();
     await new Promise<void>((resolve) => {
       timer = setTimeout(resolve, graceMs);
       // When it calls back says nothing: with Node 24 at once, and never while a client watches the health. So our own
       // calls decide, with a moment for their last bytes.
-      server.tryShutdown(() => {});
+      for (const server of servers) server.tryShutdown(() => {});
       void calls.drain().then(() => setTimeout(resolve, LAST_BYTES_MS));
     });
     clearTimeout(timer);
-    server.forceShutdown();
+    for (const server of servers) server.forceShutdown();
     await front.close();
   }
 

@@ -50,6 +50,7 @@ import {
   termCount,
   union,
 } from "../protobuf/codec.js";
+import { accessReport, tlsReport } from "./wire-access.js";
 import { memberReport, membersReport } from "./wire-members.js";
 import { planPreview } from "./wire-plan.js";
 
@@ -232,6 +233,7 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
   witnesses: list(witnessRecord),
   members: list(memberReport),
   groups: list(groupReport),
+  tls: optional(tlsReport),
   agents: list(
     message<AgentHeard>({
       agent: string,
@@ -273,6 +275,7 @@ const auditRecord = message<AuditRecord>({
       "member",
       "proposal",
       "abort",
+      "access",
     ],
     "AUDIT_KIND",
   ),
@@ -312,6 +315,7 @@ const answers: {
   status: only("status", statusReport),
   explain: only("explanation", explanation),
   members: only("report", membersReport),
+  access: only("report", accessReport),
   plan: only("preview", planPreview),
   accepted,
 };

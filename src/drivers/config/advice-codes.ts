@@ -9,6 +9,14 @@ export const ADVICE_CODES = {
   even_witnesses: "the last witness adds no safety",
   site_holds_majority: "the loss of one site stops every decision, just when one is needed",
   single_peer_address: "the other witnesses have only one path to this one",
+  no_tls: "whoever reaches a port of a witness can vote and move production: [switch TLS on](tls.md)",
+  tls_prefer: "connections without TLS are still accepted, so roles protect nothing",
+  expired_refused:
+    "when the certificates expire, or a clock is wrong, nothing fails over and sites with agents stop serving",
+  certificate_expires:
+    "with `--witness`, in `status` and in the log: a certificate expires within 30 days, or has expired; [renew it](security.md#renew-certificates)",
+  certificate_hosts:
+    "with `--witness`: the certificate lacks a host of this witness, so curl, grpcurl and Prometheus refuse it there",
   election_below_rtt: "the election timeout is short for the measured round trip",
   view_timeout_tight: "a few lost messages are enough for a healthy witness to lose its say",
   lease_below_election: "a site may stop serving for a moment when the leader is lost",

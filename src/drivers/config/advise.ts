@@ -16,6 +16,7 @@ import { majority } from "../../core/model/config.js";
 import { holderTimerMs, KERNEL_SLACK_MS, leaseTerms } from "../../core/model/lease.js";
 import { BODY_MAX } from "../limits/probes.js";
 import { slowLine } from "../probe/pattern.js";
+import { modeWarning } from "../tls/warnings.js";
 import type { Advice, Warn } from "./advice-codes.js";
 import { commandsOfGroup } from "./commands.js";
 import { isSecretName, type Path } from "./problem.js";
@@ -49,10 +50,24 @@ export function adviseConfig(config: ClusterConfig, measured: readonly MeasuredR
   };
   adviseWitnesses(config, warn);
   adviseTimings(config, measured, warn);
+  adviseTls(config, warn);
   adviseZones(config, warn);
   for (const group of config.groups) adviseGroup(config, group, warn);
   advisePatterns(config, warn);
   return advice;
+}
+
+function adviseTls(config: ClusterConfig, warn: Warn): void {
+  const open = modeWarning(config);
+  if (open !== null)
+    warn(open.code, config.tls === undefined ? ["witnesses"] : ["tls", "mode"], open.message, open.remedy);
+  if (config.tls?.expired === "refuse")
+    warn(
+      "expired_refused",
+      ["tls", "expired"],
+      "when the certificates expire, or a clock is wrong, nothing fails over and sites with agents stop serving",
+      "Leave it out unless your rules demand it.",
+    );
 }
 
 function adviseWitnesses(config: ClusterConfig, warn: Warn): void {

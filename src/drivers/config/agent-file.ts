@@ -8,6 +8,7 @@
 import { isIPv4, isIPv6 } from "node:net";
 import { z } from "zod";
 import { type SiteId, siteId, witnessId } from "../../core/base/ids.js";
+import type { TlsConfig } from "../../core/model/access.js";
 import type { ExecHook } from "../../core/model/config.js";
 import type { PeerAddress } from "../../core/witness/contract.js";
 import type { GroupResources, HostConfig, PortFence, RouteAnnouncement } from "../host/contract.js";
@@ -18,6 +19,7 @@ import { readDocument } from "./document.js";
 import { parseSection } from "./finding.js";
 import { type ConfigProblem, type ConfigUse, type Finding, inOrder, isError } from "./problem.js";
 import { readConfigText } from "./read-file.js";
+import { machineTlsSchema } from "./schema.js";
 import {
   command,
   duration,
@@ -40,6 +42,8 @@ export interface AgentConfig extends HostConfig {
   /** Where it keeps the highest epochs that it saw. */
   readonly dataDir: string;
   readonly witnesses: readonly PeerAddress[];
+  /** Absent: it uses TLS as soon as there are files in the usual directory. */
+  readonly tls?: Omit<TlsConfig, "metrics">;
 }
 
 export type AgentConfigResult =
@@ -143,6 +147,7 @@ const rootSchema = z.strictObject({
   data: filePath.optional(),
   witnesses: named("witness", oneOrMore(hostPort()), witnessName),
   watchdog: filePath.optional(),
+  tls: machineTlsSchema.optional(),
   groups: z.unknown(),
 });
 const groupsSchema = named("group", z.unknown());
@@ -189,6 +194,7 @@ export function parseAgentConfig(text: string, file: string, use: ConfigUse = "c
       site: siteId(root.site),
       dataDir: root.data ?? DATA_DIR,
       witnesses,
+      ...(root.tls === undefined ? {} : { tls: root.tls }),
       watchdog: root.watchdog ?? null,
       groups: groups.filter(isWritable).map(withoutZones),
       ...(problems.length === 0 ? {} : { warnings: problems }),

@@ -31,6 +31,7 @@ import {
   rootSchema,
   sitesSchema,
   timingsSchema,
+  tlsSchema,
   witnessesSchema,
 } from "./schema.js";
 
@@ -106,6 +107,7 @@ function readConfig(value: unknown, findings: Finding[]): ClusterConfig | null {
     findings,
   );
   const dns = raw["dns"] === undefined ? ("absent" as const) : readDns(raw["dns"], findings);
+  const tls = raw["tls"] === undefined ? null : parseSection(tlsSchema, raw["tls"], ["tls"], findings);
   // Where the profile cannot be read, any stands in for it: the configuration is refused anyway.
   const defaults = { profile: PROFILES[timings?.profile ?? "wan"], probes: probes ?? {} };
   const groups: GroupConfig[] = [];
@@ -136,6 +138,7 @@ function readConfig(value: unknown, findings: Finding[]): ClusterConfig | null {
     groups,
     timings: draft.timings,
     dns: dns === "absent" ? null : dns,
+    ...(tls === null ? {} : { tls }),
   };
 }
 

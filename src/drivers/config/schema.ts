@@ -6,6 +6,7 @@
  */
 import { z } from "zod";
 import { parseJsonPath } from "../probe/json-path.js";
+import { TLS_DIRECTORY } from "../tls/credentials.js";
 import { always, exactlyOne, named, oneOrMore, report, shortOr } from "./combine.js";
 import { isSecretName } from "./problem.js";
 import { routeSchema } from "./route-schema.js";
@@ -47,6 +48,7 @@ export const rootSchema = z.strictObject({
   timings: section,
   probes: section,
   dns: section,
+  tls: section,
   groups: section,
 });
 
@@ -61,6 +63,18 @@ export const witnessesSchema = named(
   }),
   witnessName,
 );
+
+/** The keys of `tls` that the file of an agent has too. */
+export const machineTlsSchema = z.strictObject({
+  mode: word(["require", "prefer"]).default("require"),
+  directory: filePath.default(TLS_DIRECTORY),
+  expired: word(["accept", "refuse"]).default("accept"),
+});
+
+export const tlsSchema = z.strictObject({
+  ...machineTlsSchema.shape,
+  metrics: word(["login", "open"]).default("login"),
+});
 
 export const sitesSchema = oneOrMore(siteName);
 

@@ -1,13 +1,15 @@
 /**
  * The front of a TCP port: it accepts connections, limits how many strangers there are, and hands each socket on to
  * the server that speaks its protocol (a plain `http` or `http2` server, or grpc-js's connection injector). The
- * rules are in admission.ts.
+ * rules are in admission.ts. Where the port has TLS, the handshake comes after the admission.
  *
  * What identifies a connection is known to the server behind, which says so with `identified`. A socket is not read
  * before it is admitted, so that a waiting one costs no memory here. Invariant: every socket that was accepted
  * is known here until it closes, so that `close` leaves none behind.
  */
 import { createServer, type Server, type Socket } from "node:net";
+import { type AcceptorOptions, TlsAcceptor } from "../tls/acceptor.js";
+import type { Proof } from "../tls/endpoint.js";
 import { Admission, type AdmissionOptions, type Connection, type Reason } from "./admission.js";
 import { type FrontLog, Refusals } from "./refusals.js";
 import { sourceOf } from "./source.js";
@@ -18,8 +20,10 @@ export interface FrontOptions extends AdmissionOptions {
   readonly log: FrontLog;
   /** Monotonic clock. Unit: ms. */
   readonly nowMs: () => number;
+  /** Absent: the port has no TLS. */
+  readonly tls?: AcceptorOptions | undefined;
   /** Speaks with a connection from now on. */
-  readonly serve: (socket: Socket) => void;
+  readonly serve: (socket: Socket, proof: Proof) => void;
 }
 
 /** How often connections that wait or are not identified are looked at. Unit: ms. */
@@ -30,7 +34,8 @@ const OWN_GAP_MS = 150;
 export class Front {
   private readonly options: FrontOptions;
   private readonly admission: Admission;
-  private readonly refusals: Refusals;
+  readonly refusals: Refusals;
+  private readonly acceptor: TlsAcceptor | null;
   private readonly servers: Server[] = [];
   private readonly connections = new Map<string, AcceptedConnection>();
   /** Runs while a connection waits or is not identified. */
@@ -41,6 +46,10 @@ export class Front {
     this.options = options;
     this.admission = new Admission(options);
     this.refusals = new Refusals(options.port, options.log, options.nowMs);
+    this.acceptor =
+      options.tls === undefined
+        ? null
+        : new TlsAcceptor(options.tls, (socket, proof) => this.serve(socket, proof));
   }
 
   /** Listens on one more address; resolves with its port. Rejects with what the operating system says. */
@@ -63,6 +72,11 @@ export class Front {
   identified(remote: string): void {
     const connection = this.connections.get(remote);
     if (connection !== undefined) this.admission.identified(connection, this.options.nowMs());
+  }
+
+  /** What the connection from that `address:port` has shown; null: there is none. */
+  proofOf(remote: string): Proof | null {
+    return this.connections.get(remote)?.proof ?? null;
   }
 
   /** Closes the connection from that `address:port`. */
@@ -97,8 +111,13 @@ export class Front {
     // It is gone already.
     if (remoteAddress === undefined) return void socket.destroy();
     const remote = `${remoteAddress}:${remotePort}`;
-    const connection = new AcceptedConnection(socket, sourceOf(remoteAddress), this.options.serve, (reason) =>
-      this.refusals.add(remoteAddress, connection.source, reason),
+    // One address and port can reach two addresses of ours at once; the second must not pass for the first.
+    if (this.acceptor !== null && this.connections.has(remote)) return void socket.destroy();
+    const connection = new AcceptedConnection(
+      socket,
+      sourceOf(remoteAddress),
+      () => (this.acceptor === null ? this.serve(socket, { kind: "plain" }) : this.acceptor.accept(socket)),
+      (reason) => this.refusals.add(remoteAddress, reason),
     );
     this.connections.set(remote, connection);
     socket.once("close", () => {
@@ -109,6 +128,16 @@ export class Front {
     if (this.timer !== null) return;
     this.sweptMs = this.options.nowMs();
     this.timer = setInterval(() => this.sweep(), SWEEP_MS).unref();
+  }
+
+  private serve(socket: Socket, proof: Proof): void {
+    const connection = this.connections.get(`${socket.remoteAddress}:${socket.remotePort}`);
+    if (connection === undefined || socket.destroyed) return void socket.destroy();
+    connection.socket = socket;
+    connection.proof = proof;
+    this.options.serve(socket, proof);
+    // node:http2 fetches what has been read already in its next tick; a socket that flows before that loses it.
+    process.nextTick(() => socket.resume());
   }
 
   private sweep(): void {
@@ -125,31 +154,28 @@ export class Front {
 }
 
 class AcceptedConnection implements Connection {
-  readonly socket: Socket;
+  /** After a handshake it is the TLS socket, which closes the one below it. */
+  socket: Socket;
+  proof: Proof | null = null;
   readonly source: string;
-  private readonly serve: (socket: Socket) => void;
+  private readonly tcp: Socket;
+  private readonly onAdmitted: () => void;
   private readonly onRefused: (reason: Reason) => void;
 
-  constructor(
-    socket: Socket,
-    source: string,
-    serve: (socket: Socket) => void,
-    onRefused: (reason: Reason) => void,
-  ) {
+  constructor(socket: Socket, source: string, onAdmitted: () => void, onRefused: (reason: Reason) => void) {
     this.socket = socket;
+    this.tcp = socket;
     this.source = source;
-    this.serve = serve;
+    this.onAdmitted = onAdmitted;
     this.onRefused = onRefused;
   }
 
   get bytes(): number {
-    return this.socket.bytesRead;
+    return this.tcp.bytesRead;
   }
 
   admit(): void {
-    if (this.socket.destroyed) return;
-    this.serve(this.socket);
-    this.socket.resume();
+    if (!this.socket.destroyed) this.onAdmitted();
   }
 
   close(reason: Reason): void {

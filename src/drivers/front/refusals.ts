@@ -3,6 +3,7 @@
  * whoever floods a port would otherwise fill the disk with our own log.
  */
 import type { Reason } from "./admission.js";
+import { sourceOf } from "./source.js";
 
 /** What the front needs of a log. */
 export interface FrontLog {
@@ -31,46 +32,71 @@ const CLIENTS: Readonly<Record<string, string>> = {
 /** By port: connections that were closed since this process began. */
 export const refusedConnections = new Map<string, number>();
 
-export class Refusals {
-  private readonly port: string;
+/** Logs one line a minute for each source, and for few sources. */
+export class SourceLog {
   private readonly log: FrontLog;
   private readonly nowMs: () => number;
-  /** Connections by source, of those named in this minute. */
-  private named = new Map<string, number>();
-  private others = 0;
+  private readonly tellRest: (count: number) => void;
+  private readonly named = new Set<string>();
+  private untold = 0;
   private sinceMs = Number.NEGATIVE_INFINITY;
+
+  /** `tellRest` hears how many lines of the last minute were left out. */
+  constructor(log: FrontLog, nowMs: () => number, tellRest: (count: number) => void) {
+    this.log = log;
+    this.nowMs = nowMs;
+    this.tellRest = tellRest;
+  }
+
+  /** `address`: the IP address that the line is about. */
+  tell(address: string, level: keyof FrontLog, fields: object, message: string): void {
+    const nowMs = this.nowMs();
+    if (nowMs - this.sinceMs >= QUIET_MS) {
+      if (this.untold > 0) this.tellRest(this.untold);
+      this.named.clear();
+      this.untold = 0;
+      this.sinceMs = nowMs;
+    }
+    const source = sourceOf(address);
+    if (this.named.has(source) || this.named.size >= NAMED_MAX) this.untold += 1;
+    else {
+      this.named.add(source);
+      this.log[level](fields, message);
+    }
+  }
+}
+
+export class Refusals {
+  private readonly port: string;
+  private readonly log: SourceLog;
 
   constructor(port: string, log: FrontLog, nowMs: () => number) {
     this.port = port;
-    this.log = log;
-    this.nowMs = nowMs;
+    this.log = new SourceLog(log, nowMs, (connections) =>
+      log.warn(
+        { code: "stranger", port, connections },
+        `${connections} more connections to the ${port} port were closed since the last such message`,
+      ),
+    );
   }
 
-  add(remote: string, source: string, reason: Reason): void {
-    refusedConnections.set(this.port, (refusedConnections.get(this.port) ?? 0) + 1);
-    const nowMs = this.nowMs();
-    if (nowMs - this.sinceMs >= QUIET_MS) this.tellRest(nowMs);
-    const before = this.named.get(source);
-    if (before === undefined && this.named.size >= NAMED_MAX) this.others += 1;
-    else this.named.set(source, (before ?? 0) + 1);
-    if (before !== undefined || this.others > 0) return;
+  /** The front's own rules closed a connection from that IP address. */
+  add(remote: string, reason: Reason): void {
+    const who = CLIENTS[this.port] ?? "few need this port";
+    this.tell(remote, "stranger", reason, `${WORDS[reason]}; ${who}: block all others in your firewall`);
+  }
+
+  /** Counts and logs a connection that was closed for any reason. */
+  tell(remote: string, code: string, reason: string, why: string): void {
     const { port } = this;
-    const who = CLIENTS[port] ?? "few need this port";
-    const message = `a connection from ${remote} to the ${port} port was closed: ${WORDS[reason]}; ${who}: block all others in your firewall`;
+    refusedConnections.set(port, (refusedConnections.get(port) ?? 0) + 1);
     // An idle connection of an honest client ends like this too.
-    this.log[reason === "silent" ? "info" : "warn"]({ code: "stranger", port, remote, reason }, message);
-  }
-
-  /** A new minute begins: what was not told of the last one is told in one line. */
-  private tellRest(nowMs: number): void {
-    const rest = [...this.named.values()].reduce((sum, count) => sum + count - 1, this.others);
-    if (rest > 0)
-      this.log.warn(
-        { code: "stranger", port: this.port, connections: rest },
-        `${rest} more connections to the ${this.port} port were closed since the last such message`,
-      );
-    this.named = new Map();
-    this.others = 0;
-    this.sinceMs = nowMs;
+    const level = reason === "silent" ? "info" : "warn";
+    this.log.tell(
+      remote,
+      level,
+      { code, port, remote, reason },
+      `a connection from ${remote} to the ${port} port was closed: ${why}`,
+    );
   }
 }

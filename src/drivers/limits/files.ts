@@ -29,3 +29,6 @@ export const JUDGE_ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 export const SCENARIO_BYTES_MAX = 16 * 1024 * 1024;
 /** A file with a secret: it holds one line, and more is another file. Unit: bytes. */
 export const SECRET_FILE_BYTES_MAX = 4096;
+
+/** A file with a key, certificates or a token; a certificate has less than 2 KiB. Unit: bytes. */
+export const TLS_FILE_BYTES_MAX = 64 * 1024;

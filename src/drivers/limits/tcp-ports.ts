@@ -103,3 +103,6 @@ export const QUESTIONS_MAX = 8;
 
 /** The longest that a unary call is worked on, whatever deadline its client set. Unit: ms. */
 export const CALL_TIMEOUT_MS = 60_000;
+
+/** Addresses of callers without a login that `tls check` can name; a team and its monitoring have a few dozen. */
+export const UNPROVEN_CALLERS_MAX = 100;

@@ -3,11 +3,17 @@
  *
  * healthz says that the process lives and answers: who restarts it for more than that makes an outage longer. readyz
  * says whether this witness can do its part now, and if not, why, one line a reason. Both are text that a person can
- * read with curl. There is no login and nothing to change here: give it an address that only your own network reaches.
+ * read with curl. They need no login, and /metrics needs that of a viewer where the cluster has TLS.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Histogram } from "../../core/base/histogram.js";
-import type { AdminRequest, AdminResponse, ExerciseRequest, StatusReport } from "../../core/model/admin.js";
+import type {
+  AdminRequest,
+  AdminResponse,
+  ExerciseRequest,
+  Refusal,
+  StatusReport,
+} from "../../core/model/admin.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import type { StepKey, StepOutcome } from "../../core/model/state.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
@@ -15,6 +21,7 @@ import { Front } from "../front/front.js";
 import type { FrontLog } from "../front/refusals.js";
 import { FIRST_REQUEST_MS, METRICS_CONNECTIONS_MAX } from "../limits/tcp-ports.js";
 import type { DnsServerStats } from "../name-server/server.js";
+import type { Logins } from "../tls/logins.js";
 import { metricsText, Tally } from "./text.js";
 import { throttled } from "./throttle.js";
 import { type DiskFigures, type Figures, type PeerFigures, witnessFamilies } from "./witness.js";
@@ -64,6 +71,10 @@ export interface MetricsOptions {
   readonly tallies: Tallies;
   /** Tells of connections that were refused; absent: nobody hears of them. */
   readonly log?: FrontLog;
+  /** Absent: there is no TLS. */
+  readonly logins?: Logins;
+  /** True: /metrics needs no login, although there is TLS. */
+  readonly isOpen?: boolean;
 }
 
 /** A running metrics server. */
@@ -77,7 +88,17 @@ const PATIENCE_MS = 2000;
 
 /** Starts to listen; throws an error with a code of `METRICS_CODES`. */
 export async function startMetricsServer(options: MetricsOptions): Promise<MetricsServer> {
+  const { logins, isOpen = false } = options;
+  const files = logins?.endpoint?.files;
   const ask: Questions = {
+    refusalOf: ({ socket: { remoteAddress: address = "", remotePort }, headers: { authorization = "" } }) => {
+      if (logins === undefined || isOpen) return null;
+      const found = logins.check(
+        { port: "metrics", address, proof: front.proofOf(`${address}:${remotePort}`), authorization },
+        "viewer",
+      );
+      return found.kind === "refused" ? found : null;
+    },
     status: throttled(() => statusOf(options)),
     metrics: throttled(async () => {
       const status = await statusOf(options);
@@ -100,6 +121,7 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
     remembers: false,
     log: options.log ?? { info: () => {}, warn: () => {} },
     nowMs: () => performance.now(),
+    tls: files && { files, protocol: "http/1.1", minVersion: "TLSv1.2" },
     serve: (socket) => void server.emit("connection", socket),
   });
   const { host, port: wanted } = options;
@@ -115,6 +137,8 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
 
 /** What can be asked here, at a pace that the witness can afford. */
 interface Questions {
+  /** Why the request may not have the metrics; null: it may. */
+  readonly refusalOf: (request: IncomingMessage) => Refusal | null;
   /** The status, or in one line why there is none. */
   readonly status: () => Promise<StatusReport | string>;
   readonly metrics: () => Promise<{ readonly code: number; readonly text: string }>;
@@ -130,6 +154,11 @@ async function answer(ask: Questions, request: IncomingMessage, response: Server
     const status = await ask.status();
     const reasons = typeof status === "string" ? [status] : whyNotReady(status);
     return end(response, reasons.length === 0 ? 200 : 503, `${reasons.join("\n") || "ok"}\n`);
+  }
+  const refusal = ask.refusalOf(request);
+  if (refusal !== null) {
+    response.setHeader("www-authenticate", "Bearer");
+    return end(response, refusal.code === "not_allowed" ? 403 : 401, `${refusal.code}: ${refusal.message}\n`);
   }
   const { code, text } = await ask.metrics();
   if (code === 200) response.setHeader("content-type", "text/plain; version=0.0.4; charset=utf-8");
@@ -175,7 +204,7 @@ function whyNotReady({ raft, configVersion }: StatusReport): string[] {
 }
 
 function figuresOf(
-  { version, peers, disk, dns, lateness, tallies }: MetricsOptions,
+  { version, peers, disk, dns, lateness, tallies, logins }: MetricsOptions,
   status: StatusReport,
 ): Figures {
   const { user, system } = process.cpuUsage();
@@ -188,6 +217,7 @@ function figuresOf(
     dns: dns(),
     lateness,
     tallies,
+    refusedLogins: logins?.refused.samples ?? [],
     process: {
       cpuSeconds: (user + system) / 1e6,
       residentBytes: rss,

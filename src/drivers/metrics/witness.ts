@@ -45,6 +45,8 @@ export interface Figures {
   /** By how much the ticks of this process came late. Unit: seconds. */
   readonly lateness: Histogram;
   readonly tallies: Readonly<Record<"probes" | "outcomes" | "requests" | "warnings" | "roles", Tally>>;
+  /** By port and code. */
+  readonly refusedLogins?: readonly Sample[];
   readonly process: {
     readonly cpuSeconds: number;
     readonly residentBytes: number;
@@ -67,6 +69,7 @@ export function witnessFamilies(figures: Figures): Family[] {
     ...groupFamilies(figures.status),
     ...detectionFamilies(figures),
     ...workFamilies(figures),
+    ...tlsFamilies(figures),
     ...processFamilies(figures),
   ];
 }
@@ -283,6 +286,36 @@ function workFamilies({ tallies }: Figures): Family[] {
       "warnings_total",
       "Warnings in this witness's log, by code (docs/errors.md).",
       tallies.warnings.samples,
+    ),
+  ];
+}
+
+function tlsFamilies({ status: { tls }, refusedLogins = [] }: Figures): Family[] {
+  if (tls === undefined) return [];
+  const expiries = tls.certificates.map(({ name, expiresWallMs }) => ({
+    labels: { identity: name },
+    value: expiresWallMs / 1000,
+  }));
+  return [
+    gauge(
+      "tls_mode",
+      "1 for the mode of this witness; only require keeps strangers out.",
+      oneOf(["off", "prefer", "require"], tls.mode, "mode"),
+    ),
+    gauge(
+      "tls_files_problem",
+      "1 while something is wrong with its key or certificate files; `pointsman status` says what.",
+      tls.warnings.some(({ code }) => code === "tls_files"),
+    ),
+    gauge(
+      "certificate_expiry_timestamp_seconds",
+      "When the certificate of this witness, or of a connected witness or agent, expires; since 1970.",
+      expiries,
+    ),
+    counter(
+      "logins_refused_total",
+      "Requests that were refused for their certificate, token or role.",
+      refusedLogins,
     ),
   ];
 }

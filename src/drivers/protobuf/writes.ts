@@ -3,19 +3,29 @@
  * follower passes it on to the leader. How strictly a single field is read differs, and is for the caller to say.
  */
 import { siteId, witnessId } from "../../core/base/ids.js";
+import type { Token } from "../../core/model/access.js";
 import type { WriteRequest } from "../../core/model/admin.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
-import { branded, type Codec, choice, flag, nullable, type Table } from "./codec.js";
+import { branded, type Codec, choice, counted, flag, nullable, type Table } from "./codec.js";
 
 /** Why a write is refused. */
 export const refusalCode: Codec<RefusalCode> = choice(
   Object.fromEntries(Object.keys(REFUSAL_CODES).map((code) => [code, code])) as Record<RefusalCode, string>,
 );
 
+/** Up to the year 9999, so that it can be shown as a date. */
+const wallMs = counted((value) => value, Date.UTC(9999, 0));
+
+/** What a token may do. */
+export const tokenRole: Codec<Token["role"]> = choice({ viewer: "viewer", operator: "operator" });
+
 /** How the fields are written and read that came from people. */
 export interface WriteFields {
   /** Of a group, site or witness. */
   readonly name: Codec<string>;
+  /** Of a token, or `KIND/NAME` of a certificate. */
+  readonly accessName: Codec<string>;
+  readonly sha256: Codec<string>;
   readonly by: Codec<string>;
   /** May be empty. */
   readonly reason: Codec<string>;
@@ -46,6 +56,8 @@ export function writeTables(fields: WriteFields): WriteTables {
     reject: { group, by, reason: requiredReason },
     abort: { group, by, reason },
     transfer: { to: witness },
+    access_grant: { name: fields.name, role: tokenRole, sha256: fields.sha256, expiresWallMs: wallMs, by },
+    access_revoke: { name: fields.accessName, untilWallMs: wallMs, by },
     member_add: {
       witness,
       site: nullable(site),

@@ -8,6 +8,7 @@
  * stream does not take it, the newest waits. Invariant: what is kept is bounded by the agents that the document names.
  */
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
+import type { TlsRefusal } from "../tls/endpoint.js";
 import { REFUSAL_REASONS, type RefusalReason } from "./errors.js";
 import { LatenessGauge } from "./freshness.js";
 import { type ByteStream, GRPC_STATUS, type StreamStatus } from "./grpc/server.js";
@@ -26,11 +27,15 @@ export interface AgentInboundOptions {
   /** A report that was longer on its way is dropped. Unit: ms. */
   readonly staleMs: number;
   readonly streamsPerAgent: number;
+  /** What agents are told in the answer to their hello. */
+  readonly tlsRequired: boolean;
   readonly nowMs: () => number;
   readonly quiet: RateLimitedLog;
   /** The site at which the document has that agent; null: it names none. */
   readonly siteOf: (agent: string) => string | null;
   readonly onReport: (report: AgentReport) => void;
+  /** Why the connection with that remote address may not speak for `name` (`KIND/NAME`); null: it may. */
+  readonly authorize: (remote: string, name: string) => TlsRefusal | null;
   /** The TCP connection with that remote address carries an agent, and has just brought a frame. */
   readonly onAlive: (remote: string) => void;
 }
@@ -183,8 +188,9 @@ class InboundAgentStream {
     else if (frame.value.body.kind === "report") this.onReport(frame.value.body.report, latenessMs, nowMs);
     if (this.ended) return;
     this.inbound.options.onAlive(this.remote);
+    const told = this.frames === 1 ? { tlsRequired: this.inbound.options.tlsRequired } : {};
     if (!this.stream.isFull)
-      this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null }));
+      this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, ...told }));
   }
 
   private onHello({ body }: AgentFrame): void {
@@ -192,7 +198,9 @@ class InboundAgentStream {
       this.refuse("bad_hello", "the first frame is no hello");
       return;
     }
-    const refusal = this.inbound.judge(body.hello);
+    const refusal =
+      this.inbound.options.authorize(this.remote, `agent/${body.hello.agent}`) ??
+      this.inbound.judge(body.hello);
     if (refusal !== null) {
       this.refuse(refusal.reason, refusal.what);
       return;

@@ -13,6 +13,9 @@ import type { PeerAddress } from "../../core/witness/contract.js";
 import { FRAME_BYTES_MAX } from "../limits/peers.js";
 import { CachedLookup, PEER_NAMES } from "../net/cached-lookup.js";
 import { formatHostPort, type HostPort } from "../net/host-port.js";
+import { TlsDialer } from "../tls/dialer.js";
+import type { TlsEndpoint } from "../tls/endpoint.js";
+import type { TlsPins } from "../tls/pins.js";
 import { parseAddress } from "./address.js";
 import { ConnectionPool } from "./connection-pool.js";
 import { refusalReason } from "./errors.js";
@@ -40,8 +43,10 @@ export interface AgentTransportOptions {
   readonly log: TransportLog;
   /** Monotonic clock. Unit: ms. */
   readonly nowMs?: () => number;
-  /** Wraps an outgoing socket, for TLS; absent: plain TCP. */
-  readonly secure?: NonNullable<ConnectionOptions["secure"]>;
+  /** Absent: plain TCP. */
+  readonly tls?: TlsEndpoint;
+  /** Absent: what witnesses say about requiring TLS is not kept. */
+  readonly pins?: TlsPins;
 }
 
 /** What the agent knows of its way to one witness. */
@@ -127,22 +132,25 @@ class WitnessLink {
     this.witness = witness;
     this.options = options;
     this.openedMs = options.nowMs();
-    const { cluster, agent, site, incarnation, nowMs, lookup } = options;
+    const { cluster, agent, site, incarnation, nowMs, lookup, tls, pins } = options;
     const hello = { protocol: AGENT_PROTOCOL, cluster, agent, site, to: witness, incarnation };
     this.pool = new ConnectionPool(
       {
         method: {
           path: AGENT_STREAM_PATH,
           answerBytes: FRAME_BYTES_MAX,
-          readAnswer: (bytes) => {
+          readAnswer: (bytes, isTls) => {
             const answer = decodeWitnessFrame(bytes);
-            if (answer.kind === "ok" && answer.value.reply !== null) this.onReply(answer.value.reply);
+            if (answer.kind !== "ok") return answer;
+            const { reply, tlsRequired } = answer.value;
+            if (isTls && tlsRequired !== undefined) pins?.set(witness, tlsRequired);
+            if (reply !== null) this.onReply(reply);
             return answer;
           },
         },
         hello: () => encodeAgentFrame({ sentMs: nowMs(), body: { kind: "hello", hello } }),
         lookup,
-        secure: options.secure ?? null,
+        secure: tls === undefined ? null : new TlsDialer(tls, witness, () => pins?.has(witness) ?? false),
         timing: transportTiming(BEAT_MS),
         nowMs,
         ping: (atMs) => encodeAgentFrame({ sentMs: atMs, body: { kind: "ping" } }),
@@ -222,7 +230,7 @@ class WitnessLink {
       );
       return;
     }
-    if (end.kind === "lost") this.trouble = `${address}: ${end.reason}`;
+    if (end.kind !== "spared") this.trouble = `${address}: ${end.reason}`;
     log.debug({ peer: witness, address }, `connection ended: ${end.reason}`);
   }
 

@@ -68,6 +68,11 @@ export const REFUSAL_REASONS = {
   newer_protocol:
     "the other side runs a newer release that this witness does not understand; upgrade this witness",
   older_protocol: "the other side runs a release that is too old; upgrade it",
+  tls_required:
+    "TLS is required here; copy the certificates to the side that lacks them, and give a witness the key `tls`",
+  wrong_certificate:
+    "copy the right folder from `pointsman tls init` to that machine, or renew an expired certificate",
+  revoked: "make a new certificate with `pointsman tls renew`, and copy it to that machine",
   bad_hello: "what connected is neither a witness nor an agent",
   malformed: "a message could not be read; the releases differ, or the other side is broken",
   too_many_streams: "one witness or agent has too many connections open; the oldest is closed",

@@ -9,6 +9,7 @@
  * that a message speaks for its sender. Invariant: a message is handed over only while its sender is a peer.
  */
 import type { WitnessId } from "../../core/base/ids.js";
+import type { TlsRefusal } from "../tls/endpoint.js";
 import { REFUSAL_REASONS, type RefusalReason } from "./errors.js";
 import { LatenessGauge, SeenWindow } from "./freshness.js";
 import { type ByteStream, GRPC_STATUS, type StreamStatus } from "./grpc/server.js";
@@ -44,6 +45,8 @@ export interface InboundOptions {
   readonly nowMs: () => number;
   readonly quiet: RateLimitedLog;
   readonly onArrival: (origin: Origin, body: ArrivedBody, seq: number) => void;
+  /** Why the connection with that remote address may not speak for `name` (`KIND/NAME`); null: it may. */
+  readonly authorize: (remote: string, name: string) => TlsRefusal | null;
   /** The TCP connection with that remote address carries a peer, and has just brought a frame. */
   readonly onAlive: (remote: string) => void;
 }
@@ -214,8 +217,8 @@ class InboundStream {
   }
 
   private onHello(hello: Hello, frame: Frame): void {
-    const { streamsPerPeer, onAlive } = this.inbound.options;
-    const verdict = this.inbound.judge(hello);
+    const { streamsPerPeer, onAlive, authorize } = this.inbound.options;
+    const verdict = authorize(this.remote, `witness/${hello.from}`) ?? this.inbound.judge(hello);
     if (!(verdict instanceof Sender)) {
       this.refuse(verdict.reason, verdict.what);
       return;

@@ -2,14 +2,15 @@
  * The peer port: its front (front/front.ts) lets connections in, a gRPC server (grpc/server.ts) speaks with them.
  *
  * A connection counts from the first hello that is taken. Invariants: whoever says none is let go after `helloMs`; a
- * peer's connection that brings nothing for `idleMs` is closed.
+ * peer's connection that brings nothing for `idleMs` is closed, and so is one whose certificate no longer counts.
  */
 import { isIP, type LookupFunction, type Socket } from "node:net";
 import { Front } from "../front/front.js";
 import { PEER_CONNECTIONS_MAX } from "../limits/tcp-ports.js";
 import { formatHostPort, type HostPort } from "../net/host-port.js";
-import { listenError } from "./errors.js";
-import { GrpcServer, type GrpcServerOptions } from "./grpc/server.js";
+import { type Proof, refusalOfMachine, type TlsEndpoint, type TlsRefusal } from "../tls/endpoint.js";
+import { listenError, REFUSAL_REASONS } from "./errors.js";
+import { GrpcServer, type GrpcServerOptions, turnAway } from "./grpc/server.js";
 import type { TransportLog } from "./log.js";
 import type { TransportTiming } from "./timing.js";
 
@@ -18,16 +19,25 @@ const STREAMS_PER_CONNECTION = 4;
 /** The names of witnesses are looked up anew so often. Unit: ms. */
 const LOOKUP_MS = 10_000;
 
+/** A witness or an agent that is connected. */
+export interface ConnectedMachine {
+  /** `KIND/NAME`. */
+  readonly name: string;
+  readonly proof: Proof;
+}
+
 interface Incoming {
   readonly socket: Socket;
+  readonly proof: Proof;
+  /** The `KIND/NAME` that it may speak for; null before its hello. */
+  name: string | null;
   /** Null until a hello that is taken came over it. */
   lastFrameMs: number | null;
 }
 
 export interface ListenerOptions {
-  readonly addresses: readonly HostPort[];
   /** Absent: plain TCP. */
-  readonly tls?: GrpcServerOptions["tls"];
+  readonly tls?: TlsEndpoint | undefined;
   readonly frameBytes: number;
   readonly timing: TransportTiming;
   readonly nowMs: () => number;
@@ -47,11 +57,10 @@ export class Listener {
   private hosts: Map<string, readonly string[]> = new Map();
   private lookedUpMs = Number.NEGATIVE_INFINITY;
 
-  private constructor(options: ListenerOptions) {
+  constructor(options: ListenerOptions) {
     this.options = options;
     const { tls, frameBytes, methods, log, nowMs, timing } = options;
     const grpc = new GrpcServer({
-      tls,
       methods,
       messageBytes: frameBytes,
       streamsPerConnection: STREAMS_PER_CONNECTION,
@@ -68,9 +77,12 @@ export class Listener {
       remembers: true,
       log,
       nowMs,
-      serve: (socket) => {
+      tls: tls && { files: tls.files, protocol: "h2", minVersion: "TLSv1.3" },
+      serve: (socket, proof) => {
+        const refusal = this.refusalOf(proof, proof.kind === "verified" ? proof.identity.name : "");
+        if (refusal !== null) return turnAway(socket, this.logRefusal(socket, refusal));
         const remote = `${socket.remoteAddress}:${socket.remotePort}`;
-        this.incoming.set(remote, { socket, lastFrameMs: null });
+        this.incoming.set(remote, { socket, proof, name: null, lastFrameMs: null });
         socket.once("close", () => {
           if (this.incoming.get(remote)?.socket === socket) this.incoming.delete(remote);
         });
@@ -80,17 +92,15 @@ export class Listener {
   }
 
   /** Listens on every address or on none. Throws `TransportError`. */
-  static async open(options: ListenerOptions): Promise<Listener> {
-    const listener = new Listener(options);
-    for (const address of options.addresses) {
+  async open(addresses: readonly HostPort[]): Promise<void> {
+    for (const address of addresses) {
       try {
-        listener.listening.push(await listener.front.listen(address));
+        this.listening.push(await this.front.listen(address));
       } catch (error) {
-        await listener.close();
+        await this.close();
         throw listenError(formatHostPort(address), error);
       }
     }
-    return listener;
   }
 
   /** The ports that are listened on, in the order of the addresses. */
@@ -106,11 +116,29 @@ export class Listener {
     incoming.lastFrameMs = this.options.nowMs();
   }
 
-  /** Closes what went silent, and looks where the witnesses are. */
+  /** Why the connection from that remote address may not speak for `name` (`KIND/NAME`); null: it may. */
+  authorize(remote: string, name: string): TlsRefusal | null {
+    const incoming = this.incoming.get(remote);
+    const refusal = this.refusalOf(incoming?.proof ?? { kind: "anonymous" }, name);
+    if (refusal === null && incoming !== undefined) incoming.name = name;
+    return refusal;
+  }
+
+  /** One for each connection whose hello was accepted. */
+  get machines(): ConnectedMachine[] {
+    return [...this.incoming.values()].flatMap(({ name, proof, lastFrameMs }) =>
+      name === null || lastFrameMs === null ? [] : [{ name, proof }],
+    );
+  }
+
+  /** Closes what went silent or was revoked, and looks where the witnesses are. */
   sweep(nowMs: number): void {
     const { idleMs } = this.options.timing;
-    for (const { socket, lastFrameMs } of this.incoming.values())
-      if (lastFrameMs !== null && nowMs - lastFrameMs > idleMs) socket.destroy();
+    for (const { socket, proof, name, lastFrameMs } of this.incoming.values()) {
+      const refusal = name === null ? null : this.refusalOf(proof, name);
+      if (refusal !== null) this.logRefusal(socket, refusal);
+      if (refusal !== null || (lastFrameMs !== null && nowMs - lastFrameMs > idleMs)) socket.destroy();
+    }
     if (nowMs - this.lookedUpMs > LOOKUP_MS) this.lookUp(nowMs);
   }
 
@@ -122,6 +150,18 @@ export class Listener {
 
   close(): Promise<void> {
     return this.front.close();
+  }
+
+  private refusalOf(proof: Proof, name: string): TlsRefusal | null {
+    const { tls } = this.options;
+    return tls === undefined ? null : refusalOfMachine(tls, proof, name);
+  }
+
+  /** Gives the words for the other side. */
+  private logRefusal(socket: Socket, { reason, what }: TlsRefusal): string {
+    const why = `${what}; ${REFUSAL_REASONS[reason]}`;
+    this.front.refusals.tell(socket.remoteAddress ?? "", reason, reason, why);
+    return `${reason}: ${why}`;
   }
 
   private lookUp(nowMs: number): void {

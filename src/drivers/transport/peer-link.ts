@@ -373,7 +373,7 @@ export class PeerLink {
       this.tellRefused(address, reason, end.details);
       return;
     }
-    if (end.kind === "lost") this.lastTrouble = `${address}: ${end.reason}`;
+    if (end.kind !== "spared") this.lastTrouble = `${address}: ${end.reason}`;
     this.options.log.debug({ peer: this.peer, address }, `connection ended: ${end.reason}`);
   }
 

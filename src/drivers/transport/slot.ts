@@ -44,7 +44,8 @@ export class Slot {
   private readonly patient: boolean;
   private active: Line | null = null;
   private candidate: Line | null = null;
-  private candidateDeadlineMs = 0;
+  /** How long a stage of the candidate's dial may take. Unit: ms. */
+  private candidateMs = 0;
   /** Dials in a row that brought no acknowledgement. */
   private failures = 0;
   private notBeforeMs = 0;
@@ -67,7 +68,8 @@ export class Slot {
 
   /** Looks after the connections. */
   sweep(nowMs: number): void {
-    if (this.isHealthy(nowMs)) {
+    this.active?.connection.checkPeer();
+    if (this.isHealthy(nowMs) && this.active?.connection.isOutdated !== true) {
       // The stalled one woke up first: the dial is not needed any more.
       this.candidate?.connection.close("not needed any more", "spared");
       this.failures = 0;
@@ -80,10 +82,10 @@ export class Slot {
     ) {
       active.connection.close("no acknowledgement for long");
     }
-    if (this.candidate !== null && nowMs > this.candidateDeadlineMs) {
+    if (this.candidate !== null && nowMs > this.candidate.connection.stageMs + this.candidateMs) {
       this.candidate.connection.close("no acknowledgement in time");
     }
-    if (this.candidate === null && nowMs >= this.notBeforeMs && this.host.mayDial(nowMs)) this.dial(nowMs);
+    if (this.candidate === null && nowMs >= this.notBeforeMs && this.host.mayDial(nowMs)) this.dial();
   }
 
   /** The peer has that address no longer: what goes there ends, and the next dial need not wait. */
@@ -101,14 +103,14 @@ export class Slot {
     this.active?.connection.close(reason, "spared");
   }
 
-  private dial(nowMs: number): void {
+  private dial(): void {
     const { timing } = this.host;
     const path = this.host.pickPath(this.failures);
     if (path === null) return;
     const isPatient = this.patient && this.failures % 4 === 3;
     // TCP's handshake and the hello with its acknowledgement are two round trips.
     const expectedMs = 3 * (path.roundTrips.floorMs ?? 0);
-    this.candidateDeadlineMs = nowMs + expectedMs + (isPatient ? timing.patientDialMs : timing.dialMs);
+    this.candidateMs = expectedMs + (isPatient ? timing.patientDialMs : timing.dialMs);
     const line: Line = {
       path,
       connection: this.host.open(
@@ -138,7 +140,9 @@ export class Slot {
       const pauseMs = clamp(redialMinMs * 2 ** Math.min(this.failures - 1, 10), redialMinMs, redialMaxMs);
       // Counted from the dial: one that took its whole deadline is followed at once.
       this.notBeforeMs = line.connection.dialledAtMs + pauseMs;
-      if (end.kind === "refused") this.notBeforeMs = nowMs + refusedRedialMs;
+      const isRefused = end.kind === "refused" || end.kind === "distrusted";
+      // With other credentials the next dial may succeed at once.
+      if (isRefused && !line.connection.isOutdated) this.notBeforeMs = nowMs + refusedRedialMs;
     } else if (line === this.active) {
       this.active = null;
       if (end.kind === "refused") this.notBeforeMs = nowMs + this.host.timing.redialMaxMs;

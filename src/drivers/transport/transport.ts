@@ -11,7 +11,7 @@
  * A MsgSnap is as large as the whole state. It is sent in chunks, continues after a broken connection, and arrives
  * whole or not at all; `onSnapshotSent` tells which.
  */
-import type { SecureServerOptions } from "node:http2";
+
 import { performance } from "node:perf_hooks";
 import type { LogIndex, WitnessId } from "../../core/base/ids.js";
 import { isCount } from "../../core/base/ids.js";
@@ -22,12 +22,13 @@ import { CHUNK_BYTES_MAX, FRAME_BYTES_MAX, SNAPSHOT_BYTES_MAX } from "../limits/
 import { CachedLookup, PEER_NAMES } from "../net/cached-lookup.js";
 import { formatHostPort, type HostPort } from "../net/host-port.js";
 import { everyBeat } from "../runtime/beat.js";
+import { TlsDialer } from "../tls/dialer.js";
+import type { TlsEndpoint } from "../tls/endpoint.js";
 import { parseAddress } from "./address.js";
 import { AgentInbound } from "./agent-inbound.js";
 import { type RefusalReason, TransportError } from "./errors.js";
-import type { ConnectionOptions } from "./grpc/connection.js";
 import { type ArrivedBody, Inbound } from "./inbound.js";
-import { Listener } from "./listener.js";
+import { type ConnectedMachine, Listener } from "./listener.js";
 import { RateLimitedLog, type TransportLog } from "./log.js";
 import { PeerLink } from "./peer-link.js";
 import { IncomingSnapshots, type Origin } from "./snapshot-in.js";
@@ -77,8 +78,8 @@ export interface TransportOptions {
   };
   readonly log: TransportLog;
   readonly limits?: Partial<TransportLimits>;
-  /** TLS between witnesses; absent: plain TCP. */
-  readonly security?: TransportSecurity;
+  /** Absent: plain TCP. */
+  readonly tls?: TlsEndpoint | undefined;
 }
 
 export interface TransportLimits {
@@ -96,12 +97,6 @@ export interface TransportLimits {
   readonly snapshotBytes: number;
   /** What is here of a snapshot that brings nothing for so long is dropped. */
   readonly snapshotAgeMs: number;
-}
-
-/** The place for TLS: keys and rules of the server, and what wraps an outgoing socket. */
-export interface TransportSecurity {
-  readonly server: SecureServerOptions;
-  readonly client: NonNullable<ConnectionOptions["secure"]>;
 }
 
 /** What is known of one peer, for status, metrics and people. Counters grow only. */
@@ -170,6 +165,8 @@ export interface Transport {
   snapshots(): readonly OutgoingSnapshotProgress[];
   /** Streams refused before their sender was known, by reason. */
   strangers(): Readonly<Partial<Record<RefusalReason, number>>>;
+  /** The witnesses and agents that are connected to this one, once for each connection. */
+  machines(): readonly ConnectedMachine[];
   /** Ports listened on, in the order of `listen`. */
   readonly ports: readonly number[];
   /** Ends every connection and stops listening. */
@@ -217,7 +214,7 @@ class GrpcTransport implements Transport {
   /** Where the numbers of a removed peer's messages ended: should it come back, it still remembers them. */
   private readonly nextSeqs = new Map<WitnessId, number>();
   private transfers = 0;
-  private listener: Listener | null = null;
+  private readonly listener: Listener;
   /** Between two listening addresses a peer may already speak: the caller is not ready before `open` returns. */
   private phase: "opening" | "open" | "closed" = "opening";
   private stopSweeping: (() => void) | null = null;
@@ -240,7 +237,8 @@ class GrpcTransport implements Transport {
       staleMs: this.limits.staleMs,
       nowMs: this.nowMs,
       quiet: this.quiet,
-      onAlive: (remote: string) => this.listener?.onAlive(remote),
+      authorize: (remote: string, name: string) => this.listener.authorize(remote, name),
+      onAlive: (remote: string) => this.listener.onAlive(remote),
     };
     this.inbound = new Inbound({
       ...common,
@@ -251,10 +249,23 @@ class GrpcTransport implements Transport {
     });
     this.agentInbound = new AgentInbound({
       ...common,
+      tlsRequired: options.tls?.mode === "require",
       streamsPerAgent: this.limits.streamsPerPeer,
       siteOf: (agent) => agents?.siteOf(agent) ?? null,
       onReport: (report) => {
         if (this.phase === "open") agents?.onReport(report);
+      },
+    });
+    this.listener = new Listener({
+      tls: options.tls,
+      frameBytes: this.limits.frameBytes,
+      timing: this.timing,
+      nowMs: this.nowMs,
+      log,
+      lookup: this.lookup,
+      methods: {
+        [STREAM_PATH]: (stream) => this.inbound.accept(stream),
+        [AGENT_STREAM_PATH]: (stream) => this.agentInbound.accept(stream),
       },
     });
     this.incomingSnapshots = new IncomingSnapshots({
@@ -269,25 +280,13 @@ class GrpcTransport implements Transport {
   }
 
   async open(): Promise<void> {
-    const { listen, peers, security, log } = this.options;
+    const { listen, peers, log } = this.options;
     for (const { witness, addresses } of peers)
       this.addLink(
         witness,
         addresses.map((text) => parseAddress(text, `address of peer ${witness}`)),
       );
-    this.listener = await Listener.open({
-      addresses: listen.map((text) => parseAddress(text, "listen", true)),
-      tls: security?.server,
-      frameBytes: this.limits.frameBytes,
-      timing: this.timing,
-      nowMs: this.nowMs,
-      log,
-      lookup: this.lookup,
-      methods: {
-        [STREAM_PATH]: (stream) => this.inbound.accept(stream),
-        [AGENT_STREAM_PATH]: (stream) => this.agentInbound.accept(stream),
-      },
-    });
+    await this.listener.open(listen.map((text) => parseAddress(text, "listen", true)));
     this.listener.updateWitnesses(peers.flatMap(({ witness, addresses }) => usable(witness, addresses, log)));
     this.lastSweepMs = this.nowMs();
     this.stopSweeping = everyBeat(this.timing.sweepMs, () => this.sweep());
@@ -296,7 +295,7 @@ class GrpcTransport implements Transport {
   }
 
   get ports(): readonly number[] {
-    return this.listener?.ports ?? [];
+    return this.listener.ports;
   }
 
   send(to: WitnessId, message: PeerMessage, { urgent }: { readonly urgent: boolean }): void {
@@ -324,7 +323,7 @@ class GrpcTransport implements Transport {
     }
     this.inbound.updatePeers([...wanted.keys()]);
     this.incomingSnapshots.updatePeers([...wanted.keys()]);
-    this.listener?.updateWitnesses([...wanted.values()].flat());
+    this.listener.updateWitnesses([...wanted.values()].flat());
     for (const [peer, addresses] of wanted) {
       const kept = this.links.get(peer);
       if (kept !== undefined) kept.updateAddresses(addresses);
@@ -353,6 +352,10 @@ class GrpcTransport implements Transport {
     return [...this.links.values()].map((link) => peerStats(link, this.inbound, this.nowMs()));
   }
 
+  machines(): readonly ConnectedMachine[] {
+    return this.listener.machines;
+  }
+
   strangers(): Readonly<Partial<Record<RefusalReason, number>>> {
     return { ...this.inbound.strangers };
   }
@@ -362,12 +365,12 @@ class GrpcTransport implements Transport {
     this.phase = "closed";
     this.stopSweeping?.();
     for (const link of this.links.values()) link.close();
-    await this.listener?.close();
+    await this.listener.close();
   }
 
   private addLink(peer: WitnessId, addresses: readonly HostPort[]): void {
     const { options, limits, nowMs } = this;
-    const { heartbeatMs, snapshotPatienceMs, security, log } = options;
+    const { heartbeatMs, snapshotPatienceMs, tls, log } = options;
     this.links.set(
       peer,
       new PeerLink({
@@ -378,7 +381,7 @@ class GrpcTransport implements Transport {
         lookup: this.lookup,
         timing: this.timing,
         limits: { ...limits, bytes: limits.queueBytes },
-        secure: security?.client ?? null,
+        secure: tls === undefined ? null : new TlsDialer(tls, peer),
         nowMs,
         log,
         quiet: this.quiet,
@@ -425,7 +428,7 @@ class GrpcTransport implements Transport {
     if (this.isExcused) return;
     for (const link of this.links.values()) link.sweep(nowMs);
     this.incomingSnapshots.sweep(nowMs);
-    this.listener?.sweep(nowMs);
+    this.listener.sweep(nowMs);
   }
 }
 

@@ -4,7 +4,6 @@
  * takes. Meanwhile a group that agents hold fails over now and then.
  */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { loadConfig } from "../../../src/drivers/config/config.js";
@@ -97,10 +96,7 @@ function peaksMb(scene: TicketsScene): Record<string, number> {
 
 /** How often the hosts stopped to let traffic in. */
 function closures(scene: TicketsScene): number {
-  return HOSTS.flatMap((host) => {
-    const lines = readFileSync(join(scene.cluster.directory, `agent-${host}.log`), "utf8").split("\n");
-    return lines.filter((line) => line.includes("no longer lets traffic in"));
-  }).length;
+  return HOSTS.reduce((sum, host) => sum + scene.gates(host).shut, 0);
 }
 
 async function term(scene: TicketsScene): Promise<number> {
@@ -108,7 +104,7 @@ async function term(scene: TicketsScene): Promise<number> {
   return Math.max(...reports.map(({ raft }) => raft.term));
 }
 
-function startHostile(scene: TicketsScene): void {
+function startHostile(scene: TicketsScene, tls: boolean): void {
   const { network, cluster } = scene;
   const machine = siteMachine(network.lab, OUTSIDE);
   const behind: Machine = {
@@ -120,7 +116,7 @@ function startHostile(scene: TicketsScene): void {
   cluster.startProgram("name-server", behind, [NAME_SERVER, host, String(DNS_PORT)]);
   const at = (port: number): string[] =>
     cluster.witnesses.map((_, index) => `${network.lab.address(index + 1)}:${port}`);
-  const ports = { peer: at(7400), metrics: at(METRICS_PORT), dns: at(DNS_PORT) };
+  const ports = { peer: at(7400), metrics: at(METRICS_PORT), dns: at(DNS_PORT), tls: tls ? at(7400) : [] };
   cluster.startProgram("strangers", behind, [STRANGERS, JSON.stringify(ports)]);
   // The admin ports are reached from their own hosts alone. No address has strangers and the test's own questions.
   for (const [index, { id, admin }] of cluster.witnesses.entries())
@@ -130,21 +126,23 @@ function startHostile(scene: TicketsScene): void {
     ]);
 }
 
-/** Plays it for so long, with a failover after each `quietMs`; `say` is told of each. */
+/** Plays it for so long, with a failover after each `quietMs`; `say` is told of each. `tls`: the cluster has TLS. */
 export async function playHostile(
   forMs: number,
   quietMs: number,
   say: (line: string) => void,
+  tls = false,
 ): Promise<HostileReport> {
   const scene = await TicketsScene.create({
     timings: { profile: "wan" },
     probes: {},
     others: 1,
+    tls,
     document: hostileDocument,
     environment: UNIT_ENVIRONMENT,
   });
   try {
-    return await watchOver(scene, forMs, quietMs, say);
+    return await watchOver(scene, forMs, quietMs, say, tls);
   } catch (error) {
     process.stderr.write(`${await scene.cluster.tails()}\n${scene.agentTails()}\n`);
     throw error;
@@ -158,6 +156,7 @@ async function watchOver(
   forMs: number,
   quietMs: number,
   say: (line: string) => void,
+  tls: boolean,
 ): Promise<HostileReport> {
   const loaded = await loadConfig(scene.cluster.configFile);
   const group = loaded.kind === "accepted" && loaded.config.groups.find(({ id }) => id === GROUP);
@@ -166,7 +165,7 @@ async function watchOver(
   const boundMs = totalMs - detectMs + detectKilledMs;
   await scene.calm();
   const before = { term: await term(scene), closures: closures(scene) };
-  startHostile(scene);
+  startHostile(scene, tls);
   say(`everything hostile has begun; a failover may take ${boundMs} ms`);
   const endMs = clockMs() + forMs;
   const failoversMs: number[] = [];
@@ -195,5 +194,11 @@ async function watchOver(
     result.leasesLost === 0 &&
     result.peakMb < MEMORY_MB &&
     result.longestFailoverMs <= boundMs;
+  // A witness that is restarted gets in among the strangers.
+  const leader = await scene.cluster.leader();
+  const follower = leader === "w-c" ? "w-b" : "w-c";
+  await scene.cluster.stop(follower);
+  await scene.cluster.startWitness(follower);
+  await scene.cluster.leader();
   return { ok, ...result };
 }

@@ -6,9 +6,11 @@
 import { createSocket } from "node:dgram";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp2 } from "node:http2";
 import { connect, type Socket } from "node:net";
+import { Duplex } from "node:stream";
+import { connect as connectTls } from "node:tls";
 
-/** By kind of port: host:port. */
-type Ports = Readonly<Partial<Record<"peer" | "admin" | "metrics" | "dns", readonly string[]>>>;
+/** By kind of port: host:port. Those in `tls` are flooded with handshakes too. */
+type Ports = Readonly<Partial<Record<"peer" | "admin" | "metrics" | "dns" | "tls", readonly string[]>>>;
 
 /** More than a port takes from one address. */
 const CONNECTIONS = 80;
@@ -61,7 +63,8 @@ const UNFINISHED = grpc(Buffer.alloc(FRAME / 2), FRAME);
 
 /** HTTP/2 with four streams, each with `message` for its body and no end. */
 function http2(address: string, path: string, message: Buffer, ended: () => void): void {
-  const session: ClientHttp2Session = connectHttp2(`http://${address}`);
+  const scheme = tls.length > 0 && message === UNFINISHED ? "https" : "http";
+  const session: ClientHttp2Session = connectHttp2(`${scheme}://${address}`, { rejectUnauthorized: false });
   session.on("error", () => {}).on("close", ended);
   for (let at = 0; at < 4; at++) {
     const stream: ClientHttp2Stream = session.request({
@@ -126,7 +129,30 @@ function atDns(address: string): void {
   }, 100);
 }
 
-const { peer = [], admin = [], metrics = [], dns = [] } = JSON.parse(process.argv[2] ?? "{}") as Ports;
+/** Connections a second that begin a TLS handshake, at all ports together. */
+const HANDSHAKES = 500;
+
+/** Replays one recorded greeting, which costs the stranger nothing and the witness a signature. */
+function floodHandshakes(addresses: readonly string[]): void {
+  const write = (greeting: Buffer): void => {
+    let turn = 0;
+    setInterval(() => {
+      for (let at = 0; at < HANDSHAKES / 10; at++) {
+        const socket = tcp(addresses[turn++ % addresses.length] ?? "", () => {});
+        socket.on("data", () => socket.resetAndDestroy()).write(greeting);
+      }
+    }, 100);
+  };
+  connectTls({ socket: new Duplex({ read() {}, write }), ALPNProtocols: ["h2"] });
+}
+
+const {
+  peer = [],
+  admin = [],
+  metrics = [],
+  dns = [],
+  tls = [],
+} = JSON.parse(process.argv[2] ?? "{}") as Ports;
 for (const address of peer) {
   atGrpc(address, "/pointsman.v1.PeerTransport/Stream");
   atGrpc(address, "/pointsman.v1.AgentTransport/Stream");
@@ -134,3 +160,4 @@ for (const address of peer) {
 for (const address of admin) atGrpc(address, "/pointsman.v1.Admin/Status");
 for (const address of metrics) atMetrics(address);
 for (const address of dns) atDns(address);
+if (tls.length > 0) floodHandshakes(tls);

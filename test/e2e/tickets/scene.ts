@@ -3,7 +3,7 @@
  * connects every 20 ms, and a question to each host's own kernel every 20 ms.
  */
 import { type ChildProcess, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { setPriority } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -22,7 +22,7 @@ import { type Answer, longestOutageMs, overlapMs, type Span } from "./witnessed.
 export const GROUP = "shop";
 const SERVICE = fileURLToPath(new URL("./service.js", import.meta.url));
 const CLIENT = fileURLToPath(new URL("./client.js", import.meta.url));
-const FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1";
+export const FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1";
 const PORT = 80;
 
 /** Why these tests cannot run here, or false. */
@@ -61,6 +61,8 @@ export interface SceneOptions {
   readonly group?: Section;
   /** What belongs to the ticket on each host; default: the address of the segment. */
   readonly holds?: (host: HostName) => Section;
+  /** True: witnesses and agents have TLS from their first start. */
+  readonly tls?: boolean;
   /** True: each agent lives in the witness of its host. */
   readonly agentsInside?: boolean;
   /** The agents' own hooks. */
@@ -116,6 +118,7 @@ export class TicketsScene {
           "w-c": hostMachine(lab, 3, options.root),
         },
         startServices: false,
+        tls: options.tls === true,
         startWitnesses: options.agentsInside !== true,
         groups: { [GROUP]: { sites, fence: "agent", holdDown: "1s", stability: "1s", ...options.group } },
         extra: { timings: options.timings, probes: options.probes },
@@ -132,6 +135,7 @@ export class TicketsScene {
         scene.startService(host);
         const holds = options.holds?.(host) ?? { addresses: { address: `${VIP}/24`, interface: "lan0" } };
         scene.writeAgent(host, { ...holds, ...options.hooks });
+        if (options.tls === true) scene.showAgentItsFolder(host);
         if (options.agentsInside !== true) scene.startAgent(host);
       }
       if (options.agentsInside === true) {
@@ -159,6 +163,20 @@ export class TicketsScene {
     const parts = { cluster: "e2e", site: host, data: directory, witnesses, groups: { [GROUP]: holds } };
     writeFileSync(this.agentFile(host), stringify(parts));
     writeFileSync(this.clockFile(host), "+0");
+  }
+
+  /** From its next start the agent treats its folder of certificates as it does the usual directory. */
+  showAgentItsFolder(host: HostName): void {
+    const directory = join(this.cluster.tlsFolder, `agent-${host}`);
+    appendFileSync(this.agentFile(host), stringify({ tls: { mode: "prefer", directory } }));
+  }
+
+  /** How often the gate of a host was opened, and shut, as its agent tells. */
+  gates(host: HostName): { readonly opened: number; readonly shut: number } {
+    const text = readFileSync(join(this.cluster.directory, `agent-${host}.log`), "utf8");
+    const events = text.split("\n").filter((line) => line.includes('"event":"gate"'));
+    const opened = events.filter((line) => line.includes('"epoch":')).length;
+    return { opened, shut: events.length - opened };
   }
 
   /** Starts the agent of a host as a process of its own. */

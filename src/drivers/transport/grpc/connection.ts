@@ -6,8 +6,8 @@
  * once (docs/decisions.md, "gRPC over node:http2").
  *
  * Nothing is buffered: when the socket is full or too much is unacknowledged, `canTake` says no, and the caller's
- * bounded queue decides what to drop. States: connecting -> open (TCP is up, frames may be written) -> proven (the
- * first acknowledgement has come) -> closed, with exactly one `onClosed`.
+ * bounded queue decides what to drop. States: connecting -> open (TCP is up, the certificate is verified, frames may
+ * be written) -> proven (the first acknowledgement has come) -> closed, with exactly one `onClosed`.
  */
 import {
   type ClientHttp2Session,
@@ -16,17 +16,25 @@ import {
   constants,
 } from "node:http2";
 import type { LookupFunction, Socket } from "node:net";
-import type { Duplex } from "node:stream";
+import { oneLine } from "../../log/printable.js";
 import { dial } from "../../net/dial.js";
 import type { HostPort } from "../../net/host-port.js";
+import type { Credentials } from "../../tls/credentials.js";
+import type { TlsDialer } from "../../tls/dialer.js";
+import type { Proof } from "../../tls/endpoint.js";
+import { shakeHands } from "../../tls/handshake.js";
+import { refusalReason } from "../errors.js";
 import type { Outgoing } from "../queue.js";
 import type { RoundTrips } from "../statistics.js";
 import { type Ack, type Decoded, decodeAck, STREAM_PATH } from "../wire/frame.js";
 import { frameMessage, MessageReader } from "./frames.js";
 
-/** How a connection ended. `refused`: the peer said why, in its gRPC status. `spared`: a better one took its place. */
+/**
+ * How a connection ended. `refused`: the peer said why. `distrusted`: this side refused the peer. `spared`: a better
+ * one took its place.
+ */
 export type ConnectionEnd =
-  | { readonly kind: "lost" | "spared"; readonly reason: string }
+  | { readonly kind: "lost" | "spared" | "distrusted"; readonly reason: string }
   | { readonly kind: "refused"; readonly details: string };
 
 /** What is spoken on the stream: the method that is called, and how its answers are read. */
@@ -35,7 +43,7 @@ export interface StreamMethod {
   /** Longer answers end the connection. Unit: bytes. */
   readonly answerBytes: number;
   /** The acknowledgement in an answer; what else stands in it the reader hands on by itself. Never throws. */
-  readonly readAnswer: (bytes: Uint8Array) => Decoded<Ack>;
+  readonly readAnswer: (bytes: Uint8Array, isTls: boolean) => Decoded<Ack>;
 }
 
 /** Between witnesses: an answer is an acknowledgement of some twenty bytes and nothing else. */
@@ -49,8 +57,8 @@ export interface ConnectionOptions {
   readonly dialMs: number;
   /** The first frame, made when TCP is up. */
   readonly hello: () => Buffer;
-  /** Wraps the TCP socket, for TLS; null leaves it plain. */
-  readonly secure: ((socket: Socket) => Duplex) | null;
+  /** Null: this process has no TLS. */
+  readonly secure: TlsDialer | null;
   /** Lives longer than the connection: one a peer and address. */
   readonly roundTrips: RoundTrips;
   readonly nowMs: () => number;
@@ -77,11 +85,16 @@ export class Connection {
   readonly dialledAtMs: number;
   readonly address: HostPort;
   state: "connecting" | "open" | "proven" | "closed" = "connecting";
+  /** When the dial began its present stage. TLS takes more round trips, so each stage gets the whole time. */
+  stageMs: number;
   closedAtMs = 0;
   lastAckMs: number | null = null;
   lastWriteMs: number;
   private readonly options: ConnectionOptions;
   private readonly stopDialling: () => void;
+  private readonly credentials: Credentials | null;
+  /** What the other side has shown; null while connecting. */
+  private proof: Proof | null = null;
   private socket: Socket | null = null;
   private session: ClientHttp2Session | null = null;
   private stream: ClientHttp2Stream | null = null;
@@ -97,11 +110,25 @@ export class Connection {
     this.reader = new MessageReader(options.method.answerBytes);
     this.dialledAtMs = options.nowMs();
     this.lastWriteMs = this.dialledAtMs;
+    this.stageMs = this.dialledAtMs;
+    this.credentials = options.secure?.credentials ?? null;
     const { address, lookup, dialMs } = options;
     this.stopDialling = dial({ to: address, lookup, timeoutMs: dialMs }, (result) => {
       if (result instanceof Error) this.lose(result.message);
       else this.onTcp(result);
     });
+  }
+
+  /** True when a new connection would have newer credentials, or TLS where this one has none. */
+  get isOutdated(): boolean {
+    return this.options.secure?.isOutdated(this.credentials) ?? false;
+  }
+
+  /** Ends the connection unless what the other side has shown still counts; true if it goes on. */
+  checkPeer(): boolean {
+    const reason = this.proof === null ? null : (this.options.secure?.refusalOf(this.proof) ?? null);
+    if (reason !== null) this.end({ kind: "distrusted", reason });
+    return this.state !== "closed";
   }
 
   /**
@@ -147,20 +174,38 @@ export class Connection {
     this.end({ kind, reason });
   }
 
-  private onTcp(socket: Socket): void {
+  private onTcp(tcp: Socket): void {
+    const { secure, nowMs } = this.options;
+    this.socket = tcp;
+    if (this.credentials === null) return this.open(tcp, { kind: "plain" });
+    this.stageMs = nowMs();
+    const socket = shakeHands(tcp, this.credentials, (result) => {
+      if (this.state === "closed") return;
+      this.stageMs = nowMs();
+      if (result.kind !== "failed") return this.open(socket, result);
+      secure?.onHandshakeFailed();
+      this.lose(result.what);
+    });
     this.socket = socket;
+  }
+
+  private open(socket: Socket, proof: Proof): void {
+    this.proof = proof;
+    if (!this.checkPeer()) return;
     socket.on("error", (error) => this.lose(error.message));
     socket.on("close", () => this.lose("connection closed"));
-    const carrier = this.options.secure === null ? socket : this.options.secure(socket);
-    if (carrier !== socket) carrier.on("error", (error) => this.lose(error.message));
     // The address was dialled already. As a URL it might not even be one: names that end in a number are not.
     const session = connectHttp2("http://pointsman", {
-      createConnection: () => carrier,
+      createConnection: () => socket,
       settings: { enablePush: false },
     });
     session.on("error", (error) => this.lose(error.message));
     session.on("close", () => this.lose("session closed"));
-    session.on("goaway", () => this.lose("the peer closes the connection"));
+    session.on("goaway", (_code: number, _last: number, data?: Buffer) => {
+      const details = oneLine(data?.toString() ?? "", 1000);
+      if (refusalReason(details) === null) this.lose("the peer closes the connection");
+      else this.end({ kind: "refused", details });
+    });
     const stream = session.request({
       ":method": "POST",
       ":path": this.options.method.path,
@@ -208,7 +253,7 @@ export class Connection {
   private onData(chunk: Buffer): void {
     this.reader.read(chunk, (answer) => {
       if (this.state === "closed") return;
-      const ack = this.options.method.readAnswer(answer);
+      const ack = this.options.method.readAnswer(answer, this.credentials !== null);
       if (ack.kind === "ok") this.onAck(ack.value.frames, ack.value.heldMs);
       else this.lose(`not an acknowledgement: ${ack.reason}`);
     });
@@ -229,6 +274,7 @@ export class Connection {
     }
     this.ackedFrames = frames;
     this.lastAckMs = nowMs;
+    if (this.state === "open") this.options.secure?.onAccepted(this.credentials);
     this.state = "proven";
     this.options.onAck();
     this.options.onWritable();
@@ -240,6 +286,8 @@ export class Connection {
 
   private end(end: ConnectionEnd): void {
     if (this.state === "closed") return;
+    if (this.state !== "proven" && end.kind !== "spared")
+      this.options.secure?.onFailed(this.credentials, end.kind === "refused" ? end.details : end.reason);
     this.state = "closed";
     this.closedAtMs = this.options.nowMs();
     // The error listeners stay: what dies may still speak.

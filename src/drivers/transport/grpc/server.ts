@@ -7,14 +7,7 @@
  * caller's. Invariants: a stream ends once, with one status; after that its owner hears nothing of it. Whatever is
  * thrown while the other side's bytes are read ends their stream and nothing else.
  */
-import {
-  createSecureServer,
-  createServer,
-  type Http2Server,
-  type IncomingHttpHeaders,
-  type SecureServerOptions,
-  type ServerHttp2Stream,
-} from "node:http2";
+import { createServer, type Http2Server, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { FIRST_FRAME_BYTES, HEADERS_MAX, SESSION_MB, STRANGER_STREAMS_MAX } from "../../limits/tcp-ports.js";
 import { type FrameFlaw, frameMessage, MessageReader } from "./frames.js";
@@ -68,8 +61,6 @@ export interface GrpcServerOptions {
   readonly messageBytes: number;
   /** Streams of one connection that may be open at once. */
   readonly streamsPerConnection: number;
-  /** Absent: plain TCP. */
-  readonly tls?: SecureServerOptions | undefined;
   /** Something was thrown while what came from that address was read; its stream has ended. */
   readonly onFault: (remote: string, thrown: unknown) => void;
 }
@@ -95,8 +86,7 @@ export class GrpcServer {
         enablePush: false,
       },
     };
-    this.http =
-      options.tls === undefined ? createServer(http) : createSecureServer({ ...options.tls, ...http });
+    this.http = createServer(http);
     this.http.on("stream", (stream, headers) => {
       stream.on("error", () => {});
       try {
@@ -134,6 +124,22 @@ export class GrpcServer {
       );
     } else method(new ServedStream(stream, this.options, () => this.known.add(session)));
   }
+}
+
+/**
+ * Ends a connection and tells its HTTP/2 client why, without reading a byte of it as HTTP/2: an empty SETTINGS frame,
+ * then GOAWAY with the words as its debug data (RFC 9113, sections 6.5 and 6.8).
+ */
+export function turnAway(socket: Socket, why: string): void {
+  const frame = (type: number, payload: Buffer): Buffer => {
+    const header = Buffer.alloc(9);
+    header.writeUIntBE(payload.length, 0, 3);
+    header[3] = type;
+    return Buffer.concat([header, payload]);
+  };
+  socket.end(
+    Buffer.concat([frame(4, Buffer.alloc(0)), frame(7, Buffer.concat([Buffer.alloc(8), Buffer.from(why)]))]),
+  );
 }
 
 class ServedStream implements ByteStream {

@@ -6,11 +6,13 @@
 import type { AgentReply, AgentReport } from "../../../core/model/agent.js";
 import {
   count,
+  flag,
   inline,
   type MessageCodec,
   message,
   nullable,
   only,
+  optional,
   union,
   wireObject,
 } from "../../protobuf/codec.js";
@@ -49,6 +51,8 @@ export interface AgentFrame {
 
 export interface WitnessFrame extends Ack {
   readonly reply: AgentReply | null;
+  /** In the answer to the hello: whether this witness may only be reached with TLS (tls/pins.ts). */
+  readonly tlsRequired?: boolean;
 }
 
 const FLOOD = { kind: "refused", unreadable: true, reason: "too many fields in one message" } as const;
@@ -77,7 +81,12 @@ const body: MessageCodec<Body> = {
 };
 
 const agentFrame = message<AgentFrame>({ sentMs: clockMs, body: inline(body) });
-const witnessFrame = message<WitnessFrame>({ frames: count, heldMs: clockMs, reply: nullable(agentReply) });
+const witnessFrame = message<WitnessFrame>({
+  frames: count,
+  heldMs: clockMs,
+  reply: nullable(agentReply),
+  tlsRequired: optional(flag),
+});
 
 /** The bytes of a frame. */
 export function encodeAgentFrame(frame: AgentFrame): Buffer {

@@ -31,6 +31,8 @@ const addresses = list(
 // The witness that the client asked has checked them.
 const tables = writeTables({
   name: text,
+  accessName: text,
+  sha256: text,
   by: text,
   reason: text,
   requiredReason: text,
@@ -48,6 +50,8 @@ const unnamedWrite = union<WriteRequest>("write", {
   reject: message(tables.reject),
   abort: message(tables.abort),
   transfer: message(tables.transfer),
+  access_grant: message(tables.access_grant),
+  access_revoke: message(tables.access_revoke),
   member_add: message(tables.member_add),
   member_promote: message(tables.member_promote),
   member_remove: message(tables.member_remove),

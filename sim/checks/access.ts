@@ -1,0 +1,51 @@
+/**
+ * What was revoked stays revoked: every witness that has applied a revocation which its client saw accepted refuses
+ * the certificates, or has none of the tokens of that name that were granted before. No two tokens have one name.
+ */
+import { type Access, NO_ACCESS } from "../../src/core/model/access.js";
+import type { AskedRequest, Clients } from "../clients.js";
+import { Violation } from "../violation.js";
+import type { World } from "../world.js";
+
+const NAME = "S2 RevokedStaysRevoked";
+
+/** Gives the function that judges, to be called at the end. */
+export function watchAccess(world: World, clients: Clients): () => void {
+  /** Each list that a witness held, and the highest index at which it did. */
+  const held = new Map<Access, number>();
+  world.watch({
+    onState: ({ witness }) => {
+      if (witness === null) return;
+      const { access = NO_ACCESS, appliedIndex } = witness.state;
+      held.set(access, Math.max(held.get(access) ?? 0, appliedIndex));
+    },
+  });
+  return () => {
+    for (const [access, index] of held) {
+      if (new Set(access.tokens.map(({ name }) => name)).size < access.tokens.length)
+        throw new Violation(NAME, `two tokens have one name at ${index}: ${JSON.stringify(access)}`);
+      const lost = clients.asked.find(
+        (asked) => acceptedAt(asked) <= index && isLost(asked, access, clients),
+      );
+      if (lost !== undefined)
+        throw new Violation(
+          NAME,
+          `${JSON.stringify(lost.request)} does not hold at ${index}: ${JSON.stringify(access)}`,
+        );
+    }
+  };
+}
+
+function acceptedAt({ answers: [answer] }: AskedRequest): number {
+  return answer?.kind === "accepted" ? answer.index : Number.POSITIVE_INFINITY;
+}
+
+function isLost(asked: AskedRequest, { tokens, revocations }: Access, clients: Clients): boolean {
+  if (asked.request.kind !== "access_revoke") return false;
+  const { name, untilWallMs } = asked.request;
+  if (name.includes("/"))
+    return !revocations.some((one) => one.name === name && one.untilWallMs >= untilWallMs);
+  // A simulated token's hash is the name of the client that granted it.
+  const grantor = tokens.find((token) => token.name === name)?.sha256;
+  return clients.asked.some((grant) => grant.name === grantor && acceptedAt(grant) < acceptedAt(asked));
+}

@@ -1,0 +1,133 @@
+/** What `pointsman tls check` finds out from all witnesses, and `config check --witness` from this machine's files. */
+import { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import type { TlsReport } from "../../core/model/access.js";
+import type { StatusReport } from "../../core/model/admin.js";
+import type { ClusterConfig } from "../../core/model/config.js";
+import { TlsFiles } from "../../drivers/tls/files.js";
+import { expiryWarning, hostsOf } from "../../drivers/tls/warnings.js";
+import { CliError } from "../exit-codes.js";
+import { span } from "../render/format.js";
+import { askRequest } from "../request/ask.js";
+import type { AskOptions } from "../request/options.js";
+
+/** The whole result; also its JSON form. */
+export interface TlsCheck {
+  /** Nothing is wrong, and nobody who was seen lately would be refused in mode `require`. */
+  readonly ok: boolean;
+  readonly witnesses: readonly {
+    readonly witness: string;
+    /** Null: it did not say. */
+    readonly tls: TlsReport | null;
+    readonly problems: readonly string[];
+    /** Callers without a login that have not been seen for a while. */
+    readonly remarks: readonly string[];
+  }[];
+}
+
+/** A caller without a login that was seen longer ago may have been given one since. Unit: ms. */
+const LATELY_MS = 300_000;
+
+/** Asks at the given addresses, and each other member at its own. Throws `CliError` if nobody answers. */
+export async function checkTls(options: AskOptions, note: (text: string) => void): Promise<TlsCheck> {
+  const ask = async (address: readonly string[]): Promise<StatusReport> =>
+    (await askRequest({ ...options, address }, note, { kind: "status", linearizable: false }, "status"))
+      .status;
+  const tryAt = (address: string): Promise<StatusReport | string> =>
+    ask([address]).catch((error: unknown) => {
+      if (error instanceof CliError) return error.message;
+      throw error;
+    });
+  const first = await ask(options.address);
+  const given = await Promise.all(options.address.map(tryAt));
+  const members =
+    first.members.length > 0
+      ? first.members.map(({ member }) => member)
+      : [{ witness: first.witness, admin: "" }];
+  const witnesses = await Promise.all(
+    members.map(async ({ witness, admin }) => {
+      const found =
+        [first, ...given].find((one) => typeof one !== "string" && one.witness === witness) ??
+        (await tryAt(admin));
+      return judge(
+        witness,
+        typeof found === "string" || found.witness === witness
+          ? found
+          : `${found.witness} answers at ${admin}: give the right --address`,
+      );
+    }),
+  );
+  return { ok: witnesses.every(({ problems }) => problems.length === 0), witnesses };
+}
+
+function judge(witness: string, found: StatusReport | string): TlsCheck["witnesses"][number] {
+  if (typeof found === "string") return { witness, tls: null, problems: [found], remarks: [] };
+  const { tls } = found;
+  if (tls === undefined)
+    return { witness, tls: null, problems: ["it runs a release without TLS: upgrade it"], remarks: [] };
+  if (tls.mode === "off") return { witness, tls, problems: ["its configuration has no `tls`"], remarks: [] };
+  const callers = (isLately: boolean): string[] =>
+    tls.unproven
+      .filter(({ ageMs }) => ageMs < LATELY_MS === isLately)
+      .map(({ who, ageMs }) => `${who} has no certificate or token (last seen ${span(ageMs)} ago)`);
+  const warnings = tls.warnings
+    .filter(({ code }) => code !== "tls_prefer")
+    .map(({ code, message }) => `${message} [${code}]`);
+  return { witness, tls, problems: [...warnings, ...callers(true)], remarks: callers(false) };
+}
+
+export interface TlsFinding {
+  readonly code: "tls_files" | "certificate_expires" | "certificate_hosts";
+  readonly path: readonly string[];
+  readonly message: string;
+  readonly remedy: string;
+  readonly isError: boolean;
+}
+
+/** What is wrong with the key and certificate of that witness on this machine. */
+export async function checkTlsFiles({ tls, witnesses }: ClusterConfig, id: string): Promise<TlsFinding[]> {
+  if (tls === undefined) return [];
+  const files = new TlsFiles({
+    directory: tls.directory,
+    kind: "witness",
+    id,
+    isOptional: false,
+    log: { info() {}, error() {} },
+  });
+  await files.read();
+  const { current, problem } = files;
+  const path = ["tls"];
+  if (current === null || problem !== null)
+    return [
+      {
+        code: "tls_files",
+        path,
+        message: problem ?? "",
+        remedy: "`pointsman tls init` makes the files.",
+        isError: true,
+      },
+    ];
+  const findings: TlsFinding[] = [];
+  const expiry = expiryWarning([current.identity]);
+  if (expiry !== null)
+    findings.push({
+      ...expiry,
+      code: "certificate_expires",
+      path,
+      isError: tls.expired === "refuse" && current.identity.expiresWallMs < Date.now(),
+    });
+  const certificate = new X509Certificate(current.pem.cert);
+  const hosts = witnesses.filter((one) => one.id === id).flatMap(hostsOf);
+  const missing = hosts.filter(
+    (host) => (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) === undefined,
+  );
+  if (missing.length > 0)
+    findings.push({
+      code: "certificate_hosts",
+      path,
+      message: `the certificate does not name ${missing.join(", ")}, so curl, grpcurl and Prometheus refuse it there`,
+      remedy: `Run \`pointsman tls renew witness/${id} ${hosts.map((host) => `--host ${host}`).join(" ")}\`.`,
+      isError: false,
+    });
+  return findings;
+}

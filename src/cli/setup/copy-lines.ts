@@ -1,0 +1,45 @@
+/** The shell commands that bring certificates to where they are used. Pure. */
+import { formatDate, isMachine } from "../../drivers/tls/verify.js";
+import { isLoopback } from "../../drivers/tls/warnings.js";
+import type { Issued } from "./tls-folder.js";
+
+/** As one word for a shell. */
+export function shellWord(text: string): string {
+  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+/** Where ssh reaches the machine; a word to replace if its host is not known. */
+export function sshTarget({ name, hosts }: Issued): string {
+  return `root@${hosts.find((host) => !isLoopback(host)) ?? `HOST-OF-${name}`}`;
+}
+
+/** A comment and a command for each. `directory`: where machines keep their files. */
+export function copyLines(issued: readonly Issued[], directory: string): string[] {
+  return issued.flatMap((one) => {
+    const { kind, name, path, expiresWallMs } = one;
+    const comment = `# ${kind}/${name}, valid until ${formatDate(expiresWallMs)}`;
+    if (!isMachine(kind))
+      return [
+        `${comment}; on the computer of ${name}:`,
+        `install -D -m 600 ${shellWord(path)} ~/.config/pointsman/identity.pem`,
+      ];
+    const there = [
+      "umask 022",
+      `mkdir -p ${shellWord(directory)}`,
+      `cd ${shellWord(directory)}`,
+      "tar -xof -",
+      `chmod 644 ca.crt ${kind}.crt`,
+      // An agent runs as root.
+      ...(kind === "witness" ? ["chown pointsman witness.key"] : []),
+    ].join(" && ");
+    return [
+      comment,
+      `tar -C ${shellWord(path)} -cf - ca.crt ${kind}.crt ${kind}.key | ssh ${sshTarget(one)} ${shellWord(there)}`,
+    ];
+  });
+}
+
+/** What is said once of a new folder. */
+export function keepSafe(folder: string): string {
+  return `Keep ${folder} in your secret store, where two people can reach it, and not on a witness: its ca.key can make any identity.`;
+}

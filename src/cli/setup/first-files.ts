@@ -1,0 +1,111 @@
+/** The first configuration, and the files of its agents, from the answers to `pointsman init`. Pure. */
+import { isIP, isIPv6 } from "node:net";
+import { Document, isScalar, visit } from "yaml";
+import { formatHostPort } from "../../drivers/net/host-port.js";
+import { type Answers, EMBEDDED, movesAddress } from "./questions.js";
+
+export const TSIG_FILE = "/etc/pointsman/tsig.key";
+
+export interface FirstFiles {
+  readonly configuration: string;
+  /** An agent has the name of its site. */
+  readonly agents: readonly { readonly name: string; readonly host: string; readonly text: string }[];
+  /** The lines by which the parent zone delegates the name to the witnesses; none unless they answer for it. */
+  readonly delegation: readonly string[];
+}
+
+const SITES = [0, 1] as const;
+
+export function firstFiles(answers: Answers): FirstFiles {
+  const { cluster, sites, services, move } = answers;
+  const third = ["c", "third", "tie"].find((name) => !sites.includes(name));
+  const witnesses = answers.witnesses.map((host, at) => ({
+    id: `w-${sites[at] ?? third}`,
+    site: sites[at],
+    host,
+    nameServer: isIP(host) === 0 ? host : `ns${at + 1}.${move}`,
+    address: (port: number) => formatHostPort({ host, port }),
+  }));
+  const isEmbedded = !movesAddress(answers) && answers.nameServer === EMBEDDED;
+  const glue = witnesses.filter(({ host }) => isIP(host) !== 0);
+  const zone = {
+    nameServers: witnesses.map(({ nameServer }) => nameServer),
+    contact: `hostmaster@${move}`,
+    records: Object.fromEntries(glue.map(({ nameServer, host }) => [nameServer, { [typeOf(host)]: host }])),
+  };
+  const configuration = toYaml(
+    "The same file goes to every witness. Raise `version` with each change; docs/configuration.md explains the keys.",
+    {
+      cluster,
+      version: 1,
+      tls: {},
+      witnesses: Object.fromEntries(
+        witnesses.map(({ id, site, address }) => [
+          id,
+          {
+            site,
+            peer: address(7400),
+            admin: address(7401),
+            metrics: address(7402),
+            dns: isEmbedded ? address(53) : undefined,
+          },
+        ]),
+      ),
+      sites,
+      dns: isEmbedded ? { zones: { [move]: zone } } : undefined,
+      groups: { [cluster]: groupOf(answers) },
+    },
+  );
+  const agents = (movesAddress(answers) ? SITES : []).map((at) => ({
+    name: sites[at],
+    host: services[at].host,
+    text: toYaml(
+      `The agent on the host that serves at site ${sites[at]}; docs/agents.md explains the keys.`,
+      {
+        cluster,
+        site: sites[at],
+        tls: {},
+        witnesses: Object.fromEntries(witnesses.map(({ id, address }) => [id, address(7400)])),
+        groups: { [cluster]: { addresses: { address: move, interface: answers.interface } } },
+      },
+    ),
+  }));
+  const delegation = [
+    ...witnesses.map(({ nameServer }) => `${move}. NS ${nameServer}.`),
+    ...glue.map(({ nameServer, host }) => `${nameServer}. ${typeOf(host)} ${host}`),
+  ];
+  return { configuration, agents, delegation: isEmbedded ? delegation : [] };
+}
+
+function groupOf(answers: Answers): object {
+  const { services, addresses, move, nameServer: server, zone } = answers;
+  const sites = Object.fromEntries(
+    SITES.map((at) => {
+      const address = movesAddress(answers) ? undefined : addresses?.[at];
+      const targets = { service: { [services[at].kind]: services[at].target } };
+      return [answers.sites[at], { targets, records: address && { [move]: { [typeOf(address)]: address } } }];
+    }),
+  );
+  if (movesAddress(answers)) return { sites, fence: "agent" };
+  const key = { name: "pointsman", algorithm: "hmac-sha256", secretFile: TSIG_FILE };
+  return { sites, route: [server === EMBEDDED ? { embedded: move } : { rfc2136: { zone, server, key } }] };
+}
+
+function typeOf(address: string): string {
+  return isIPv6(address) ? "AAAA" : "A";
+}
+
+/** With what has only single values on one line, as in the examples. */
+function toYaml(comment: string, value: object): string {
+  const document = new Document(value);
+  document.commentBefore = ` ${comment}`;
+  visit(document, {
+    Map: (_, map) => {
+      map.flow = map.items.every((pair) => isScalar(pair.value));
+    },
+    Seq: (_, list) => {
+      list.flow = list.items.every(isScalar);
+    },
+  });
+  return document.toString({ lineWidth: 120 });
+}

@@ -1,0 +1,28 @@
+/** Options that `pointsman init` and `pointsman tls` share. */
+import { isIP } from "node:net";
+import { InvalidArgumentError, Option } from "commander";
+import { NAME_MAX, NAME_PATTERN } from "../../drivers/admin/requests.js";
+import { isHostName } from "../../drivers/net/host-port.js";
+import { parseName } from "../request/options.js";
+
+/** The usual name of the folder with the certificate authority. */
+export const TLS_FOLDER = "pointsman-tls";
+
+/** --admin: whoever runs the command, if that is a name that a certificate can have. */
+export function adminOption(user: string): Option {
+  const name = user.length <= NAME_MAX && NAME_PATTERN.test(user) ? user : "admin";
+  return new Option("--admin <name>", "the person who gets the first certificate, with the role admin")
+    .argParser(parseName)
+    .default(name);
+}
+
+/** An IP address or a host name, without a port. */
+export function parseHost(text: string): string {
+  const host = text
+    .trim()
+    .toLowerCase()
+    .replace(/^\[(.*)\]$/, "$1")
+    .replace(/\.$/, "");
+  if (isIP(host) === 0 ? isHostName(host) && !/^[\d.]+$/.test(host) : !host.includes("%")) return host;
+  throw new InvalidArgumentError("Give an IP address or a host name without a port, such as 10.1.0.5.");
+}

@@ -1,0 +1,204 @@
+/** What `pointsman init` has to know. Each is a flag, and is asked for if the flag is missing. */
+import { isIP } from "node:net";
+import { createInterface } from "node:readline";
+import { InvalidArgumentError } from "commander";
+import { hostPortOf, isHostName, readHostPort } from "../../drivers/net/host-port.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { parseHost } from "./options.js";
+
+/** For the primary site, then for the standby. */
+type Pair<T> = readonly [T, T];
+
+/** A check of the service, and the host that it asks. */
+export interface Service {
+  readonly kind: "http" | "tcp";
+  readonly target: string;
+  readonly host: string;
+}
+
+export interface Answers {
+  readonly cluster: string;
+  readonly sites: Pair<string>;
+  /** The third is the tie-breaker. */
+  readonly witnesses: readonly [string, string, string];
+  readonly services: Pair<Service>;
+  readonly move: string;
+  readonly interface?: string;
+  readonly addresses?: Pair<string>;
+  readonly nameServer?: string;
+  readonly zone?: string;
+}
+
+interface Question<T> {
+  readonly flag: string;
+  readonly text: string;
+  /** Throws `InvalidArgumentError`. */
+  readonly parse: (text: string) => T;
+  /** The answer to an empty line; undefined: there is none. */
+  readonly usual?: (before: Answers) => string | undefined;
+  /** Absent: always. */
+  readonly isNeeded?: (before: Answers) => boolean;
+}
+
+/** The answer for a name that the witnesses serve themselves. */
+export const EMBEDDED = "witnesses";
+
+/** Whether a virtual address is moved, and not a name. */
+export function movesAddress({ move }: Answers): boolean {
+  return move.includes("/");
+}
+
+/** In the order in which they are asked. */
+export const QUESTIONS: { readonly [Key in keyof Answers]-?: Question<Answers[Key]> } = {
+  cluster: { flag: "--cluster <name>", text: "name of the service, such as shop", parse: parseId },
+  sites: {
+    flag: "--sites <a,b>",
+    text: "names of the two sites, the preferred one first",
+    parse: (text) => several(text, 2, parseId),
+    usual: () => "a,b",
+  },
+  witnesses: {
+    flag: "--witnesses <a,b,c>",
+    text: "hosts of the three witnesses: one at each site, then one elsewhere",
+    parse: (text) => several(text, 3, parseHost),
+  },
+  services: {
+    flag: "--services <a,b>",
+    text: "how to check the service at each site: two URLs, or host:port twice",
+    parse: (text) => several(text, 2, parseService),
+  },
+  move: {
+    flag: "--move <what>",
+    text: "what to move: a DNS name, or a virtual address such as 10.0.0.10/24",
+    parse: parseMoved,
+  },
+  interface: {
+    flag: "--interface <name>",
+    text: "network interface of the virtual address",
+    parse: (text) => text,
+    usual: () => "eth0",
+    isNeeded: movesAddress,
+  },
+  addresses: {
+    flag: "--addresses <a,b>",
+    text: "IP address that the name gets at each site",
+    parse: (text) =>
+      several(text, 2, (one) => (isIP(one) === 0 ? refuse(`${one} is not an IP address.`) : one)),
+    usual: ({ services: [a, b] }) =>
+      isIP(a.host) !== 0 && isIP(b.host) !== 0 && a.host !== b.host ? `${a.host},${b.host}` : undefined,
+    isNeeded: (before) => !movesAddress(before),
+  },
+  nameServer: {
+    flag: "--name-server <host>",
+    text: `your name server that accepts signed updates, or "${EMBEDDED}" if they answer for the name themselves`,
+    parse: (text) =>
+      typeof readHostPort(text, 53) === "string" ? refuse("Give a host, or host:port.") : text,
+    usual: () => EMBEDDED,
+    isNeeded: (before) => !movesAddress(before),
+  },
+  zone: {
+    flag: "--zone <name>",
+    text: "zone of the name at that server",
+    parse: parseHost,
+    usual: ({ move }) => move.replace(/^[^.]+\.(?=.*\.)/, ""),
+    isNeeded: (before) => !movesAddress(before) && before.nameServer !== EMBEDDED,
+  },
+};
+
+/**
+ * Completes the flags: by the usual answers if those are enough, otherwise by asking on the standard input. Throws
+ * `CliError` when that ends first.
+ */
+export async function completeAnswers(given: Partial<Answers>): Promise<Answers> {
+  // A question only looks at the answers before it.
+  const answers = { ...given } as Answers;
+  const all = Object.entries(QUESTIONS) as [keyof Answers, Question<unknown>][];
+  const isAsking = all.some(([key, { usual }]) => usual === undefined && given[key] === undefined);
+  const reader = new AnswerReader();
+  try {
+    for (const [key, question] of all) {
+      if (answers[key] !== undefined || question.isNeeded?.(answers) === false) continue;
+      const usual = question.usual?.(answers);
+      Object.assign(answers, {
+        [key]: isAsking || usual === undefined ? await reader.ask(question, usual) : question.parse(usual),
+      });
+    }
+    return answers;
+  } finally {
+    reader.close();
+  }
+}
+
+/** Leaves the standard input alone until there is a question. */
+class AnswerReader {
+  #lines: AsyncIterator<string> | null = null;
+
+  async ask({ flag, text, parse }: Question<unknown>, usual: string | undefined): Promise<unknown> {
+    const { stdin, stderr } = process;
+    this.#lines ??= createInterface({ input: stdin, crlfDelay: Number.POSITIVE_INFINITY })[
+      Symbol.asyncIterator
+    ]();
+    for (;;) {
+      if (stdin.isTTY) stderr.write(`${text}${usual === undefined ? "" : ` [${usual}]`}\n> `);
+      const line = await this.#lines.next();
+      const typed = line.done && stdin.isTTY ? undefined : (line.done ? "" : line.value.trim()) || usual;
+      if (line.done && typed === undefined)
+        throw new CliError(EXIT.usage, "usage", `${flag} is missing (${text}); nothing was written`);
+      try {
+        return parse(typed ?? "");
+      } catch (error) {
+        if (!(error instanceof InvalidArgumentError)) throw error;
+        if (!stdin.isTTY)
+          throw new CliError(
+            EXIT.usage,
+            "usage",
+            `${flag} is ${JSON.stringify(typed ?? "")}. ${error.message}`,
+          );
+        stderr.write(`${error.message}\n`);
+      }
+    }
+  }
+
+  close(): void {
+    if (this.#lines !== null) process.stdin.destroy();
+  }
+}
+
+function refuse(remedy: string): never {
+  throw new InvalidArgumentError(remedy);
+}
+
+function several<List extends readonly unknown[]>(
+  text: string,
+  count: List["length"],
+  parse: (one: string) => List[number],
+): List {
+  const parts = text.split(/[\s,]+/).filter((part) => part !== "");
+  if (parts.length !== count || new Set(parts).size !== count)
+    refuse(`Give ${count} different ones, separated by commas.`);
+  return parts.map(parse) as unknown as List;
+}
+
+function parseId(text: string): string {
+  const id = text.toLowerCase();
+  return /^[a-z]([a-z0-9-]{0,48}[a-z0-9])?$/.test(id)
+    ? id
+    : refuse("A name has up to 50 letters (a to z), digits and hyphens, and begins with a letter.");
+}
+
+function parseService(target: string): Service {
+  const isUrl = /^https?:\/\//.test(target) && URL.canParse(target);
+  const found = isUrl ? hostPortOf(new URL(target)) : readHostPort(target);
+  if (typeof found === "string")
+    refuse(`${target} is neither a URL such as http://10.1.0.10/health nor host:port.`);
+  return { kind: isUrl ? "http" : "tcp", target, host: parseHost(found.host) };
+}
+
+function parseMoved(text: string): string {
+  const moved = text.toLowerCase().replace(/\.$/, "");
+  const [head = "", prefix] = moved.split("/");
+  const isFine = isIP(head) === 0 ? isHostName(moved) && moved.includes(".") : /^\d+$/.test(prefix ?? "");
+  return isFine
+    ? moved
+    : refuse("Give a name such as www.example.com, or an address with its prefix such as 10.0.0.10/24.");
+}

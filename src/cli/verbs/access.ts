@@ -1,0 +1,116 @@
+/** `pointsman access`: tokens for programs, and the revocation of tokens and certificates. */
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Argument, type Command, Option } from "commander";
+import { type AccessReport, TOKEN_ROLES, type Token } from "../../core/model/access.js";
+import { certificatesIn, readTlsFile } from "../../drivers/tls/credentials.js";
+import { hashToken } from "../../drivers/tls/logins.js";
+import { DAY_MS, readIdentity } from "../../drivers/tls/verify.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { printAccepted } from "../render/accepted.js";
+import { instant } from "../render/format.js";
+import { columns } from "../render/table.js";
+import { askRequest } from "../request/ask.js";
+import {
+  type ClientOptions,
+  daysOption,
+  parseName,
+  type WriteOptions,
+  withBy,
+  withClientOptions,
+  withWriteOptions,
+} from "../request/options.js";
+import { askWrite } from "../request/write.js";
+import { type Cli, printable } from "../terminal.js";
+
+/** Adds the verb with all that stand below it. */
+export function registerAccess(program: Command, cli: Cli, user: string): void {
+  const access = program.command("access").description("grant and revoke tokens, and revoke certificates");
+  const list = access
+    .command("list", { isDefault: true })
+    .description("show the tokens and the revoked certificates (the default)");
+  withClientOptions(list).action(async (options: ClientOptions) => {
+    const { report } = await askRequest(options, cli.note, { kind: "access" }, "access");
+    if (options.json) cli.json(report);
+    else cli.out(renderAccess(printable(report)));
+  });
+  registerGrant(access, cli, user);
+  registerRevoke(access, cli, user);
+}
+
+function registerGrant(access: Command, cli: Cli, user: string): void {
+  const command = access
+    .command("grant")
+    .description("make a token for a program, and print it once")
+    .addArgument(new Argument("<name>", "what the history calls it").argParser(parseName))
+    .addOption(new Option("--role <role>", "what it may do").choices(TOKEN_ROLES).default("viewer"))
+    .addOption(daysOption("for how long it is valid").default(365));
+  withWriteOptions(withBy(command, user)).action(
+    async (name: string, options: WriteOptions & { by: string; role: Token["role"]; days: number }) => {
+      const { by, role, days } = options;
+      // Made here, so that a repeated request grants the same token.
+      const token = `pm_${randomBytes(32).toString("base64url")}`;
+      const expiresWallMs = Date.now() + days * DAY_MS;
+      const { index } = await askWrite(
+        { kind: "access_grant", name, role, sha256: hashToken(token), expiresWallMs, by },
+        options,
+        cli,
+      );
+      if (options.json) return cli.json({ index, name, role, expiresWallMs, token });
+      cli.out(token);
+      cli.note(
+        `Token ${name} has the role ${role} until ${instant(expiresWallMs)}. Save it now: it cannot be shown again.`,
+      );
+    },
+  );
+}
+
+function registerRevoke(access: Command, cli: Cli, user: string): void {
+  const command = access
+    .command("revoke")
+    .description("refuse a token, or all certificates of a name that were issued until now")
+    .argument("<name>", "the name of a token, or KIND/NAME such as operator/anna")
+    .option("--older-than <file>", "only certificates that are older than this one, which is in use already");
+  withWriteOptions(withBy(command, user)).action(
+    async (name: string, options: WriteOptions & { by: string; olderThan?: string }) => {
+      const { by, olderThan } = options;
+      const untilWallMs = olderThan === undefined ? Date.now() : (await issuedAt(olderThan, name)) - 1;
+      printAccepted(
+        await askWrite({ kind: "access_revoke", name, untilWallMs, by }, options, cli),
+        options,
+        cli,
+      );
+      if (!name.includes("/")) return;
+      cli.note(`That is all of them that were issued until ${instant(untilWallMs)}; later ones work.`);
+      // Certificates count whole seconds: one that the next command issues must lie in a later one.
+      await sleep(Math.max(0, Math.min(1000, untilWallMs + 1000 - Date.now())));
+    },
+  );
+}
+
+/** Unit: ms since 1970. */
+async function issuedAt(path: string, name: string): Promise<number> {
+  const [{ subjectAltName = "", validFrom }] = certificatesIn(await readTlsFile(path), path);
+  if (readIdentity(subjectAltName)?.name === name) return Date.parse(validFrom);
+  throw new CliError(
+    EXIT.usage,
+    "usage",
+    `--older-than: ${path} is not a certificate of ${name}; give its new one`,
+  );
+}
+
+function renderAccess({ tokens, revocations }: AccessReport): string {
+  const rows = [
+    ...tokens.map(({ name, role, expiresWallMs }) => [
+      `token ${name}`,
+      role,
+      `${expiresWallMs < Date.now() ? "expired" : "expires"} ${instant(expiresWallMs)}`,
+    ]),
+    ...revocations.map(({ name, untilWallMs }) => [
+      name,
+      "revoked",
+      `if issued until ${instant(untilWallMs)}`,
+    ]),
+  ];
+  return rows.length === 0 ? "no token is granted, and no certificate is revoked" : columns(rows).join("\n");
+}

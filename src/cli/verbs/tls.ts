@@ -1,0 +1,129 @@
+/** `pointsman tls`: makes and renews certificates, and checks how the witnesses use them. */
+import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import { IDENTITY_KINDS, type IdentityKind } from "../../core/model/access.js";
+import { TLS_DIRECTORY } from "../../drivers/tls/credentials.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { loadConfigOrEnd } from "../load-config.js";
+import { renderTlsCheck } from "../render/tls.js";
+import { type ClientOptions, daysOption, parseName, withClientOptions } from "../request/options.js";
+import { copyLines, keepSafe } from "../setup/copy-lines.js";
+import { adminOption, parseHost, TLS_FOLDER } from "../setup/options.js";
+import type { Issued, Subject } from "../setup/tls-folder.js";
+import type { Cli } from "../terminal.js";
+
+interface FolderOptions {
+  readonly dir: string;
+  readonly json: boolean;
+}
+
+interface IssueOptions extends FolderOptions {
+  readonly days?: number;
+  readonly host?: readonly string[];
+}
+
+/** Its library takes a fifth of a second to load. */
+const folder = () => import("../setup/tls-folder.js");
+
+/** Adds the verb with all that stand below it. */
+export function registerTls(program: Command, cli: Cli, user: string): void {
+  const tls = program.command("tls").description("make, renew and check certificates");
+  const print = (issued: readonly Issued[], { json }: FolderOptions, directory = TLS_DIRECTORY): void =>
+    json ? cli.json({ issued }) : cli.out(copyLines(issued, directory).join("\n"));
+
+  withFolder(tls.command("init"))
+    .description("make a certificate authority, and certificates for all witnesses and agents and one admin")
+    .argument("<file>", "the configuration file")
+    .addOption(adminOption(user))
+    .action(async (file: string, options: FolderOptions & { admin: string }) => {
+      const config = await loadConfigOrEnd(file);
+      print(
+        await (await folder()).createFolder(options.dir, config, options.admin),
+        options,
+        config.tls?.directory,
+      );
+      if (config.tls === undefined)
+        cli.note(
+          `Then add \`tls: {}\` to ${file}. If the cluster is running, begin with \`tls: { mode: prefer }\`, as docs/tls.md says.`,
+        );
+      cli.note(keepSafe(options.dir));
+    });
+
+  withIssue(tls.command("issue"))
+    .description("make the certificate of a new person, witness or agent")
+    .addArgument(new Argument("<kind>", "for a person, the role").choices(IDENTITY_KINDS))
+    .addArgument(new Argument("<name>", "of the person, or as in the configuration").argParser(parseName))
+    .action(async (kind: IdentityKind, name: string, options: IssueOptions) => {
+      const hosts = hostsFor([{ kind }], options);
+      print(await (await folder()).issue(options.dir, { kind, name, hosts }, options.days), options);
+    });
+
+  withIssue(tls.command("renew"))
+    .description("make new keys and certificates; running processes take them up without a restart")
+    .addArgument(
+      new Argument(
+        "[names...]",
+        "KIND/NAME, such as operator/anna; otherwise all witnesses and agents",
+      ).argParser(collectSubject),
+    )
+    .action(async (named: readonly Omit<Subject, "hosts">[], options: IssueOptions) => {
+      const hosts = hostsFor(named, options);
+      print(
+        await (await folder()).renew(
+          options.dir,
+          named.map((one) => ({ ...one, hosts })),
+          options.days,
+        ),
+        options,
+      );
+    });
+
+  const check = tls
+    .command("check")
+    .description("ask every witness about its certificates, and who still calls without a login");
+  withClientOptions(check).action(async (options: ClientOptions) => {
+    const { checkTls } = await import("../check/tls.js");
+    const result = await checkTls(options, cli.note);
+    if (options.json) cli.json(result);
+    else cli.out(renderTlsCheck(result, cli.paint));
+    if (!result.ok) cli.finish(EXIT.refused);
+  });
+}
+
+function withFolder(command: Command): Command {
+  return command
+    .option("--dir <folder>", "the folder with the certificate authority", TLS_FOLDER)
+    .option("--json", "print JSON for programs", false);
+}
+
+function withIssue(command: Command): Command {
+  return withFolder(command)
+    .addOption(daysOption("for how long it is valid (default: two years for a machine, one for a person)"))
+    .addOption(
+      new Option(
+        "--host <host>",
+        "of a witness: where curl, grpcurl and Prometheus reach it; repeat it for several",
+      ).argParser((text, before: readonly string[] = []) => [...before, parseHost(text)]),
+    );
+}
+
+function hostsFor(
+  subjects: readonly Pick<Subject, "kind">[],
+  { host = [] }: IssueOptions,
+): readonly string[] {
+  if (host.length === 0 || (subjects.length === 1 && subjects[0]?.kind === "witness")) return host;
+  throw new CliError(
+    EXIT.usage,
+    "usage",
+    "--host is for the certificate of one witness: name that one, or leave --host out",
+  );
+}
+
+function collectSubject(
+  text: string,
+  before: readonly Omit<Subject, "hosts">[] = [],
+): readonly Omit<Subject, "hosts">[] {
+  const kind = IDENTITY_KINDS.find((one) => text.startsWith(`${one}/`));
+  if (kind === undefined)
+    throw new InvalidArgumentError(`Give KIND/NAME, where KIND is one of ${IDENTITY_KINDS.join(", ")}.`);
+  return [...before, { kind, name: parseName(text.slice(kind.length + 1)) }];
+}

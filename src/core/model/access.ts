@@ -1,0 +1,72 @@
+/**
+ * Who may use the cluster: tokens that were granted, and certificates that were revoked.
+ *
+ * The core only replicates these lists. Their times are wall times, as in certificates, and the drivers compare them
+ * (drivers/tls).
+ */
+
+/** What a person or a program may do. Each role includes those before it. */
+export const ROLES = ["viewer", "operator", "admin"] as const;
+export type Role = (typeof ROLES)[number];
+
+/** A token is easier to lose than a key, so none has the role admin. */
+export const TOKEN_ROLES = ["viewer", "operator"] as const;
+
+/** What a certificate can be for. */
+export const IDENTITY_KINDS = ["witness", "agent", ...ROLES] as const;
+export type IdentityKind = (typeof IDENTITY_KINDS)[number];
+
+export interface Token {
+  readonly name: string;
+  readonly role: (typeof TOKEN_ROLES)[number];
+  /** Of the token's text, in hex. The text itself is stored nowhere. */
+  readonly sha256: string;
+  /** Unit: ms since 1970. */
+  readonly expiresWallMs: number;
+}
+
+export interface Revocation {
+  /** `KIND/NAME`, such as `operator/anna`. */
+  readonly name: string;
+  /** Certificates of that name that were issued at this time or earlier are refused. Unit: ms since 1970. */
+  readonly untilWallMs: number;
+}
+
+export interface Access {
+  readonly tokens: readonly Token[];
+  readonly revocations: readonly Revocation[];
+}
+
+export const NO_ACCESS: Access = { tokens: [], revocations: [] };
+
+/** What `ListAccess` answers. */
+export interface AccessReport {
+  readonly tokens: readonly Omit<Token, "sha256">[];
+  readonly revocations: readonly Revocation[];
+}
+
+export type AccessCommand =
+  | ({ readonly kind: "access_grant"; readonly by: string } & Token)
+  /** A `name` without a slash is that of a token, for which the time means nothing. */
+  | ({ readonly kind: "access_revoke"; readonly by: string } & Revocation);
+
+/** The key `tls` of the document. Each witness follows its own file in this, so that they can change one by one. */
+export interface TlsConfig {
+  /** `prefer`: connections without TLS are accepted too, while a running cluster changes over. */
+  readonly mode: "require" | "prefer";
+  readonly directory: string;
+  /** What becomes of expired certificates of witnesses and agents. */
+  readonly expired: "accept" | "refuse";
+  /** `login`: /metrics needs the role viewer. */
+  readonly metrics: "login" | "open";
+}
+
+/** What one witness knows of its own certificates and of those who connect to it. */
+export interface TlsReport {
+  readonly mode: TlsConfig["mode"] | "off";
+  /** Its own, and those of the witnesses and agents that are connected to it. */
+  readonly certificates: readonly { readonly name: string; readonly expiresWallMs: number }[];
+  /** In mode `prefer`: who would be refused in mode `require`, and how long ago they were last seen. Unit: ms. */
+  readonly unproven: readonly { readonly who: string; readonly ageMs: number }[];
+  readonly warnings: readonly { readonly code: string; readonly message: string }[];
+}

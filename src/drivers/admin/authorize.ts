@@ -1,0 +1,70 @@
+/**
+ * Holds every call to the role that it needs (roles.ts), before a handler sees it and for as long as it is open.
+ */
+import { type Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/grpc-js";
+import type { Role } from "../../core/model/access.js";
+import type { Refusal } from "../../core/model/admin.js";
+import type { Caller } from "../tls/logins.js";
+import { toGrpcStatus } from "./grpc-status.js";
+import { roleFor } from "./roles.js";
+
+/** `remote`: `address:port`, or "unknown". `authorization`: that header, or empty. */
+export type CheckCaller = (remote: string, authorization: string, needed: Role) => Caller | Refusal;
+
+/** A stream on which nothing happens is checked so often. Unit: ms. */
+const RECHECK_MS = 1000;
+
+const callers = new WeakMap<Metadata, string>();
+
+/** The name of whoever made the call that has this metadata. */
+export function callerOf(metadata: Metadata): string {
+  return callers.get(metadata) ?? "unknown";
+}
+
+export function authorizing(check: CheckCaller): ServerInterceptor {
+  return (method, call) => {
+    const needed = roleFor(method.path);
+    if (needed === null) return new ServerInterceptingCall(call);
+    const remote = call.getPeer();
+    let authorization = "";
+    let isOver = false;
+    let timer: NodeJS.Timeout | undefined;
+    /** Null: the call has been ended. */
+    const admit = (): Caller | null => {
+      if (isOver) return null;
+      const found = check(remote, authorization, needed);
+      if (found.kind === "caller") return found;
+      isOver = true;
+      call.sendStatus(toGrpcStatus(found));
+      return null;
+    };
+    return new ServerInterceptingCall(call, {
+      start: (begin) =>
+        begin({
+          onReceiveMetadata: (metadata, next) => {
+            authorization = String(metadata.get("authorization")[0] ?? "");
+            const caller = admit();
+            if (caller === null) return;
+            callers.set(metadata, caller.name);
+            if (method.responseStream) timer = setInterval(admit, RECHECK_MS).unref();
+            next(metadata);
+          },
+          onReceiveMessage: (message, next) => {
+            if (!method.requestStream || admit() !== null) next(message);
+          },
+          // A client may begin a call and send its end after a revocation.
+          onReceiveHalfClose: (next) => {
+            if (admit() !== null) next();
+          },
+          onCancel: () => {
+            isOver = true;
+            clearInterval(timer);
+          },
+        }),
+      // The answer to a write is always sent: a refusal would say that nothing was done.
+      sendMessage: (message, next) => {
+        if (!method.responseStream || admit() !== null) next(message);
+      },
+    });
+  };
+}

@@ -1,0 +1,74 @@
+/**
+ * The listening side of TLS: tells TLS from plain TCP by the first byte, shakes hands, and verifies the certificate.
+ *
+ * No certificate is refused during the handshake, because neither side would learn why. Whoever gets the socket decides.
+ */
+import { constants } from "node:crypto";
+import type { Socket } from "node:net";
+import { createServer, type Server, type TlsOptions } from "node:tls";
+import type { Credentials } from "./credentials.js";
+import type { Proof } from "./endpoint.js";
+import type { TlsFiles } from "./files.js";
+import { verifySocket } from "./verify.js";
+
+/** The first byte of a TLS connection (RFC 8446, section 5.1). */
+const HANDSHAKE = 0x16;
+
+/** How one port speaks TLS. */
+export interface AcceptorOptions {
+  readonly files: Pick<TlsFiles, "current">;
+  readonly protocol: "h2" | "http/1.1";
+  readonly minVersion: "TLSv1.2" | "TLSv1.3";
+}
+
+export class TlsAcceptor {
+  readonly #options: AcceptorOptions;
+  readonly #onReady: (socket: Socket, proof: Proof) => void;
+  readonly #servers = new WeakMap<Credentials, Server>();
+
+  /** `onReady` gets the socket to speak on, unless the handshake fails. */
+  constructor(options: AcceptorOptions, onReady: (socket: Socket, proof: Proof) => void) {
+    this.#options = options;
+    this.#onReady = onReady;
+  }
+
+  /** Takes a socket of which nothing was read yet. The caller closes one that takes too long. */
+  accept(socket: Socket): void {
+    socket.once("data", (first: Buffer) => {
+      socket.pause().unshift(first);
+      const { current } = this.#options.files;
+      if (first[0] !== HANDSHAKE || current === null) this.#onReady(socket, { kind: "plain" });
+      else this.#serverOf(current).emit("connection", socket);
+    });
+    socket.resume();
+  }
+
+  #serverOf(credentials: Credentials): Server {
+    const known = this.#servers.get(credentials);
+    if (known !== undefined) return known;
+    const { protocol, minVersion } = this.#options;
+    const options: TlsOptions = {
+      ...credentials.pem,
+      minVersion,
+      ALPNProtocols: [protocol],
+      requestCert: true,
+      rejectUnauthorized: false,
+      // A resumed session shows no certificate anew, and a renegotiated one could show another.
+      secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
+    };
+    const server = createServer(options, (socket) => {
+      socket.on("error", () => socket.destroy());
+      this.#onReady(socket, proofOf(verifySocket(socket, credentials, "client")));
+    });
+    server.on("tlsClientError", (_, socket) => socket.destroy());
+    this.#servers.set(credentials, server);
+    return server;
+  }
+}
+
+function proofOf(found: ReturnType<typeof verifySocket>): Proof {
+  if (found === null) return { kind: "anonymous" };
+  return typeof found === "string"
+    ? { kind: "invalid", what: `the certificate ${found}` }
+    : { kind: "verified", identity: found };
+}

@@ -1,0 +1,67 @@
+/**
+ * What one witness or agent knows about TLS, and whether a verified certificate counts at this moment.
+ *
+ * Expired certificates of machines count unless the configuration says otherwise (docs/decisions.md, "Certificates").
+ */
+import type { Access, TlsConfig } from "../../core/model/access.js";
+import type { TlsFiles } from "./files.js";
+import { DAY_MS, formatDate, type Identity, isMachine } from "./verify.js";
+
+export interface TlsEndpoint extends Pick<TlsConfig, "mode" | "expired"> {
+  readonly files: TlsFiles;
+  /** As it is replicated here. */
+  readonly access: () => Access;
+}
+
+/** Why the other side of a connection is refused. */
+export interface TlsRefusal {
+  readonly reason: "tls_required" | "wrong_certificate" | "revoked";
+  readonly what: string;
+}
+
+/** What the other side of an incoming connection has shown. */
+export type Proof =
+  | { readonly kind: "plain" }
+  /** TLS without a certificate. */
+  | { readonly kind: "anonymous" }
+  | { readonly kind: "invalid"; readonly what: string }
+  | { readonly kind: "verified"; readonly identity: Identity };
+
+/** Null: it counts. Ask again while a connection is open, because the answer changes. */
+export function refusalOfIdentity({ access, expired }: TlsEndpoint, identity: Identity): TlsRefusal | null {
+  const { name, kind, issuedWallMs, expiresWallMs } = identity;
+  if (access().revocations.some((one) => one.name === name && issuedWallMs <= one.untilWallMs))
+    return { reason: "revoked", what: `the certificate of ${name} was revoked` };
+  if (isMachine(kind) && expired === "accept") return null;
+  const nowMs = Date.now();
+  // The clock of whoever issued it may be ahead.
+  if (nowMs >= issuedWallMs - DAY_MS && nowMs <= expiresWallMs) return null;
+  const when =
+    nowMs > expiresWallMs
+      ? `expired on ${formatDate(expiresWallMs)}`
+      : `is not valid before ${formatDate(issuedWallMs)}`;
+  return {
+    reason: "wrong_certificate",
+    what: `the certificate of ${name} ${when} (it is ${formatDate(nowMs)} here)`,
+  };
+}
+
+/** Whether that connection to the peer port may speak for `name` (`KIND/NAME`). Null: it may. */
+export function refusalOfMachine(endpoint: TlsEndpoint, proof: Proof, name: string): TlsRefusal | null {
+  switch (proof.kind) {
+    case "plain":
+      return endpoint.mode === "require"
+        ? { reason: "tls_required", what: "the connection has no TLS" }
+        : null;
+    case "anonymous":
+      return { reason: "wrong_certificate", what: "no certificate was shown" };
+    case "invalid":
+      return { reason: "wrong_certificate", what: proof.what };
+    case "verified":
+      if (proof.identity.name === name) return refusalOfIdentity(endpoint, proof.identity);
+      return {
+        reason: "wrong_certificate",
+        what: `the certificate is that of ${proof.identity.name}, not of ${name}`,
+      };
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * The credentials of a running witness or agent, which follow its files without a restart.
+ *
+ * The files are polled, because `fs.watch` misses replaced links and network disks. Files that do not fit together, as
+ * in the middle of a copy, change nothing. New credentials that a witness refuses give way to the previous ones, and are
+ * tried again later.
+ */
+import {
+  type Credentials,
+  openKeyWarning,
+  ownPaths,
+  parseCredentials,
+  readParts,
+  TlsFileError,
+} from "./credentials.js";
+import { formatDate } from "./verify.js";
+
+const POLL_MS = 10_000;
+/** After this time whatever did not work is tried again: new credentials, or TLS itself. Unit: ms. */
+export const RETRY_MS = 60_000;
+
+export interface TlsFilesOptions {
+  readonly directory: string;
+  readonly kind: "witness" | "agent";
+  readonly id: string;
+  /** True: a certificate that has never been there is no problem. */
+  readonly isOptional: boolean;
+  readonly log: { info(fields: object, message: string): void; error(fields: object, message: string): void };
+}
+
+export class TlsFiles {
+  readonly #options: TlsFilesOptions;
+  #newest: Credentials | null = null;
+  /** The last ones before `#newest` that a witness accepted, unless one has refused them since. */
+  #previous: Credentials | null = null;
+  #isNewestAccepted = false;
+  #newestText = "";
+  #refused: { readonly why: string; readonly atMs: number } | null = null;
+  #problem: string | null = null;
+
+  constructor(options: TlsFilesOptions) {
+    this.#options = options;
+  }
+
+  /** What new connections use; null: there have never been usable files. */
+  get current(): Credentials | null {
+    const isWaiting = this.#refused !== null && performance.now() - this.#refused.atMs < RETRY_MS;
+    return isWaiting ? this.#previous : this.#newest;
+  }
+
+  /** What is wrong with the files, with the remedy; null: nothing. */
+  get problem(): string | null {
+    return this.#problem ?? (this.current === this.#newest ? null : (this.#refused?.why ?? null));
+  }
+
+  /** Reads the files once; logs a new problem. Never rejects. */
+  async read(): Promise<void> {
+    const { log, isOptional, directory, kind } = this.#options;
+    const paths = await ownPaths(directory, kind);
+    let problem: string | null;
+    try {
+      const texts = await readParts(paths);
+      const text = JSON.stringify(texts);
+      if (text !== this.#newestText)
+        this.#adopt(parseCredentials(texts, paths, `${kind}/${this.#options.id}`));
+      this.#newestText = text;
+      problem = await openKeyWarning(paths.key);
+    } catch (error) {
+      const cause = (error as Error).cause as NodeJS.ErrnoException | undefined;
+      const why = error instanceof TlsFileError ? error.message : `${directory}: ${String(error)}`;
+      if (this.#newest !== null)
+        problem = `${why}. The certificate that was read before stays in use until the next start`;
+      else problem = isOptional && cause?.code === "ENOENT" && cause.path === paths.cert ? null : why;
+    }
+    if (problem !== null && problem !== this.#problem) log.error({ code: "tls_files" }, problem);
+    this.#problem = problem;
+  }
+
+  /** Reads them again and again, until the returned function is called. */
+  poll(): () => void {
+    // The next read follows the last, so a disk that hangs holds one thread and not all.
+    const timer = setTimeout(() => void this.read().then(() => timer.refresh()), POLL_MS).unref();
+    return () => clearTimeout(timer);
+  }
+
+  /** A witness accepted these credentials. */
+  onAccepted(used: Credentials): void {
+    if (used === this.#newest) this.#isNewestAccepted = true;
+  }
+
+  /** A connection with `used` failed because of a certificate. `before`: what that witness accepted last. */
+  onRefused(used: Credentials, before: Credentials | null, what: string): void {
+    if (used === this.#previous) {
+      this.#previous = null;
+      this.#refused = null;
+    } else if (used === this.current && before !== null && before === this.#previous) {
+      const why = `the new files in ${this.#options.directory} do not work with ${what}. The previous certificate stays in use until the next start: correct the files before that`;
+      this.#refused = { why, atMs: performance.now() };
+      this.#options.log.error({ code: "tls_files" }, why);
+    }
+  }
+
+  #adopt(credentials: Credentials): void {
+    if (this.#isNewestAccepted && this.current === this.#newest) this.#previous = this.#newest;
+    this.#newest = credentials;
+    this.#isNewestAccepted = false;
+    this.#refused = null;
+    const { name, expiresWallMs } = credentials.identity;
+    this.#options.log.info(
+      { event: "certificate" },
+      `using the certificate of ${name}, valid until ${formatDate(expiresWallMs)}`,
+    );
+  }
+}
