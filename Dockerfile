@@ -1,5 +1,6 @@
 # One image for witnesses: `docker build --tag pointsman .`, then
 #   docker run --volume witness-a:/var/lib/pointsman --volume ./pointsman.yaml:/etc/pointsman/pointsman.yaml:ro \
+#     --volume ./pointsman-tls/w-a:/etc/pointsman/tls:ro \
 #     pointsman run --config /etc/pointsman/pointsman.yaml --witness w-a --data /var/lib/pointsman
 # Three witnesses and two sites to play with: docker-compose.yml and examples/docker/README.md.
 
@@ -36,7 +37,7 @@ RUN ln -s /opt/pointsman/dist/src/cli/main.js /usr/local/bin/pointsman \
 USER node
 
 # Alive: this witness answers. Not: it has a leader, since restarting a witness that lost its majority helps nobody.
-# Set POINTSMAN_ADDRESS to the witness's `admin` address where that is not 127.0.0.1:7401.
+# It asks at the socket in /var/lib/pointsman, which needs no certificate.
 HEALTHCHECK --interval=30s --timeout=5s --start-period=20s --retries=3 \
   CMD ["pointsman", "status", "--json", "--timeout", "4s"]
 

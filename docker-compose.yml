@@ -11,6 +11,7 @@ x-image: &image
 
 x-witness: &witness
   <<: *image
+  depends_on: { certificates: { condition: service_completed_successfully } }
   restart: unless-stopped
   # A leader hands over before it stops; it needs far less than this.
   stop_grace_period: 20s
@@ -29,10 +30,28 @@ x-service: &service
   healthcheck: { disable: true }
 
 services:
+  # Makes the certificates once. Each witness gets a volume with its own key, and never sees that of the authority.
+  certificates:
+    <<: *image
+    # New volumes belong to root.
+    user: root
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        test -e /tls/ca.key || pointsman tls init /etc/pointsman/pointsman.yaml --dir /tls --admin demo >/dev/null
+        chown -R node:node /tls/w-a /tls/w-b /tls/w-c
+    network_mode: none
+    healthcheck: { disable: true }
+    volumes:
+      - ./examples/docker/pointsman.yaml:/etc/pointsman/pointsman.yaml:ro
+      - tls:/tls
+      - tls-a:/tls/w-a
+      - tls-b:/tls/w-b
+      - tls-c:/tls/w-c
+
   witness-a:
     <<: *witness
     command: [run, --config, /etc/pointsman/pointsman.yaml, --witness, w-a, --data, /var/lib/pointsman]
-    environment: { POINTSMAN_ADDRESS: "10.77.0.11:7401" }
     networks: { wan: { ipv4_address: 10.77.0.11 } }
     ports:
       - "127.0.0.1:${WITNESS_A_ADMIN:-7401}:7401"
@@ -41,11 +60,11 @@ services:
     volumes:
       - ./examples/docker/pointsman.yaml:/etc/pointsman/pointsman.yaml:ro
       - witness-a:/var/lib/pointsman
+      - tls-a:/etc/pointsman/tls:ro
 
   witness-b:
     <<: *witness
     command: [run, --config, /etc/pointsman/pointsman.yaml, --witness, w-b, --data, /var/lib/pointsman]
-    environment: { POINTSMAN_ADDRESS: "10.77.0.12:7401" }
     networks: { wan: { ipv4_address: 10.77.0.12 } }
     ports:
       - "127.0.0.1:${WITNESS_B_ADMIN:-7411}:7401"
@@ -54,12 +73,12 @@ services:
     volumes:
       - ./examples/docker/pointsman.yaml:/etc/pointsman/pointsman.yaml:ro
       - witness-b:/var/lib/pointsman
+      - tls-b:/etc/pointsman/tls:ro
 
   # The tie-breaker: it belongs to no site.
   witness-c:
     <<: *witness
     command: [run, --config, /etc/pointsman/pointsman.yaml, --witness, w-c, --data, /var/lib/pointsman]
-    environment: { POINTSMAN_ADDRESS: "10.77.0.13:7401" }
     networks: { wan: { ipv4_address: 10.77.0.13 } }
     ports:
       - "127.0.0.1:${WITNESS_C_ADMIN:-7421}:7401"
@@ -68,6 +87,7 @@ services:
     volumes:
       - ./examples/docker/pointsman.yaml:/etc/pointsman/pointsman.yaml:ro
       - witness-c:/var/lib/pointsman
+      - tls-c:/etc/pointsman/tls:ro
 
   site-a-web:
     <<: *service
@@ -105,3 +125,7 @@ volumes:
   witness-a:
   witness-b:
   witness-c:
+  tls:
+  tls-a:
+  tls-b:
+  tls-c:

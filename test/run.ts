@@ -2,9 +2,9 @@
  * Runs the compiled tests with node's own runner: every `*.test.js` below `dist/test`, or those whose path contains
  * one of the words on the command line (`npm test -- storage dns`).
  *
- * Two files at a time, and then those with several real processes (`e2e/`, `upgrade/`) one by one, because they judge
- * what happens in time. A line for each file; what failed stands once more at the end, whole, because the end is what
- * people and builds keep.
+ * Two files at a time. Those with several real processes (`e2e/`, `upgrade/`) judge what happens in time and mostly
+ * wait, so they run beside each other and not beside those that compute. A line for each file; what failed stands once
+ * more at the end, whole, because the end is what people and builds keep.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -122,11 +122,15 @@ process.env["UV_THREADPOOL_SIZE"] ??= "16";
 // The runner hands its own flags on to the files.
 process.execArgv.push("--enable-source-maps");
 const isReal = (file: string): boolean => /^(e2e|upgrade)/.test(file);
+/** These load the machine on purpose, or have leases too short to share it. */
+const isAlone = (file: string): boolean => /^e2e.(hostile|slow-gate)/.test(file);
 const reports = [
   ...(await runAll(
     files.filter((file) => !isReal(file)),
     2,
   )),
-  ...(await runAll(files.filter(isReal), 1)),
+  // From the end: the longest ones are there.
+  ...(await runAll(files.filter((file) => isReal(file) && !isAlone(file)).reverse(), 2)),
+  ...(await runAll(files.filter(isAlone), 1)),
 ];
 process.exit(summarize(reports) === 0 ? 0 : 1);

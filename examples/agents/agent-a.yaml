@@ -4,6 +4,7 @@ cluster: acme
 agent: a-1
 site: a
 data: /var/lib/pointsman-agent
+tls: {}                     # its certificate is in /etc/pointsman/tls
 
 witnesses:                  # all of them, with every address that they have
   w-a: [10.1.0.5:7400, 198.51.100.5:7400]

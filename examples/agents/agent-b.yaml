@@ -4,6 +4,7 @@
 cluster: acme
 agent: b-1
 site: b
+tls: {}
 
 witnesses:
   w-a: [10.1.0.5:7400, 198.51.100.5:7400]

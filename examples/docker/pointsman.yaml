@@ -3,6 +3,7 @@
 
 cluster: compose
 version: 1
+tls: {}                     # the container `certificates` makes the files
 
 witnesses:
   w-a: { site: a, peer: 10.77.0.11:7400, admin: 10.77.0.11:7401, dns: 10.77.0.11:5300 }

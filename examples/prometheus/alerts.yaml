@@ -1,10 +1,5 @@
 # Alerts on Pointsman for Prometheus; docs/operations.md ("Monitoring") says what to do for each.
-# They expect the witnesses in a job called pointsman:
-#
-#   scrape_configs:
-#     - job_name: pointsman
-#       scrape_interval: 10s
-#       static_configs: [{ targets: [10.1.0.5:7402, 10.2.0.5:7402, 10.3.0.5:7402] }]     # `metrics` of each witness
+# They expect the witnesses in a job called pointsman; docs/security.md ("Give a program access") has one.
 
 groups:
   - name: pointsman
@@ -56,3 +51,19 @@ groups:
         annotations:
           summary: The leader finds witness {{ $labels.peer }} {{ $labels.condition }}
           action: slow is its disk, silent is the line to it or the machine
+
+      - alert: PointsmanCertificateExpires
+        expr: min by (identity) (pointsman_certificate_expiry_timestamp_seconds) - time() < 30 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate of {{ $labels.identity }} expires within 30 days
+          action: pointsman tls renew
+
+      - alert: PointsmanTlsFiles
+        expr: pointsman_tls_files_problem == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Something is wrong with the key or certificate files of {{ $labels.instance }}
+          action: pointsman tls check

@@ -6,6 +6,7 @@
 
 cluster: acme-three
 version: 1
+tls: {}                     # `pointsman tls init` makes the certificates
 
 witnesses:
   w-a: { site: a, peer: [10.1.0.5:7400, 198.51.100.5:7400], admin: 10.1.0.5:7401, dns: 198.51.100.5:53 }

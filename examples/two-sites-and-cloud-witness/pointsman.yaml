@@ -7,6 +7,7 @@
 
 cluster: acme
 version: 1                  # raise it with every edit
+tls: {}                     # `pointsman tls init` makes the certificates
 
 witnesses:                  # keep the order: it numbers the witnesses
   w-a:

@@ -1,4 +1,4 @@
-/** `pointsman init` and `pointsman tls`: what they write is accepted by the checks and by OpenSSL, and is never lost. */
+/** `pointsman init` and `pointsman tls`: what they write passes the checks and OpenSSL, and is never lost. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";

@@ -1,7 +1,7 @@
 /**
  * The listening side of TLS: tells TLS from plain TCP by the first byte, shakes hands, and verifies the certificate.
  *
- * No certificate is refused during the handshake, because neither side would learn why. Whoever gets the socket decides.
+ * No certificate is refused during the handshake, because neither side would learn why. The caller decides.
  */
 import { constants } from "node:crypto";
 import type { Socket } from "node:net";

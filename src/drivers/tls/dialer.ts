@@ -1,5 +1,5 @@
 /**
- * How a witness or an agent connects to one witness: with which credentials, or without TLS while a cluster changes over.
+ * How a witness or an agent connects to one witness: with which credentials, or without TLS in mode `prefer`.
  *
  * Invariant: where TLS is required, no connection without it is made or kept.
  */

@@ -2,8 +2,8 @@
  * The credentials of a running witness or agent, which follow its files without a restart.
  *
  * The files are polled, because `fs.watch` misses replaced links and network disks. Files that do not fit together, as
- * in the middle of a copy, change nothing. New credentials that a witness refuses give way to the previous ones, and are
- * tried again later.
+ * in the middle of a copy, change nothing. New credentials that a witness refuses give way to the previous ones, and
+ * are tried again later.
  */
 import {
   type Credentials,

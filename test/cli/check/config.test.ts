@@ -31,7 +31,10 @@ async function checkWith(
     writeFileSync(keyFile, key);
     chmodSync(keyFile, mode);
   }
-  writeFileSync(document, readFileSync(EXAMPLE, "utf8").replaceAll("/etc/pointsman/tsig.key", keyFile));
+  writeFileSync(
+    document,
+    readFileSync(EXAMPLE, "utf8").replace("tls: {}", "").replaceAll("/etc/pointsman/tsig.key", keyFile),
+  );
   return checkConfig(document, { probeRtt: false, ...(witness === null ? {} : { witness }) });
 }
 

@@ -12,7 +12,7 @@ import { failoverBound } from "../../../src/drivers/config/failover-bound.js";
 import { formatPath } from "../../../src/drivers/config/problem.js";
 import { accept, changed, GOOD } from "./fixture.js";
 
-const QUIET: readonly AdviceCode[] = ["unfenced", "no_resolvers"];
+const QUIET: readonly AdviceCode[] = ["unfenced", "no_resolvers", "no_tls"];
 const route = "    route:";
 const web = 'http: "http://10.1.0.10/health"';
 
@@ -233,7 +233,7 @@ describe("config check warns of", () => {
     });
   }
 
-  test("an unfenced group and one without resolvers, and of nothing else in a sound document", () => {
+  test("an unfenced group, the lack of resolvers and of TLS, and of nothing else in a sound document", () => {
     assert.deepEqual(
       accept(GOOD)
         .warnings.map((warning) => warning.code)
@@ -289,6 +289,11 @@ describe("config check warns of", () => {
       "command_cannot_start",
       // test/cli/check/name-servers.test.ts
       "secondaries_late",
+      // test/cli/setup.test.ts
+      "tls_prefer",
+      "expired_refused",
+      "certificate_expires",
+      "certificate_hosts",
     ]);
     assert.deepEqual(
       Object.keys(ADVICE_CODES).filter((code) => !used.has(code)),

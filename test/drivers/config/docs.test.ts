@@ -32,6 +32,7 @@ const http = (more: string): string =>
 const places: readonly (readonly [string, string])[] = [
   ["top level", `${GOOD}${stranger}\n`],
   ["a witness", changed(["site: a,", `site: a, ${stranger},`])],
+  ["the cluster's tls", `${GOOD}tls: { ${stranger} }\n`],
   ["timings", changed(["profile: wan", stranger])],
   ["probes", changed(["sites: [a", `probes: { ${stranger} }\nsites: [a`])],
   ["dns", changed(["dns:\n", `dns:\n  ${stranger}\n`])],
