@@ -4,7 +4,7 @@
  * A certificate names exactly one identity, as the URI `spiffe://DOMAIN/KIND/NAME`, and is signed directly by a
  * trusted authority. Host names play no part. Dates are only read here: what follows from them is in endpoint.ts.
  */
-import type { X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
 import { IDENTITY_KINDS, type IdentityKind } from "../../core/model/access.js";
 
@@ -68,8 +68,10 @@ export function verifyCertificate(
 
 /** The same for the other side of a finished handshake; null: it showed no certificate. */
 export function verifySocket(socket: TLSSocket, trust: Trust, usage: Usage): Identity | string | null {
-  const certificate = socket.getPeerX509Certificate();
-  if (certificate === undefined) return null;
+  // Not `getPeerX509Certificate`: Node never frees the chain that comes with it, and a stranger chooses its size.
+  const raw = socket.getPeerCertificate()?.raw;
+  if (raw === undefined) return null;
+  const certificate = new X509Certificate(raw);
   // OpenSSL reports only the last fault, so a foreign certificate may be called expired: this check comes first.
   const identity = verifyCertificate(certificate, trust, usage);
   if (typeof identity === "string" || socket.authorized) return identity;
