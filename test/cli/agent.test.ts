@@ -110,5 +110,8 @@ test("a file that was accepted once starts its agent with a warning, and agent c
   const agent = start();
   await until("the agent has begun", () => agent.output().includes("started"));
   assert.match(agent.output(), /"level":"warn".*names an interface/);
-  assert.match(segment.run(1, "nft", ["list", "table", "inet", "pointsman-acme-a"]), /tcp \. 8000-8099/);
+  assert.match(
+    segment.run(1, "nft", ["list", "table", "inet", "pointsman-acme-a"]),
+    /tcp dport 8000-8099 jump/,
+  );
 });

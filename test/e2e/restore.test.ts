@@ -233,7 +233,7 @@ test("the one that is left of three becomes a cluster, and another joins", {
         const bytes = () =>
           files().map((name) => [
             name,
-            existsSync(join(data, name)) && /\.|MANIFEST|CURRENT/.test(name)
+            existsSync(join(data, name)) && !name.endsWith(".sock") && /\.|MANIFEST|CURRENT/.test(name)
               ? readFileSync(join(data, name)).toString("base64")
               : "",
           ]);

@@ -57,5 +57,6 @@ export function registerRun(program: Command, cli: Cli): void {
 function tuneEngine(): void {
   setFlagsFromString("--semi-space-growth-factor=1");
   setFlagsFromString("--heap-growing-percent=40");
-  setFlagsFromString("--interrupt-budget=20000");
+  // Later versions of Node compile early by themselves, and print an error for this flag.
+  if (process.versions.node.startsWith("20.")) setFlagsFromString("--interrupt-budget=20000");
 }
