@@ -94,6 +94,8 @@ async function sweep(orders: readonly Batch[]): Promise<BatchReport[]> {
       worker.on("error", reject);
       worker.on("message", (report: BatchReport) => {
         reports.push(report);
+        // At once, since a long sweep may be stopped before its end.
+        report.failures.forEach(tell);
         const done = reports.reduce((sum, { runs }) => sum + runs, 0);
         progress(done, total, reports.flatMap(({ failures }) => failures).length);
         next();
@@ -104,19 +106,22 @@ async function sweep(orders: readonly Batch[]): Promise<BatchReport[]> {
   return reports;
 }
 
-function tell({ run, checker, what, plan, faultsBefore }: Failure): string {
-  const file = join(tmpdir(), `pointsman-sim-${run.replaceAll(" ", "-")}.json`);
+function fileOf(run: string): string {
+  return join(tmpdir(), `pointsman-sim-${run.replaceAll(" ", "-")}.json`);
+}
+
+function tell({ run, checker, what, plan, faultsBefore }: Failure): void {
+  const file = fileOf(run);
   writeFileSync(file, planText(plan));
   console.log(`\nseed ${run}: ${checker}: ${what.slice(0, 600)}`);
   console.log(`  ${plan.faults.length} of ${faultsBefore} faults are left: npm run sim -- --replay ${file}`);
-  return `${checker}: ${file}`;
 }
 
 async function many(): Promise<number> {
   const startedAt = performance.now();
   const reports = await sweep(batches());
   const failures = reports.flatMap((report) => report.failures);
-  const files = failures.map(tell);
+  const files = failures.map(({ run, checker }) => `${checker}: ${fileOf(run)}`);
   const reached = new Set(reports.flatMap(({ marks }) => marks));
   const sum = (of: (report: BatchReport) => number): number =>
     reports.reduce((total, one) => total + of(one), 0);

@@ -101,7 +101,7 @@ test("a means that the leader alone lacks costs no failover, not even with one a
 });
 
 test("nor a switchover, nor the way back from one that failed", () => {
-  const { w } = atRest();
+  const { w } = atRest({ retry: { limit: 1, backoffMs: 500, backoffMaxMs: 10_000 } });
   for (const [what, steps, outcome] of BROKEN) {
     const saw = `${what} [${outcome.code}]`;
     const [from, to] = isAt(w, "a") ? ["a", "b"] : ["b", "a"];

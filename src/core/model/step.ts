@@ -117,6 +117,11 @@ const AWAY: ReadonlySet<string> = new Set([
   "webhook_504",
 ]);
 
+/** The server gave no answer, which may be a fault of this witness's line alone. */
+export function isOutOfReach({ code }: { readonly code: string }): boolean {
+  return /^(dns|api|haproxy)_(unreachable|timeout)$/.test(code);
+}
+
 /** Whoever has to move the traffic did not do it, and may do it later: it says nothing of the new site. */
 export function mayPass(outcome: { readonly code: string }): boolean {
   return AWAY.has(outcome.code) || lacksMeans(outcome);

@@ -148,18 +148,18 @@ export function nextAction(input: PlanInput): PlanAction {
 }
 
 /**
- * Whether an outcome lets the plan go on to the next step: `next` of the `finish` command. `witnesses`: how many there
- * are.
+ * Whether an outcome lets the plan go on to the next step: `next` of the `finish` command. `turns`: see
+ * `turnsOf`.
  */
 export function judgeOutcome(
   group: GroupConfig,
-  witnesses: number,
+  turns: number,
   plan: Plan,
   key: StepKey,
   outcome: StepOutcome,
 ): { readonly next: boolean } {
   if (outcome.kind === "done") return { next: true };
-  const last = !canRetry(group, witnesses, key, outcome);
+  const last = !canRetry(group, turns, key, outcome);
   return { next: last && !isForeignChange(outcome) && failureOf(group, plan, key.step) === "skip" };
 }
 
@@ -198,7 +198,7 @@ function begunAction(input: PlanInput, plan: Plan, record: StepRecord): PlanActi
       why: `${by} began ${record.step}, and it may still run`,
     };
   }
-  if (record.attempt < attemptsOf(group, record.step) + input.config.witnesses.length) {
+  if (record.attempt < attemptsOf(group, record.step) + turnsIn(input)) {
     return { kind: "begin", key: keyOf(plan, record.step, record.attempt + 1) };
   }
   return finishAction(input, plan, key, {
@@ -304,6 +304,10 @@ function takeoverAtMs(input: PlanInput, { step, begunAtMs }: StepRecord): number
   return Math.max(noticedAtMs, (begunAtMs ?? 0) + deadlineMs(group, step) + takeoverMs);
 }
 
+function turnsIn({ turns, config }: PlanInput): number {
+  return turns ?? config.witnesses.length;
+}
+
 function failedAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAction {
   const { group, nowMs } = input;
   const { outcome } = record;
@@ -311,8 +315,7 @@ function failedAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAct
     outcome !== null,
     () => `${plan.group} epoch ${plan.epoch}: ${record.step} ended without an outcome`,
   );
-  const witnesses = input.config.witnesses.length;
-  if (!canRetry(group, witnesses, record, outcome) && !isWaitedFor(input, plan, record.step, outcome))
+  if (!canRetry(group, turnsIn(input), record, outcome) && !isWaitedFor(input, plan, record.step, outcome))
     return giveUp(group, plan, record);
   const atMs = tryAgainAtMs(input, record, outcome);
   if (nowMs < atMs) {
@@ -329,9 +332,10 @@ function failedAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAct
  * The cluster time from which this leader tries again. What another witness lacked says nothing of this one, which
  * tries at once, until all have tried; and whoever lacks something leaves the next attempt to another one.
  */
-function tryAgainAtMs({ group, config, me, nowMs }: PlanInput, record: StepRecord, outcome: StepOutcome) {
+function tryAgainAtMs(input: PlanInput, record: StepRecord, outcome: StepOutcome) {
+  const { group, me, nowMs } = input;
   const atMs = retryAtMs(group, record);
-  if (!lacksMeans(outcome) || record.attempt >= config.witnesses.length) return atMs;
+  if (!lacksMeans(outcome) || record.attempt >= turnsIn(input)) return atMs;
   return record.by === me ? Math.max(atMs, (record.finishedAtMs ?? 0) + TAKES_OVER_MS) : nowMs;
 }
 
@@ -441,13 +445,8 @@ function precheck(input: PlanInput, plan: Plan): StepOutcome | null {
   };
 }
 
-function finishAction(
-  { group, config }: Pick<PlanInput, "group" | "config">,
-  plan: Plan,
-  key: StepKey,
-  outcome: StepOutcome,
-): PlanAction {
-  const { next } = judgeOutcome(group, config.witnesses.length, plan, key, outcome);
+function finishAction(input: PlanInput, plan: Plan, key: StepKey, outcome: StepOutcome): PlanAction {
+  const { next } = judgeOutcome(input.group, turnsIn(input), plan, key, outcome);
   return { kind: "finish", key, outcome, next };
 }
 

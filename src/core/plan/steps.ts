@@ -8,7 +8,8 @@ import { agentHookMs } from "../model/lease.js";
 import { routeDrainMs, routeMs } from "../model/route.js";
 import type { PlanKind, StepName, StepOutcome, StepRecord, Ticket } from "../model/state.js";
 import type { RetryConfig } from "../model/step.js";
-import { lacksMeans, STEP_ORDER } from "../model/step.js";
+import { isOutOfReach, lacksMeans, STEP_ORDER } from "../model/step.js";
+import { TRIES_OF_ONE } from "../model/turns.js";
 import { isForeignChange } from "./failure.js";
 
 /**
@@ -125,19 +126,20 @@ export function attemptsOf(group: GroupConfig, step: StepName): number {
 }
 
 /**
- * Whether the step is tried again after an attempt that ended so. `witnesses`: how many there are; each of them has its
- * turn, whatever the limit, where one lacks what another may have.
+ * Whether the step is tried again after an attempt that ended so. Whatever the limit, it gets `turns` attempts where one
+ * witness lacks what another may have, and a second witness tries a server that the first could not reach.
  */
 export function canRetry(
   group: GroupConfig,
-  witnesses: number,
+  turns: number,
   { step, attempt }: Pick<StepRecord, "step" | "attempt">,
   outcome: StepOutcome,
 ): boolean {
   if (isForeignChange(outcome)) return false;
+  if (isOutOfReach(outcome) && turns > 1 && attempt <= TRIES_OF_ONE) return true;
   const attempts = attemptsOf(group, step);
   const canHelp = outcome.retriable || attempts === Number.POSITIVE_INFINITY;
-  return (canHelp && attempt < attempts) || (lacksMeans(outcome) && attempt < witnesses);
+  return (canHelp && attempt < attempts) || (lacksMeans(outcome) && attempt < turns);
 }
 
 /** The cluster time from which the step may be tried again: backoff doubled with each attempt, counted from its end. */

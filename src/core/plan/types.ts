@@ -43,6 +43,8 @@ export interface PlanInput {
   /** This leader has looked whether it could carry out every step, and found nothing against it. */
   readonly hasLooked?: boolean;
   readonly takeoverMs: number;
+  /** `turnsOf` the present step; absent: one for each witness. */
+  readonly turns?: number;
   readonly leaderSinceMs: number;
   /** What the leader itself sees of the group's agents. */
   readonly agents: AgentsJudge;

@@ -13,6 +13,7 @@ import type { ClusterConfig, GroupConfig, TargetKey } from "../model/config.js";
 import { allWatched, isUngated } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { GroupState, Plan, State, StepKey, StepOutcome, StepRecord } from "../model/state.js";
+import { turnsOf } from "../model/turns.js";
 import {
   judgeOutcome,
   nextAction,
@@ -313,7 +314,13 @@ export class Conductor {
       const outcome =
         plan.aborted === null ? outcomeWithAgents({ ...input, agents }, ended.record, ended) : ended.outcome;
       if (outcome === null) return;
-      const { next } = judgeOutcome(group, config.witnesses.length, plan, ended.key, outcome);
+      const { next } = judgeOutcome(
+        group,
+        turnsOf(this.context.state, config, plan),
+        plan,
+        ended.key,
+        outcome,
+      );
       propose({ kind: "finish", key: ended.key, outcome, next });
       return;
     }
@@ -321,6 +328,7 @@ export class Conductor {
       ...input,
       agents,
       hasLooked,
+      turns: turnsOf(this.context.state, config, plan),
       me: this.context.self,
       mine: (key) => this.mine.get(key.group) === keyText(key),
       takeoverMs: config.timings.electionMaxMs,

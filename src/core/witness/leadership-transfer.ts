@@ -10,6 +10,7 @@ import type { Command } from "../model/command.js";
 import { memberByNode } from "../model/members.js";
 import type { StepRecord } from "../model/state.js";
 import { isUnreadable, lacksMeans } from "../model/step.js";
+import { TRIES_OF_ONE, whoTried } from "../model/turns.js";
 import type { ProgressStatus } from "../raft/types.js";
 import { type Origin, type PendingRequests, refuse } from "./pending-requests.js";
 import type { WitnessContext } from "./witness-context.js";
@@ -21,8 +22,6 @@ const IDLE_MS = 1_000;
 /** A leader that stood still so often within this time lets another witness lead. */
 const STALLS_MAX = 3;
 const STALLS_MS = 20_000;
-/** So often one leader tries a step before it lets another one try, unless it lacks what the step takes. */
-const TRIES_OF_ONE = 2;
 
 /** So long it waits for plans of other groups that go well: the next leader would have to begin a step again. */
 const OTHERS_END_MS = 1_500;
@@ -203,9 +202,9 @@ export class LeadershipTransfer {
     const { state, raft, self } = this.context;
     for (const { id, plan } of Object.values(state.groups)) {
       const record = plan?.status === "running" ? plan.steps[plan.cursor] : undefined;
-      if (record === undefined || record.outcome === null || record.by !== self) continue;
+      if (plan === null || record === undefined || record.outcome === null || record.by !== self) continue;
       const { attempt, outcome } = record;
-      const step = `${id} ${plan?.epoch} ${record.step}`;
+      const step = `${id} ${plan.epoch} ${record.step}`;
       if (isUnreadable(outcome)) this.unreadable.set(id, step);
       if (this.unreadable.get(id) === step || !isForAnother(record)) continue;
       // The conductor has just been here: what it proposed is the plan's end, or an attempt that is already due.
@@ -216,7 +215,7 @@ export class LeadershipTransfer {
       if (this.requested !== null || raft.changeRunning || raft.status().leadTransferee !== NO_NODE) return;
       // Whoever had the offer for this step and did not take it is passed over until all others have had it.
       const last = offered.step === step ? offered.to : raft.adopted.node;
-      const next = this.nextInTurn(last, this.whoTried(id, record));
+      const next = this.nextInTurn(last, whoTried(state, plan));
       if (next === null) return;
       this.offered = { step, attempt, to: next };
       raft.node.transferLeader(next);
@@ -249,17 +248,6 @@ export class LeadershipTransfer {
   /** The voter that answers and has most of the log. */
   private bestSuccessor(): NodeId | null {
     return this.candidates().sort((a, b) => b.match - a.match || a.id - b.id)[0]?.id ?? null;
-  }
-
-  /** The leaders that have begun this step of the group's present plan, as far as the history reaches. */
-  private whoTried(group: string, { step }: StepRecord): ReadonlySet<WitnessId> {
-    const { history, groups } = this.context.state;
-    const epoch = groups[group]?.plan?.epoch;
-    const begun = history.filter(
-      (told) =>
-        told.kind === "step_begun" && told.group === group && told.epoch === epoch && told.step === step,
-    );
-    return new Set(begun.map(({ leader }) => leader));
   }
 
   /**

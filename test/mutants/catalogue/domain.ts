@@ -561,7 +561,7 @@ export const PLANS: readonly Mutant[] = [
     what: "what the leader lacks ends a step before another witness has tried",
     from: "one wrong TSIG secret, which cost a failover",
     breaks: "S6 GivenUpTooSoon",
-    edits: [plan("steps", "(lacksMeans(outcome) && attempt < witnesses)", "false")],
+    edits: [plan("steps", "(lacksMeans(outcome) && attempt < turns)", "false")],
   },
   {
     id: "P47",
@@ -624,5 +624,21 @@ export const PLANS: readonly Mutant[] = [
     from: OWN,
     breaks: "S5 FirstPrimaryServes",
     edits: [policy("placement", "targets.every(({ required", "targets.some(({ required")],
+  },
+  {
+    id: "P59",
+    what: "a new check counts as passed although no witness has seen it pass",
+    from: OWN,
+    breaks: "S5 NoFalseSwitch",
+    edits: [stateMachine("new-checks", "up.length >= majority(config)", "true")],
+  },
+  {
+    id: "P60",
+    what: "a check that gets another address is not treated as new",
+    from: OWN,
+    breaks: "S5 NoFalseSwitch",
+    edits: [
+      stateMachine("new-checks", "before.get(key) !== JSON.stringify(target.probe)", "!before.has(key)"),
+    ],
   },
 ];

@@ -1,0 +1,29 @@
+/** Which witnesses have had their turn at a step that failed for something that another one may have. */
+import type { WitnessId } from "../base/ids.js";
+import type { ClusterConfig } from "./config.js";
+import type { Plan, State } from "./state.js";
+
+/** So often one leader tries a step before it lets another one try, unless it lacks what the step takes. */
+export const TRIES_OF_ONE = 2;
+
+/** The leaders that have begun the plan's present step, as far as the history reaches. */
+export function whoTried({ history }: State, { group, epoch, steps, cursor }: Plan): ReadonlySet<WitnessId> {
+  const step = steps[cursor]?.step;
+  const begun = history.filter(
+    (told) =>
+      told.kind === "step_begun" && told.group === group && told.epoch === epoch && told.step === step,
+  );
+  return new Set(begun.map(({ leader }) => leader));
+}
+
+/**
+ * How many attempts that step gets: one for each witness. One leader may use up several, so there are twice as many
+ * while a witness that is alive has not tried.
+ */
+export function turnsOf(state: State, { witnesses }: ClusterConfig, plan: Plan | null): number {
+  const count = witnesses.length;
+  if (plan === null || (plan.steps[plan.cursor]?.attempt ?? 0) < count) return count;
+  const tried = whoTried(state, plan);
+  const isOwed = witnesses.some(({ id }) => state.witnesses[id]?.stale === false && !tried.has(id));
+  return isOwed ? 2 * count : count;
+}
