@@ -10,6 +10,7 @@ import { siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest } from "../../src/core/model/admin.js";
 import { allTargets, type ClusterConfig } from "../../src/core/model/config.js";
 import type { StepName } from "../../src/core/model/state.js";
+import { WRONG_PORT } from "../document.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
 import type { Condition } from "../world/network.js";
@@ -22,12 +23,17 @@ type Played = Exclude<ScenarioEvent, { readonly verb: "expect" | "end" }>;
 /** A refused write is repeated until it is accepted, as a person would do. */
 const ASK_AGAIN_MS = 300;
 const ASK_PATIENCE_MS = 15_000;
+/** Between the restarts of two witnesses for a new document; each is down for half of it. */
+const ROLL_MS = 4000;
 
 export class ScenarioPlayer {
   readonly #world: World;
   readonly #hosts: Hosts;
   readonly #config: ClusterConfig;
   #broken: (() => void)[] = [];
+  /** Witnesses that stay down until `restore`. */
+  readonly #killed = new Set<string>();
+  readonly #mistyped = new Set<string>();
   /** Called when a request of an operator is refused for good, or an event changes nothing. */
   onRefused: (message: string) => void = () => undefined;
 
@@ -38,6 +44,11 @@ export class ScenarioPlayer {
   }
 
   play(happening: Played): void {
+    if (["kill", "freeze", "stall"].includes(happening.verb) && "subject" in happening) {
+      const { verb, subject } = happening;
+      if (this.#killed.has(idOf(subject)) && subject.kind === "witness")
+        this.onRefused(`${verb} ${subject.id}: it was killed before; \`restore\` starts it again`);
+    }
     switch (happening.verb) {
       case "isolate": {
         const inside = this.#points(happening.place);
@@ -74,7 +85,14 @@ export class ScenarioPlayer {
         return this.#services(happening.subject, "flapping");
       case "stall":
         for (const process of this.#witnesses(happening.subject)) this.#world.stallDisk(process);
+        for (const host of this.#agents(happening.subject)) host.tools = "too slow";
         return;
+      case "lack":
+        this.#world.outside.take(idOf(happening.subject), happening.means);
+        return;
+      case "mistype":
+        this.#mistyped.add(idOf(happening.subject));
+        return this.#rollOut();
       case "hook":
         return this.#hook(happening.step, happening.conduct);
       case "hold":
@@ -145,7 +163,10 @@ export class ScenarioPlayer {
   /** A service that is killed refuses; a site without power says nothing. */
   #kill(subject: Subject): void {
     this.#services(subject, subject.kind === "site" ? "silent" : "refused");
-    for (const process of this.#witnesses(subject)) this.#world.crash(process);
+    for (const process of this.#witnesses(subject)) {
+      this.#killed.add(process.id);
+      this.#world.crash(process);
+    }
     for (const host of this.#agents(subject)) host.kill();
   }
 
@@ -156,17 +177,19 @@ export class ScenarioPlayer {
   }
 
   #restore(subject: Subject): void {
-    if (this.#isWell(subject)) {
-      const name = subject.kind === "service" ? subject.target : subject.id;
-      this.onRefused(`restore ${name}: nothing was wrong with it; lines work again by \`heal\``);
-    }
+    if (this.#mistyped.delete(idOf(subject))) this.#rollOut();
+    else if (this.#isWell(subject))
+      this.onRefused(`restore ${idOf(subject)}: nothing was wrong with it; lines work again by \`heal\``);
     this.#services(subject, "up");
     for (const process of this.#witnesses(subject)) {
       if (process.stuck !== null) this.#world.unstallDisk(process);
+      this.#killed.delete(process.id);
+      this.#world.outside.lacks.delete(process.id);
       this.#world.resume(process);
       this.#world.start(process);
     }
     for (const host of this.#agents(subject)) {
+      host.tools = "work";
       host.thaw();
       host.start();
     }
@@ -180,10 +203,38 @@ export class ScenarioPlayer {
     return (
       services.every(({ key }) => outside.isUp(key, "")) &&
       this.#witnesses(subject).every(
-        ({ witness, paused, stuck }) => witness !== null && !paused && stuck === null,
+        ({ id, witness, paused, stuck }) =>
+          !outside.lacks.has(id) && witness !== null && !paused && stuck === null,
       ) &&
       this.#agents(subject).every(({ isSound }) => isSound)
     );
+  }
+
+  /** Gives every witness the next version of the document, and restarts those that run, one after the other. */
+  #rollOut(): void {
+    const world = this.#world;
+    const groups = this.#config.groups.map((group) => ({
+      ...group,
+      sites: group.sites.map((at) => ({
+        ...at,
+        targets: at.targets.map((target) =>
+          this.#mistyped.has(`${group.id}/${at.site}/${target.id}`)
+            ? { ...target, probe: WRONG_PORT }
+            : target,
+        ),
+      })),
+    }));
+    world.outside.isWrongPortOpen = false;
+    for (const [place, process] of world.processes.entries()) {
+      process.config = { ...process.config, version: process.config.version + 1, groups };
+      world.agenda.in(place * ROLL_MS, () => {
+        if (process.witness === null || process.paused) return;
+        world.stop(process);
+        world.agenda.in(ROLL_MS / 2, () => {
+          if (!this.#killed.has(process.id)) world.start(process);
+        });
+      });
+    }
   }
 
   #hook(step: StepName, conduct: HookBehaviour): void {
@@ -210,4 +261,8 @@ export class ScenarioPlayer {
       else this.onRefused(`${request.kind}: ${answer.message}`);
     });
   }
+}
+
+function idOf(subject: Subject): string {
+  return subject.kind === "service" ? subject.target : subject.id;
 }

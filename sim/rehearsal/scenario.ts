@@ -13,6 +13,7 @@ import type { ClusterConfig, GroupConfig } from "../../src/core/model/config.js"
 import { allAgents } from "../../src/core/model/lease.js";
 import type { StepName } from "../../src/core/model/state.js";
 import { STEP_ORDER } from "../../src/core/model/step.js";
+import type { Means } from "../world/outside.js";
 
 /** A site with all that stands there, or one thing at it: a witness, an agent, a service. */
 export type Subject =
@@ -42,7 +43,11 @@ export type ScenarioEvent =
   | { readonly verb: "kill" | "freeze" | "restore"; readonly subject: Subject }
   /** A service that is up and down by turns. */
   | { readonly verb: "flap"; readonly subject: Subject }
-  /** The disk of a witness stands still, its process lives. */
+  /** A new version of the document has a wrong port in this check. */
+  | { readonly verb: "mistype"; readonly subject: Subject }
+  /** This witness alone cannot carry out some steps. */
+  | { readonly verb: "lack"; readonly subject: Subject; readonly means: Means }
+  /** The disk of a witness stands still, or the gate of an agent is too slow; its process lives. */
   | { readonly verb: "stall"; readonly subject: Subject }
   | { readonly verb: "hook"; readonly step: StepName; readonly conduct: HookBehaviour }
   | { readonly verb: "hold" | "resume"; readonly group: string }
@@ -91,7 +96,12 @@ export const VERBS: readonly { readonly form: string; readonly help: string }[] 
   },
   { form: "freeze WHAT", help: "it runs, but does not answer" },
   { form: "flap SERVICE", help: "it goes up and down in turns" },
-  { form: "stall WITNESS", help: "its disk hangs, its process lives" },
+  { form: "stall WITNESS|AGENT", help: "its disk hangs, or its gate is too slow; its process lives" },
+  {
+    form: "lack WITNESS key|programs|line",
+    help: "it alone has a wrong key, no hooks, or no line to the name server",
+  },
+  { form: "mistype SERVICE", help: "a new configuration with a wrong port in this check is rolled out" },
   { form: "restore WHAT", help: "it works as before" },
   { form: "hook STEP works|fails|hangs|takes 20s", help: "how your own command for a step behaves" },
   { form: "switchover [GROUP] SITE", help: "an operator moves the group" },
@@ -165,9 +175,16 @@ function readVerb(line: Reader, verb: string): ScenarioEvent {
     case "restore":
       return { verb, subject: line.subject(["witness", "site", "agent", "service"]) };
     case "flap":
+    case "mistype":
       return { verb, subject: line.subject(["service"]) };
     case "stall":
-      return { verb, subject: line.subject(["witness"]) };
+      return { verb, subject: line.subject(["witness", "agent"]) };
+    case "lack":
+      return {
+        verb,
+        subject: line.subject(["witness"]),
+        means: line.choice("something to lack", ["key", "programs", "line"] as const),
+      };
     case "hook":
       return { verb, step: line.step(), conduct: readConduct(line) };
     case "hold":

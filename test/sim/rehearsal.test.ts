@@ -138,6 +138,30 @@ test("a line that mends nothing is told", async () => {
   assert.equal(remarks("kill a\nat 5s restore a\nfreeze web@a\nat 9s restore web@a"), "");
 });
 
+test("witnesses that lack something, a mistyped check and a slow gate can be rehearsed", async () => {
+  const play = async (file: string, ...lines: string[]) => {
+    const config = await document(file);
+    const run = rehearse(config, parseScenario(lines.join("\n"), config), 1);
+    assert.ok(run.ok, JSON.stringify(run.verdicts));
+    return [...run.remarks, ...run.recording.timeline.map(({ record }) => record.message)].join("\n");
+  };
+  const plain = "three-sites/topology.yaml";
+  const lacks = ["w-a", "w-b", "w-c"].map((id) => `lack ${id} key`);
+  assert.match(
+    await play(plain, ...lacks, "kill web@a", "at 20s restore w-c", "expect primary b within 30s"),
+    /route failed \[dns_badsig\]/,
+  );
+  assert.match(
+    await play(plain, "mistype web@a", "expect stays 70s", "at 40s restore web@a"),
+    /target web seen down.*the new check shop\/a\/web has passed/s,
+  );
+  assert.match(await play(plain, "kill a", "freeze w-a", "end"), /^freeze w-a: it was killed before/);
+  assert.match(
+    await play("agents/pointsman.yaml", "stall agent:a-1", "expect primary b within 20s"),
+    /has let nothing in/,
+  );
+});
+
 test("every verb of the list is understood in the form in which it is listed, and there are at most twenty", async () => {
   const { groups, ...rest } = await document("three-sites/topology.yaml");
   const promote = { command: ["promote"], timeoutMs: 30_000 };
@@ -147,6 +171,8 @@ test("every verb of the list is understood in the form in which it is listed, an
     WHAT: "web@a",
     SERVICE: "shop/a/api",
     WITNESS: "w-a",
+    "WITNESS|AGENT": "w-a",
+    "key|programs|line": "key",
     STEP: "promote",
     GROUP: "shop",
     SITE: "b",

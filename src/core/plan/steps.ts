@@ -126,8 +126,8 @@ export function attemptsOf(group: GroupConfig, step: StepName): number {
 }
 
 /**
- * Whether the step is tried again after an attempt that ended so. Whatever the limit, it gets `turns` attempts where one
- * witness lacks what another may have, and a second witness tries a server that the first could not reach.
+ * Whether the step is tried again after an attempt that ended so. Whatever the limit, it gets `turns` attempts where
+ * one witness lacks what another may have, and a second witness tries a server that the first could not reach.
  */
 export function canRetry(
   group: GroupConfig,

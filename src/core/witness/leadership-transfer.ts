@@ -252,7 +252,8 @@ export class LeadershipTransfer {
 
   /**
    * The first voter after `last` that answers, so that all take turns; those that have not `tried` come before the
-   * others. One whose slow disk is behind is left out: it could not take over before it has caught up.
+   * others, and of these one that is not behind, as it takes over sooner. In later rounds that does not count: the most
+   * distant witness is always a little behind, and would never have its turn again.
    */
   private nextInTurn(last: NodeId, tried: ReadonlySet<WitnessId>): NodeId | null {
     const voters = this.candidates();
@@ -261,7 +262,7 @@ export class LeadershipTransfer {
       return witness !== null && !tried.has(witness);
     });
     const all = fresh.length > 0 ? fresh : voters;
-    const ready = all.filter(({ match }) => match >= this.context.state.appliedIndex);
+    const ready = fresh.filter(({ match }) => match >= this.context.state.appliedIndex);
     const candidates = ready.length > 0 ? ready : all;
     return (candidates.find(({ id }) => id > last) ?? candidates[0])?.id ?? null;
   }
