@@ -51,6 +51,24 @@ test("a follower holds callers to their roles, and a revocation outlasts the res
     assert.match(await run("history", anna), /certificates of operator\/anna are revoked by admin\/e2e/);
   }));
 
+test("a member is revoked only by force, and `tls check` then names it", () =>
+  withCluster({ machines, embeddedDns: true, tls: true }, async (cluster) => {
+    const leader = await cluster.leader();
+    await cluster.settled(leader, "a");
+    const name = `witness/${WITNESSES.find((id) => id !== leader)}`;
+    const { admin, data } = cluster.place(leader);
+    const login = ["--identity", cluster.identityFile, "--address", `${admin},${join(data, "admin.sock")}`];
+    const run = (line: string) => command([...line.split(" "), ...login]);
+    assert.match((await run(`access revoke ${name}`)).stderr, /it could not vote .* or give --force/);
+    assert.match((await run("access revoke witness/wa")).stderr, /not in the cluster, which has witness\/w-/);
+    assert.equal((await run("tls check")).exit, 0);
+    assert.equal((await run(`access revoke ${name} --force`)).exit, 0);
+    await until("it is named", async () => {
+      const { exit, stdout } = await run("tls check");
+      return exit === 1 && stdout.includes(`${name} is not connected`);
+    });
+  }));
+
 test("a cluster without TLS on a network is founded, says so loudly, and takes a replacement", {
   skip: skipTickets(),
 }, async () => {

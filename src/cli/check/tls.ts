@@ -7,6 +7,7 @@ import type { ClusterConfig } from "../../core/model/config.js";
 import { TlsFiles } from "../../drivers/tls/files.js";
 import { expiryWarning, hostsOf } from "../../drivers/tls/warnings.js";
 import { CliError } from "../exit-codes.js";
+import { machinesOf } from "../render/agents.js";
 import { span } from "../render/format.js";
 import { askRequest } from "../request/ask.js";
 import type { AskOptions } from "../request/options.js";
@@ -73,7 +74,11 @@ function judge(witness: string, found: StatusReport | string): TlsCheck["witness
   const warnings = tls.warnings
     .filter(({ code }) => code !== "tls_prefer")
     .map(({ code, message }) => `${message} [${code}]`);
-  return { witness, tls, problems: [...warnings, ...callers(true)], remarks: callers(false) };
+  const seen = [...tls.certificates.map(({ name }) => name), ...tls.unproven.map(({ who }) => who)];
+  const absent = machinesOf(found)
+    .filter((name) => !seen.includes(name))
+    .map((name) => `${name} is not connected: it is down, or its log says why a certificate is refused`);
+  return { witness, tls, problems: [...warnings, ...absent, ...callers(true)], remarks: callers(false) };
 }
 
 export interface TlsFinding {

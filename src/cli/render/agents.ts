@@ -53,6 +53,15 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
 /** Agents are watched beside the targets, under this name (core/model/lease.ts). */
 const PREFIX = "agent ";
 
+/** The members and the configured agents, named as in their certificates: `witness/w-a`, `agent/a`. */
+export function machinesOf({ members, groups }: StatusReport): string[] {
+  const keys = groups.flatMap(({ sites }) =>
+    sites.flatMap(({ targets }) => targets.map(({ target }) => target)),
+  );
+  const agents = keys.filter(isAgent).map((key) => `agent/${shortTarget(key).slice(PREFIX.length)}`);
+  return [...new Set([...members.map(({ member }) => `witness/${member.witness}`), ...agents])];
+}
+
 function isAgent(key: string): boolean {
   return shortTarget(key).startsWith(PREFIX);
 }

@@ -196,10 +196,13 @@ export function parsePlace(text: string): Place {
 
 /** One value may hold several, separated by commas or spaces: there is only one environment variable. */
 function collectAddresses(value: string, previous: readonly string[]): string[] {
-  const added =
-    value.includes("/") && value.endsWith(".sock")
-      ? [`unix:${value.replace(/^unix:/, "")}`]
-      : parseAddresses(value);
+  const isSocket = (part: string): boolean => part.includes("/") && part.endsWith(".sock");
+  const parts = value.split(",").map((part) => part.trim());
+  const added = parts.some(isSocket)
+    ? parts.flatMap((part) =>
+        isSocket(part) ? [`unix:${part.replace(/^unix:/, "")}`] : parseAddresses(part),
+      )
+    : parseAddresses(value);
   return previous === DEFAULT_ADDRESSES ? added : [...previous, ...added];
 }
 

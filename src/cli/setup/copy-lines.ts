@@ -21,7 +21,7 @@ export function copyLines(issued: readonly Issued[], directory: string): string[
     if (!isMachine(kind))
       return [
         `${comment}; on the computer of ${name}:`,
-        `install -D -m 600 ${shellWord(path)} ~/.config/pointsman/identity.pem`,
+        `install -D -b -m 600 ${shellWord(path)} ~/.config/pointsman/identity.pem`,
       ];
     const there = [
       "umask 022",

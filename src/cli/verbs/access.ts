@@ -8,6 +8,7 @@ import { hashToken } from "../../drivers/tls/logins.js";
 import { DAY_MS, readIdentity } from "../../drivers/tls/verify.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
+import { machinesOf } from "../render/agents.js";
 import { instant } from "../render/format.js";
 import { columns } from "../render/table.js";
 import { askRequest } from "../request/ask.js";
@@ -70,10 +71,12 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
     .command("revoke")
     .description("refuse a token, or all certificates of a name that were issued until now")
     .argument("<name>", "the name of a token, or KIND/NAME such as operator/anna")
-    .option("--older-than <file>", "only certificates that are older than this one, which is in use already");
+    .option("--older-than <file>", "only certificates that are older than this one, which is in use already")
+    .option("--force", "also the certificate that a witness or an agent of the cluster is using", false);
   withWriteOptions(withBy(command, user)).action(
-    async (name: string, options: WriteOptions & { by: string; olderThan?: string }) => {
+    async (name: string, options: WriteOptions & { by: string; olderThan?: string; force: boolean }) => {
       const { by, olderThan } = options;
+      if (olderThan === undefined && /^(witness|agent)\//.test(name)) await checkMachine(name, options, cli);
       const untilWallMs = olderThan === undefined ? Date.now() : (await issuedAt(olderThan, name)) - 1;
       printAccepted(
         await askWrite({ kind: "access_revoke", name, untilWallMs, by }, options, cli),
@@ -82,9 +85,33 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
       );
       if (!name.includes("/")) return;
       cli.note(`That is all of them that were issued until ${instant(untilWallMs)}; later ones work.`);
+      cli.note(
+        name.startsWith("witness/")
+          ? "Agents and commands do not learn of this: if the key was stolen, replace the CA too (docs/security.md)."
+          : "Witnesses do not know which certificates exist, so check the kind and the spelling of the name.",
+      );
       // Certificates count whole seconds: one that the next command issues must lie in a later one.
       await sleep(Math.max(0, Math.min(1000, untilWallMs + 1000 - Date.now())));
     },
+  );
+}
+
+/** Two revoked witnesses of three leave no majority, and only new certificates bring them back. */
+async function checkMachine(
+  name: string,
+  options: ClientOptions & { force: boolean },
+  cli: Cli,
+): Promise<void> {
+  const { status } = await askRequest(options, cli.note, { kind: "status", linearizable: false }, "status");
+  const machines = machinesOf(status);
+  if (!machines.includes(name))
+    return cli.note(`${name} is not in the cluster, which has ${machines.join(", ")}.`);
+  if (options.force) return;
+  const effect = name.startsWith("agent/") ? "its site could not serve" : "it could not vote";
+  throw new CliError(
+    EXIT.usage,
+    "usage",
+    `${name} is in the cluster, and ${effect} until it has a new certificate. Run \`pointsman tls renew ${name}\`, copy the files, and revoke with --older-than; or give --force`,
   );
 }
 

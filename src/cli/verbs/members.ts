@@ -239,7 +239,7 @@ function adminBeside(peers: readonly string[]): string {
 
 /** Nothing is revoked by itself, because the new machine may use the same files. */
 function stolenHint(witness: string): string {
-  return `If the old machine may have been stolen with its TLS key: pointsman access revoke witness/${witness}, then pointsman tls renew witness/${witness}`;
+  return `If the old machine may have been stolen with its TLS key: pointsman access revoke witness/${witness} --force, then replace the CA (docs/security.md)`;
 }
 
 function startHint(witness: string): string {

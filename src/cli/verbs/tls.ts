@@ -1,7 +1,9 @@
 /** `pointsman tls`: makes and renews certificates, and checks how the witnesses use them. */
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import { ID_PATTERN } from "../../core/base/ids.js";
 import { IDENTITY_KINDS, type IdentityKind } from "../../core/model/access.js";
 import { TLS_DIRECTORY } from "../../drivers/tls/credentials.js";
+import { isMachine } from "../../drivers/tls/verify.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { loadConfigOrEnd } from "../load-config.js";
 import { renderTlsCheck } from "../render/tls.js";
@@ -53,6 +55,12 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
     .addArgument(new Argument("<kind>", "for a person, the role").choices(IDENTITY_KINDS))
     .addArgument(new Argument("<name>", "of the person, or as in the configuration").argParser(parseName))
     .action(async (kind: IdentityKind, name: string, options: IssueOptions) => {
+      if (isMachine(kind) && !ID_PATTERN.test(name))
+        throw new CliError(
+          EXIT.usage,
+          "usage",
+          `no ${kind} can be named ${name}: give its name in the configuration, in lower case`,
+        );
       const hosts = hostsFor([{ kind }], options);
       print(await (await folder()).issue(options.dir, { kind, name, hosts }, options.days), options);
     });

@@ -64,3 +64,6 @@ export function siteId(value: string): SiteId {
 
 /** No node: Raft's "no leader" and "no vote". */
 export const NO_NODE: NodeId = nodeId(0);
+
+/** What the configuration accepts as the name of a witness, site, group or agent. */
+export const ID_PATTERN = /^[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/;

@@ -8,7 +8,7 @@
  */
 import { domainToASCII } from "node:url";
 import { z } from "zod";
-import { type SiteId, siteId, type WitnessId, witnessId } from "../../core/base/ids.js";
+import { ID_PATTERN, type SiteId, siteId, type WitnessId, witnessId } from "../../core/base/ids.js";
 import { formatHostPort, isHostName, readHostPort } from "../net/host-port.js";
 import { isSecretName, type ProblemCode } from "./problem.js";
 
@@ -174,7 +174,7 @@ export function word<const Words extends readonly string[]>(words: Words) {
  * would reorder mapping keys that look like numbers, and the order of the configuration means something.
  */
 export const id = leaf("a name such as site-a", (value) =>
-  typeof value === "string" && /^[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(value)
+  typeof value === "string" && ID_PATTERN.test(value)
     ? value
     : new Refused(
         "is not a valid name",
