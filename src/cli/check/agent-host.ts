@@ -28,7 +28,7 @@ export async function checkHost(config: AgentConfig): Promise<HostFinding[]> {
     finding(`directory ${dataDir}`, () => canKeep(dataDir)),
     checkLeftovers(),
     ...hooks.map((program) => finding(`hook ${program}`, () => canStart(program))),
-    checkRoutes(groups.flatMap((group) => group.routes)),
+    ...groups.map(checkRoutes),
     watchdog === null ? [] : checkWatchdog(watchdog),
   ]);
   return findings.flat();

@@ -11,8 +11,32 @@ import { type QueryAnswer, type QueryType, queryDns } from "../../drivers/dns-cl
 /** Unit: ms. */
 const ASK_MS = 1000;
 
+export async function adviseNameServers(config: ClusterConfig): Promise<Advice[]> {
+  return (await Promise.all([adviseSecondaries(config), adviseWriters(config)])).flat();
+}
+
+/** PowerDNS checks the prerequisites of an update under a lock of its process, not of its database. */
+async function adviseWriters({ groups }: ClusterConfig): Promise<Advice[]> {
+  const found = groups.flatMap(({ id, route }) =>
+    route.map(async (one, at): Promise<Advice[]> => {
+      if (one.kind !== "rfc2136" || one.servers.length < 2) return [];
+      const versions = await Promise.all(one.servers.map(versionOf));
+      if (versions.filter((version) => /powerdns/i.test(version)).length < 2) return [];
+      return [
+        {
+          code: "several_writers",
+          path: ["groups", id, "route", at, "rfc2136", "server"],
+          message: "names several PowerDNS servers: if they share a database, an outdated update can win",
+          remedy: "Name only one of them.",
+        },
+      ];
+    }),
+  );
+  return (await Promise.all(found)).flat();
+}
+
 /** One warning for each server that tells its secondaries late by its usual settings; its own cannot be seen here. */
-export async function adviseNameServers({ groups }: ClusterConfig): Promise<Advice[]> {
+async function adviseSecondaries({ groups }: ClusterConfig): Promise<Advice[]> {
   const movers = new Map<string, number>();
   const places = new Map<string, { zone: string; server: string; path: Advice["path"] }>();
   for (const { id, route } of groups) {
@@ -27,13 +51,10 @@ export async function adviseNameServers({ groups }: ClusterConfig): Promise<Advi
   }
   const found = await Promise.all(
     [...places.values()].map(async ({ zone, server, path }): Promise<Advice[]> => {
-      const [names, version] = await Promise.all([
-        ask(server, zone, "NS", CLASS.IN),
-        ask(server, "version.bind", "TXT", CLASS.CH),
-      ]);
+      const [names, version] = await Promise.all([ask(server, zone, "NS", CLASS.IN), versionOf(server)]);
       // With one name server there is no secondary that anybody asks.
       if ((names?.answers.length ?? 0) < 2) return [];
-      const lateness = latenessOf(version?.answers[0]?.value ?? "", zone, (movers.get(zone) ?? 0) > 1);
+      const lateness = latenessOf(version, zone, (movers.get(zone) ?? 0) > 1);
       return lateness === null ? [] : [{ code: "secondaries_late", path, ...lateness }];
     }),
   );
@@ -58,6 +79,10 @@ function latenessOf(
     };
   }
   return null;
+}
+
+async function versionOf(server: string): Promise<string> {
+  return (await ask(server, "version.bind", "TXT", CLASS.CH))?.answers[0]?.value ?? "";
 }
 
 /** Null: no answer, and nothing to say of that server. */

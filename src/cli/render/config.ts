@@ -45,9 +45,16 @@ function boundLines(group: string, bound: FailoverBound): string[] {
   ];
   const caches =
     bound.cacheMs > 0 ? `; afterwards caches may give the old address for ${span(bound.cacheMs)}` : "";
+  const { totalWithSlowGateMs: slowMs = 0, secondariesMs } = bound;
   return [
     `group ${group}: a failover takes at most ${span(bound.totalMs)} (${parts.join(" + ")}),`,
     `  or ${span(bound.totalWithElectionMs)} if the leader is lost with the site`,
+    ...(slowMs > bound.totalMs
+      ? [`  or ${span(slowMs)} if the primary's host is too slow to keep its gate open`]
+      : []),
     `  a killed service is detected within ${span(bound.detectKilledMs)}${caches}`,
+    ...(secondariesMs === undefined
+      ? []
+      : [`  secondaries of BIND may follow ${span(secondariesMs)} later, unless notify-delay is 0`]),
   ];
 }

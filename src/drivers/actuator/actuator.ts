@@ -97,6 +97,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
   const secrets = options.secrets ?? fileSecrets(log);
   const dns = options.dns ?? { route: routeDns, verify: verifyDns };
   const completed = new CompletedRoutes();
+  const throttles: RouteTools["throttles"] = new Map();
   let isClosed = false;
   const looks = new Set<AbortController>();
 
@@ -111,7 +112,11 @@ export function createActuator(options: ActuatorOptions): Actuator {
       );
     };
     try {
-      return await carryOut(context, { routeDns: dns.route, secrets, completed, onBug }, dns.verify);
+      return await carryOut(
+        context,
+        { routeDns: dns.route, secrets, completed, throttles, onBug },
+        dns.verify,
+      );
     } catch (error) {
       // A bug; whether the step happened nobody knows.
       onBug(error);
@@ -170,7 +175,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
       looks.add(look);
       const onBug = (error: unknown): void =>
         log.warn({ err: error }, "the check of the routes ended with an internal error: please report it");
-      const tools = { routeDns: dns.route, secrets, completed, onBug };
+      const tools = { routeDns: dns.route, secrets, completed, throttles, onBug };
       const repeated = await reconcileRoutes(groups, config, options.witness, tools, look.signal);
       looks.delete(look);
       for (const { group, message } of repeated) log.warn({ group, code: "route_repeated" }, message);
@@ -210,7 +215,11 @@ export function createActuator(options: ActuatorOptions): Actuator {
           { group: group.id, err: error },
           "a look at the names ended with an internal error: please report it",
         );
-      const found = await lookAtNames(group, { routeDns: dns.route, secrets, completed, onBug }, look.signal);
+      const found = await lookAtNames(
+        group,
+        { routeDns: dns.route, secrets, completed, throttles, onBug },
+        look.signal,
+      );
       looks.delete(look);
       return found;
     },

@@ -40,12 +40,21 @@ const SHOWN_MAX = 1000;
 /** One exchange; a provider whose changes take their time has all that is left, and limits its exchanges itself. */
 const EXCHANGE_MS = 5000;
 
+/** The longest `Retry-After` that is obeyed: Cloudflare's. Unit: ms. */
+const RETRY_AFTER_MAX_MS = 300_000;
+
+/** A provider's last request to wait, which holds for later attempts and for other groups too. */
+export interface Throttle {
+  asked?: { readonly until: Deadline; readonly error: ProviderError };
+}
+
 /** Points the names of the order at its site. Never rejects for what the world does. */
 export async function routeByProvider(
   order: Switch,
   api: ZoneApi,
   timeoutMs: number,
   signal: AbortSignal,
+  throttle: Throttle = {},
 ): Promise<StepOutcome> {
   const deadline = Deadline.in(timeoutMs);
   const names = order.names.flatMap(({ name }) => [name, epochRecordName(name)]);
@@ -63,9 +72,15 @@ export async function routeByProvider(
   let refusedAt: readonly NameState[] | null = null;
   let pauseMs = PAUSE_MS;
   const rest = async (error?: ProviderError): Promise<void> => {
-    await pause(Math.min(Math.max(pauseMs, error?.retryAfterMs ?? 0), deadline.leftMs), signal);
+    if (error?.retryAfterMs)
+      throttle.asked = { until: Deadline.in(Math.min(error.retryAfterMs, RETRY_AFTER_MAX_MS)), error };
+    await pause(Math.min(Math.max(pauseMs, throttle.asked?.until.leftMs ?? 0), deadline.leftMs), signal);
     if (error?.isSilent !== true) pauseMs = Math.min(PAUSE_MAX_MS, pauseMs * 2);
   };
+  if (throttle.asked !== undefined && throttle.asked.until.leftMs > 0) {
+    last = throttle.asked.error;
+    await rest();
+  }
   while (!signal.aborted && deadline.leftMs > LEAST_MS) {
     const { leftMs } = deadline;
     let states: readonly NameState[] | null = null;

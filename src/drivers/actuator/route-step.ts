@@ -27,7 +27,7 @@ import type { DnsRouteRequest } from "./dns-route.js";
 import { planSwitch, type SiteRecords, type Switch } from "./dns-switch.js";
 import { switchBalancer } from "./haproxy-step.js";
 import { done, failed, joinIndependent, type Part, unknown } from "./outcome.js";
-import { routeByProvider } from "./provider-route.js";
+import { routeByProvider, type Throttle } from "./provider-route.js";
 import { missingTarget, type StepContext, targetSite } from "./step-context.js";
 import { showUrl } from "./webhook.js";
 
@@ -42,6 +42,8 @@ export interface RouteTools {
   readonly routeDns: RouteDns;
   readonly secrets: Secrets;
   readonly completed: CompletedRoutes;
+  /** By kind of route and URL. */
+  readonly throttles: Map<string, Throttle>;
   /** Told of an error that no route may have. */
   readonly onBug: (error: unknown) => void;
 }
@@ -129,7 +131,7 @@ export async function routeProvider(
   route: ProviderRoute,
   target: GroupSite,
   context: StepContext,
-  { secrets }: RouteTools,
+  { secrets, throttles }: RouteTools,
 ): Promise<StepOutcome> {
   const { group, key } = context;
   const { zone, ttlSeconds } = route;
@@ -143,9 +145,13 @@ export async function routeProvider(
     if (!(error instanceof DnsFormatError)) throw error;
     return failed("dns_invalid_request", `group ${group.id}, ${nameOf(route)}: ${error.message}`, false);
   }
+  const provider = `${route.kind} ${route.url}`;
+  const throttle = throttles.get(provider) ?? {};
+  throttles.set(provider, throttle);
   const api = await openZone(route, secrets);
   try {
-    return await routeByProvider(order, api, Math.min(context.deadlineMs, route.timeoutMs), context.signal);
+    const timeoutMs = Math.min(context.deadlineMs, route.timeoutMs);
+    return await routeByProvider(order, api, timeoutMs, context.signal, throttle);
   } finally {
     api.close();
   }

@@ -43,6 +43,7 @@ export const ADVICE_CODES = {
   name_server_without_address: "the zone names a server without an address for it",
   secondaries_late:
     "with `--probe-rtt`: by its usual settings the primary tells its secondaries late, so they send clients to the old site meanwhile",
+  several_writers: "with `--probe-rtt`: PowerDNS servers that share a database do not lock each other out",
   underscore_in_name: "BIND refuses addresses at such a name unless it is told not to check names",
   webhook_clear_text: "the announcement is sent unencrypted",
   command_cannot_start:

@@ -40,7 +40,13 @@ export interface FailoverBound {
   readonly totalMs: number;
   /** The same when the leader is lost together with the site. */
   readonly totalWithElectionMs: number;
+  /** With `fence: agent`: `totalMs` when the primary's agent is heard, but too slow to keep its gate open. */
+  readonly totalWithSlowGateMs?: number;
+  /** Where groups share a zone by `rfc2136`: how much later BIND tells its secondaries by default (`notify-delay`). */
+  readonly secondariesMs?: number;
 }
+
+const NOTIFY_DELAY_MS = 5000;
 
 /** The bound of one group. */
 export function failoverBound(config: ClusterConfig, group: GroupConfig): FailoverBound {
@@ -55,6 +61,8 @@ export function failoverBound(config: ClusterConfig, group: GroupConfig): Failov
   const promoteMs = hookMs(group.promote) + (isLeased ? (fence.promoteMs ?? 0) : 0);
   const openMs = isLeased ? 2 * terms.renewEveryMs + 2 * heartbeatMs : 0;
   const routeMs = Math.max(0, ...group.route.map(routeTimeMs));
+  // The last lease runs out; then the witnesses wait for another one (core/health/agent-watch.ts), and for a report.
+  const detectShutMs = terms.leaseMs + grantorWaitMs(terms) + 3 * terms.renewEveryMs;
   const totalMs = detectMs + agreeMs + fenceMs + promoteMs + openMs + routeMs;
   return {
     detectMs,
@@ -68,7 +76,16 @@ export function failoverBound(config: ClusterConfig, group: GroupConfig): Failov
     cacheMs: cacheSeconds(config, group) * 1000,
     totalMs,
     totalWithElectionMs: totalMs + electMs,
+    ...(isLeased ? { totalWithSlowGateMs: totalMs - detectMs + detectShutMs } : {}),
+    ...(sharesZone(config, group) ? { secondariesMs: NOTIFY_DELAY_MS } : {}),
   };
+}
+
+function sharesZone({ groups }: ClusterConfig, group: GroupConfig): boolean {
+  const zonesOf = ({ route }: GroupConfig): string[] =>
+    route.flatMap((one) => (one.kind === "rfc2136" ? [one.zone] : []));
+  const own = zonesOf(group);
+  return groups.some((other) => other.id !== group.id && zonesOf(other).some((zone) => own.includes(zone)));
 }
 
 /** Until one witness has settled on down, whichever required target it is that fails. */

@@ -140,4 +140,6 @@ test("a protocol of BIRD that keeps its route without the agent is told", { skip
   assert.deepEqual(Object.keys(found).sort(), ["BIRD's protocol fixed", "BIRD's protocol nobody"]);
   assert.match(found["BIRD's protocol fixed"] ?? "", /^\? it is of kind Static/);
   assert.match(found["BIRD's protocol nobody"] ?? "", /^BIRD has no such protocol/);
+  const bare = check(`{ ports: { tcp: [80] }, routes: [${routes[0]}] }`);
+  assert.match(bare["BIRD's protocol vip"] ?? "", /^\? its group has no `addresses`/);
 });

@@ -9,11 +9,11 @@ import { skipPowerdns, startPowerdns } from "../../support/powerdns.js";
 const ZONE = "example.com";
 
 /** What is said of a server that takes the updates of so many groups. */
-async function advise(address: string, groups: number): Promise<string[]> {
+async function advise(address: string | string[], groups: number): Promise<string[]> {
   const group = (at: number): string => {
     const site = (name: string) =>
       `${name}: { targets: { web: { tcp: h:1 } }, records: { g${at}.${ZONE}: { A: 192.0.2.1 } } }`;
-    return `  g${at}: { sites: { ${site("a")}, ${site("b")} }, route: [{ rfc2136: { zone: ${ZONE}, server: "${address}" } }] }`;
+    return `  g${at}: { sites: { ${site("a")}, ${site("b")} }, route: [{ rfc2136: { zone: ${ZONE}, server: ${JSON.stringify(address)} } }] }`;
   };
   const text = `cluster: c
 version: 1
@@ -56,4 +56,11 @@ test("PowerDNS, unless it has no secondaries", { skip: skipPowerdns() }, async (
   assert.deepEqual(await advise(server.address, 1), [
     "secondaries_late: Run there, once: pdnsutil set-meta example.com NOTIFY-DNSUPDATE 1",
   ]);
+});
+
+test("two PowerDNS servers that take the same updates", { skip: skipPowerdns() }, async (context) => {
+  const servers = [await startPowerdns({ zone: ZONE }), await startPowerdns({ zone: ZONE })];
+  for (const server of servers) context.after(() => server.close());
+  const addresses = servers.map(({ address }) => address);
+  assert.deepEqual(await advise(addresses, 1), ["several_writers: Name only one of them."]);
 });

@@ -286,6 +286,7 @@ describe("Cloudflare's own ways", () => {
     const server = await startCloudflare();
     context.after(() => server.close());
     const { url, zoneId, token } = server;
+    const throttle = {};
     const move = (epoch: number, site: "a" | "b", timeoutMs = 60_000, proxied = false, at = url) => {
       const records = (of: "a" | "b") =>
         [WWW, "api.example.com"].map((name) => ({ name, type: "A" as const, values: [SITE[of]] }));
@@ -293,7 +294,7 @@ describe("Cloudflare's own ways", () => {
       const mark = { epoch, site, group: "shop" };
       const order = planSwitch({ zone: "example.com", ttlSeconds, mark, records: records(site), known });
       const zone = cloudflareZone({ url: at, zoneId, token, proxied });
-      return routeByProvider(order, zone, timeoutMs, new AbortController().signal);
+      return routeByProvider(order, zone, timeoutMs, new AbortController().signal, throttle);
     };
     return { server, move };
   };
@@ -329,14 +330,15 @@ describe("Cloudflare's own ways", () => {
     const startedAt = performance.now();
     assert.equal((await move(6, "a")).code, "ok");
     assert.ok(performance.now() - startedAt >= 1900);
+    server.busy = { times: 1000, retryAfter: null };
+    await move(7, "b", 4000);
+    assert.ok(server.busy.times >= 994, `${1000 - server.busy.times} requests in 4 s`);
     server.busy = { times: 1000, retryAfter: "300" };
     const long = await move(7, "b", 3000);
     assert.deepEqual([long.kind, long.code, long.retriable], ["failed", "api_busy", true]);
     assert.match(long.message, /asks to wait 300 s/);
+    assert.deepEqual(await move(7, "b", 500), long, "the next attempt waits too");
     assert.equal(server.busy.times, 999);
-    server.busy = { times: 1000, retryAfter: null };
-    await move(7, "b", 4000);
-    assert.ok(server.busy.times >= 994, `${1000 - server.busy.times} requests in 4 s`);
   });
 
   test("a lasting refusal is told with its reason; a proxied name needs no time to live", async (context) => {

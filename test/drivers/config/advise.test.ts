@@ -289,6 +289,7 @@ describe("config check warns of", () => {
       "command_cannot_start",
       // test/cli/check/name-servers.test.ts
       "secondaries_late",
+      "several_writers",
       // test/cli/setup.test.ts
       "tls_prefer",
       "expired_refused",
@@ -327,6 +328,13 @@ describe("the published bound", () => {
       totalMs: 46_900,
       totalWithElectionMs: 50_900,
     });
+  });
+
+  test("names the delay of BIND's secondaries where two groups share a zone", () => {
+    const { config } = accept(GOOD);
+    const first = group(GOOD).group;
+    const groups = [first, { ...first, id: "other" }];
+    assert.equal(failoverBound({ ...config, groups }, first).secondariesMs, 5000);
   });
 
   test("leaves out targets that are not required, and counts hooks", () => {

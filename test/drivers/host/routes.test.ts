@@ -3,7 +3,7 @@
  * goes with it, also when the agent was killed or stopped.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { type ChildProcess, execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -24,6 +24,7 @@ const SHORT_MS = 1500;
 
 let segment: Segment;
 let folder: string;
+const daemons = new Map<number, ChildProcess>();
 before(() => {
   if (skip !== false) return;
   segment = Segment.create(3);
@@ -61,7 +62,7 @@ function bird(host: number, protocols: string): void {
     "-P",
     join(folder, `bird-${host}.pid`),
   ];
-  segment.spawn(host, "bird", args, { stdio: "ignore" });
+  daemons.set(host, segment.spawn(host, "bird", args, { stdio: "ignore" }));
 }
 
 function exabgp(): void {
@@ -76,7 +77,7 @@ function exabgp(): void {
     }`,
   );
   const env = { ...process.env, "exabgp.daemon.user": "root", "exabgp.log.destination": "stderr" };
-  segment.spawn(2, "exabgp", [file], { stdio: "ignore", env });
+  daemons.set(2, segment.spawn(2, "exabgp", [file], { stdio: "ignore", env }));
 }
 
 /** The host that the router sends to, or null. */
@@ -176,4 +177,16 @@ test("a routing daemon that does not run is told of, with its socket and what to
     String(await agent.call("open")),
     /nobody\.ctl did not enable the protocol vip: .*ENOENT.*\. Does it run/,
   );
+});
+
+// Last, since nobody starts the daemons again.
+test("the route goes when the agent and BIRD, or ExaBGP, are killed together", { skip }, async (t) => {
+  for (const host of [1, 2]) {
+    const agent = await begin(t, host);
+    await agent.serve({ forMs: LONG_MS });
+    await until("the router knows the way", () => sendsTo() === segment.address(host));
+    agent.process.kill("SIGKILL");
+    daemons.get(host)?.kill("SIGKILL");
+    await until("the router has forgotten it", () => sendsTo() === null);
+  }
 });
