@@ -322,6 +322,8 @@ export class World {
   pause(process: Process): void {
     if (!process.paused) process.pausedAtMs = this.agenda.nowMs;
     process.paused = true;
+    // The step that was to take these finds the process stopped, and no other would be scheduled for them.
+    process.held.push(...process.turn.splice(0));
   }
 
   /**

@@ -64,7 +64,7 @@ function groupFindings(report: GroupReport, nowMs: number): Finding[] {
 
   if (plan?.status === "running") {
     const forMs = nowMs - plan.startedAtMs;
-    const text = `a ${plan.kind} to ${plan.to} has been running for ${span(forMs)}`;
+    const text = `${plan.kind === "initial" ? "the first switch" : `a ${plan.kind}`} to ${plan.to} has been running for ${span(forMs)}`;
     found.push(forMs > SWITCH_LONG_MS ? critical(text) : warning(text));
   } else if (standing.action === "switch") found.push(warning(standing.message));
   if (group.mode === "hold") found.push(warning(`on hold: ${group.holdReason ?? "no reason was kept"}`));
