@@ -418,6 +418,7 @@ export const readers = [
     },
     worst: {
       "four bytes a character": (size) => Buffer.from(run("😀", size)),
+      "ASCII and other characters in turns": (size) => Buffer.alloc(size, "a€"),
       garbage: (size) => Buffer.alloc(size, 0xf0),
     },
     limit: 1 << 20,

@@ -52,38 +52,49 @@ export function encodeUtf8(text: string): Uint8Array {
   return out;
 }
 
-/** Most bytes of plain ASCII that become text in one call: more arguments would exhaust the stack. */
+/** Most characters that become text in one call: more arguments would exhaust the stack. */
 const RUN = 4096;
 
 /** The text of `bytes`, or null if they are not well-formed UTF-8. */
 export function decodeUtf8(bytes: Uint8Array): string | null {
   let text = "";
+  // Characters that wait to be added together: a string for each would keep the garbage collector busy.
+  const points: number[] = [];
   let i = 0;
   while (i < bytes.length) {
     // Nearly all that we store is ASCII: taken in runs, a state of 50 MB is not a matter of seconds.
-    const run = asciiEnd(bytes, i);
+    const run = points.length === 0 ? asciiEnd(bytes, i) : i;
     if (run > i) {
       // Spread over the arguments of a call, the bytes would go through an iterator, at eight times the cost.
       text += Reflect.apply(String.fromCharCode, null, bytes.subarray(i, run));
       i = run;
       continue;
     }
-    const lead = bytes[i] ?? 0;
-    const extra =
-      lead >= 0xc2 && lead < 0xe0 ? 1 : (lead & 0xf0) === 0xe0 ? 2 : (lead & 0xf8) === 0xf0 ? 3 : -1;
-    if (extra < 0 || i + extra >= bytes.length) return null;
-    let c = lead & (0x3f >> extra);
-    for (let k = 1; k <= extra; k++) {
-      const next = bytes[i + k] ?? 0;
-      if ((next & 0xc0) !== 0x80) return null;
-      c = (c << 6) | (next & 63);
-    }
-    const least = extra === 2 ? 0x800 : extra === 3 ? 0x10000 : 0;
-    if (c < least || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff)) return null;
-    text += String.fromCodePoint(c);
-    i += extra + 1;
+    const point = pointAt(bytes, i);
+    if (point === null) return null;
+    points.push(point);
+    i += point < 0x80 ? 1 : point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
+    if (points.length === RUN || i === bytes.length)
+      text += Reflect.apply(String.fromCodePoint, null, points.splice(0));
   }
   return text;
+}
+
+/** The code point that begins at `i`; null unless it is written in its shortest form. */
+function pointAt(bytes: Uint8Array, i: number): number | null {
+  const lead = bytes[i] ?? 0;
+  if (lead < 0x80) return lead;
+  const extra =
+    lead >= 0xc2 && lead < 0xe0 ? 1 : (lead & 0xf0) === 0xe0 ? 2 : (lead & 0xf8) === 0xf0 ? 3 : -1;
+  if (extra < 0 || i + extra >= bytes.length) return null;
+  let c = lead & (0x3f >> extra);
+  for (let k = 1; k <= extra; k++) {
+    const next = bytes[i + k] ?? 0;
+    if ((next & 0xc0) !== 0x80) return null;
+    c = (c << 6) | (next & 63);
+  }
+  const least = extra === 2 ? 0x800 : extra === 3 ? 0x10000 : 0;
+  return c < least || c > 0x10ffff || (c >= 0xd800 && c <= 0xdfff) ? null : c;
 }
 
 /** Where the run of ASCII from `from` on ends, cut at `RUN`. */
