@@ -124,3 +124,12 @@ test("a leader believes what was seen since it listens, and no opinion that its 
   views.onView(view(1, "up", 1, true), 1000);
   assert.equal(views.currentRecords(state("up").witnesses, 1000, 2000).witnesses[W]?.abstaining, true);
 });
+
+test("what was seen under an older document is not written: the check may ask something else now", () => {
+  const views = new Views(400);
+  const now = { ...at(1100), configVersion: 2 };
+  views.onView({ ...view(1), configVersion: 1 }, 1050);
+  assert.equal(views.dueCommand(W, state("down"), now), null);
+  views.onView({ ...view(2), configVersion: 2 }, 1060);
+  assert.equal(views.dueCommand(W, state("down"), now)?.kind, "observe");
+});
