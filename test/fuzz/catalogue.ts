@@ -4,6 +4,8 @@ import type { Subject } from "./trial.js";
 
 /** Modules with readers, each a process's own. */
 const MODULES = [
+  // The slowest first, so that it does not run alone at the end.
+  new URL("./documents.js", import.meta.url),
   new URL("./dns.js", import.meta.url),
   new URL("./peers.js", import.meta.url),
   new URL("./admin.js", import.meta.url),
@@ -12,7 +14,6 @@ const MODULES = [
   new URL("./services.js", import.meta.url),
   new URL("./products.js", import.meta.url),
   new URL("./host.js", import.meta.url),
-  new URL("./documents.js", import.meta.url),
 ];
 
 /** Every reader with its module. */
