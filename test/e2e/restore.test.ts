@@ -212,7 +212,10 @@ test("the one that is left of three becomes a cluster, and another joins", {
       for (const id of ["w-b", "w-c"]) await cluster.kill(id);
       copyFileSync(cluster.configFile, oldDocument);
       // Kept against the advice, to see that it does no harm.
-      cpSync(cluster.place("w-b").data, oldDisk, { recursive: true });
+      cpSync(cluster.place("w-b").data, oldDisk, {
+        recursive: true,
+        filter: (from) => !from.endsWith(".sock"),
+      });
       rmSync(cluster.place("w-b").data, { recursive: true, force: true });
       const many = await run(...words, "--i-accept-data-loss");
       assert.equal(many.exit, 78, many.stderr);

@@ -9,7 +9,7 @@
  * Order, so that a crash loses nothing: the lock is taken; a copy is read, never the directory itself; the new
  * directory is complete beside it before the old one gets another name and the new one gets the old name.
  */
-import { cp, rename, rm } from "node:fs/promises";
+import { cp, lstat, rename, rm } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { nodeId, type Term, term, witnessId } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
@@ -151,7 +151,9 @@ async function readCopy(data: string, { cluster, witness }: RecoverOptions): Pro
   const lock = join(data, "lock");
   try {
     await rm(copy, { recursive: true, force: true });
-    await cp(data, copy, { recursive: true, filter: (from) => from !== lock }).catch((error: Error) => {
+    // A witness that was killed leaves its admin socket behind, and a socket cannot be copied.
+    const filter = async (from: string): Promise<boolean> => from !== lock && !(await lstat(from)).isSocket();
+    await cp(data, copy, { recursive: true, filter }).catch((error: Error) => {
       throw recoveryError("recover_directory", `cannot copy ${data} to ${copy}: ${error.message}`);
     });
     return await storageErrors(async () => {
