@@ -40,8 +40,9 @@ const options = readOptions(import.meta.url, {
   sample: { type: "boolean", default: false },
 });
 
+// The sample is limited by its seeds, so that a slow machine comes to the same result.
 const budget: Budget = options.sample
-  ? { runs: 60, seconds: 30, enough: 1 }
+  ? { runs: 60, seconds: 600, enough: 1 }
   : { runs: Number(options.seeds), seconds: Number(options.seconds), enough: Number(options.enough) };
 
 async function huntAll(mutant: Mutant, before: Result, control: Control): Promise<Result> {
