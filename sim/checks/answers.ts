@@ -17,7 +17,7 @@ const CAUSE: Readonly<Partial<Record<AuditKind, RegExp>>> = {
   decision: /, by (client-\d{5}): /,
   proposal: / is rejected by (client-\d{5})/,
   abort: / is stopped by (client-\d{5})/,
-  access: /(client-\d{5})/,
+  note: / (?:granted|revoked) by (client-\d{5})/,
   member: /(client-\d{5})/,
 };
 

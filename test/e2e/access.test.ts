@@ -1,7 +1,7 @@
 /** People and programs at real witnesses: roles, tokens and revocation by the command, and a cluster without TLS. */
 import assert from "node:assert/strict";
-import { rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { cpSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { test } from "node:test";
 import { withCluster } from "./cluster.js";
 import { command } from "./command.js";
@@ -61,6 +61,11 @@ test("a member is revoked only by force, and `tls check` then names it", () =>
     const run = (line: string) => command([...line.split(" "), ...login]);
     assert.match((await run(`access revoke ${name}`)).stderr, /it could not vote .* or give --force/);
     assert.match((await run("access revoke witness/wa")).stderr, /not in the cluster, which has witness\/w-/);
+    const next = join(cluster.directory, "next");
+    cpSync(cluster.tlsFolder, next, { recursive: true });
+    await command(["tls", "renew", name, "--dir", next, "--days", "100"]);
+    const uncopied = join(next, basename(name), "witness.crt");
+    assert.match((await run(`access revoke ${name} --older-than ${uncopied}`)).stderr, /not been seen with/);
     assert.equal((await run("tls check")).exit, 0);
     assert.equal((await run(`access revoke ${name} --force`)).exit, 0);
     await until("it is named", async () => {

@@ -1,13 +1,12 @@
 /**
  * One client process of `npm run bench:raft`: connects, and puts on the load that it is ordered to (bench-send.ts).
  *
- * Started with IPC: `{address, system}` in argv, then orders in, results out.
+ * Started with IPC: `{address, system, identityFile}` in argv, then orders in, results out.
  */
-import { connect } from "node:http2";
-import { etcdSend, exerciseSend, type LoadOrder, load } from "./bench-send.js";
+import { connectTo, etcdSend, exerciseSend, type LoadOrder, load } from "./bench-send.js";
 
-const [address = "", system = ""] = process.argv.slice(2);
-const session = connect(`http://${address}`, { settings: { initialWindowSize: 1 << 20 } });
+const [address = "", system = "", identityFile = ""] = process.argv.slice(2);
+const session = connectTo(address, identityFile);
 session.on("error", (error) => {
   console.error(`${system} at ${address}: ${error.message}`);
   process.exit(1);

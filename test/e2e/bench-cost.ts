@@ -13,15 +13,14 @@
  * median of the ratios is the result, the lowest and the highest say how far it can be trusted. The services and the
  * client are processes of their own and not counted. The last line is one JSON object.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
-import { connect } from "node:http2";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
 import { cpuSeconds, median, memoryMb } from "./bench-load.js";
-import { exerciseSend, type Send, write } from "./bench-send.js";
+import { connectTo, exerciseSend, type Send, write } from "./bench-send.js";
 import { type Cluster, type ClusterOptions, withCluster } from "./cluster.js";
 import { WITNESSES } from "./document.js";
 import { builtIn, LOOPBACK } from "./machine.js";
@@ -113,13 +112,7 @@ async function writesOf(cluster: Cluster, rest: number): Promise<Omit<Cost, "res
     let refusal: string | null = null;
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const { admin } = cluster.place(await cluster.leader());
-      const pem = existsSync(cluster.identityFile) ? readFileSync(cluster.identityFile) : undefined;
-      const session = connect(`${pem ? "https" : "http"}://${admin}`, {
-        key: pem,
-        cert: pem,
-        ca: pem,
-        settings: { initialWindowSize: 1 << 20 },
-      });
+      const session = connectTo(admin, cluster.identityFile);
       const send = exerciseSend(session);
       const listen: Send = (client, value, done) =>
         send(client, value, (why) => {

@@ -20,9 +20,14 @@ export class Clients {
   }
 
   /** Starts `count` processes, each connected to `address`. */
-  static async start(count: number, address: string, system: "etcd" | "ours"): Promise<Clients> {
+  static async start(
+    count: number,
+    address: string,
+    system: "etcd" | "ours",
+    identityFile = "",
+  ): Promise<Clients> {
     const children = Array.from({ length: count }, () =>
-      fork(CLIENT, [address, system], { serialization: "advanced" }),
+      fork(CLIENT, [address, system, identityFile], { serialization: "advanced" }),
     );
     const clients = new Clients(children);
     try {

@@ -9,6 +9,7 @@
  *   --idle N      seconds after that during which they are left alone and watched (default 60)
  *   --bytes N     size of a value (default 100)
  *   --clients N,N numbers of clients, in that order (default 64,1: the many warm the code for the one)
+ *   --tls         the witnesses require TLS
  *   --ours        without etcd: for profiling (whether a change costs something is told by bench-cost.ts)
  *
  * Three witnesses (profile `wan`, two sites of three services that they probe) and three members of Debian's
@@ -35,6 +36,7 @@ const values = readOptions(import.meta.url, {
   idle: { type: "string", default: "60" },
   bytes: { type: "string", default: "100" },
   clients: { type: "string", default: "64,1" },
+  tls: { type: "boolean", default: false },
   ours: { type: "boolean", default: false },
 });
 const [rounds, seconds, warm, settle, idle, bytes] = [
@@ -63,6 +65,7 @@ const PROCESSES = 2;
 /** One system under load. */
 interface Subject {
   readonly name: "ours" | "etcd";
+  readonly identityFile?: string;
   /** By member. */
   readonly pids: Readonly<Record<string, number>>;
   leader: string;
@@ -102,7 +105,7 @@ async function follow(subject: Subject): Promise<void> {
   say(`  ${subject.name}: ${name} leads now`);
   await subject.clients.end();
   subject.leader = name;
-  subject.clients = await Clients.start(PROCESSES, address, subject.name);
+  subject.clients = await Clients.start(PROCESSES, address, subject.name, subject.identityFile);
 }
 
 async function measure(subject: Subject, clients: number): Promise<Round> {
@@ -202,6 +205,7 @@ async function startWitnesses(): Promise<Idler & { readonly cluster: Cluster }> 
     machines: { "w-a": machine, "w-b": machine, "w-c": machine },
     serviceMachines: { a: LOOPBACK, b: LOOPBACK },
     embeddedDns: true,
+    tls: values.tls,
     // As the systemd unit and the image have it.
     environment: UNIT_ENVIRONMENT,
     extra: { timings: { profile: "wan" }, probes: { interval: "1s" } },
@@ -214,6 +218,7 @@ async function startWitnesses(): Promise<Idler & { readonly cluster: Cluster }> 
   await cluster.calm(leader);
   return {
     name: "ours",
+    identityFile: cluster.identityFile,
     pids: Object.fromEntries(WITNESSES.map((id) => [id, cluster.pid(id)])),
     leader,
     find: async () => {
@@ -251,7 +256,7 @@ async function main(): Promise<void> {
     const subject: Subject = {
       ...idler,
       leader: name,
-      clients: await Clients.start(PROCESSES, address, idler.name),
+      clients: await Clients.start(PROCESSES, address, idler.name, idler.identityFile),
     };
     closers.push(() => subject.clients.end());
     subjects.push(subject);

@@ -6,7 +6,10 @@
  * bytes), because a gRPC client library would cost more than either system and hide both. etcd: one unary
  * KV.Put a request, there is no stream for it. Ours: the requests of one Exercise stream.
  */
+
+import { existsSync, readFileSync } from "node:fs";
 import type { ClientHttp2Session, ClientHttp2Stream } from "node:http2";
+import { connect } from "node:http2";
 import { fileURLToPath } from "node:url";
 import type { MethodDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
@@ -188,4 +191,11 @@ export function load(send: Send, { clients, seconds, bytes }: LoadOrder): Promis
     };
     for (let client = 0; client < clients; client++) next(client);
   });
+}
+
+/** Connects to `host:port`; with TLS if there is a person's certificate file at `identityFile`. */
+export function connectTo(address: string, identityFile: string): ClientHttp2Session {
+  const pem = existsSync(identityFile) ? readFileSync(identityFile) : undefined;
+  const settings = { initialWindowSize: 1 << 20 };
+  return connect(`${pem ? "https" : "http"}://${address}`, { key: pem, cert: pem, ca: pem, settings });
 }

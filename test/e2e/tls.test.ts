@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { TlsReport } from "../../src/core/model/access.js";
 import { DAY_MS } from "../../src/drivers/tls/verify.js";
 import { EXPIRED, TestAuthority } from "../support/certificates.js";
@@ -51,9 +52,11 @@ test("a cluster with TLS through the life of its certificates", {
         const writers = new Writers(cluster);
         try {
           cpSync(join(next, "w-b/witness.key"), join(folder, "w-b/witness.key"));
+          const early = sleep(15_000);
           await (await TestAuthority.create()).write(join(folder, "w-a"), "witness/w-a");
           await warns("w-b", /does not belong to the certificate/);
           await warns("w-a", /do not work with witness\/w-[bc]/);
+          await early;
           cpSync(next, folder, { recursive: true });
           for (const id of WITNESSES)
             await shows(

@@ -14,18 +14,15 @@ const RATIO_MAX = 3.2;
 const TRIES = 5;
 
 /** The shortest of `runs` runs; one is enough for what is over at once or takes long. Unit: ms. */
-async function shortest(reader: Reader, input: unknown, runs: number, tell: () => void): Promise<number> {
+async function shortest(reader: Reader, input: unknown, runs: number): Promise<number> {
   let best = Number.POSITIVE_INFINITY;
-  for (let i = 0; i < runs && (i === 0 || best < 10 * reader.withinMs); i++) {
-    tell();
+  for (let i = 0; i < runs && (i === 0 || best < 10 * reader.withinMs); i++)
     best = Math.min(best, await reader.time(input));
-  }
   return best;
 }
 
 /**
- * What is wrong with the time that inputs of this shape take, in words; null: nothing. `tell` hears the size before
- * each run, so that several slow runs are not taken for one that hangs.
+ * What is wrong with the time that inputs of this shape take, in words; null: nothing. `tell` hears each size before.
  */
 export async function growthProblem(
   reader: Reader,
@@ -36,9 +33,10 @@ export async function growthProblem(
   // From small to large, so that what explodes is found before it takes for ever.
   let size = Math.max(1, limit >> 8);
   for (; ; size = Math.min(limit, size * 2)) {
+    tell(size);
     const input = shape(size);
-    let ms = await shortest(reader, input, 1, () => tell(size));
-    if (ms > withinMs) ms = await shortest(reader, input, TRIES, () => tell(size));
+    let ms = await shortest(reader, input, 1);
+    if (ms > withinMs) ms = await shortest(reader, input, TRIES);
     if (ms > withinMs)
       return `${Math.round(ms)} ms at size ${size}, at most ${withinMs} ms are allowed up to ${limit}`;
     if (size === limit) break;
@@ -46,9 +44,10 @@ export async function growthProblem(
   const [half, whole] = [shape(limit >> 1), shape(limit)];
   let [halfMs, wholeMs] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
   for (let i = 0; i < TRIES; i++) {
-    wholeMs = Math.min(wholeMs, await shortest(reader, whole, 3, () => tell(limit)));
+    tell(limit);
+    wholeMs = Math.min(wholeMs, await shortest(reader, whole, 3));
     if (wholeMs < withinMs * MEASURABLE_SHARE) return null;
-    halfMs = Math.min(halfMs, await shortest(reader, half, 3, () => tell(limit >> 1)));
+    halfMs = Math.min(halfMs, await shortest(reader, half, 3));
     if (wholeMs / halfMs < RATIO_MAX) return null;
   }
   const [less, more] = [halfMs, wholeMs].map((ms) => ms.toFixed(1));

@@ -40,9 +40,8 @@ const options = readOptions(import.meta.url, {
   sample: { type: "boolean", default: false },
 });
 
-// The sample is limited by its seeds, so that a slow machine comes to the same result.
 const budget: Budget = options.sample
-  ? { runs: 60, seconds: 600, enough: 1 }
+  ? { runs: 60, seconds: 30, enough: 1 }
   : { runs: Number(options.seeds), seconds: Number(options.seconds), enough: Number(options.enough) };
 
 async function huntAll(mutant: Mutant, before: Result, control: Control): Promise<Result> {
@@ -88,6 +87,12 @@ function line({ id, what }: Mutant, result: Result): string {
   return `${isCaught(result) ? "caught  " : "SURVIVES"} ${id.padEnd(4)} ${what}\n              ${told.join("; ")}`;
 }
 
+/** Forgets what was found, and starts at the seed that found it: the sample must not depend on the machine's speed. */
+function atKnownSeed({ id, patch, searches }: Result): Result {
+  const runs = (searches.system.found[0]?.seed ?? 1) - 1;
+  return { id, patch, searches: { system: { runs, found: [] }, raft: { runs: 0, found: [] } } };
+}
+
 function chosen(): readonly Mutant[] {
   if (options.sample) return MUTANTS.filter(({ id }) => SAMPLE.includes(id));
   if (options.only === "") return MUTANTS;
@@ -101,7 +106,7 @@ function chosen(): readonly Mutant[] {
 
 async function main(): Promise<void> {
   const file = options.results;
-  const results = readResults(options.resume || options.table ? file : "", MUTANTS);
+  const results = readResults(options.resume || options.table || options.sample ? file : "", MUTANTS);
   if (options.table) {
     process.stdout.write(page(MUTANTS, results));
     return;
@@ -113,7 +118,7 @@ async function main(): Promise<void> {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const before = results.get(mutant.id);
       if (before === undefined) continue;
-      const result = await huntAll(mutant, before, control);
+      const result = await huntAll(mutant, options.sample ? atKnownSeed(before) : before, control);
       results.set(mutant.id, result);
       if (options.resume) writeResults(file, results.values());
       process.stdout.write(`${line(mutant, result)}\n`);

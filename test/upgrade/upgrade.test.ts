@@ -9,6 +9,7 @@ import { after, before, test } from "node:test";
 import { queryDns } from "../../src/drivers/dns-client/query.js";
 import { act } from "../e2e/act.js";
 import { type Cluster, type ClusterOptions, withCluster } from "../e2e/cluster.js";
+import { command } from "../e2e/command.js";
 import { ADDRESS, NAME, type Section, SITES, type SiteName, WITNESSES, ZONE } from "../e2e/document.js";
 import { builtIn, LOOPBACK } from "../e2e/machine.js";
 import { serviceKilled, switchedOver } from "../e2e/tickets/acts.js";
@@ -288,3 +289,16 @@ test("scripts get from either command, asked of either build, what they got from
     expectAll(before, await everyVerb(THIS, cluster), "the new command, new witnesses");
   });
 });
+
+test("the released command reads a history in which access was granted", { skip: skipWithoutHistory() }, () =>
+  withCluster(
+    { machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK }, embeddedDns: true },
+    async (cluster) => {
+      const address = ["--address", cluster.place(await cluster.leader()).admin];
+      await until("a grant", async () => (await command(["access", "grant", "ci", ...address])).exit === 0);
+      const script = join(released.root, "dist/src/cli/main.js");
+      const { stdout, stderr } = await command(["history", ...address], { script });
+      assert.match(stdout, /token ci with the role viewer is granted/, stderr);
+    },
+  ),
+);

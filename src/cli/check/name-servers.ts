@@ -11,6 +11,7 @@ import { type QueryAnswer, type QueryType, queryDns } from "../../drivers/dns-cl
 /** Unit: ms. */
 const ASK_MS = 1000;
 
+/** Asks the servers of all `rfc2136` routes; one that does not answer gets no warning. */
 export async function adviseNameServers(config: ClusterConfig): Promise<Advice[]> {
   return (await Promise.all([adviseSecondaries(config), adviseWriters(config)])).flat();
 }

@@ -2,6 +2,7 @@
 import { isIP } from "node:net";
 import { createInterface } from "node:readline";
 import { InvalidArgumentError } from "commander";
+import { ID_PATTERN } from "../../core/base/ids.js";
 import { hostPortOf, isHostName, readHostPort } from "../../drivers/net/host-port.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { parseHost } from "./options.js";
@@ -19,8 +20,8 @@ export interface Service {
 export interface Answers {
   readonly cluster: string;
   readonly sites: Pair<string>;
-  /** The third is the tie-breaker. */
-  readonly witnesses: readonly [string, string, string];
+  /** Three hosts; the third is the tie-breaker. */
+  readonly witnesses: readonly string[];
   readonly services: Pair<Service>;
   readonly move: string;
   readonly interface?: string;
@@ -54,18 +55,18 @@ export const QUESTIONS: { readonly [Key in keyof Answers]-?: Question<Answers[Ke
   sites: {
     flag: "--sites <a,b>",
     text: "names of the two sites, the preferred one first",
-    parse: (text) => several(text, 2, parseId),
+    parse: (text) => pair(text, parseId),
     usual: () => "a,b",
   },
   witnesses: {
     flag: "--witnesses <a,b,c>",
     text: "hosts of the three witnesses: one at each site, then one elsewhere",
-    parse: (text) => several(text, 3, parseHost),
+    parse: (text) => wordsOf(text, 3).map(parseHost),
   },
   services: {
     flag: "--services <a,b>",
     text: "how to check the service at each site: two URLs, or host:port twice",
-    parse: (text) => several(text, 2, parseService),
+    parse: (text) => pair(text, parseService),
   },
   move: {
     flag: "--move <what>",
@@ -82,8 +83,7 @@ export const QUESTIONS: { readonly [Key in keyof Answers]-?: Question<Answers[Ke
   addresses: {
     flag: "--addresses <a,b>",
     text: "IP address that the name gets at each site",
-    parse: (text) =>
-      several(text, 2, (one) => (isIP(one) === 0 ? refuse(`${one} is not an IP address.`) : one)),
+    parse: (text) => pair(text, (one) => (isIP(one) === 0 ? refuse(`${one} is not an IP address.`) : one)),
     usual: ({ services: [a, b] }) =>
       isIP(a.host) !== 0 && isIP(b.host) !== 0 && a.host !== b.host ? `${a.host},${b.host}` : undefined,
     isNeeded: (before) => !movesAddress(before),
@@ -168,20 +168,21 @@ function refuse(remedy: string): never {
   throw new InvalidArgumentError(remedy);
 }
 
-function several<List extends readonly unknown[]>(
-  text: string,
-  count: List["length"],
-  parse: (one: string) => List[number],
-): List {
-  const parts = text.split(/[\s,]+/).filter((part) => part !== "");
-  if (parts.length !== count || new Set(parts).size !== count)
-    refuse(`Give ${count} different ones, separated by commas.`);
-  return parts.map(parse) as unknown as List;
+function wordsOf(text: string, count: number): string[] {
+  const words = text.split(/[\s,]+/).filter((word) => word !== "");
+  if (words.length !== count || new Set(words).size !== count)
+    refuse(`Give ${count} different values, separated by commas.`);
+  return words;
+}
+
+function pair<T>(text: string, parse: (one: string) => T): Pair<T> {
+  const [first = "", second = ""] = wordsOf(text, 2);
+  return [parse(first), parse(second)];
 }
 
 function parseId(text: string): string {
   const id = text.toLowerCase();
-  return /^[a-z]([a-z0-9-]{0,48}[a-z0-9])?$/.test(id)
+  return ID_PATTERN.test(id) && id.length <= 50
     ? id
     : refuse("A name has up to 50 letters (a to z), digits and hyphens, and begins with a letter.");
 }

@@ -1,5 +1,5 @@
 /** `pointsman access`: tokens for programs, and the revocation of tokens and certificates. */
-import { randomBytes } from "node:crypto";
+import { randomBytes, type X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Argument, type Command, Option } from "commander";
 import { type AccessReport, TOKEN_ROLES, type Token } from "../../core/model/access.js";
@@ -24,7 +24,7 @@ import {
 import { askWrite } from "../request/write.js";
 import { type Cli, printable } from "../terminal.js";
 
-/** Adds the verb with all that stand below it. */
+/** Adds the verb and its subcommands. */
 export function registerAccess(program: Command, cli: Cli, user: string): void {
   const access = program.command("access").description("grant and revoke tokens, and revoke certificates");
   const list = access
@@ -69,22 +69,23 @@ function registerGrant(access: Command, cli: Cli, user: string): void {
 function registerRevoke(access: Command, cli: Cli, user: string): void {
   const command = access
     .command("revoke")
-    .description("refuse a token, or all certificates of a name that were issued until now")
+    .description("refuse a token, or all certificates of a name issued so far")
     .argument("<name>", "the name of a token, or KIND/NAME such as operator/anna")
     .option("--older-than <file>", "only certificates that are older than this one, which is in use already")
     .option("--force", "also the certificate that a witness or an agent of the cluster is using", false);
   withWriteOptions(withBy(command, user)).action(
     async (name: string, options: WriteOptions & { by: string; olderThan?: string; force: boolean }) => {
       const { by, olderThan } = options;
-      if (olderThan === undefined && /^(witness|agent)\//.test(name)) await checkMachine(name, options, cli);
-      const untilWallMs = olderThan === undefined ? Date.now() : (await issuedAt(olderThan, name)) - 1;
+      const kept = olderThan === undefined ? null : await readKept(olderThan, name);
+      if (/^(witness|agent)\//.test(name)) await checkMachine(name, kept, options, cli);
+      const untilWallMs = kept === null ? Date.now() : Date.parse(kept.validFrom) - 1;
       printAccepted(
         await askWrite({ kind: "access_revoke", name, untilWallMs, by }, options, cli),
         options,
         cli,
       );
       if (!name.includes("/")) return;
-      cli.note(`That is all of them that were issued until ${instant(untilWallMs)}; later ones work.`);
+      cli.note(`Certificates issued after ${instant(untilWallMs)} still work.`);
       cli.note(
         name.startsWith("witness/")
           ? "Agents and commands do not learn of this: if the key was stolen, replace the CA too (docs/security.md)."
@@ -99,6 +100,7 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
 /** Two revoked witnesses of three leave no majority, and only new certificates bring them back. */
 async function checkMachine(
   name: string,
+  kept: X509Certificate | null,
   options: ClientOptions & { force: boolean },
   cli: Cli,
 ): Promise<void> {
@@ -106,19 +108,24 @@ async function checkMachine(
   const machines = machinesOf(status);
   if (!machines.includes(name))
     return cli.note(`${name} is not in the cluster, which has ${machines.join(", ")}.`);
-  if (options.force) return;
+  const inUse = status.tls?.certificates.find((one) => one.name === name);
+  if (options.force || (kept !== null && inUse?.expiresWallMs === Date.parse(kept.validTo))) return;
+  const remedy =
+    kept === null
+      ? `Run \`pointsman tls renew ${name}\`, copy the files, and revoke with --older-than`
+      : "It has not been seen with that one yet: copy the files and wait 15 seconds";
   const effect = name.startsWith("agent/") ? "its site could not serve" : "it could not vote";
   throw new CliError(
     EXIT.usage,
     "usage",
-    `${name} is in the cluster, and ${effect} until it has a new certificate. Run \`pointsman tls renew ${name}\`, copy the files, and revoke with --older-than; or give --force`,
+    `${name} is in the cluster, and ${effect} until it has a new certificate. ${remedy}; or give --force`,
   );
 }
 
-/** Unit: ms since 1970. */
-async function issuedAt(path: string, name: string): Promise<number> {
-  const [{ subjectAltName = "", validFrom }] = certificatesIn(await readTlsFile(path), path);
-  if (readIdentity(subjectAltName)?.name === name) return Date.parse(validFrom);
+/** The certificate that is to stay valid. */
+async function readKept(path: string, name: string): Promise<X509Certificate> {
+  const [certificate] = certificatesIn(await readTlsFile(path), path);
+  if (readIdentity(certificate.subjectAltName ?? "")?.name === name) return certificate;
   throw new CliError(
     EXIT.usage,
     "usage",
@@ -133,11 +140,7 @@ function renderAccess({ tokens, revocations }: AccessReport): string {
       role,
       `${expiresWallMs < Date.now() ? "expired" : "expires"} ${instant(expiresWallMs)}`,
     ]),
-    ...revocations.map(({ name, untilWallMs }) => [
-      name,
-      "revoked",
-      `if issued until ${instant(untilWallMs)}`,
-    ]),
+    ...revocations.map(({ name, untilWallMs }) => [name, "revoked", `if issued by ${instant(untilWallMs)}`]),
   ];
   return rows.length === 0 ? "no token is granted, and no certificate is revoked" : columns(rows).join("\n");
 }

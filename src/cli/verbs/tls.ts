@@ -26,7 +26,7 @@ interface IssueOptions extends FolderOptions {
 /** Its library takes a fifth of a second to load. */
 const folder = () => import("../setup/tls-folder.js");
 
-/** Adds the verb with all that stand below it. */
+/** Adds the verb and its subcommands. */
 export function registerTls(program: Command, cli: Cli, user: string): void {
   const tls = program.command("tls").description("make, renew and check certificates");
   const print = (issued: readonly Issued[], { json }: FolderOptions, directory = TLS_DIRECTORY): void =>
@@ -66,7 +66,7 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
     });
 
   withIssue(tls.command("renew"))
-    .description("make new keys and certificates; running processes take them up without a restart")
+    .description("make new keys and certificates; running processes use them without a restart")
     .addArgument(
       new Argument(
         "[names...]",

@@ -357,3 +357,8 @@ export interface Explanation {
   /** As in the status. */
   readonly configRefusal: string | null;
 }
+
+/** A refusal; `leader`: who leads, if that helps the caller. */
+export function refuse(code: RefusalCode, message: string, leader: WitnessId | null = null): Refusal {
+  return { kind: "refused", code, message, leader };
+}

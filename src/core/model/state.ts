@@ -251,7 +251,6 @@ export type AuditKind =
   | "hold"
   | "resume"
   | "member"
-  | "access"
   | "note";
 
 /**

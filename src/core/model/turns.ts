@@ -1,9 +1,9 @@
-/** Which witnesses have had their turn at a step that failed for something that another one may have. */
+/** A step can fail at one witness and succeed at another, so they take turns. */
 import type { WitnessId } from "../base/ids.js";
 import type { ClusterConfig } from "./config.js";
 import type { Plan, State } from "./state.js";
 
-/** So often one leader tries a step before it lets another one try, unless it lacks what the step takes. */
+/** Attempts of one leader at a step before it hands over; it does so sooner if it lacks a key or a hook. */
 export const TRIES_OF_ONE = 2;
 
 /** The leaders that have begun the plan's present step, as far as the history reaches. */
@@ -20,9 +20,9 @@ export function whoTried({ history }: State, { group, epoch, steps, cursor }: Pl
  * How many attempts that step gets: one for each witness. One leader may use up several, so there are twice as many
  * while a witness that is alive has not tried.
  */
-export function turnsOf(state: State, { witnesses }: ClusterConfig, plan: Plan | null): number {
+export function turnsOf(state: State, { witnesses }: ClusterConfig, plan: Plan): number {
   const count = witnesses.length;
-  if (plan === null || (plan.steps[plan.cursor]?.attempt ?? 0) < count) return count;
+  if ((plan.steps[plan.cursor]?.attempt ?? 0) < count) return count;
   const tried = whoTried(state, plan);
   const isOwed = witnesses.some(({ id }) => state.witnesses[id]?.stale === false && !tried.has(id));
   return isOwed ? 2 * count : count;

@@ -4,8 +4,7 @@
  * Invariant: a revocation of certificates is never dropped, and its time only grows.
  */
 import { type Access, type AccessCommand, NO_ACCESS } from "../model/access.js";
-import type { Refusal } from "../model/admin.js";
-import type { RefusalCode } from "../model/code.js";
+import { type Refusal, refuse } from "../model/admin.js";
 import type { State } from "../model/state.js";
 import { type Change, refused } from "./change.js";
 
@@ -15,12 +14,6 @@ const ENTRIES_MAX = 1000;
 /** Why the command cannot be applied to this state; null: it can. */
 export function accessRefusal(state: State, { kind, name }: AccessCommand): Refusal | null {
   const { tokens, revocations } = state.access ?? NO_ACCESS;
-  const refuse = (code: RefusalCode, message: string): Refusal => ({
-    kind: "refused",
-    code,
-    message,
-    leader: null,
-  });
   const isKnown = [...tokens, ...revocations].some((one) => one.name === name);
   if (kind === "access_grant") {
     if (isKnown)
@@ -46,6 +39,7 @@ export function accessRefusal(state: State, { kind, name }: AccessCommand): Refu
       );
 }
 
+/** Applies the command, unless another one has made it impossible since the leader checked it. */
 export function changeAccess(state: State, command: AccessCommand): Change {
   const refusal = accessRefusal(state, command);
   if (refusal !== null) return refused(refusal.message);
@@ -54,7 +48,8 @@ export function changeAccess(state: State, command: AccessCommand): Change {
   return {
     kind: "changed",
     state: { ...state, access },
-    events: [{ kind: "access", group: null, epoch: null, step: null, message, detail: [] }],
+    // Not a kind of its own: older commands could then no longer read the history.
+    events: [{ kind: "note", group: null, epoch: null, step: null, message, detail: [] }],
   };
 }
 

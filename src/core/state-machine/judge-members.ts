@@ -7,8 +7,13 @@
  * the next command to type.
  */
 import type { LogIndex, NodeId, WitnessId } from "../base/ids.js";
-import type { MemberProgress, MembersReport, MemberWrite, Refusal } from "../model/admin.js";
-import type { RefusalCode } from "../model/code.js";
+import {
+  type MemberProgress,
+  type MembersReport,
+  type MemberWrite,
+  type Refusal,
+  refuse,
+} from "../model/admin.js";
 import type { WitnessConfig } from "../model/config.js";
 import { logVersionOf } from "../model/log-version.js";
 import {
@@ -282,8 +287,4 @@ function unknownWitness(state: Membership, witness: WitnessId): Refusal {
 function movedTo(peer: string, admin: string): string {
   const host = peer.slice(0, peer.lastIndexOf(":"));
   return `${host}${admin.slice(admin.lastIndexOf(":"))}`;
-}
-
-function refuse(code: RefusalCode, message: string): Refusal {
-  return { kind: "refused", code, message, leader: null };
 }

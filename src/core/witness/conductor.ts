@@ -306,6 +306,7 @@ export class Conductor {
     const { config, group } = input;
     const propose = (command: Command): void => void this.context.propose(`group ${group.id}`, command);
     const agents = this.parts.tickets.judge(group, input.state, plan);
+    const turns = turnsOf(this.context.state, config, plan);
     const ended = this.outcomeOf(plan);
     // A look that found nothing leaves the precheck to what the witnesses see.
     const hasLooked = ended?.key.step === "precheck" && ended.outcome.kind === "done";
@@ -314,13 +315,7 @@ export class Conductor {
       const outcome =
         plan.aborted === null ? outcomeWithAgents({ ...input, agents }, ended.record, ended) : ended.outcome;
       if (outcome === null) return;
-      const { next } = judgeOutcome(
-        group,
-        turnsOf(this.context.state, config, plan),
-        plan,
-        ended.key,
-        outcome,
-      );
+      const { next } = judgeOutcome(group, turns, plan, ended.key, outcome);
       propose({ kind: "finish", key: ended.key, outcome, next });
       return;
     }
@@ -328,7 +323,7 @@ export class Conductor {
       ...input,
       agents,
       hasLooked,
-      turns: turnsOf(this.context.state, config, plan),
+      turns,
       me: this.context.self,
       mine: (key) => this.mine.get(key.group) === keyText(key),
       takeoverMs: config.timings.electionMaxMs,

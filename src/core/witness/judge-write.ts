@@ -6,7 +6,14 @@
 import { assertNever } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
 import { judgeGroup } from "../health/health.js";
-import type { AccessWrite, MemberWrite, PlanPreview, Refusal, WriteRequest } from "../model/admin.js";
+import {
+  type AccessWrite,
+  type MemberWrite,
+  type PlanPreview,
+  type Refusal,
+  refuse,
+  type WriteRequest,
+} from "../model/admin.js";
 import type { Command } from "../model/command.js";
 import { type ClusterConfig, findGroup } from "../model/config.js";
 import type { State } from "../model/state.js";
@@ -15,7 +22,6 @@ import { type HeardView, judgeApproval, judgeSwitchover, type PolicyInput } from
 import { abortRefusal } from "../state-machine/abort.js";
 import { isResumable } from "../state-machine/apply-group.js";
 import { nextEpoch } from "./conductor.js";
-import { refuse } from "./pending-requests.js";
 
 /** Writes that name a group. */
 export type GroupWrite = Exclude<WriteRequest, { kind: "transfer" } | MemberWrite | AccessWrite>;

@@ -6,13 +6,14 @@
  * All but the first two are attempts: a transfer that fails costs nothing, and the leader goes on.
  */
 import { type LogIndex, logIndex, NO_NODE, type NodeId, type WitnessId } from "../base/ids.js";
+import { refuse } from "../model/admin.js";
 import type { Command } from "../model/command.js";
 import { memberByNode } from "../model/members.js";
 import type { StepRecord } from "../model/state.js";
 import { isUnreadable, lacksMeans } from "../model/step.js";
 import { TRIES_OF_ONE, whoTried } from "../model/turns.js";
 import type { ProgressStatus } from "../raft/types.js";
-import { type Origin, type PendingRequests, refuse } from "./pending-requests.js";
+import type { Origin, PendingRequests } from "./pending-requests.js";
 import type { WitnessContext } from "./witness-context.js";
 
 /** A leader moves the leadership to a preferred witness no sooner than so long after it was elected. */
@@ -252,8 +253,8 @@ export class LeadershipTransfer {
 
   /**
    * The first voter after `last` that answers, so that all take turns; those that have not `tried` come before the
-   * others, and of these one that is not behind, as it takes over sooner. In later rounds that does not count: the most
-   * distant witness is always a little behind, and would never have its turn again.
+   * others. Only in the first round are those preferred whose log is up to date: the most distant witness is always a
+   * little behind, and would otherwise never have its turn again.
    */
   private nextInTurn(last: NodeId, tried: ReadonlySet<WitnessId>): NodeId | null {
     const voters = this.candidates();

@@ -10,8 +10,8 @@
  */
 import { assert } from "../base/assert.js";
 import type { LogIndex, Term, WitnessId } from "../base/ids.js";
-import type { AdminResponse, Refusal, WriteRequest } from "../model/admin.js";
-import { isSafeToRetry, type RefusalCode } from "../model/code.js";
+import { type AdminResponse, type Refusal, refuse, type WriteRequest } from "../model/admin.js";
+import { isSafeToRetry } from "../model/code.js";
 import type { Command } from "../model/command.js";
 import type { SessionKey, WriteOutcome } from "../model/state.js";
 import type { AppliedEntry } from "./replica.js";
@@ -52,11 +52,6 @@ const ANSWERED_MAX = 8 * WAITING_MAX;
 /** The name that a client gave its write, as one text. */
 function nameOf(session: SessionKey | undefined): string | null {
   return session === undefined ? null : `${session.id} ${session.sequence}`;
-}
-
-/** A refusal. */
-export function refuse(code: RefusalCode, message: string, leader: WitnessId | null = null): Refusal {
-  return { kind: "refused", code, message, leader };
 }
 
 /** The answer for an outcome. */

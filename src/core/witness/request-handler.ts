@@ -11,6 +11,7 @@ import {
   isAccessWrite,
   isMemberWrite,
   type Refusal,
+  refuse,
   type WriteRequest,
 } from "../model/admin.js";
 import type { Command } from "../model/command.js";
@@ -24,7 +25,7 @@ import type { PeerMessage } from "./contract.js";
 import { judgeGroupWrite, previewPlan, unknownGroup } from "./judge-write.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
 import type { Membership } from "./membership.js";
-import { entryOf, type Origin, type PendingRequests, refuse, responseOf } from "./pending-requests.js";
+import { entryOf, type Origin, type PendingRequests, responseOf } from "./pending-requests.js";
 import { explain } from "./report.js";
 import type { WitnessContext } from "./witness-context.js";
 

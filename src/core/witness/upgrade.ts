@@ -6,11 +6,10 @@
  * former release. This is kept in memory only: a new leader hears everybody within a moment.
  */
 import { type NodeId, nodeId, type WitnessId } from "../base/ids.js";
-import type { Refusal } from "../model/admin.js";
+import { type Refusal, refuse } from "../model/admin.js";
 import type { Command } from "../model/command.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { Member } from "../model/members.js";
-import { refuse } from "./pending-requests.js";
 import type { WitnessContext } from "./witness-context.js";
 
 interface Heard {

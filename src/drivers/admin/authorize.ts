@@ -1,5 +1,5 @@
 /**
- * Holds every call to the role that it needs (roles.ts), before a handler sees it and for as long as it is open.
+ * Checks the caller's role (roles.ts) before a handler sees a call, and for as long as it is open.
  */
 import { type Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/grpc-js";
 import type { Role } from "../../core/model/access.js";
@@ -11,7 +11,7 @@ import { roleFor } from "./roles.js";
 /** `remote`: `address:port`, or "unknown". `authorization`: that header, or empty. */
 export type CheckCaller = (remote: string, authorization: string, needed: Role) => Caller | Refusal;
 
-/** A stream on which nothing happens is checked so often. Unit: ms. */
+/** How often an idle stream is checked. Unit: ms. */
 const RECHECK_MS = 1000;
 
 const callers = new WeakMap<Metadata, string>();
@@ -21,6 +21,7 @@ export function callerOf(metadata: Metadata): string {
   return callers.get(metadata) ?? "unknown";
 }
 
+/** Ends a call with the refusal that `check` gives. */
 export function authorizing(check: CheckCaller): ServerInterceptor {
   return (method, call) => {
     const needed = roleFor(method.path);

@@ -20,6 +20,7 @@ import {
   type ExerciseRequest,
   isWrite,
   type Refusal,
+  refuse,
 } from "../../core/model/admin.js";
 import type { AuditRecord, State } from "../../core/model/state.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
@@ -269,7 +270,7 @@ export class AdminCalls {
   }
 }
 
-/** By so much the clock of whoever revokes may be ahead. Unit: ms. */
+/** How far the caller's clock may be ahead. Unit: ms. */
 const CLOCK_AHEAD_MS = 300_000;
 
 /** A revocation cannot be taken back, so one that reaches into the future would block new certificates until then. */
@@ -279,7 +280,7 @@ function withTime(request: Extract<AdminRequest, { kind: "access_revoke" }>): Ad
   if (untilWallMs <= nowMs + CLOCK_AHEAD_MS || !request.name.includes("/"))
     return { ...request, untilWallMs };
   const message = `until_wall_ms is ${formatDate(untilWallMs)}, and it is ${formatDate(nowMs)} at this witness: correct the clock that is wrong, or ask another witness`;
-  return { kind: "refused", code: "invalid", message, leader: null };
+  return refuse("invalid", message);
 }
 
 /**

@@ -275,7 +275,6 @@ const auditRecord = message<AuditRecord>({
       "member",
       "proposal",
       "abort",
-      "access",
     ],
     "AUDIT_KIND",
   ),

@@ -5,7 +5,7 @@
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import { ROLES, type Role, type TlsReport } from "../../core/model/access.js";
-import type { Refusal } from "../../core/model/admin.js";
+import { type Refusal, refuse } from "../../core/model/admin.js";
 import { type FrontLog, SourceLog } from "../front/refusals.js";
 import { UNPROVEN_CALLERS_MAX } from "../limits/tcp-ports.js";
 import { Tally } from "../metrics/text.js";
@@ -152,8 +152,4 @@ function callerOfToken({ access }: TlsEndpoint, text: string): Caller | Refusal 
       `token ${token.name} expired on ${formatDate(token.expiresWallMs)}: ${remedy}`,
     );
   return { kind: "caller", name: `token ${token.name}`, role: token.role };
-}
-
-function refuse(code: Refusal["code"], message: string): Refusal {
-  return { kind: "refused", code, message, leader: null };
 }

@@ -11,7 +11,7 @@ export interface TlsWarning {
   readonly remedy: string;
 }
 
-/** So many days before a certificate expires it is a warning, and an error. */
+/** How many days before a certificate expires the log has a warning, and an error. */
 export const EXPIRY_DAYS = { warning: 30, error: 7 } as const;
 
 /** The hosts of a witness's TCP ports. */
@@ -34,7 +34,7 @@ export function modeWarning({ tls, witnesses }: ClusterConfig): TlsWarning | nul
     return {
       code: "tls_prefer",
       message: "TLS is only preferred: connections without it are accepted, so roles protect nothing yet",
-      remedy: "When `pointsman tls check` names nobody any more, change to `mode: require`.",
+      remedy: "When `pointsman tls check` reports no problems, change to `mode: require`.",
     };
   if (tls !== undefined || witnesses.flatMap(hostsOf).every(isLoopback)) return null;
   return {

@@ -4,10 +4,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex, term, type WitnessId, witnessId } from "../../../src/core/base/ids.js";
-import type { AdminResponse, WriteRequest } from "../../../src/core/model/admin.js";
+import { type AdminResponse, refuse, type WriteRequest } from "../../../src/core/model/admin.js";
 import { EMPTY_STATE } from "../../../src/core/model/state.js";
 import type { PeerMessage } from "../../../src/core/witness/contract.js";
-import { entryOf, PendingRequests, refuse } from "../../../src/core/witness/pending-requests.js";
+import { entryOf, PendingRequests } from "../../../src/core/witness/pending-requests.js";
 import type { Role } from "../../../src/core/witness/witness-context.js";
 
 const [A, B] = [witnessId("w-a"), witnessId("w-b")];

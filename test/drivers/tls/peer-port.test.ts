@@ -244,10 +244,12 @@ test("after `require` an agent says nothing without TLS, also after its restart,
 
 test("with a round trip of 320 ms no dial is given up", async (t) => {
   const w2 = await listening(t, await ca.endpoint("witness/w2"));
+  // A relay cannot delay TCP's own handshake, so the other two round trips take as long as all three would.
+  const oneWayMs = (3 * 320) / 4;
   const pass = (from: Socket, to: Socket): unknown =>
     from
       .on("error", () => {})
-      .on("data", (bytes) => setTimeout(() => to.write(bytes), 160))
+      .on("data", (bytes) => setTimeout(() => to.write(bytes), oneWayMs))
       .on("close", () => to.destroy());
   const relay = createServer({ noDelay: true }, (near) => {
     const far = connect({ port: w2.port, host: "127.0.0.1", noDelay: true });
