@@ -35,12 +35,14 @@ import {
   type Check,
   count,
   flag,
+  integer,
   list,
   name,
   oneOf,
   optional,
   orNull,
   pair,
+  positive,
   scalar,
   shape,
   text,
@@ -102,8 +104,17 @@ const tsigKey = shape<TsigKeyRef>({
   secret,
 });
 
+const concurrency = optional(positive);
+
 const route = union<RouteConfig>({
-  rfc2136: { zone: text, servers: list(text), key: orNull(tsigKey), ttlSeconds: count, timeoutMs: amount },
+  rfc2136: {
+    zone: text,
+    servers: list(text),
+    key: orNull(tsigKey),
+    ttlSeconds: count,
+    timeoutMs: amount,
+    concurrency,
+  },
   embedded: { zone: text },
   haproxy: {
     sockets: list(text),
@@ -111,8 +122,17 @@ const route = union<RouteConfig>({
     servers: list(shape<HaproxyRoute["servers"][number]>({ site: name, names: list(text) })),
     drain: orNull(shape<NonNullable<HaproxyRoute["drain"]>>({ timeoutMs: amount, sessions: count })),
     timeoutMs: amount,
+    concurrency,
   },
-  powerdns: { zone: text, url: text, secret, caFile: optional(text), ttlSeconds: count, timeoutMs: amount },
+  powerdns: {
+    zone: text,
+    url: text,
+    secret,
+    caFile: optional(text),
+    ttlSeconds: count,
+    timeoutMs: amount,
+    concurrency,
+  },
   cloudflare: {
     zone: text,
     url: text,
@@ -121,6 +141,7 @@ const route = union<RouteConfig>({
     proxied: flag,
     ttlSeconds: count,
     timeoutMs: amount,
+    concurrency,
   },
   route53: {
     zone: text,
@@ -129,9 +150,10 @@ const route = union<RouteConfig>({
     url: orNull(text),
     ttlSeconds: count,
     timeoutMs: amount,
+    concurrency,
   },
-  webhook: { url: text, secret: orNull(secret), caFile: optional(text), timeoutMs: amount },
-  exec: { command: list(text), timeoutMs: amount },
+  webhook: { url: text, secret: orNull(secret), caFile: optional(text), timeoutMs: amount, concurrency },
+  exec: { command: list(text), timeoutMs: amount, concurrency },
 });
 
 const retry = shape<RetryConfig>({ limit: count, backoffMs: amount, backoffMaxMs: amount });
@@ -147,6 +169,7 @@ const group = shape<GroupConfig>({
   id: name,
   mode: oneOf("automatic", "approve", "hold"),
   approveWithinMs: amount,
+  priority: optional(integer),
   sites: list(
     shape<GroupSite>({
       site: name,

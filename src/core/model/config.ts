@@ -115,6 +115,8 @@ export interface GroupConfig {
   readonly mode: "automatic" | "approve" | "hold";
   /** A proposal that nobody answered for so long is made anew, if its cause is still there. */
   readonly approveWithinMs: number;
+  /** Where groups wait for a server, the higher one moves first. Absent: 0. */
+  readonly priority?: number;
   /** In order of priority: the first eligible one is preferred. */
   readonly sites: readonly GroupSite[];
   /** A standby is eligible after it has been up for so long. */

@@ -14,7 +14,16 @@ export type ZoneRoute = Rfc2136Route | EmbeddedRoute | ProviderRoute;
 /** Zones that a product or a provider keeps, changed through its HTTP API. */
 export type ProviderRoute = PowerdnsRoute | CloudflareRoute | Route53Route;
 
-export interface Rfc2136Route {
+/** How many switches a server takes at once, unless a route says otherwise. */
+export const DEFAULT_CONCURRENCY = 32;
+
+/** A route that asks a server, or runs a program. */
+interface LimitedRoute {
+  /** How many switches its server takes at once. Absent: `DEFAULT_CONCURRENCY`. */
+  readonly concurrency?: number;
+}
+
+export interface Rfc2136Route extends LimitedRoute {
   readonly kind: "rfc2136";
   readonly zone: string;
   /** `host:port` of the primary server; further ones are tried in order. */
@@ -30,7 +39,7 @@ export interface EmbeddedRoute {
   readonly zone: string;
 }
 
-interface ProviderZone {
+interface ProviderZone extends LimitedRoute {
   readonly zone: string;
   readonly ttlSeconds: number;
   readonly timeoutMs: number;
@@ -66,7 +75,7 @@ export interface Route53Route extends ProviderZone {
 }
 
 /** A backend of HAProxy, at one or more instances, each told by its runtime API. */
-export interface HaproxyRoute {
+export interface HaproxyRoute extends LimitedRoute {
   readonly kind: "haproxy";
   /** `host:port`, or the absolute path of a unix socket, of each instance. */
   readonly sockets: readonly string[];
@@ -79,7 +88,7 @@ export interface HaproxyRoute {
 }
 
 /** A company's own API: it gets the facts as JSON, once or more for one idempotency key. */
-export interface WebhookRoute {
+export interface WebhookRoute extends LimitedRoute {
   readonly kind: "webhook";
   readonly url: string;
   /** Sent as a bearer token, or null. */
@@ -90,7 +99,7 @@ export interface WebhookRoute {
 }
 
 /** A command of the operator's, with the environment and the JSON of every hook. */
-export interface ExecRoute {
+export interface ExecRoute extends LimitedRoute {
   readonly kind: "exec";
   readonly command: readonly string[];
   readonly timeoutMs: number;
@@ -143,4 +152,43 @@ export function routeDrainMs(routes: readonly RouteConfig[]): number {
     0,
     ...routes.map((route) => (route.kind === "haproxy" ? (route.drain?.timeoutMs ?? 0) : 0)),
   );
+}
+
+/** A server, and how many route steps may use it at once. */
+export interface ServerLimit {
+  /** The same text for all routes that use it; fit to be shown. */
+  readonly server: string;
+  readonly limit: number;
+}
+
+/** The servers that the group's route step occupies, each once, with the lowest limit that its routes give it. */
+export function serverLimitsOf(group: { readonly route: readonly RouteConfig[] }): readonly ServerLimit[] {
+  const limits = new Map<string, number>();
+  for (const route of group.route) {
+    if (route.kind === "embedded") continue;
+    const limit = route.concurrency ?? DEFAULT_CONCURRENCY;
+    for (const server of serversOf(route)) limits.set(server, Math.min(limit, limits.get(server) ?? limit));
+  }
+  return [...limits].map(([server, limit]) => ({ server, limit }));
+}
+
+function serversOf(route: Exclude<RouteConfig, EmbeddedRoute>): readonly string[] {
+  switch (route.kind) {
+    case "rfc2136":
+      // Also the further ones: when the first is lost with its site, the whole crowd goes to the next.
+      return route.servers.map((server) => `name server ${server}`);
+    case "haproxy":
+      return route.sockets.map((socket) => `HAProxy ${socket}`);
+    case "exec":
+      return [`program ${route.command[0]}`];
+    default:
+      // Not by zone or path: one API serves them all, and providers count requests by account.
+      return [route.url === null ? "Route 53" : originOf(route.url)];
+  }
+}
+
+/** Scheme, host and port of a URL, in one spelling. */
+function originOf(url: string): string {
+  const origin = (/^[^/]*\/\/[^/?#]*/.exec(url)?.[0] ?? url).toLowerCase();
+  return origin.replace(origin.startsWith("https:") ? /:443$/ : /:80$/, "");
 }

@@ -38,6 +38,14 @@ export const name: Check = (value, path) =>
 /** An integer from 0 to 2^53 - 1. */
 export const count: Check = (value, path) => (isCount(value) ? null : `${path} is not a count`);
 
+/** An integer of either sign. */
+export const integer: Check = (value, path) =>
+  Number.isSafeInteger(value) ? null : `${path} is not a whole number`;
+
+/** An integer from 1. */
+export const positive: Check = (value, path) =>
+  isCount(value) && value > 0 ? null : `${path} is not a count above 0`;
+
 /** A finite number, zero or more: durations, probabilities. */
 export const amount: Check = (value, path) =>
   typeof value === "number" && Number.isFinite(value) && value >= 0 ? null : `${path} is not an amount`;

@@ -90,6 +90,7 @@ export function buildGroup(
     id,
     mode: section.mode ?? "automatic",
     approveWithinMs: section.approveWithin ?? DEFAULTS.approveWithinMs,
+    ...(section.priority === undefined ? {} : { priority: section.priority }),
     sites: Object.entries(section.sites).map(([site, at]) => ({
       site: siteId(site),
       ...(at.agents === undefined ? {} : { agents: at.agents }),

@@ -22,20 +22,33 @@ export function buildRoute(section: RouteSection, profile: Profile): RouteConfig
           : { name: key.name, algorithm: key.algorithm ?? "hmac-sha256", secret: buildSecret(key) },
       ttlSeconds: rfc2136.ttl ?? profile.ttlSeconds,
       timeoutMs: rfc2136.timeout ?? DEFAULTS.routeTimeoutMs,
+      ...buildConcurrency(rfc2136),
     });
   }
   if (embedded !== undefined) routes.push({ kind: "embedded", zone: embedded.zone });
   if (haproxy !== undefined) routes.push(buildHaproxy(haproxy));
   if (webhook !== undefined) {
-    const { url, caFile, timeout, ...places }: LongWebhook = webhook;
+    const { url, caFile, timeout, ...rest }: LongWebhook = webhook;
     const trust = caFile === undefined ? {} : { caFile };
-    const hasSecret = places.secretFile !== undefined || places.secretEnv !== undefined;
-    const secret = hasSecret ? buildSecret(places) : null;
-    routes.push({ kind: "webhook", url, secret, ...trust, timeoutMs: timeout ?? DEFAULTS.webhookTimeoutMs });
+    const hasSecret = rest.secretFile !== undefined || rest.secretEnv !== undefined;
+    const secret = hasSecret ? buildSecret(rest) : null;
+    routes.push({
+      kind: "webhook",
+      url,
+      secret,
+      ...trust,
+      timeoutMs: timeout ?? DEFAULTS.webhookTimeoutMs,
+      ...buildConcurrency(rest),
+    });
   }
   if (exec !== undefined) {
-    const { command, timeout }: LongExec = exec;
-    routes.push({ kind: "exec", command, timeoutMs: timeout ?? DEFAULTS.hookTimeoutMs });
+    const { command, timeout, ...rest }: LongExec = exec;
+    routes.push({
+      kind: "exec",
+      command,
+      timeoutMs: timeout ?? DEFAULTS.hookTimeoutMs,
+      ...buildConcurrency(rest),
+    });
   }
   return [...routes, ...buildProviders(section, profile)];
 }
@@ -54,6 +67,7 @@ function buildProviders({ powerdns, cloudflare, route53 }: RouteSection, profile
       ...(powerdns.caFile === undefined ? {} : { caFile: powerdns.caFile }),
       ttlSeconds: powerdns.ttl ?? profile.ttlSeconds,
       timeoutMs: powerdns.timeout ?? DEFAULTS.routeTimeoutMs,
+      ...buildConcurrency(powerdns),
     });
   }
   if (cloudflare !== undefined) {
@@ -66,6 +80,7 @@ function buildProviders({ powerdns, cloudflare, route53 }: RouteSection, profile
       proxied: cloudflare.proxied ?? false,
       ttlSeconds: cloudflare.ttl ?? DEFAULTS.cloudflare.ttlSeconds,
       timeoutMs: cloudflare.timeout ?? DEFAULTS.cloudflare.timeoutMs,
+      ...buildConcurrency(cloudflare),
     });
   }
   if (route53 !== undefined) {
@@ -78,6 +93,7 @@ function buildProviders({ powerdns, cloudflare, route53 }: RouteSection, profile
       url: route53.url ?? null,
       ttlSeconds: route53.ttl ?? profile.ttlSeconds,
       timeoutMs: route53.timeout ?? DEFAULTS.route53TimeoutMs,
+      ...buildConcurrency(route53),
     });
   }
   return routes;
@@ -92,7 +108,15 @@ function buildHaproxy(section: NonNullable<RouteSection["haproxy"]>): HaproxyRou
     servers: Object.entries(section.servers).map(([site, names]) => ({ site: siteId(site), names })),
     drain: drain === undefined ? null : { timeoutMs: drain.timeout, sessions: drain.sessions ?? 0 },
     timeoutMs: section.timeout ?? DEFAULTS.routeTimeoutMs,
+    ...buildConcurrency(section),
   };
+}
+
+/** Left out where nothing is said, so that older releases can read the document in the log. */
+function buildConcurrency({ concurrency }: { readonly concurrency?: number | undefined }): {
+  concurrency?: number;
+} {
+  return concurrency === undefined ? {} : { concurrency };
 }
 
 function buildSecret(section: {

@@ -24,6 +24,7 @@ import {
 } from "./values.js";
 
 const timeout = duration({ minMs: 100, maxMs: 3_600_000 }).optional();
+const concurrency = integer(1, 10_000).optional();
 
 /** Where a secret lies, for a mapping whose `superRefine` asks for exactly one of them. */
 const SECRET_PLACES = ["secretFile", "secretEnv"] as const;
@@ -43,6 +44,7 @@ const rfc2136 = z.strictObject({
   key: keySchema.optional(),
   ttl: ttl.optional(),
   timeout,
+  concurrency,
 });
 
 const embedded = shortOr(
@@ -78,6 +80,7 @@ const haproxy = z.strictObject({
     z.strictObject({ timeout: drainTime, sessions: integer(0, 1_000_000).optional() }),
   ).optional(),
   timeout,
+  concurrency,
 });
 
 /** Without the slashes at its end, which a pattern would look for from each slash anew. */
@@ -95,6 +98,7 @@ const powerdns = z
     ...secretPlaces,
     ttl: ttl.optional(),
     timeout,
+    concurrency,
   })
   .superRefine(exactlyOne(SECRET_PLACES), always);
 
@@ -113,6 +117,7 @@ const cloudflare = z
     url: url.optional(),
     ttl: ttl.optional(),
     timeout,
+    concurrency,
   })
   .superRefine(exactlyOne(SECRET_PLACES), always);
 
@@ -126,12 +131,13 @@ const route53 = z.strictObject({
   url: url.optional(),
   ttl: ttl.optional(),
   timeout,
+  concurrency,
 });
 
 const webhook = shortOr(
   httpUrl.transform((address) => ({ url: address })),
   z
-    .strictObject({ url: httpUrl, caFile: filePath.optional(), ...secretPlaces, timeout })
+    .strictObject({ url: httpUrl, caFile: filePath.optional(), ...secretPlaces, timeout, concurrency })
     .superRefine(({ secretFile, secretEnv }, context) => {
       if (secretFile === undefined || secretEnv === undefined) return;
       const refused = new Refused("has two places of a secret", "Write one of them.", {
@@ -143,7 +149,7 @@ const webhook = shortOr(
 
 const exec = shortOr(
   command.transform((parts) => ({ command: parts })),
-  z.strictObject({ command, timeout }),
+  z.strictObject({ command, timeout, concurrency }),
 );
 
 const ways = {

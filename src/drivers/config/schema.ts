@@ -295,6 +295,7 @@ const stepSchema = z
 export const groupSchema = z.strictObject({
   mode: word(["automatic", "approve", "hold"]).optional(),
   approveWithin: duration({ minMs: 10_000 }).optional(),
+  priority: integer(-1_000_000, 1_000_000).optional(),
   sites: named(
     "site",
     z.strictObject({
