@@ -1,0 +1,105 @@
+/** The figures of one run of `npm run bench:scale`: what is wrong with them, and their column of a table. */
+import type { Moves, Spread } from "./events.js";
+import type { Answer, Rest, WitnessAtRest } from "./rest.js";
+import type { Loss } from "./services.js";
+
+export interface LostSite extends Moves {
+  readonly how: Loss;
+  readonly leader: "killed" | "alive";
+  /** What `config check` promised for the last group. Unit: s. */
+  readonly bound: number;
+}
+
+/** Filled in as the run goes; what was not reached is absent. */
+export interface Figures {
+  readonly groups: number;
+  check?: Answer & { readonly documentBytes: number };
+  start?: Moves;
+  rest?: Rest;
+  readonly losses: LostSite[];
+  restartSeconds?: number;
+  dataBytesAtEnd?: readonly number[];
+}
+
+/** The promises that were broken, one sentence each. */
+export function problemsOf({ groups, start, losses }: Figures): string[] {
+  const judge = (name: string, moves: Moves, bound = Number.POSITIVE_INFINITY): string[] => {
+    const { moved, movesPerGroup, afterEvent, wrongAnswers } = moves;
+    const last = afterEvent?.last ?? 0;
+    return [
+      moved < groups && `gave up with ${moved} of ${groups} groups moved`,
+      movesPerGroup.some((count) => count !== 1) && `groups moved ${range(movesPerGroup)} times, not once`,
+      last > bound && `the last group moved after ${last} s, and the bound is ${bound} s`,
+      wrongAnswers > 0 && `${wrongAnswers} answers of the name servers were wrong or missing`,
+    ].flatMap((problem) => (problem === false ? [] : [`${name}: ${problem}`]));
+  };
+  return [
+    ...(start === undefined ? [] : judge("start", start)),
+    ...losses.flatMap((loss) => judge(titleOf(loss), loss, loss.bound)),
+  ];
+}
+
+type Row = readonly [string, string];
+
+/** Markdown. Where the witnesses differ, the lowest and the highest are given. */
+export function tableOf(figures: Figures): string {
+  const { groups, check, start, rest, losses, restartSeconds, dataBytesAtEnd } = figures;
+  const rows: Row[] = [];
+  if (check !== undefined)
+    rows.push(["document; `config check`", `${size([check.documentBytes])}; ${answer(check)}`]);
+  if (start !== undefined) {
+    const time = start.moved < groups ? "**not within the limit**" : `${start.afterEvent?.last.toFixed(1)} s`;
+    rows.push(["all groups have a primary after", time], ["start: CPU; peak memory", cost(start)]);
+  }
+  if (rest !== undefined) rows.push(...restRows(rest));
+  for (const loss of losses) {
+    const title = titleOf(loss);
+    const some = loss.moved < groups ? ` (**only ${loss.moved} moved**)` : "";
+    rows.push(
+      [`${title}: first / median / last moved`, `${spread(loss.afterEvent)}${some}; bound ${loss.bound} s`],
+      [`${title}: the same from the verdict`, spread(loss.afterVerdict)],
+      [`${title}: leader changes; moves a group`, `${loss.elections}; ${range(loss.movesPerGroup)}`],
+      [`${title}: CPU; peak memory`, cost(loss)],
+    );
+  }
+  if (start !== undefined) {
+    const wrong = losses.reduce((sum, { wrongAnswers }) => sum + wrongAnswers, start.wrongAnswers);
+    rows.push(["wrong answers of the name servers", String(wrong)]);
+  }
+  if (restartSeconds !== undefined)
+    rows.push(["restart of a witness until `/readyz`", `${restartSeconds.toFixed(1)} s`]);
+  if (dataBytesAtEnd !== undefined) rows.push(["data directory at the end", size(dataBytesAtEnd)]);
+  const head = [`| | ${groups} ${groups === 1 ? "group" : "groups"} |`, "|---|---|"];
+  return [...head, ...rows.map(([name, value]) => `| ${name} | ${value} |`)].join("\n");
+}
+
+function restRows({ witnesses, benchCpuPercent, status, statusJson, metrics }: Rest): Row[] {
+  const each = (field: keyof WitnessAtRest): number[] => witnesses.map((witness) => witness[field]);
+  return [
+    ["each witness at rest: CPU of a core", `${range(each("cpuPercent"), 1)} %`],
+    ["resident memory", `${range(each("memoryMb"))} MB`],
+    ["probes a second, each witness", range(each("probesPerSecond"))],
+    ["event loop late: mean; p99", `${range(each("lateMeanMs"), 1)} ms; ${range(each("lateP99Ms"))} ms`],
+    ["log after the start; growth a minute", `${size(each("logBytes"))}; ${size(each("logBytesPerMinute"))}`],
+    ["data directory at rest", size(each("dataBytes"))],
+    ["the targets and the benchmark itself: CPU of a core", `${benchCpuPercent.toFixed(1)} %`],
+    ["`status`", answer(status)],
+    ["`status --json`", `${statusJson.seconds.toFixed(1)} s, ${size([statusJson.bytes])}`],
+    ["`/metrics`", `${metrics.seconds.toFixed(2)} s, ${size([metrics.bytes])}`],
+  ];
+}
+
+const titleOf = ({ how, leader }: LostSite): string => `${how}, leader ${leader}`;
+const answer = ({ seconds, lines }: Answer): string => `${seconds.toFixed(1)} s, ${lines} lines`;
+const cost = ({ cpuSeconds, peakMb }: Moves): string => `${range(cpuSeconds, 1)} s; ${range(peakMb)} MB`;
+const size = (bytes: readonly number[]): string => `${range(bytes.map((each) => each / 1024))} KB`;
+
+function spread(times: Spread | null): string {
+  if (times === null) return "-";
+  return `${[times.first, times.median, times.last].map((time) => time.toFixed(1)).join(" / ")} s`;
+}
+
+function range(values: readonly number[], digits = 0): string {
+  const [low, high] = [Math.min(...values).toFixed(digits), Math.max(...values).toFixed(digits)];
+  return low === high ? low : `${low} to ${high}`;
+}
