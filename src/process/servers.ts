@@ -116,9 +116,12 @@ async function startMetrics(served: Served, dns: DnsServer | null, closers: Clos
   const metrics = await startMetricsServer({
     ...parseAddress(self.metrics, "metrics"),
     version: packageVersion(),
-    status: async () =>
+    status: async (filter) =>
       withTls(
-        await runtime.request({ kind: "status", linearizable: false }, new AbortController().signal),
+        await runtime.request(
+          { kind: "status", linearizable: false, ...(filter && { filter }) },
+          new AbortController().signal,
+        ),
         served,
       ),
     logins,

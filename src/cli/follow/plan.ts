@@ -136,7 +136,10 @@ async function lookAtPlan(
     options,
     () => undefined,
     async (connection, deadline) => {
-      const response = await connection.request({ kind: "status", linearizable: false }, deadline.leftMs);
+      const response = await connection.request(
+        { kind: "status", linearizable: false, filter: { groups: [group] } },
+        deadline.leftMs,
+      );
       if (response.kind === "refused") return response;
       const { status } = expectKind(response, "status");
       const nowMs = status.clusterTimeMs;

@@ -27,7 +27,7 @@ export function registerExplain(program: Command, cli: Cli): void {
       if (response.kind === "refused") return response;
       const { explanation } = expectKind(response, "explain");
       // The same witness's status has the evidence behind each opinion; the answer stands without it, too.
-      const status = options.json ? null : await statusOf(request, deadline.leftMs);
+      const status = options.json ? null : await statusOf(request, group, deadline.leftMs);
       return { explanation, status } satisfies Answer;
     });
     const { explanation, status } = answer;
@@ -40,8 +40,12 @@ export function registerExplain(program: Command, cli: Cli): void {
 
 async function statusOf(
   request: AdminConnection["request"],
+  group: string,
   timeoutMs: number,
 ): Promise<StatusReport | null> {
-  const answer = await request({ kind: "status", linearizable: false }, timeoutMs).catch(() => null);
+  const answer = await request(
+    { kind: "status", linearizable: false, filter: { groups: [group] } },
+    timeoutMs,
+  ).catch(() => null);
   return answer?.kind === "status" ? answer.status : null;
 }

@@ -8,6 +8,7 @@ import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/i
 import type { AccessCommand, AccessReport, TlsReport } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { Member } from "./members.js";
+import type { Move } from "./move.js";
 import type { SiteVerdict } from "./observation.js";
 import type { AuditRecord, GroupState, SessionKey, StepName, WitnessRecord, WriteOutcome } from "./state.js";
 
@@ -22,7 +23,9 @@ interface WithSession {
 
 export type AdminRequest =
   /** `linearizable`: confirm with a quorum first (ReadIndex), else the witness's own applied state. */
-  | { readonly kind: "status"; readonly linearizable: boolean }
+  | { readonly kind: "status"; readonly linearizable: boolean; readonly filter?: StatusFilter }
+  /** The last moves of the group. */
+  | { readonly kind: "moves"; readonly group: string }
   | { readonly kind: "explain"; readonly group: string }
   | ({
       readonly kind: "switchover";
@@ -68,6 +71,30 @@ export type AdminRequest =
   | { readonly kind: "access" }
   | AccessWrite
   | MemberWrite;
+
+/** Which groups a status tells of (status-filter.ts). A group has to pass all that is given. */
+export interface StatusFilter {
+  /** Names, or patterns with `*` and `?`; one of them has to fit. */
+  readonly groups?: readonly string[];
+  /** Groups that are primary at this site, or on their way from or to it. */
+  readonly site?: string;
+  /** True: only groups that are not fine. */
+  readonly problems?: boolean;
+  /** When more groups than these pass, each is told in brief. */
+  readonly briefAbove?: number;
+}
+
+/** What a filter made of the groups. */
+export interface StatusSelection {
+  /** How many groups the cluster has. */
+  readonly configured: number;
+  /** How many fit the names and the site, fine or not. */
+  readonly matching: number;
+  /** The groups lack evidence, steps and the targets that are up; the witnesses' observations are left out. */
+  readonly brief: boolean;
+  /** No group has the site of the filter. */
+  readonly unknownSite: boolean;
+}
 
 /** Requests that change who may use the cluster. */
 export type AccessWrite = AccessCommand & WithSession;
@@ -124,12 +151,12 @@ export interface ExerciseRequest {
 /** Requests that change the replicated state or the leadership. */
 export type WriteRequest = Exclude<
   AdminRequest,
-  { kind: "status" } | { kind: "explain" } | { kind: "members" } | { kind: "plan" } | { kind: "access" }
+  { kind: "status" | "explain" | "moves" | "members" | "plan" | "access" }
 >;
 
 /** Whether the request may have been decided when its answer is lost. */
 export function isWrite(request: AdminRequest | ExerciseRequest): request is WriteRequest | ExerciseRequest {
-  return !["status", "explain", "members", "plan", "access"].includes(request.kind);
+  return !["status", "explain", "moves", "members", "plan", "access"].includes(request.kind);
 }
 
 /** Whether the write changes who takes part in the log. */
@@ -162,6 +189,7 @@ export type AdminResponse =
   | { readonly kind: "access"; readonly report: AccessReport }
   | { readonly kind: "status"; readonly status: StatusReport }
   | { readonly kind: "explain"; readonly explanation: Explanation }
+  | { readonly kind: "moves"; readonly report: MovesReport }
   | { readonly kind: "members"; readonly report: MembersReport }
   | { readonly kind: "plan"; readonly preview: PlanPreview }
   /** The write is decided: committed at `index`. */
@@ -221,6 +249,16 @@ export interface StatusReport {
   readonly agents: readonly AgentHeard[];
   /** Added by the process, as the core knows no connections. Absent in the answer of an older release. */
   readonly tls?: TlsReport;
+  /** Absent: no filter was given, or the witness is of an older release and ignored it. */
+  readonly selection?: StatusSelection;
+}
+
+export interface MovesReport {
+  readonly group: string;
+  /** Oldest first. */
+  readonly moves: readonly Move[];
+  /** False: none are kept yet, because a member may run an older release. */
+  readonly kept: boolean;
 }
 
 /** Who takes part in the log, as the answering witness has it applied; the leader adds how far each one is. */
@@ -361,4 +399,14 @@ export interface Explanation {
 /** A refusal; `leader`: who leads, if that helps the caller. */
 export function refuse(code: RefusalCode, message: string, leader: WitnessId | null = null): Refusal {
   return { kind: "refused", code, message, leader };
+}
+
+/** So many groups are named to whoever asks for one that is not there. */
+const GROUPS_NAMED_MAX = 20;
+
+/** The message of `unknown_group`. */
+export function unknownGroupText(group: string, known: readonly string[]): string {
+  const left = known.length - GROUPS_NAMED_MAX;
+  const named = `${known.slice(0, GROUPS_NAMED_MAX).join(", ")}${left > 0 ? ` and ${left} more` : ""}`;
+  return `group ${group} is not configured; there are: ${named}`;
 }

@@ -25,7 +25,7 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
   ["upgrade", "refuse.code=older_release"],
   // 2: also a document's new checks have to pass once before they count (state-machine/new-checks.ts).
   ["configure.config.groups[].sites[].targets[].probe:exec.alsoExpectExit"],
-  // 3
+  // 3: also each group keeps its last moves (state-machine/moves.ts).
   [
     "configure.config.groups[].sites[].targets[].passesAt",
     "configure.config.groups[].route[]:powerdns.caFile",

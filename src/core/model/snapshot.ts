@@ -4,14 +4,16 @@
  * A state may be large (the history carries the output of hooks), and a witness must go on ticking while it
  * is written or sent; so it is encoded as a run of parts, lazily. States are replaced, never mutated, hence
  * parts may be taken one by one while the witness lives on. Each part is a format byte and JSON: the first
- * holds everything but the history, the others the history in order. Equal states give equal bytes. Who
- * stores or sends parts guards them by checksums of its own; decoding is total and names what is wrong.
+ * holds everything but the history and the moves of the groups, the others the history in order, then the moves.
+ * Equal states give equal bytes. Who stores or sends parts guards them by checksums of its own; decoding is total and
+ * names what is wrong.
  *
  * The format follows the log version: a release that cannot apply what the log holds must not go on from its state.
  */
 import { isCount } from "../base/ids.js";
 import { decodeUtf8, encodeUtf8 } from "../base/utf8.js";
 import { LOG_VERSION, logVersionOf } from "./log-version.js";
+import { readMove } from "./move.js";
 import { isObject } from "./shape.js";
 import type { AuditRecord, State } from "./state.js";
 
@@ -24,19 +26,44 @@ const PART_CHARS = 64 * 1024;
 /** The parts of `state`, in order; take them one at a time to spread the work. */
 export function* encodeState(state: State): Generator<Uint8Array, void, void> {
   const format = FIRST_FORMAT + logVersionOf(state);
-  yield part(format, JSON.stringify({ ...state, history: [] }));
-  let records: string[] = [];
+  yield part(format, JSON.stringify({ ...withMoves(state, () => []), history: [] }));
+  for (const run of runsOf(state.history)) yield part(format, run);
+  const groups = [...Object.values(state.groups), ...Object.values(state.retired ?? {})];
+  const moves = groups.flatMap(({ id, moves }) => (moves === undefined ? [] : [[id, ...moves]]));
+  for (const run of runsOf(moves)) yield part(format, `{"moves":${run}}`);
+}
+
+/** The items as JSON lists of about `PART_CHARS` each. */
+function* runsOf(items: readonly object[]): Generator<string, void, void> {
+  let texts: string[] = [];
   let chars = 0;
-  for (const record of state.history) {
-    const text = JSON.stringify(record);
-    records.push(text);
+  for (const item of items) {
+    const text = JSON.stringify(item);
+    texts.push(text);
     chars += text.length;
     if (chars < PART_CHARS) continue;
-    yield part(format, `[${records.join(",")}]`);
-    records = [];
+    yield `[${texts.join(",")}]`;
+    texts = [];
     chars = 0;
   }
-  if (records.length > 0) yield part(format, `[${records.join(",")}]`);
+  if (texts.length > 0) yield `[${texts.join(",")}]`;
+}
+
+/** The state with other moves in each group that has any. The field keeps its place, as equal bytes need it. */
+function withMoves(state: State, movesOf: (id: string) => readonly string[]): State {
+  const replaced = (groups: State["groups"]): State["groups"] =>
+    Object.fromEntries(
+      Object.entries(groups).map(([id, group]) => [
+        id,
+        group.moves === undefined ? group : { ...group, moves: movesOf(id) },
+      ]),
+    );
+  const { groups, retired } = state;
+  return {
+    ...state,
+    groups: replaced(groups),
+    ...(retired === undefined ? {} : { retired: replaced(retired) }),
+  };
 }
 
 /** The state of `parts`; `{error}` for bytes that no release of ours wrote. */
@@ -53,6 +80,7 @@ export function decodeState(parts: Iterable<Uint8Array>): State | { readonly err
 export class StateDecoder {
   private head: State | null = null;
   private readonly history: AuditRecord[] = [];
+  private readonly moves = new Map<string, readonly string[]>();
   private position = 0;
 
   /** Takes the next part; null, or what is wrong with it. */
@@ -65,13 +93,15 @@ export class StateDecoder {
       if (!isHead(value)) return "part 1 of the state lacks its place in the log, its members or its groups";
       this.head = value;
     } else if (isListOfObjects(value)) for (const record of value as AuditRecord[]) this.history.push(record);
-    else return `part ${this.position} of the state is not a run of audit records`;
+    else if (isMovesPart(value)) for (const [id, ...moves] of value.moves) this.moves.set(id, moves);
+    else return `part ${this.position} of the state is not a run of audit records or of moves`;
     return null;
   }
 
   /** The state of all parts, after the last one. */
   finish(): State | { readonly error: string } {
-    return this.head === null ? { error: "the state has no parts" } : { ...this.head, history: this.history };
+    if (this.head === null) return { error: "the state has no parts" };
+    return { ...withMoves(this.head, (id) => this.moves.get(id) ?? []), history: this.history };
   }
 }
 
@@ -113,6 +143,15 @@ function isHead(value: unknown): value is State {
       (isObject(head.access) && [head.access.tokens, head.access.revocations].every(isListOfObjects))) &&
     [head.members, head.sessions].every(isListOfObjects)
   );
+}
+
+/** Lists of the name of a group and its moves. */
+function isMovesPart(value: unknown): value is { readonly moves: readonly [string, ...string[]][] } {
+  const isGroup = (row: unknown): boolean =>
+    Array.isArray(row) &&
+    row.length > 0 &&
+    row.every((text, at) => typeof text === "string" && (at === 0 || readMove(text) !== null));
+  return isObject(value) && Array.isArray(value["moves"]) && value["moves"].every(isGroup);
 }
 
 function isRecordOfObjects(value: unknown): boolean {

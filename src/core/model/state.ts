@@ -148,6 +148,8 @@ export interface GroupState {
   readonly newChecks?: readonly TargetKey[];
   /** The standing reason for not acting that was last noted, so that it is noted once. */
   readonly notedCode: string | null;
+  /** Its last plans that have ended, oldest first, each as one text (move.ts); absent: none. */
+  readonly moves?: readonly string[];
 }
 
 /** A switch that policy wants and a person has to approve. It has no epoch yet: that is the plan's. */
@@ -185,6 +187,8 @@ export interface Plan {
   /** Log index of the decision. */
   readonly index: LogIndex;
   readonly startedAtMs: number;
+  /** Absent: it was decided before groups kept their moves. */
+  readonly startedWallMs?: number;
   readonly endedAtMs: number | null;
   /** Why it ended as it did. */
   readonly endReason: string | null;

@@ -6,13 +6,17 @@ import type { SiteId } from "../base/ids.js";
 import type { PlanPreview, StepPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
 import { takenFrom } from "../model/group.js";
+import { movesOf } from "../model/move.js";
 import type { AuditRecord, GroupState, StepName } from "../model/state.js";
 import { attemptsOf, deadlineMs, retryAtMs, stepsOf } from "./steps.js";
 
 /** So many of the latest runs of a step count. */
 const RUNS_MAX = 21;
 
-/** The steps of a switchover to `to`, as the document has them now. `history`: the retained records, oldest first. */
+/**
+ * The steps of a switchover to `to`, as the document has them now. `history`: the retained records, oldest first; they
+ * tell how long steps took while the group has kept no move.
+ */
 export function previewSteps(
   group: GroupConfig,
   state: GroupState,
@@ -20,9 +24,16 @@ export function previewSteps(
   history: readonly AuditRecord[],
 ): Pick<PlanPreview, "from" | "steps"> {
   const from = takenFrom(state.ticket, to);
+  const runs = movesOf(state).flatMap((move) => move.steps.filter(({ status }) => status === "done"));
   const steps = stepsOf(group, "switchover", from, state.ticket).map((step): StepPreview => {
     const attempts = attemptsOf(group, step);
-    const took = durations(history, group.id, step);
+    const took =
+      state.moves === undefined
+        ? durations(history, group.id, step)
+        : runs
+            .filter((run) => run.step === step)
+            .map((run) => (run.finishedAtMs ?? 0) - (run.begunAtMs ?? 0));
+    took.sort((a, b) => a - b);
     return {
       step,
       what: describe(group, step, from, to),
@@ -43,7 +54,7 @@ function longestMs(group: GroupConfig, step: StepName, attempts: number): number
   return ms;
 }
 
-/** How long the latest runs of the step took that ended well, shortest first. */
+/** How long the latest runs of the step took that ended well. */
 function durations(history: readonly AuditRecord[], group: string, step: StepName): number[] {
   const own = history.filter((record) => record.group === group && record.step === step);
   const took = own.flatMap((record, i) => {
@@ -52,7 +63,7 @@ function durations(history: readonly AuditRecord[], group: string, step: StepNam
       record.kind === "step_finished" && begun?.kind === "step_begun" && begun.epoch === record.epoch;
     return isRun && record.message.includes(`: ${step} done: `) ? [record.atMs - begun.atMs] : [];
   });
-  return took.slice(-RUNS_MAX).sort((a, b) => a - b);
+  return took.slice(-RUNS_MAX);
 }
 
 function describe(group: GroupConfig, step: StepName, from: SiteId | null, to: SiteId): string {

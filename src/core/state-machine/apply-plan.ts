@@ -27,6 +27,7 @@ import {
   takenFrom,
 } from "../model/group.js";
 import { leaseAt, widerLease } from "../model/lease.js";
+import { keepsMoves } from "../model/move.js";
 import type {
   AuditKind,
   GroupState,
@@ -40,6 +41,7 @@ import type {
 } from "../model/state.js";
 import { isSkippable, needsTicket, STEP_ORDER } from "../model/step.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+import { withMove } from "./moves.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
@@ -65,6 +67,7 @@ export function decide(state: State, stamp: Stamp, command: Of<"decide">): Chang
     status: "running",
     index: stamp.index,
     startedAtMs: stamp.nowMs,
+    ...(keepsMoves(state) ? { startedWallMs: stamp.wallMs } : {}),
     endedAtMs: null,
     endReason: null,
     cursor: 0,
@@ -300,7 +303,7 @@ export function close(state: State, stamp: Stamp, command: Of<"close">): Change 
     command.hold === null ? [] : [planEvent(plan, "hold", `${group.id} is on hold: ${command.hold}`)];
   return withGroup(
     state,
-    after,
+    withMove(state, after, stamp.wallMs),
     planEvent(plan, `plan_${status}`, `${title(plan)} ${endWords(plan, status)}: ${command.reason}`),
     ...tail,
   );

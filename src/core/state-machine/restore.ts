@@ -2,7 +2,7 @@
  * Makes the first state of a new cluster from a saved one: from a backup, or from the log of the only witness that is
  * left.
  *
- * What was decided stays: tickets, epochs, holds, history, sessions. Who takes part is new: the witnesses of the
+ * What was decided stays: tickets, epochs, holds, history, moves, sessions. Who takes part is new: the witnesses of the
  * document that the new cluster is started with, on disks of their own; what the old ones saw counts for nothing.
  *
  * The old cluster may have decided more than is known here, and carried it out. So nothing moves by itself until a
@@ -34,6 +34,7 @@ import {
   type WitnessRecord,
 } from "../model/state.js";
 import type { AuditEvent } from "./change.js";
+import { withMove } from "./moves.js";
 
 /** So many epochs every group leaves out, unless told otherwise. */
 export const SKIPPED_EPOCHS = 1000;
@@ -102,12 +103,12 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
     },
   ];
   for (const [id, group] of Object.entries(state.groups)) {
-    const after = groupAfter(group, restoring, sinceMs);
+    const after = groupAfter(state, group, restoring);
     groups[id] = after.group;
     told.push(...after.told);
   }
   const retired = Object.entries(state.retired ?? {}).map(([id, group]) => {
-    return [id, groupAfter(group, restoring, sinceMs).group] as const;
+    return [id, groupAfter(state, group, restoring).group] as const;
   });
   const history = told.map(
     (record, seq): AuditRecord => ({
@@ -137,9 +138,9 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
 }
 
 function groupAfter(
+  state: State,
   group: GroupState,
-  { what, skippedEpochs }: RestoreOptions,
-  nowMs: number,
+  { what, skippedEpochs, wallMs }: RestoreOptions,
 ): { readonly group: GroupState; readonly told: readonly AuditEvent[] } {
   const lastEpoch = epoch(group.lastEpoch + skippedEpochs);
   const before =
@@ -149,7 +150,7 @@ function groupAfter(
   const ticket: Ticket = isHeld ? { ...group.ticket, unconfirmed: true } : group.ticket;
   const until = isLease ? " (agents let nothing in until then)" : "";
   const holdReason = `${what}; compare the ticket with what serves, then resume${until}${before}`;
-  const plan = closedPlan(group, what, nowMs);
+  const plan = closedPlan(group, what, state.clusterTimeMs);
   const told = (kind: AuditEvent["kind"], at: Epoch | null, message: string): AuditEvent => ({
     kind,
     group: group.id,
@@ -169,8 +170,9 @@ function groupAfter(
           ),
         ];
   const left = `epochs up to ${lastEpoch} are left out`;
+  const held: GroupState = { ...group, ticket, mode: "hold", holdReason, proposal: null, lastEpoch, plan };
   return {
-    group: { ...group, ticket, mode: "hold", holdReason, proposal: null, lastEpoch, plan },
+    group: plan === group.plan ? held : withMove(state, held, wallMs),
     told: [...closed, told("hold", null, `${group.id} is on hold: ${holdReason}; ${left}`)],
   };
 }

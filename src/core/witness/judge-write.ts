@@ -12,6 +12,7 @@ import {
   type PlanPreview,
   type Refusal,
   refuse,
+  unknownGroupText,
   type WriteRequest,
 } from "../model/admin.js";
 import type { Command } from "../model/command.js";
@@ -28,10 +29,15 @@ export type GroupWrite = Exclude<WriteRequest, { kind: "transfer" } | MemberWrit
 
 /** The refusal for a group that is not configured. */
 export function unknownGroup(config: ClusterConfig | null, group: string): Refusal {
-  const known = config?.groups.map((candidate) => candidate.id).join(", ");
-  return known === undefined
+  return config === null
     ? refuse("not_ready", "no configuration is replicated yet; try again")
-    : refuse("unknown_group", `group ${group} is not configured; there are: ${known}`);
+    : refuse(
+        "unknown_group",
+        unknownGroupText(
+          group,
+          config.groups.map(({ id }) => id),
+        ),
+      );
 }
 
 /** What a switchover to that site would do now, or null when there is no such group. Nothing is written for it. */

@@ -3,9 +3,12 @@
  */
 import type { NodeId, WitnessId } from "../base/ids.js";
 import { judgeGroup } from "../health/health.js";
-import type { Explanation, GroupReport, StatusReport } from "../model/admin.js";
+import type { Explanation, GroupReport, MovesReport, StatusFilter, StatusReport } from "../model/admin.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
+import { lookup } from "../model/group.js";
+import { keepsMoves, movesOf } from "../model/move.js";
 import type { GroupState, State } from "../model/state.js";
+import { type Candidate, filteredStatus } from "../model/status-filter.js";
 import { explainMissing, type HeardView, standing } from "../policy/policy.js";
 import type { LeaderView } from "../state-machine/judge-members.js";
 import type { PeerPace } from "./peer-pace.js";
@@ -24,22 +27,31 @@ function groupReport(
   heard: readonly HeardView[],
 ): GroupReport {
   const verdicts = judgeGroup(config, group, state.witnesses, current);
+  const { moves: _, ...withoutMoves } = current;
   return {
-    group: current,
+    group: withoutMoves,
     sites: verdicts,
     fence: group.fence.kind,
     standing: standing({ config, group, state: current, verdicts, nowMs, heard }),
   };
 }
 
-/** All groups in the order of the configuration; none before one is replicated. */
-function groupReports(state: State, nowMs: number, heard: readonly HeardView[]): GroupReport[] {
+/** All groups in the order of the configuration, not judged yet; none before one is replicated. */
+function candidatesOf(state: State, nowMs: number, heard: readonly HeardView[]): Candidate[] {
   const { config } = state;
   if (config === null) return [];
   return config.groups.flatMap((group) => {
     const current = state.groups[group.id];
-    return current === undefined ? [] : [groupReport(state, config, group, current, nowMs, heard)];
+    if (current === undefined) return [];
+    const report = (): GroupReport => groupReport(state, config, group, current, nowMs, heard);
+    return [{ state: current, sites: group.sites, report }];
   });
+}
+
+/** The last moves of `groupId`, or null when there is no such group. */
+export function movesReport(state: State, groupId: string): MovesReport | null {
+  const group = lookup(state.groups, groupId);
+  return group === undefined ? null : { group: groupId, moves: movesOf(group), kept: keepsMoves(state) };
 }
 
 /** Why `groupId` moves or stays, or null when there is no such group. `configRefusal`: as in the status. */
@@ -67,7 +79,7 @@ export function explain(
   };
 }
 
-/** The whole status of one witness. */
+/** The status of one witness. */
 export function statusReport(input: {
   readonly self: WitnessId;
   /** `refusal`: why it may not replace the replicated configuration, though it is newer. */
@@ -84,12 +96,14 @@ export function statusReport(input: {
   readonly nowMs: number;
   /** The views that came here. */
   readonly heard: readonly HeardView[];
+  /** Undefined: all groups, in full. */
+  readonly filter: StatusFilter | undefined;
 }): StatusReport {
   const { replica, own } = input;
   const { state } = replica;
   const raft = replica.status();
   const stalledTicks = replica.storageStalledTicks;
-  return {
+  const status: Omit<StatusReport, "groups"> = {
     cluster: own.config.cluster,
     witness: input.self,
     raft: {
@@ -128,9 +142,12 @@ export function statusReport(input: {
       member,
       progress: input.view?.progress.get(member.node) ?? null,
     })),
-    groups: groupReports(state, input.nowMs, input.heard),
     agents: input.agents,
   };
+  const candidates = candidatesOf(state, input.nowMs, input.heard);
+  return input.filter === undefined
+    ? { ...status, groups: candidates.map(({ report }) => report()) }
+    : filteredStatus(status, candidates, input.filter);
 }
 
 /** Raft's states as people read them. */

@@ -12,6 +12,7 @@ import {
   isMemberWrite,
   type Refusal,
   refuse,
+  type StatusFilter,
   type WriteRequest,
 } from "../model/admin.js";
 import type { Command } from "../model/command.js";
@@ -26,14 +27,14 @@ import { judgeGroupWrite, previewPlan, unknownGroup } from "./judge-write.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
 import type { Membership } from "./membership.js";
 import { entryOf, type Origin, type PendingRequests, responseOf } from "./pending-requests.js";
-import { explain } from "./report.js";
+import { explain, movesReport } from "./report.js";
 import type { WitnessContext } from "./witness-context.js";
 
 /** What requests are judged by, besides the replicated state. */
 export interface LeaderKnowledge {
   /** The witnesses' records without what this leader cannot know to be true now. */
   readonly currentRecords: () => State["witnesses"];
-  readonly status: () => AdminResponse;
+  readonly status: (filter?: StatusFilter) => AdminResponse;
   /** The newest view of each witness that came here. */
   readonly heard: () => readonly HeardView[];
   /** Why this witness's newer configuration is not used, or null. */
@@ -89,10 +90,17 @@ export class RequestHandler {
     const { state, role, moment, isLeader, isReady } = this.context;
     switch (request.kind) {
       case "status":
-        if (!request.linearizable) return this.context.reply(id, this.knowledge.status());
+        if (!request.linearizable) return this.context.reply(id, this.knowledge.status(request.filter));
         if (role.leader === null)
           return this.context.reply(id, refuse("no_leader", "no leader is known; try again"));
-        return this.requests.read(id, this.knowledge.status);
+        return this.requests.read(id, () => this.knowledge.status(request.filter));
+      case "moves": {
+        const report = movesReport(state, request.group);
+        return this.context.reply(
+          id,
+          report === null ? unknownGroup(state.config, request.group) : { kind: "moves", report },
+        );
+      }
       case "explain": {
         const explanation = explain(
           state,

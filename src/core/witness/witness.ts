@@ -11,7 +11,7 @@ import { assert, assertNever } from "../base/assert.js";
 import { type LogIndex, logIndex, NO_NODE, type WitnessId } from "../base/ids.js";
 import { decodeUtf8 } from "../base/utf8.js";
 import { Detector } from "../health/health.js";
-import { type AdminResponse, refuse } from "../model/admin.js";
+import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { ClusterConfig } from "../model/config.js";
 import { lookup, runningPlan } from "../model/group.js";
@@ -108,7 +108,7 @@ export class Witness {
         currentRecords: () => this.conductor.currentRecords().witnesses,
         heard: () => views.newest(context.monoMs),
         configRefusal: () => this.conductor.configRefusal(),
-        status: () => this.status(),
+        status: (filter) => this.status(filter),
       },
     });
   }
@@ -331,7 +331,7 @@ export class Witness {
     if (raft.witnessOf(raft.node.basicStatus.lead) === sender.from) this.leaderHeardAtMonoMs = monoMs;
   }
 
-  private status(): AdminResponse {
+  private status(filter?: StatusFilter): AdminResponse {
     const { context, membership } = this;
     const { self, config, configHash: hash } = context.options;
     const status = statusReport({
@@ -345,6 +345,7 @@ export class Witness {
       agents: this.detector.agentsHeard(context.monoMs),
       nowMs: context.moment.nowMs,
       heard: this.views.newest(context.monoMs),
+      filter,
     });
     return { kind: "status", status };
   }

@@ -23,6 +23,7 @@ import {
   refuse,
 } from "../../core/model/admin.js";
 import type { AuditRecord, State } from "../../core/model/state.js";
+import { NO_GROUPS } from "../../core/model/status-filter.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import {
   CALL_TIMEOUT_MS,
@@ -110,6 +111,7 @@ export class AdminCalls {
       Status: this.request("Status"),
       Explain: this.request("Explain"),
       History: this.unary("History", async (wire) => this.history(wire)),
+      Moves: this.request("Moves"),
       Watch: (call) => this.watch(call),
       Backup: (call) => this.backup(call),
       Switchover: this.request("Switchover"),
@@ -221,7 +223,7 @@ export class AdminCalls {
     call.sendMetadata(this.greeting);
     const gone = new AbortController();
     call.once("cancelled", () => gone.abort());
-    const asked: AdminRequest = { kind: "status", linearizable: true };
+    const asked: AdminRequest = { kind: "status", linearizable: true, filter: NO_GROUPS };
     serveBackup(call, () => answerOf(this.backend, asked, gone.signal), this.backend, gone.signal)
       .catch((error: unknown) => call.emit("error", this.fault(error, "Backup")))
       .finally(() => this.leave());

@@ -15,6 +15,7 @@ export type AdminMethodName =
   | "Status"
   | "Explain"
   | "History"
+  | "Moves"
   | "Watch"
   | "Backup"
   | "Switchover"

@@ -8,8 +8,9 @@
  */
 import { siteId } from "../../core/base/ids.js";
 import { IDENTITY_KINDS } from "../../core/model/access.js";
-import type { AdminRequest, Refusal } from "../../core/model/admin.js";
+import type { AdminRequest, Refusal, StatusFilter } from "../../core/model/admin.js";
 import type { SessionKey } from "../../core/model/state.js";
+import { STATUS_PATTERNS_MAX } from "../limits/tcp-ports.js";
 import { formatHostPort, readHostPort } from "../net/host-port.js";
 import {
   branded,
@@ -27,6 +28,7 @@ import {
   show,
   string,
   type WireObject,
+  zeroIfMissing,
 } from "../protobuf/codec.js";
 import { type WriteTables, writeTables } from "../protobuf/writes.js";
 import type { AdminMethodName } from "./proto.js";
@@ -43,6 +45,8 @@ const PEERS_MAX = 16;
 
 /** How a name looks. */
 export const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
+/** How a pattern for names looks: `*` stands for any characters, `?` for one. At most `NAME_MAX` long. */
+export const GLOB_PATTERN = /^[A-Za-z0-9*?][A-Za-z0-9._*?-]*$/;
 /** How the id of a session looks: long enough that two clients do not choose the same. */
 const SESSION_PATTERN = /^[A-Za-z0-9_-]{16,64}$/;
 /** Control characters, line and paragraph separators, and the marks that reorder text on a screen. */
@@ -142,6 +146,29 @@ const session = optional(
   }),
 );
 
+const globs = list(
+  strict((value) => {
+    if (value.length <= NAME_MAX && GLOB_PATTERN.test(value)) return value;
+    throw new FieldError(
+      `is ${show(value)}: give a name or a pattern of 1 to ${NAME_MAX} letters, digits, dots, dashes, underscores, * and ?`,
+    );
+  }),
+  STATUS_PATTERNS_MAX,
+);
+
+const statusFilter = message<StatusFilter>({
+  groups: {
+    encode: (value) => globs.encode(value ?? []),
+    decode: (wire) => {
+      const given = globs.decode(wire);
+      return given.length === 0 ? undefined : given;
+    },
+  },
+  site: optional(name),
+  problems: zeroIfMissing(false, flag),
+  briefAbove: optional(count),
+});
+
 type Kind = AdminRequest["kind"];
 type Fields<K extends Kind> = Omit<Extract<AdminRequest, { kind: K }>, "kind">;
 /** The calls of the service that carry an `AdminRequest`. */
@@ -153,7 +180,8 @@ function write<K extends Exclude<keyof WriteTables, "transfer">>(kind: K): Messa
 
 /** By kind of request: the method that carries it, and its message. */
 const requests: { readonly [K in Kind]: readonly [RequestMethod, MessageCodec<Fields<K>>] } = {
-  status: ["Status", message<Fields<"status">>({ linearizable: flag })],
+  status: ["Status", message<Fields<"status">>({ linearizable: flag, filter: optional(statusFilter) })],
+  moves: ["Moves", message<Fields<"moves">>({ group: name })],
   explain: ["Explain", message<Fields<"explain">>({ group: name })],
   members: ["Members", message<Fields<"members">>({})],
   plan: ["Plan", message<Fields<"plan">>({ group: name, to: branded(siteId, name) })],

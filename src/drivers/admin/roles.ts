@@ -11,6 +11,7 @@ const NEEDED: Readonly<Record<AdminMethodName, Role>> = {
   Status: "viewer",
   Explain: "viewer",
   History: "viewer",
+  Moves: "viewer",
   Watch: "viewer",
   Plan: "viewer",
   Members: "viewer",

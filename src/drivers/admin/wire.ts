@@ -10,9 +10,12 @@ import type {
   AgentHeard,
   Explanation,
   GroupReport,
+  MovesReport,
   PolicyStatus,
   StatusReport,
+  StatusSelection,
 } from "../../core/model/admin.js";
+import type { Move, MoveStep } from "../../core/model/move.js";
 import type { Evidence, SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
 import type {
   AuditRecord,
@@ -105,9 +108,11 @@ const stepOutcome = message<StepOutcome>({
   reached: optional(oneOf(["announced", "observed"], "REACHED")),
 });
 
+const stepStatus = oneOf(["pending", "begun", "done", "failed", "unknown", "skipped"], "STEP_STATUS");
+
 const stepRecord = message<StepRecord>({
   step: stepName,
-  status: oneOf(["pending", "begun", "done", "failed", "unknown", "skipped"], "STEP_STATUS"),
+  status: stepStatus,
   attempt: count,
   begunAtMs: nullable(millis),
   finishedAtMs: nullable(millis),
@@ -130,7 +135,7 @@ const proposal = message<Proposal>({
   rejected: nullable(personsWord),
 });
 
-const plan = message<Plan>({
+const plan = message<Omit<Plan, "startedWallMs">>({
   group: string,
   epoch: epochCount,
   kind: planKind,
@@ -149,7 +154,32 @@ const plan = message<Plan>({
   aborted: nullable(personsWord),
 });
 
-const groupState = message<Omit<GroupState, "automaticAtMs" | "newChecks">>({
+const move = message<Move>({
+  epoch: epochCount,
+  kind: planKind,
+  from: nullable(site),
+  to: site,
+  by: string,
+  reason: string,
+  status: oneOf(["done", "failed", "rolled_back"], "PLAN_STATUS"),
+  endReason: nullable(string),
+  startedAtMs: millis,
+  endedAtMs: millis,
+  startedWallMs: millis,
+  endedWallMs: millis,
+  steps: list(
+    message<MoveStep>({
+      step: stepName,
+      status: stepStatus,
+      attempt: count,
+      begunAtMs: nullable(millis),
+      finishedAtMs: nullable(millis),
+      code: nullable(string),
+    }),
+  ),
+});
+
+const groupState = message<Omit<GroupState, "automaticAtMs" | "newChecks" | "moves">>({
   id: string,
   ticket,
   mode: oneOf(["automatic", "approve", "hold"], "MODE"),
@@ -234,6 +264,9 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
   members: list(memberReport),
   groups: list(groupReport),
   tls: optional(tlsReport),
+  selection: optional(
+    message<StatusSelection>({ configured: count, matching: count, brief: flag, unknownSite: flag }),
+  ),
   agents: list(
     message<AgentHeard>({
       agent: string,
@@ -313,6 +346,7 @@ const answers: {
 } = {
   status: only("status", statusReport),
   explain: only("explanation", explanation),
+  moves: only("report", message<MovesReport>({ group: string, moves: list(move), kept: flag })),
   members: only("report", membersReport),
   access: only("report", accessReport),
   plan: only("preview", planPreview),

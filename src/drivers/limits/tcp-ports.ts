@@ -87,6 +87,9 @@ export const ADMIN_UNREAD_BYTES_MAX = 128 * 1024 * 1024;
 /** Largest request at the admin port: names, lines of text and up to 16 KiB of an exercise. Unit: bytes. */
 export const ADMIN_REQUEST_BYTES = 64 * 1024;
 
+/** Names or patterns in the filter of one status: each is compared with every group. */
+export const STATUS_PATTERNS_MAX = 10;
+
 /** Largest answer at the admin port: a history of 2,000 records with the output of hooks. Unit: bytes. */
 export const ADMIN_ANSWER_BYTES = 64 * 1024 * 1024;
 

@@ -12,10 +12,12 @@ import type {
   AdminResponse,
   ExerciseRequest,
   Refusal,
+  StatusFilter,
   StatusReport,
 } from "../../core/model/admin.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import type { StepKey, StepOutcome } from "../../core/model/state.js";
+import { NO_GROUPS } from "../../core/model/status-filter.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import { Front } from "../front/front.js";
 import type { FrontLog } from "../front/refusals.js";
@@ -62,7 +64,7 @@ export interface MetricsOptions {
   readonly port: number;
   readonly version: string;
   /** The status, or why there is none. */
-  readonly status: () => Promise<AdminResponse>;
+  readonly status: (filter?: StatusFilter) => Promise<AdminResponse>;
   readonly peers: () => readonly PeerFigures[];
   readonly disk: () => DiskFigures;
   /** Of the embedded name server; null: there is none. */
@@ -99,7 +101,7 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
       );
       return found.kind === "refused" ? found : null;
     },
-    status: throttled(() => statusOf(options)),
+    status: throttled(() => statusOf(options, NO_GROUPS)),
     metrics: throttled(async () => {
       const status = await statusOf(options);
       return typeof status === "string"
@@ -172,12 +174,12 @@ function end(response: ServerResponse, code: number, text: string): void {
 }
 
 /** The status, or in one line why there is none. */
-async function statusOf({ status }: MetricsOptions): Promise<StatusReport | string> {
+async function statusOf({ status }: MetricsOptions, filter?: StatusFilter): Promise<StatusReport | string> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<null>((resolve) => {
     timer = setTimeout(() => resolve(null), PATIENCE_MS);
   });
-  const response = await Promise.race([status(), late]);
+  const response = await Promise.race([status(filter), late]);
   clearTimeout(timer);
   if (response?.kind === "status") return response.status;
   return response?.kind === "refused"

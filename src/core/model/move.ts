@@ -1,0 +1,173 @@
+/**
+ * A move: a plan that has ended, as its group remembers it.
+ *
+ * The state holds each move as one text, a JSON list without names: a thousand groups keep twenty thousand moves, and
+ * as objects they would take five times the memory. The text is part of the replicated state, so its form and its
+ * limits change only with the log version.
+ */
+import { type Epoch, isCount, type SiteId } from "../base/ids.js";
+import { logVersionOf } from "./log-version.js";
+import type { GroupState, Plan, PlanKind, State, StepRecord } from "./state.js";
+import { STEP_ORDER } from "./step.js";
+
+/** How many moves a group keeps. */
+export const MOVES_MAX = 20;
+/** Longer texts are cut. Unit: UTF-16 units. */
+export const MOVE_TEXT_MAX = 160;
+/** The same for who asked, and for the code of an outcome. */
+const WORD_MAX = 64;
+
+export interface Move {
+  readonly epoch: Epoch;
+  readonly kind: PlanKind;
+  readonly from: SiteId | null;
+  readonly to: SiteId;
+  /** As in the plan. */
+  readonly by: string;
+  readonly reason: string;
+  readonly status: Exclude<Plan["status"], "running">;
+  /** Why it failed or was rolled back; null: it is done. */
+  readonly endReason: string | null;
+  readonly startedAtMs: number;
+  readonly endedAtMs: number;
+  readonly startedWallMs: number;
+  readonly endedWallMs: number;
+  readonly steps: readonly MoveStep[];
+}
+
+/** The times are those of the last attempt. */
+export interface MoveStep
+  extends Pick<StepRecord, "step" | "status" | "attempt" | "begunAtMs" | "finishedAtMs"> {
+  /** Of the last outcome; null: it is done, or there is none. */
+  readonly code: string | null;
+}
+
+/** The log has the version from which on groups keep their moves. */
+export function keepsMoves(state: Pick<State, "logVersion">): boolean {
+  return logVersionOf(state) >= 3;
+}
+
+/** The moves of the group, oldest first. */
+export function movesOf({ moves = [] }: GroupState): Move[] {
+  return moves.flatMap((text) => readMove(text) ?? []);
+}
+
+/** The words of a step's status, which stands in the text by its place here; so does a step in `STEP_ORDER`. */
+const STEP_STATUSES = ["pending", "begun", "done", "failed", "unknown", "skipped"] as const;
+
+/** Times count from the start of the move, in whole ms. */
+type StepRow = readonly [
+  step: number,
+  status: number,
+  attempt: number,
+  begunMs: number | null,
+  finishedMs: number | null,
+  code?: string,
+];
+
+type MoveRow = readonly [
+  epoch: Epoch,
+  kind: PlanKind,
+  from: SiteId | null,
+  to: SiteId,
+  by: string,
+  reason: string,
+  status: Move["status"],
+  endReason: string | null,
+  startedAtMs: number,
+  tookMs: number,
+  startedWallMs: number,
+  tookWallMs: number,
+  steps: readonly StepRow[],
+];
+
+/** The move as the state holds it, with its texts cut. */
+export function writeMove(move: Move): string {
+  const startedAtMs = Math.round(move.startedAtMs);
+  const startedWallMs = Math.round(move.startedWallMs);
+  const since = (atMs: number | null): number | null =>
+    atMs === null ? null : Math.round(atMs) - startedAtMs;
+  const steps = move.steps.map(({ step, status, attempt, begunAtMs, finishedAtMs, code }): StepRow => {
+    const row = [
+      STEP_ORDER.indexOf(step),
+      STEP_STATUSES.indexOf(status),
+      attempt,
+      since(begunAtMs),
+      since(finishedAtMs),
+    ] as const;
+    return code === null ? row : [...row, cut(code, WORD_MAX)];
+  });
+  const row: MoveRow = [
+    move.epoch,
+    move.kind,
+    move.from,
+    move.to,
+    cut(move.by, WORD_MAX),
+    cut(move.reason, MOVE_TEXT_MAX),
+    move.status,
+    move.endReason === null ? null : cut(move.endReason, MOVE_TEXT_MAX),
+    startedAtMs,
+    Math.round(move.endedAtMs) - startedAtMs,
+    startedWallMs,
+    Math.round(move.endedWallMs) - startedWallMs,
+    steps,
+  ];
+  return JSON.stringify(row);
+}
+
+/** The move that `writeMove` wrote; null for a text of another form. */
+export function readMove(text: string): Move | null {
+  const row = parsed(text);
+  if (!Array.isArray(row) || !isCount(row[0]) || !Array.isArray(row[12]) || !row[12].every(Array.isArray))
+    return null;
+  const [
+    epoch,
+    kind,
+    from,
+    to,
+    by,
+    reason,
+    status,
+    endReason,
+    startedAtMs,
+    tookMs,
+    wallMs,
+    tookWallMs,
+    rows,
+  ] = row as unknown as MoveRow;
+  const at = (ms: number | null): number | null => (ms === null ? null : startedAtMs + ms);
+  const steps: MoveStep[] = [];
+  for (const [stepAt, statusAt, attempt, begunMs, finishedMs, code = null] of rows) {
+    const [step, status] = [STEP_ORDER[stepAt], STEP_STATUSES[statusAt]];
+    if (step === undefined || status === undefined) return null;
+    steps.push({ step, status, attempt, begunAtMs: at(begunMs), finishedAtMs: at(finishedMs), code });
+  }
+  return {
+    epoch,
+    kind,
+    from,
+    to,
+    by,
+    reason,
+    status,
+    endReason,
+    startedAtMs,
+    endedAtMs: startedAtMs + tookMs,
+    startedWallMs: wallMs,
+    endedWallMs: wallMs + tookWallMs,
+    steps,
+  };
+}
+
+function parsed(text: string): unknown {
+  try {
+    return JSON.parse(text) as unknown;
+  } catch {
+    return null;
+  }
+}
+
+/** Ends in three dots, since one character beyond Latin-1 would double the memory of the whole text. */
+function cut(text: string, max: number): string {
+  return text.length <= max ? text : `${text.slice(0, max - 3).replace(/[\ud800-\udbff]$/, "")}...`;
+}

@@ -1,0 +1,133 @@
+/**
+ * Which groups a status tells of, and how much of each.
+ *
+ * The witness applies the filter, so that an answer costs what was asked for. One of an older release ignores it, and
+ * the command then applies the same functions to the whole answer.
+ */
+import type { GroupReport, StatusFilter, StatusReport } from "./admin.js";
+import { lookup } from "./group.js";
+import type { GroupState } from "./state.js";
+
+/** For whoever asks about the witness alone. Within a process only: on the wire an empty list is no filter. */
+export const NO_GROUPS: StatusFilter = { groups: [] };
+
+/** A group before it is judged. */
+export interface Candidate {
+  readonly state: GroupState;
+  readonly sites: readonly { readonly site: string }[];
+  readonly report: () => GroupReport;
+}
+
+/** The status with those of the candidates that the filter lets pass, and only what is seen of them. */
+export function filteredStatus(
+  status: Omit<StatusReport, "groups">,
+  candidates: readonly Candidate[],
+  { groups: patterns, site, problems, briefAbove }: StatusFilter,
+): StatusReport {
+  const matching = candidates
+    .filter(({ state }) => patterns?.some((pattern) => matchesGlob(pattern, state.id)) ?? true)
+    .filter(({ state }) => site === undefined || isAt(state, site))
+    .map(({ report }) => report());
+  const groups = problems === true ? matching.filter(hasProblem) : matching;
+  const brief = briefAbove !== undefined && groups.length > briefAbove;
+  const whole = brief ? [] : groups;
+  const ids = new Set(whole.map(({ group }) => group.id));
+  const targets = whole.flatMap(({ sites }) =>
+    sites.flatMap((one) => one.targets.map(({ target }) => target)),
+  );
+  return {
+    ...status,
+    witnesses: status.witnesses.map((record) => ({
+      ...record,
+      observations: Object.fromEntries(
+        targets.flatMap((target) => {
+          const seen = lookup(record.observations, target);
+          return seen === undefined ? [] : [[target, seen]];
+        }),
+      ),
+    })),
+    groups: brief ? groups.map(briefReport) : groups,
+    agents: status.agents.map((agent) => ({
+      ...agent,
+      groups: agent.groups.filter(({ group }) => ids.has(group)),
+    })),
+    selection: {
+      configured: candidates.length,
+      matching: matching.length,
+      brief,
+      unknownSite:
+        site !== undefined && !candidates.some(({ sites }) => sites.some((at) => at.site === site)),
+    },
+  };
+}
+
+/** The status as a witness that knows filters would have given it. */
+export function ensureFiltered(status: StatusReport, filter: StatusFilter): StatusReport {
+  if (status.selection !== undefined) return status;
+  const candidates = status.groups.map((one) => ({ state: one.group, sites: one.sites, report: () => one }));
+  return filteredStatus(status, candidates, filter);
+}
+
+/** The site has the ticket or had it last, or a switch from or to it runs. */
+function isAt({ ticket, plan }: GroupState, site: string): boolean {
+  return ticket.site === site || (plan?.status === "running" && (plan.from === site || plan.to === site));
+}
+
+/** False only for a group that is at rest on its primary, with every target up, and that waits for nobody. */
+export function hasProblem({ group, sites, standing }: GroupReport): boolean {
+  const { ticket, plan, proposal, routed } = group;
+  return (
+    ticket.status !== "held" ||
+    (routed !== null && routed.site !== ticket.site) ||
+    (plan !== null && plan.status !== "done") ||
+    group.mode === "hold" ||
+    (proposal !== null && proposal.rejected === null) ||
+    group.failedSites.length > 0 ||
+    standing.action === "switch" ||
+    standing.noteworthy ||
+    sites.some(({ verdict, targets }) => verdict !== "up" || targets.some((one) => one.verdict !== "up"))
+  );
+}
+
+/** Without evidence, steps and the targets that are up: enough to say what is wrong, and how bad it is. */
+function briefReport({ group, sites, fence, standing }: GroupReport): GroupReport {
+  const { plan, proposal } = group;
+  return {
+    group: {
+      ...group,
+      plan: plan === null ? null : { ...plan, reason: "", evidence: [], steps: [] },
+      proposal: proposal === null ? null : { ...proposal, evidence: [] },
+    },
+    sites: sites.map((site) => ({
+      ...site,
+      targets: site.targets
+        .filter(({ verdict }) => verdict !== "up")
+        .map((target) => ({ ...target, up: [], down: [], unknown: [], reasons: [] })),
+    })),
+    fence,
+    standing: { ...standing, evidence: [] },
+  };
+}
+
+/**
+ * Whether the whole name fits the pattern: `*` stands for any characters, `?` for one. Only the last `*` is ever tried
+ * again, so it takes at most the product of the two lengths.
+ */
+export function matchesGlob(pattern: string, name: string): boolean {
+  let [inPattern, inName] = [0, 0];
+  let [star, afterStar] = [-1, 0];
+  while (inName < name.length) {
+    if (pattern[inPattern] === "*") {
+      star = inPattern++;
+      afterStar = inName;
+    } else if (pattern[inPattern] === "?" || pattern[inPattern] === name[inName]) {
+      inPattern++;
+      inName++;
+    } else if (star >= 0) {
+      inPattern = star + 1;
+      inName = ++afterStar;
+    } else return false;
+  }
+  while (pattern[inPattern] === "*") inPattern++;
+  return inPattern === pattern.length;
+}
