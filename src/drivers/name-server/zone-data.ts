@@ -5,9 +5,9 @@
  * Before a group was ever routed its names do not exist. A witness without recent contact to a leader marks
  * its zones stale; how it then answers is the operator's choice.
  */
-import type { DnsRecordSet, EmbeddedZoneConfig } from "../../core/model/config.js";
+import type { DnsRecordSet, EmbeddedZoneConfig, GroupConfig } from "../../core/model/config.js";
 import type { State } from "../../core/model/state.js";
-import type { DnsZoneData, EmbeddedRecordSet, EmbeddedZone } from "./zone.js";
+import { type DnsZoneData, type EmbeddedRecordSet, type EmbeddedZone, takeIndexOver } from "./zone.js";
 
 /** Zone refresh numbers of the SOA; there are no secondaries to transfer it, so they only have to be sane. */
 const SOA_TIMES = { refreshSeconds: 3600, retrySeconds: 600, expireSeconds: 86_400 };
@@ -17,7 +17,12 @@ const SOA_TIMES = { refreshSeconds: 3600, retrySeconds: 600, expireSeconds: 86_4
  * index by identity.
  */
 export class ZoneView {
-  private last: { readonly state: State; readonly stale: boolean; readonly data: DnsZoneData } | null = null;
+  private last: {
+    readonly state: State;
+    readonly stale: boolean;
+    readonly serial: number;
+    readonly data: DnsZoneData;
+  } | null = null;
   /** The sets of each zone by what is configured: what did not move is the same object again, and indexed once. */
   private readonly sets = new WeakMap<EmbeddedZoneConfig, WeakMap<DnsRecordSet, EmbeddedRecordSet>>();
 
@@ -25,17 +30,32 @@ export class ZoneView {
   data(state: State, leaderContactAgeMs: number | null): DnsZoneData {
     const dns = state.config?.dns ?? null;
     const stale = dns === null || leaderContactAgeMs === null || leaderContactAgeMs > dns.maxStalenessMs;
-    if (this.last !== null && this.last.stale === stale && sameNames(this.last.state, state)) {
-      // Compared once after each commit, and not again for each question.
-      if (this.last.state !== state) this.last = { ...this.last, state };
-      return this.last.data;
+    const { last } = this;
+    if (last?.state === state && last.stale === stale) return last.data;
+    // Compared once after each commit, and not again for each question.
+    const moved = last === null || last.stale !== stale ? null : movedGroups(last.state, state);
+    if (last !== null && moved?.length === 0) {
+      this.last = { ...last, state };
+      return last.data;
     }
+    const serial =
+      last === null || moved === null
+        ? serialOf(state)
+        : last.serial + epochsOf(state, moved) - epochsOf(last.state, moved);
     const zones =
       dns === null
         ? []
-        : dns.zones.map((zone) => embeddedZone(state, zone, stale, dns.staleness, this.setsOf(zone)));
-    this.last = { state, stale, data: { zones } };
-    return this.last.data;
+        : dns.zones.map((zone) =>
+            embeddedZone(state, zone, { serial, stale, staleness: dns.staleness }, this.setsOf(zone)),
+          );
+    const data = { zones };
+    if (last !== null && moved !== null)
+      takeIndexOver(last.data, data, ({ name }) => {
+        const zone = dns?.zones.find((one) => one.name === name);
+        return zone === undefined ? [] : routedRecords(state, moved, name).map(this.setsOf(zone));
+      });
+    this.last = { state, stale, serial, data };
+    return data;
   }
 
   private setsOf(zone: EmbeddedZoneConfig): (record: DnsRecordSet) => EmbeddedRecordSet {
@@ -49,30 +69,36 @@ export class ZoneView {
   }
 }
 
-/** True when both states give the same names the same values. */
-function sameNames(a: State, b: State): boolean {
-  if (a === b) return true;
-  if (a.config !== b.config) return false;
-  return (a.config?.groups ?? []).every(({ id }) => a.groups[id]?.routed === b.groups[id]?.routed);
+/**
+ * The groups whose names say something else in `after`; null where a name may be gone. All sites of a group have the
+ * same names and types, and no other group has them (config/check.ts).
+ */
+function movedGroups(before: State, after: State): readonly GroupConfig[] | null {
+  if (before.config !== after.config) return null;
+  if (before.groups === after.groups) return [];
+  const moved = (after.config?.groups ?? []).filter(
+    ({ id }) => before.groups[id]?.routed !== after.groups[id]?.routed,
+  );
+  return moved.every(({ id }) => after.groups[id]?.routed != null) ? moved : null;
+}
+
+/** What these groups have in the zone. */
+function routedRecords(state: State, groups: readonly GroupConfig[], zone: string): DnsRecordSet[] {
+  return groups.flatMap((group) => {
+    const routed = state.groups[group.id]?.routed ?? null;
+    const isHere = group.route.some((route) => route.kind === "embedded" && route.zone === zone);
+    const at = isHere && routed !== null ? group.sites.find(({ site }) => site === routed.site) : undefined;
+    return (at?.records ?? []).filter(({ name }) => name === zone || name.endsWith(`.${zone}`));
+  });
 }
 
 function embeddedZone(
   state: State,
   zone: EmbeddedZoneConfig,
-  stale: boolean,
-  staleness: "stale" | "servfail",
+  standing: Pick<EmbeddedZone, "serial" | "stale" | "staleness">,
   setOf: (record: DnsRecordSet) => EmbeddedRecordSet,
 ): EmbeddedZone {
   const { ttlSeconds } = zone;
-  const fixed = zone.records.map(setOf);
-  const moving = (state.config?.groups ?? []).flatMap((group): EmbeddedRecordSet[] => {
-    const routed = state.groups[group.id]?.routed ?? null;
-    const isHere = group.route.some((route) => route.kind === "embedded" && route.zone === zone.name);
-    const at = isHere && routed !== null ? group.sites.find(({ site }) => site === routed.site) : undefined;
-    return (at?.records ?? [])
-      .filter(({ name }) => name === zone.name || name.endsWith(`.${zone.name}`))
-      .map(setOf);
-  });
   return {
     name: zone.name,
     soa: {
@@ -82,11 +108,12 @@ function embeddedZone(
       minimumSeconds: zone.negativeTtlSeconds,
       ttlSeconds,
     },
-    serial: serialOf(state),
+    ...standing,
     ns: zone.nameServers,
-    records: [...fixed, ...moving],
-    stale,
-    staleness,
+    // Only when an index is built anew: one that is taken over needs just what has moved.
+    get records() {
+      return [...zone.records, ...routedRecords(state, state.config?.groups ?? [], zone.name)].map(setOf);
+    },
   };
 }
 
@@ -95,6 +122,9 @@ function embeddedZone(
  * configuration that drops a group takes its epochs out again; nobody transfers these zones, so nobody is misled.
  */
 function serialOf(state: State): number {
-  const epochs = Object.values(state.groups).map((group) => group.routed?.epoch ?? 0);
-  return epochs.reduce((sum, epoch) => sum + epoch, state.config?.version ?? 0);
+  return (state.config?.version ?? 0) + epochsOf(state, state.config?.groups ?? []);
+}
+
+function epochsOf(state: State, groups: readonly GroupConfig[]): number {
+  return groups.reduce((sum, { id }) => sum + (state.groups[id]?.routed?.epoch ?? 0), 0);
 }

@@ -3,7 +3,7 @@
  *
  * A snapshot is an immutable value made from the replicated state. Its index is built on the first question
  * about it and lives exactly as long as the snapshot, so a lookup costs a map access and the runtime need not
- * tell us of changes.
+ * tell us of changes. After a switch the next snapshot takes the index over, and only the moved names are read.
  *
  * A name exists when it, or anything below it, has records: `a.b.example` makes `b.example` an empty
  * non-terminal, which is NODATA and never NXDOMAIN (RFC 8020, RFC 4592 section 2.2.2). Owner names are
@@ -67,9 +67,9 @@ export interface ZoneIndex {
   /** Canonical name of the zone. */
   readonly name: string;
   /** Record sets by owner and type. */
-  readonly sets: ReadonlyMap<string, ReadonlyMap<number, readonly ResourceRecord[]>>;
+  readonly sets: Map<string, Map<number, readonly ResourceRecord[]>>;
   /** Every owner and every name between an owner and the zone. */
-  readonly exists: ReadonlySet<string>;
+  readonly exists: Set<string>;
   /** The SOA as it goes into negative answers. */
   readonly negativeSoa: ResourceRecord;
 }
@@ -126,16 +126,25 @@ function withoutTwins(records: readonly ResourceRecord[]): readonly ResourceReco
   });
 }
 
-/** Builds the index of one zone. Throws `DnsFormatError` naming the record that cannot be served. */
-function indexZone(zone: EmbeddedZone): ZoneIndex {
+/**
+ * Builds the index of one zone, or puts the sets `fresh` into an earlier one, which is used up. Throws `DnsFormatError`
+ * naming the record that cannot be served.
+ */
+function indexZone(
+  zone: EmbeddedZone,
+  earlier: ZoneIndex | null,
+  fresh: readonly EmbeddedRecordSet[],
+): ZoneIndex {
   const name = canonicalName(zone.name);
   const cap = (ttl: number): number => (zone.stale ? Math.min(ttl, STALE_TTL_SECONDS) : ttl);
-  const sets = new Map<string, Map<number, readonly ResourceRecord[]>>();
+  const sets: ZoneIndex["sets"] = earlier?.sets ?? new Map();
+  const touched: ZoneIndex["sets"] = new Map();
   const add = ({ owner, type, records }: ReadySet): void => {
     if (!isWithin(owner, name))
       throw new DnsFormatError(`${records[0]?.name ?? owner} is not in zone ${zone.name}`);
     const types = sets.get(owner) ?? new Map<number, readonly ResourceRecord[]>();
     sets.set(owner, types);
+    touched.set(owner, types);
     const own = zone.stale ? records.map((record) => ({ ...record, ttl: cap(record.ttl) })) : records;
     const before = types.get(type);
     types.set(type, before === undefined ? own : withoutTwins([...before, ...own]));
@@ -154,15 +163,18 @@ function indexZone(zone: EmbeddedZone): ZoneIndex {
     expire: soa.expireSeconds,
     minimum: soa.minimumSeconds,
   });
+  const ready = fresh.filter(({ values }) => values.length > 0).map(readySet);
+  for (const type of [TYPE.SOA, TYPE.NS]) sets.get(name)?.delete(type);
+  for (const { owner, type } of ready) sets.get(owner)?.delete(type);
   addOne(TYPE.SOA, soaData);
   for (const server of zone.ns) addOne(TYPE.NS, encodeValue("NS", server));
-  for (const set of zone.records) if (set.values.length > 0) add(readySet(set));
-  for (const [owner, types] of sets) {
+  for (const set of ready) add(set);
+  for (const [owner, types] of touched) {
     if (types.has(TYPE.CNAME) && types.size > 1)
       throw new DnsFormatError(`${owner}: a CNAME must be the only record of its name`);
   }
-  const exists = new Set<string>([name]);
-  for (const owner of sets.keys()) {
+  const exists = earlier?.exists ?? new Set<string>([name]);
+  for (const owner of touched.keys()) {
     for (let at = owner; !exists.has(at); at = parentName(at) ?? name) exists.add(at);
   }
   const negativeSoa = {
@@ -177,18 +189,44 @@ function indexZone(zone: EmbeddedZone): ZoneIndex {
 
 /** The index of a snapshot, built once. A zone that cannot be served does not take the others with it. */
 export function indexData(data: DnsZoneData): DataIndex {
-  const known = indexes.get(data);
-  if (known !== undefined) return known;
+  return indexes.get(data) ?? buildIndex(data, (zone) => indexZone(zone, null, zone.records));
+}
+
+/**
+ * Gives `data` the index of `before`, from which it differs only in its serials and in the sets that `movedIn` names:
+ * each is new, or takes the place of the set of its name and type.
+ */
+export function takeIndexOver(
+  before: DnsZoneData,
+  data: DnsZoneData,
+  movedIn: (zone: EmbeddedZone) => readonly EmbeddedRecordSet[],
+): void {
+  const index = indexes.get(before);
+  if (index === undefined) return;
+  indexes.delete(before);
+  buildIndex(data, (zone) => {
+    const earlier = index.zones.get(keyOf(zone));
+    return earlier === undefined || earlier instanceof DnsFormatError
+      ? indexZone(zone, null, zone.records)
+      : indexZone(zone, earlier, movedIn(zone));
+  });
+}
+
+function keyOf({ name }: EmbeddedZone): string {
+  return name === "" ? "." : name.replace(/\.$/, "").toLowerCase();
+}
+
+function buildIndex(data: DnsZoneData, indexOne: (zone: EmbeddedZone) => ZoneIndex): DataIndex {
   const zones = new Map<string, ZoneIndex | DnsFormatError>();
   for (const zone of data.zones) {
     let entry: ZoneIndex | DnsFormatError;
     try {
-      entry = indexZone(zone);
+      entry = indexOne(zone);
     } catch (error) {
       if (!(error instanceof DnsFormatError)) throw error;
       entry = error;
     }
-    zones.set(zone.name === "" ? "." : zone.name.replace(/\.$/, "").toLowerCase(), entry);
+    zones.set(keyOf(zone), entry);
   }
   const index = { zones, longestName: Math.max(0, ...[...zones.keys()].map((name) => name.length)) };
   indexes.set(data, index);

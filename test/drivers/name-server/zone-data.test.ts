@@ -5,7 +5,7 @@ import type { State } from "../../../src/core/model/state.js";
 import { decodeMessage, EMPTY_MESSAGE, encodeMessage } from "../../../src/drivers/dns/message.js";
 import { CLASS, showValue, TYPE } from "../../../src/drivers/dns/rdata.js";
 import { answerDns } from "../../../src/drivers/name-server/answer.js";
-import type { DnsZoneData } from "../../../src/drivers/name-server/zone.js";
+import { type DnsZoneData, indexData } from "../../../src/drivers/name-server/zone.js";
 import { ZoneView } from "../../../src/drivers/name-server/zone-data.js";
 import { configure } from "../actuator/fixture.js";
 
@@ -52,9 +52,28 @@ test("after a commit that moves nothing, the groups are looked through once and 
   const looks = { count: 0 };
   const routed = stateAt("a", looks);
   const data = view.data(routed, 0);
-  const next: State = { ...routed };
+  const next: State = { ...routed, groups: { ...routed.groups } };
   assert.equal(view.data(next, 0), data);
   const once = looks.count;
   for (let questions = 0; questions < 100; questions++) assert.equal(view.data(next, 0), data);
   assert.equal(looks.count, once);
+});
+
+test("a switch reads only what it moved, and the zone is what it would be if it were read whole", () => {
+  const view = new ZoneView();
+  const stateOf = (routed: unknown) => ({ config: CONFIG, groups: { shop: { routed } } }) as unknown as State;
+  const contentOf = (data: DnsZoneData) => {
+    const zone = indexData(data).zones.get("example.com");
+    assert.ok(zone !== undefined && "sets" in zone);
+    const { sets, exists, negativeSoa } = zone;
+    return { sets, exists, negativeSoa };
+  };
+  const fixed = contentOf(view.data(stateOf(null), 0)).sets.get("ns.example.com");
+  const seen = [{ site: "a", epoch: 1 }, { site: "b", epoch: 3 }, null].map((routed) => {
+    const data = view.data(stateOf(routed), 0);
+    assert.deepEqual(contentOf(data), contentOf(new ZoneView().data(stateOf(routed), 0)));
+    if (routed !== null) assert.equal(contentOf(data).sets.get("ns.example.com"), fixed);
+    return data;
+  });
+  assert.deepEqual(seen.map(addressOf), ["192.0.2.1", "192.0.2.2", undefined], "earlier snapshots stay");
 });
