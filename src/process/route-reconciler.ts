@@ -22,7 +22,10 @@ export function reconcileRoutes(runtime: Runtime, actuator: Actuator): Closer {
     // Linearizable: a majority has just confirmed that this witness leads.
     const answer = await runtime.request({ kind: "status", linearizable: true }, stopped.signal);
     if (answer.kind !== "status" || answer.status.raft.role !== "leader") return;
-    await actuator.reconcile(answer.status.groups.map(({ group }) => group));
+    await actuator.reconcile(
+      answer.status.groups.map(({ group }) => group),
+      ({ id, lastEpoch }) => leads && runtime.state().groups[id]?.lastEpoch === lastEpoch,
+    );
   };
   let timer: NodeJS.Timeout | null = null;
   const next = (): void => {

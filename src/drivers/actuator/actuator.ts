@@ -7,11 +7,12 @@
  * the log.
  */
 import { setMaxListeners } from "node:events";
-import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
+import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
 import type { Look } from "../../core/model/observation.js";
 import type { GroupState, Plan, Routed, StepKey, StepName, StepOutcome } from "../../core/model/state.js";
 import { resolveSecret, type Secrets } from "../config/secret.js";
 import { stepBindings } from "../log/log.js";
+import { Deadline } from "../net/deadline.js";
 import { announceFailure, announceStep } from "./announce-step.js";
 import { CompletedRoutes } from "./completed-routes.js";
 import { routeDns } from "./dns-route.js";
@@ -19,7 +20,9 @@ import { verifyDns } from "./dns-verify.js";
 import { drainStep } from "./drain-step.js";
 import { lookAtNames } from "./first-look.js";
 import { runHook } from "./hook-step.js";
+import { JointUpdates } from "./joint-updates.js";
 import { done, failed, unknown } from "./outcome.js";
+import { Pacer } from "./pacer.js";
 import { findObstacles, type Obstacle, precheck } from "./precheck.js";
 import { reconcileRoutes } from "./reconcile-routes.js";
 import { type RouteDns, type RouteTools, routeStep } from "./route-step.js";
@@ -42,12 +45,13 @@ export interface Actuator {
   run(order: StepOrder): Promise<StepOutcome>;
   /**
    * Repeats the last switch of these groups where it was lost, and logs it (reconcile-routes.ts). Only for a leader
-   * that has just confirmed that it leads. Never rejects.
+   * that has just confirmed that it leads; of many groups some have to wait, and are left out unless `isCurrent` then
+   * says that it still leads and the group is as it was. Never rejects.
    */
-  reconcile(groups: readonly GroupState[]): Promise<void>;
+  reconcile(groups: readonly GroupState[], isCurrent?: (group: GroupState) => boolean): Promise<void>;
   /** Tells those who want to know that the group's last plan failed; logs who could not be told. Never rejects. */
   announceFailure(group: GroupState): Promise<void>;
-  /** Where the group's names point, found out without touching anything. Never rejects, and ends within seconds. */
+  /** Where the group's names point, found out without touching anything. Never rejects; ends within seconds of its turn. */
   look(group: GroupConfig): Promise<Look>;
   /** What would keep these steps of the group from working on this host, found without touching anything. */
   lookAhead(group: string, steps: readonly StepName[]): Promise<readonly Obstacle[]>;
@@ -84,6 +88,14 @@ const STOP_PATIENCE_MS = 2500;
 /** Each may take so long to be told of a failure. Unit: ms. */
 const TELL_MS = 30_000;
 
+/** Groups whose names or balancers one witness reads at a server at once: all witnesses do, beside the route steps. */
+const READS_AT_ONCE = 16;
+/** A server that answers needs less for one of them. Unit: ms. */
+const READ_HOLD_MS = 500;
+/** Verifications of one zone that begin at once, and how long a server that agrees needs for one. Unit: ms. */
+const VERIFICATIONS_AT_ONCE = 32;
+const VERIFICATION_HOLD_MS = 100;
+
 interface Running {
   readonly attempt: number;
   readonly controller: AbortController;
@@ -95,7 +107,9 @@ export function createActuator(options: ActuatorOptions): Actuator {
   const { log } = options;
   const runnings = new Map<string, Running>();
   const secrets = options.secrets ?? fileSecrets(log);
-  const dns = options.dns ?? { route: routeDns, verify: verifyDns };
+  const dns = options.dns ?? sharedDns();
+  const reads = new Pacer(READS_AT_ONCE, READ_HOLD_MS);
+  const firstLooks = new Map<GroupConfig, Promise<Look>>();
   const completed = new CompletedRoutes();
   const throttles: RouteTools["throttles"] = new Map();
   let isClosed = false;
@@ -149,6 +163,21 @@ export function createActuator(options: ActuatorOptions): Actuator {
     return outcome;
   };
 
+  const firstLook = async (group: GroupConfig): Promise<Look> => {
+    const look = new AbortController();
+    setMaxListeners(0, look.signal);
+    looks.add(look);
+    const onBug = (error: unknown): void =>
+      log.warn(
+        { group: group.id, err: error },
+        "a look at the names ended with an internal error: please report it",
+      );
+    const tools = { routeDns: dns.route, secrets, completed, throttles, onBug };
+    const found = await lookAtNames(group, tools, reads, look.signal);
+    looks.delete(look);
+    return found;
+  };
+
   return {
     run(order) {
       if (isClosed) return Promise.resolve(failed("stopping", "this witness is stopping", true));
@@ -166,7 +195,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
       });
       return outcome;
     },
-    async reconcile(groups) {
+    async reconcile(groups, isCurrent = () => true) {
       const config = options.config();
       if (isClosed || config === null) return;
       // One for each look: what listens to a signal that lives long is never let go (Node's AbortSignal.any).
@@ -176,13 +205,17 @@ export function createActuator(options: ActuatorOptions): Actuator {
       const onBug = (error: unknown): void =>
         log.warn({ err: error }, "the check of the routes ended with an internal error: please report it");
       const tools = { routeDns: dns.route, secrets, completed, throttles, onBug };
-      const repeated = await reconcileRoutes(groups, config, options.witness, tools, look.signal);
+      const repeated = await reconcileRoutes(groups, config, options.witness, tools, {
+        reads,
+        isCurrent,
+        signal: look.signal,
+      });
       looks.delete(look);
       for (const { group, message } of repeated) log.warn({ group, code: "route_repeated" }, message);
     },
     async announceFailure({ id, plan, routed }) {
       const config = options.config();
-      const group = config?.groups.find((one) => one.id === id);
+      const group = config === null ? undefined : findGroup(config, id);
       if (isClosed || config === null || group === undefined || plan === null) return;
       const telling = new AbortController();
       looks.add(telling);
@@ -206,21 +239,10 @@ export function createActuator(options: ActuatorOptions): Actuator {
       }
       looks.delete(telling);
     },
-    async look(group) {
-      const look = new AbortController();
-      setMaxListeners(0, look.signal);
-      looks.add(look);
-      const onBug = (error: unknown): void =>
-        log.warn(
-          { group: group.id, err: error },
-          "a look at the names ended with an internal error: please report it",
-        );
-      const found = await lookAtNames(
-        group,
-        { routeDns: dns.route, secrets, completed, throttles, onBug },
-        look.signal,
-      );
-      looks.delete(look);
+    look(group) {
+      // It is asked for again every few seconds, also while it waits for its turn.
+      const found = firstLooks.get(group) ?? firstLook(group).finally(() => firstLooks.delete(group));
+      firstLooks.set(group, found);
       return found;
     },
     lookAhead(id, steps) {
@@ -237,6 +259,22 @@ export function createActuator(options: ActuatorOptions): Actuator {
       const all = [...runnings.values()];
       for (const running of all) running.controller.abort("closed");
       await Promise.all(all.map((running) => running.outcome));
+    },
+  };
+}
+
+/** Changes and checks of names, for groups that share their servers. */
+function sharedDns(): NonNullable<ActuatorOptions["dns"]> {
+  const joint = new JointUpdates();
+  const pacer = new Pacer(VERIFICATIONS_AT_ONCE, VERIFICATION_HOLD_MS);
+  return {
+    route: (request, signal) => routeDns(request, signal, { joint }),
+    verify: (request, signal, onProgress) => {
+      // The step's deadline runs while it waits.
+      const deadline = Deadline.in(request.timeoutMs);
+      return pacer.run(request.zone, () =>
+        verifyDns({ ...request, timeoutMs: deadline.leftMs }, signal, onProgress),
+      );
     },
   };
 }

@@ -39,6 +39,7 @@ import {
   showFound,
   showSets,
 } from "./dns-switch.js";
+import type { JointUpdates } from "./joint-updates.js";
 import { mapInBatches } from "./map-in-batches.js";
 import { done, failed } from "./outcome.js";
 
@@ -67,6 +68,8 @@ export interface DnsRouteOptions {
   readonly wallClockMs?: () => number;
   /** Default "hedged" (dns/hedge.ts); "udp" still goes to TCP for what does not fit. */
   readonly transport?: "hedged" | "udp";
+  /** Where the update may share a message with those of other groups. Default: it goes alone. */
+  readonly joint?: JointUpdates;
 }
 
 /** How often a state that changed under our hands is read again before the step is given back. */
@@ -235,6 +238,7 @@ async function switchAt(
   context: AskContext,
   firstWordBy: Deadline,
   pending: PendingUpdate,
+  joint: JointUpdates | undefined,
 ): Promise<StepOutcome> {
   const earlier = pending.maybeDone;
   let last: DnsError | null = null;
@@ -249,7 +253,9 @@ async function switchAt(
       throw last;
     }
     try {
-      await sendUpdate(buildUpdate(order, states), context);
+      const update = buildUpdate(order, states);
+      // What was refused once may be again, and would take others with it.
+      await (joint === undefined || round > 1 ? sendUpdate(update, context) : joint.send(update, context));
     } catch (error) {
       if (!(error instanceof DnsError)) throw error;
       if (error.maybeDone) pending.maybeDone = error;
@@ -311,6 +317,7 @@ export async function routeDns(
         { channel, key: request.key, wallClockMs, deadline: until, signal },
         firstWordBy,
         pending,
+        options.joint,
       );
     } catch (error) {
       // What servers send was checked when it was read: this is of the order itself.

@@ -244,6 +244,25 @@ function conclude(reports: readonly DnsVerifyReport[], tookMs: number, isAborted
   );
 }
 
+/** Servers that are waited for at this moment, counted for each group of this process that waits for them. */
+let pausing = 0;
+
+/**
+ * The more groups wait, for a late secondary or a resolver's cache, the less often each asks. Not so for a silent
+ * server, which is passed over soon and must have had its questions by then.
+ */
+async function pauseAmongOthers(
+  leastMs: number,
+  isSilent: boolean,
+  deadline: Deadline,
+  signal: AbortSignal,
+): Promise<void> {
+  pausing++;
+  const sharedMs = isSilent ? 0 : Math.min(pausing * ZONE_QUESTION_MS, deadline.leftMs / 2);
+  await pause(Math.min(Math.max(leastMs, sharedMs), deadline.leftMs), signal);
+  pausing--;
+}
+
 /**
  * Asks all servers until they agree. `onProgress` is told of each change of what a server says. The outcome
  * is `done`, or `failed` with `dns_not_converged`, `dns_resolver_cached`, `dns_aborted` or
@@ -297,7 +316,7 @@ export async function verifyDns(
           if (isNews) onProgress(report);
         }
         if (seen.isAgreed || signal.aborted || deadline.leftMs === 0) return report;
-        await pause(Math.min(pauseMs, deadline.leftMs), signal);
+        await pauseAmongOthers(pauseMs, seen.isSilent, deadline, signal);
       }
     };
     const asked = [

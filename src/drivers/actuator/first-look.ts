@@ -15,14 +15,20 @@ import { ProviderError } from "../provider/error.js";
 import { epochRecordName } from "./dns-epoch.js";
 import { readNames } from "./dns-route.js";
 import { judgeState, type NameState, planSwitch, type Switch } from "./dns-switch.js";
+import type { Pacer } from "./pacer.js";
 import { statesOf } from "./provider-route.js";
 import { nameOf, openZone, type RouteTools, recordsOf, tsigKeyOf } from "./route-step.js";
 
-/** The whole look. Unit: ms. */
+/** The whole look, from when it has its turn. Unit: ms. */
 const LOOK_MS = 4000;
 
 /** Never rejects for what the world does. */
-export async function lookAtNames(group: GroupConfig, tools: RouteTools, signal: AbortSignal): Promise<Look> {
+export async function lookAtNames(
+  group: GroupConfig,
+  tools: RouteTools,
+  pacer: Pacer,
+  signal: AbortSignal,
+): Promise<Look> {
   const looks = group.route.map(async (route) => {
     if (
       route.kind !== "rfc2136" &&
@@ -32,7 +38,11 @@ export async function lookAtNames(group: GroupConfig, tools: RouteTools, signal:
     )
       return { signs: [], problem: "" };
     try {
-      const { order, states } = await readRoute(route, group, tools, signal);
+      const read = await pacer.runAt(route, async () =>
+        signal.aborted ? null : readRoute(route, group, tools, signal),
+      );
+      if (read === null) return { signs: [], problem: `${nameOf(route)}: this witness is stopping` };
+      const { order, states } = read;
       // The route step would refuse to overwrite it, with the new site promoted already.
       const judgement = judgeState(order, states);
       const problem = judgement.kind === "foreign" ? `${nameOf(route)}: ${judgement.message}` : "";

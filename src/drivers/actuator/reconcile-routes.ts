@@ -8,10 +8,12 @@
  *
  * Only the leader does this, only for groups that rest, and only after a majority has confirmed that it still leads.
  */
-import type { ClusterConfig } from "../../core/model/config.js";
+import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
 import { grantEpoch, runningPlan } from "../../core/model/group.js";
+import { canForget } from "../../core/model/route.js";
 import type { GroupState } from "../../core/model/state.js";
 import { reconcileBalancer } from "./haproxy-step.js";
+import type { Pacer } from "./pacer.js";
 import { nameOf, type RouteTools, routeProvider } from "./route-step.js";
 import { type StepContext, targetSite } from "./step-context.js";
 
@@ -21,17 +23,33 @@ export interface ReconciledRoute {
   readonly message: string;
 }
 
+/** One look at all groups. */
+interface Round {
+  readonly reads: Pacer;
+  /** Asked when a group has its turn: it may have begun to move while it waited. */
+  readonly isCurrent: (group: GroupState) => boolean;
+  readonly signal: AbortSignal;
+}
+
 /** Looks at each route of the groups that can have forgotten, once. Never rejects for what the world does. */
 export async function reconcileRoutes(
   groups: readonly GroupState[],
   config: ClusterConfig,
   witness: string,
   tools: RouteTools,
-  signal: AbortSignal,
+  { reads, isCurrent, signal }: Round,
 ): Promise<ReconciledRoute[]> {
+  const configured = new Map(config.groups.map((group) => [group.id, group]));
   const looks = groups.flatMap((state) => {
-    const context = contextOf(state, config, witness, signal);
-    return context === null ? [] : context.group.route.map((route) => remind(route, context, tools));
+    const context = contextOf(state, configured.get(state.id), config, witness, signal);
+    if (context === null) return [];
+    return context.group.route
+      .filter(canForget)
+      .map((route) =>
+        reads.runAt(route, async () =>
+          signal.aborted || !isCurrent(state) ? [] : remind(route, context, tools),
+        ),
+      );
   });
   return (await Promise.all(looks)).flat();
 }
@@ -39,12 +57,12 @@ export async function reconcileRoutes(
 /** The last switch as its own route step saw it; null while the group moves or its traffic was never moved. */
 function contextOf(
   state: GroupState,
+  group: GroupConfig | undefined,
   config: ClusterConfig,
   witness: string,
   signal: AbortSignal,
 ): StepContext | null {
   const { plan, ticket, routed } = state;
-  const group = config.groups.find(({ id }) => id === state.id);
   const isAtRest =
     runningPlan(state) === null &&
     ticket.status === "held" &&

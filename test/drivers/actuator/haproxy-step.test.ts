@@ -139,6 +139,8 @@ describe("HAProxy", { concurrency: true, skip: skipHaproxy() }, () => {
     const moving = { ...rest, plan: order(config, "route").plan };
     await actuator.reconcile([moving]);
     assert.equal(await visit(haproxy), "", "a group that moves is left to its plan");
+    await actuator.reconcile([rest], () => false);
+    assert.equal(await visit(haproxy), "", "and so is one that began to move while it waited for its turn");
     await actuator.reconcile([rest]);
     assert.equal(await visit(haproxy), "b");
     assert.equal(repeats(), 1);

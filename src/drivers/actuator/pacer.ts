@@ -1,0 +1,58 @@
+/**
+ * Work that many groups have at the same moment for the same server, begun a few at a time.
+ *
+ * Work that takes long gives its place up and goes on: behind a dead server the last of a thousand groups would
+ * otherwise wait for the timeouts of all the others.
+ */
+
+import { type RouteConfig, serverLimitsOf } from "../../core/model/route.js";
+
+interface Line {
+  running: number;
+  /** In the order of their coming. */
+  readonly waiting: Set<() => void>;
+}
+
+export class Pacer {
+  readonly #lines = new Map<string, Line>();
+  readonly #limit: number;
+  readonly #holdMs: number;
+
+  /** At most `limit` have a place at one server, each for at most `holdMs`. */
+  constructor(limit: number, holdMs: number) {
+    this.#limit = limit;
+    this.#holdMs = holdMs;
+  }
+
+  /** Does the work when it has a place at the route's first server. */
+  runAt<T>(route: RouteConfig, work: () => Promise<T>): Promise<T> {
+    const [first] = serverLimitsOf({ route: [route] });
+    return first === undefined ? work() : this.run(first.server, work, first.limit);
+  }
+
+  /** Does the work when it has a place at `server`, which may take fewer than others: `limit`. */
+  async run<T>(server: string, work: () => Promise<T>, limit = this.#limit): Promise<T> {
+    const line = this.#lines.get(server) ?? { running: 0, waiting: new Set() };
+    this.#lines.set(server, line);
+    if (line.running < Math.min(limit, this.#limit)) line.running++;
+    else await new Promise<void>((resolve) => line.waiting.add(resolve));
+    let hasPlace = true;
+    const giveUp = (): void => {
+      if (!hasPlace) return;
+      hasPlace = false;
+      clearTimeout(timer);
+      const [next] = line.waiting;
+      if (next !== undefined) {
+        line.waiting.delete(next);
+        // In a later turn: work that ends at once must not keep the event loop for the whole line.
+        setImmediate(next);
+      } else if (--line.running === 0) this.#lines.delete(server);
+    };
+    const timer = setTimeout(giveUp, this.#holdMs);
+    try {
+      return await work();
+    } finally {
+      giveUp();
+    }
+  }
+}
