@@ -19,6 +19,7 @@ import { checkHistory } from "./checks/history.js";
 import { watchHooks } from "./checks/hooks.js";
 import { hasOnlyOutsiderFaults, watchHostileOutsiders } from "./checks/hostile-outsiders.js";
 import { watchLogs } from "./checks/logs.js";
+import { watchMoves } from "./checks/moves.js";
 import { watchNameServer } from "./checks/name-server.js";
 import { watchOnePrimary } from "./checks/one-primary.js";
 import { Orders } from "./checks/orders.js";
@@ -133,6 +134,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   watchDecisions(world);
   watchHooks(world);
   watchPlans(world);
+  watchMoves(world);
   watchStaleViews(world);
   watchAlarms(world, hosts);
   watchBounds(world);

@@ -26,6 +26,7 @@ import { reader } from "./reader.js";
 const REQUESTS: readonly RequestMethod[] = [
   "Status",
   "Explain",
+  "Moves",
   "Switchover",
   "Hold",
   "Resume",

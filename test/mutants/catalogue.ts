@@ -4,6 +4,7 @@ import { ACCESS } from "./catalogue/access.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
+import { MOVES } from "./catalogue/moves.js";
 import { OUTSIDERS } from "./catalogue/outsiders.js";
 import { READS } from "./catalogue/reads.js";
 import { REPLICATION } from "./catalogue/replication.js";
@@ -23,6 +24,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DETECTION,
   ...DECISIONS,
   ...PLANS,
+  ...MOVES,
   ...TICKETS,
   ...OUTSIDERS,
   ...UPGRADES,

@@ -36,7 +36,7 @@ export function findingsOf(status: StatusReport): Finding[] {
       })),
     ),
     ...clusterWarnings(status).map((text) => warning(text)),
-    ...(status.groups.length === 0 ? [warning("no group is configured")] : []),
+    ...(isEmpty(status) ? [warning("no group is configured")] : []),
   ];
   return [
     ...all.filter(({ level }) => level === "critical"),
@@ -44,7 +44,13 @@ export function findingsOf(status: StatusReport): Finding[] {
   ];
 }
 
-function groupFindings(report: GroupReport, nowMs: number): Finding[] {
+/** The cluster has no groups; a filter may let none pass although it has. */
+export function isEmpty({ selection, groups }: StatusReport): boolean {
+  return (selection?.configured ?? groups.length) === 0;
+}
+
+/** What is wrong with one group. */
+export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   const { group, sites, standing } = report;
   const { failedSites, plan, proposal, routed } = group;
   const primary = primaryOf(report);

@@ -6,29 +6,70 @@
  */
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { type Paint, printable } from "../terminal.js";
-import { span } from "./format.js";
+import { groupFindings, isEmpty } from "./findings.js";
+import { plural, span } from "./format.js";
 import { renderMatrix } from "./matrix.js";
+import { type Alike, overviewOf } from "./overview.js";
 import { renderPlan } from "./plan.js";
-import { renderSummary } from "./summary.js";
+import { renderSummary, someNames } from "./summary.js";
 import { indent } from "./table.js";
 import { tlsLines } from "./tls.js";
 import { clusterWarnings, groupWarnings } from "./warnings.js";
 
-/** The whole screen. */
+/** Lines for groups that are not fine and not shown in full. */
+const LISTED_MAX = 10;
+
+/** The whole screen, with each group in full. */
 export function renderStatus(report: StatusReport, paint: Paint): string {
   const status = printable(report);
-  const lines = [
+  const lines = clusterLines(status, paint);
+  for (const group of status.groups) {
+    lines.push("", ...renderGroup(group, status, paint));
+  }
+  if (isEmpty(status)) lines.push("", "no group is configured");
+  else if (status.groups.length === 0) lines.push("", "no group matches");
+  return lines.join("\n").trimStart();
+}
+
+/** The screen for many groups. `report` may have them in brief; `full` has those that `overviewOf` shows. */
+export function renderOverview(report: StatusReport, full: StatusReport, paint: Paint): string {
+  const [status, details] = [printable(report), printable(full)];
+  const { shown, listed } = overviewOf(status);
+  const lines = clusterLines(status, paint);
+  for (const { example, others } of shown) {
+    const whole = details.groups.find(({ group }) => group.id === example.group.id);
+    // A new configuration may have removed it between the two answers.
+    if (whole !== undefined) lines.push("", ...renderGroup(whole, details, paint));
+    if (others.length > 0)
+      lines.push(
+        paint.yellow(`  ${plural(others.length, "more group")} in the same state: ${someNames(others)}`),
+      );
+  }
+  if (listed.length > 0) lines.push("", "also not fine:");
+  for (const alike of listed.slice(0, LISTED_MAX)) lines.push(paint.yellow(`  ${alikeLine(alike, status)}`));
+  const left = listed.slice(LISTED_MAX).reduce((sum, { others }) => sum + 1 + others.length, 0);
+  if (left > 0) lines.push(paint.yellow(`  and ${plural(left, "more group")}`));
+  lines.push("", paint.dim("To see more: pointsman status GROUP, --problems --all, or --all"));
+  return lines.join("\n");
+}
+
+function alikeLine({ example, others }: Alike, { clusterTimeMs }: StatusReport): string {
+  const notUp = example.sites.flatMap(({ targets }) => targets.filter(({ verdict }) => verdict !== "up"));
+  const words =
+    groupFindings(example, clusterTimeMs)[0]?.text ??
+    groupWarnings(example)[0] ??
+    `not up: ${someNames(notUp.map(({ target }) => target))}`;
+  return `${someNames([example.group.id, ...others])}: ${words}`;
+}
+
+function clusterLines(status: StatusReport, paint: Paint): string[] {
+  return [
     ...renderSummary(status, paint),
     "",
     headline(status, paint),
     ...tlsLines(status.tls, paint),
+    ...clusterWarnings(status).map((warning) => paint.yellow(`! ${warning}`)),
   ];
-  for (const warning of clusterWarnings(status)) lines.push(paint.yellow(`! ${warning}`));
-  for (const group of status.groups) {
-    lines.push("", ...renderGroup(group, status, paint));
-  }
-  if (status.groups.length === 0) lines.push("", "no group is configured");
-  return lines.join("\n");
 }
 
 function headline(status: StatusReport, paint: Paint): string {

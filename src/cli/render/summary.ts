@@ -3,15 +3,19 @@
  * Pure.
  */
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
+import { hasProblem } from "../../core/model/status-filter.js";
 import { PROFILES } from "../../drivers/config/defaults.js";
 import { type Paint, printable } from "../terminal.js";
 import { findingsOf, primaryOf, successorOf } from "./findings.js";
-import { span } from "./format.js";
+import { plural, span } from "./format.js";
+import { FEW_GROUPS } from "./overview.js";
 
 /** A status does not say how long a site has to be up, nor how long a group stays after a switch: these are usual. */
 const { stabilityMs: STABILITY_MS, holdDownMs: HOLD_DOWN_MS } = PROFILES.wan;
 /** More groups than these are counted. */
 const NAMED_MAX = 5;
+/** Of many groups, so many different things are said in one line. */
+const SAYINGS_MAX = 4;
 
 /** Stands above everything else in `pointsman status`. */
 export function renderSummary(report: StatusReport, paint: Paint): string[] {
@@ -19,11 +23,21 @@ export function renderSummary(report: StatusReport, paint: Paint): string[] {
   const [worst, ...others] = findingsOf(status);
   const lines: string[] = [];
   const isLed = status.raft.leader !== null;
+  const isMany = status.groups.length > FEW_GROUPS;
+  const { matching = status.groups.length, configured = matching } = status.selection ?? {};
+  if (isMany || matching > status.groups.length) {
+    const troubled = status.groups.filter(hasProblem).length;
+    const left = configured === matching ? "" : ` (of ${configured} in all)`;
+    const counts = `${matching - troubled} fine, ${troubled} not${left}`;
+    lines.push(`groups    ${isLed ? "" : "when there was a leader: "}${counts}`);
+  }
   if (status.groups.length > 0) {
     const primary = byWords(status.groups, (one) => primaryOf(one) ?? "NONE");
     lines.push(isLed ? `primary   ${primary}` : `primary   when there was a leader: ${primary}`);
     if (isLed)
-      lines.push(`failover  ${byWords(status.groups, (one) => failoverWords(one, status.clusterTimeMs))}`);
+      lines.push(
+        `failover  ${byWords(status.groups, (one) => failoverWords(one, status.clusterTimeMs, isMany))}`,
+      );
   }
   if (worst !== undefined) {
     const colour = worst.level === "critical" ? paint.red : paint.yellow;
@@ -46,6 +60,7 @@ const CHECK_EXIT = { ok: 0, warning: 1, critical: 2, unknown: 3 } as const;
 export function checkStatus(report: StatusReport): CheckResult {
   const status = printable(report);
   const [worst, ...others] = findingsOf(status);
+  if (worst === undefined && status.groups.length === 0) return checkResult("ok", "no group matches");
   if (worst === undefined)
     return checkResult("ok", `primary ${byWords(status.groups, (one) => primaryOf(one) ?? "")}`);
   return checkResult(worst.level, `${worst.text}${more(others.length)}`);
@@ -60,8 +75,8 @@ function more(count: number): string {
   return count === 0 ? "" : ` (and ${count} more)`;
 }
 
-/** Whether the group would move by itself if its primary failed at this moment. */
-function failoverWords(report: GroupReport, nowMs: number): string {
+/** Whether the group would move by itself if its primary failed at this moment. `isMany`: no two have the same times. */
+function failoverWords(report: GroupReport, nowMs: number, isMany: boolean): string {
   const { group, fence } = report;
   if (group.plan?.status === "running") return `under way to ${group.plan.to}`;
   if (group.ticket.site === null) return "impossible, there is no primary yet";
@@ -75,9 +90,9 @@ function failoverWords(report: GroupReport, nowMs: number): string {
   const switchMs = group.lastSwitchAtMs === null ? HOLD_DOWN_MS : nowMs - group.lastSwitchAtMs;
   const recent =
     switchMs < HOLD_DOWN_MS
-      ? `, perhaps not yet: the last switch was ${span(switchMs)} ago`
+      ? `, perhaps not yet: the last switch was ${isMany ? "recent" : `${span(switchMs)} ago`}`
       : upMs < STABILITY_MS
-        ? `, perhaps not yet: up for only ${span(upMs)}`
+        ? `, perhaps not yet: up for only ${isMany ? "a short time" : span(upMs)}`
         : "";
   return `possible to ${site.site}${approval}${recent}`;
 }
@@ -87,12 +102,22 @@ function byWords(groups: readonly GroupReport[], words: (report: GroupReport) =>
   const together = new Map<string, string[]>();
   for (const report of groups) {
     const said = words(report);
-    together.set(said, [...(together.get(said) ?? []), report.group.id]);
+    const names = together.get(said) ?? [];
+    names.push(report.group.id);
+    together.set(said, names);
   }
-  return [...together]
-    .map(([said, names]) => {
-      const left = names.length - NAMED_MAX;
-      return `${names.slice(0, NAMED_MAX).join(", ")}${left > 0 ? ` and ${left} more` : ""}: ${said}`;
-    })
-    .join("; ");
+  const sayings = [...together];
+  const isMany = groups.length > FEW_GROUPS;
+  if (isMany) sayings.sort(([, one], [, other]) => other.length - one.length);
+  const left = isMany ? sayings.splice(SAYINGS_MAX).flatMap(([, names]) => names) : [];
+  const parts = sayings.map(([said, names]) =>
+    isMany && names.length > NAMED_MAX ? `${names.length} groups: ${said}` : `${someNames(names)}: ${said}`,
+  );
+  return [...parts, ...(left.length === 0 ? [] : [`and ${plural(left.length, "other group")}`])].join("; ");
+}
+
+/** "a, b, c, d, e and 7 more". */
+export function someNames(names: readonly string[]): string {
+  const left = names.length - NAMED_MAX;
+  return `${names.slice(0, NAMED_MAX).join(", ")}${left > 0 ? ` and ${left} more` : ""}`;
 }

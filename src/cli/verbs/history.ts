@@ -1,11 +1,15 @@
 /**
- * `pointsman history [GROUP]`: what happened, the newest records or page by page from a place in the log.
+ * `pointsman history [GROUP]`: what happened, the newest records or page by page from a place in the log; with
+ * `--moves` the last moves of the group, which outlast the records.
  */
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import { MOVES_MAX } from "../../core/model/move.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import { HISTORY_LIMIT_MAX, type Place } from "../../drivers/admin/requests.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { renderMoves } from "../render/moves.js";
 import { renderRecords } from "../render/record.js";
-import { ask } from "../request/ask.js";
+import { ask, askRequest } from "../request/ask.js";
 import { type ClientOptions, parseName, parsePlace, withClientOptions } from "../request/options.js";
 import type { Cli } from "../terminal.js";
 
@@ -13,6 +17,7 @@ interface HistoryOptions extends ClientOptions {
   readonly since?: Place;
   readonly limit: number;
   readonly details: boolean;
+  readonly moves: boolean;
 }
 
 /** Adds the verb. */
@@ -28,8 +33,17 @@ export function registerHistory(program: Command, cli: Cli): void {
       ).argParser(parsePlace),
     )
     .addOption(new Option("-n, --limit <count>", "show at most this many").argParser(parseLimit).default(100))
-    .option("-d, --details", "also show the evidence and the output of hooks", false);
+    .option("-d, --details", "also show the evidence and the output of hooks", false)
+    .addOption(
+      new Option(
+        "--moves",
+        `show the last ${MOVES_MAX} moves of the group with their steps instead; they are kept for longer`,
+      )
+        .default(false)
+        .conflicts(["since", "details"]),
+    );
   withClientOptions(command).action(async (group: string | undefined, options: HistoryOptions) => {
+    if (options.moves) return await showMoves(group, options, cli);
     const { since = null, limit, details } = options;
     const { answer: page } = await ask(options, cli.note, async (connection, deadline) => {
       const found = await connection.history({ group: group ?? null, since, limit }, deadline.leftMs);
@@ -39,13 +53,29 @@ export function registerHistory(program: Command, cli: Cli): void {
       return known.kind === "refused" ? known : found;
     });
     if (page.truncatedBeforeIndex !== null)
-      cli.note(`older records were dropped; the oldest one left is #${page.truncatedBeforeIndex}`);
+      cli.note(
+        `older records were dropped; the oldest one left is #${page.truncatedBeforeIndex}. The last moves are kept: pointsman history ${group ?? "GROUP"} --moves`,
+      );
     if (options.json) for (const record of page.records) cli.json(record);
     else for (const line of renderRecords(page.records, { details, paint: cli.paint })) cli.out(line);
     if (page.records.length === 0)
       cli.note(group === undefined ? "no records" : `no records of group ${group}`);
     if (page.more) cli.note(moreRemark(since === null, page.records));
   });
+}
+
+async function showMoves(group: string | undefined, options: HistoryOptions, cli: Cli): Promise<void> {
+  if (group === undefined)
+    throw new CliError(EXIT.usage, "usage", "--moves needs a group: pointsman history GROUP --moves");
+  const { report } = await askRequest(options, cli.note, { kind: "moves", group }, "moves");
+  const moves = report.moves.slice(-options.limit);
+  if (options.json) for (const move of moves) cli.json(move);
+  else for (const line of renderMoves(moves, cli.paint)) cli.out(line);
+  if (!report.kept)
+    cli.note(
+      "moves are kept once every witness runs this release; `pointsman members` shows which one does not",
+    );
+  else if (moves.length === 0) cli.note(`no moves of group ${group} are kept`);
 }
 
 function moreRemark(areNewest: boolean, shown: readonly AuditRecord[]): string {

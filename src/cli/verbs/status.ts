@@ -1,16 +1,32 @@
 /**
- * `pointsman status`: the whole picture from one witness; with `--check` the worst of it, for monitoring.
+ * `pointsman status`: the picture from one witness; with `--check` the worst of it, for monitoring.
+ *
+ * Of many groups the witness is asked for all in brief, and then in full for the few that are shown.
  */
-import { Argument, type Command } from "commander";
-import type { AdminResponse, StatusReport } from "../../core/model/admin.js";
-import { CliError, EXIT } from "../exit-codes.js";
-import { renderStatus } from "../render/status.js";
+import { Argument, type Command, InvalidArgumentError } from "commander";
+import {
+  type Refusal,
+  refuse,
+  type StatusFilter,
+  type StatusReport,
+  unknownGroupText,
+} from "../../core/model/admin.js";
+import { ensureFiltered, matchesGlob } from "../../core/model/status-filter.js";
+import type { AdminConnection } from "../../drivers/admin/client.js";
+import { GLOB_PATTERN, isRefusal, NAME_MAX } from "../../drivers/admin/requests.js";
+import type { Deadline } from "../../drivers/net/deadline.js";
+import { CliError } from "../exit-codes.js";
+import { FEW_GROUPS, overviewOf } from "../render/overview.js";
+import { renderOverview, renderStatus } from "../render/status.js";
 import { type CheckResult, checkResult, checkStatus } from "../render/summary.js";
-import { ask, askRequest, cutOff, expectKind } from "../request/ask.js";
+import { ask, cutOff, expectKind } from "../request/ask.js";
 import { type ClientOptions, parseName, withClientOptions } from "../request/options.js";
 import { type Cli, printable } from "../terminal.js";
 
 interface StatusOptions extends ClientOptions {
+  readonly problems: boolean;
+  readonly site?: string;
+  readonly all: boolean;
   readonly linearizable: boolean;
   readonly check: boolean;
 }
@@ -20,7 +36,14 @@ export function registerStatus(program: Command, cli: Cli): void {
   const command = program
     .command("status")
     .description("show the leader, the primary site of each group, and what each witness sees")
-    .addArgument(new Argument("[group]", "only this group").argParser(parseName))
+    .addArgument(
+      new Argument("[group]", "only this group, or those that fit a pattern such as 'shop-*'").argParser(
+        parseGlob,
+      ),
+    )
+    .option("--problems", "only groups that are not fine", false)
+    .option("--site <site>", "only groups that are primary at this site, or moving from or to it", parseName)
+    .option("--all", `show each group in full, also when there are more than ${FEW_GROUPS}`, false)
     .option("--linearizable", "have a majority confirm that the answer is current", false)
     .option(
       "--check",
@@ -28,46 +51,98 @@ export function registerStatus(program: Command, cli: Cli): void {
       false,
     );
   withClientOptions(command).action(async (group: string | undefined, options: StatusOptions) => {
+    const { site, problems } = options;
+    const chosen = {
+      ...(group === undefined ? {} : { groups: [group] }),
+      ...(site === undefined ? {} : { site }),
+    };
     if (options.check) {
-      const result = await check(group, options);
+      const result = await check(chosen, options);
       if (options.json) cli.json(result);
       else cli.out(`POINTSMAN ${result.state.toUpperCase()}: ${printable(result.message)}`);
       return cli.finish(result.exit);
     }
-    const { linearizable } = options;
-    const answer = await askRequest(options, cli.note, { kind: "status", linearizable }, "status");
-    const status = onlyGroup(answer.status, group);
+    const brevity = options.json || options.all ? {} : { briefAbove: FEW_GROUPS };
+    const filter = { ...chosen, ...(problems ? { problems } : {}), ...brevity };
+    const { answer } = await ask(options, cli.note, async (connection, deadline) => {
+      const statusOf = asker(connection, deadline, options);
+      const status = await statusOf(filter);
+      if (isRefusal(status)) return status;
+      const mistake = await mistakeIn(filter, status, statusOf);
+      if (mistake !== null) return mistake;
+      const groups = status.selection?.brief
+        ? overviewOf(status).shown.map(({ example }) => example.group.id)
+        : [];
+      const details = groups.length === 0 ? status : await statusOf({ groups });
+      return isRefusal(details) ? details : { status, details };
+    });
+    const { status, details } = answer;
     if (options.json) cli.json(status);
+    else if (status.selection?.brief) cli.out(renderOverview(status, details, cli.paint));
     else cli.out(renderStatus(status, cli.paint));
   });
 }
 
+type Asker = (filter: StatusFilter) => Promise<StatusReport | Refusal>;
+
+/** Asks one witness. One of an older release tells all whatever the filter, so it is asked only once. */
+function asker(connection: AdminConnection, deadline: Deadline, { linearizable }: StatusOptions): Asker {
+  let whole: StatusReport | null = null;
+  return async (filter) => {
+    if (whole !== null) return ensureFiltered(whole, filter);
+    const isFiltered = Object.keys(filter).length > 0;
+    const request = { kind: "status", linearizable, ...(isFiltered ? { filter } : {}) } as const;
+    const response = await connection.request(request, deadline.leftMs);
+    if (response.kind === "refused") return response;
+    const { status } = expectKind(response, "status");
+    if (status.selection === undefined) whole = status;
+    return isFiltered ? ensureFiltered(status, filter) : status;
+  };
+}
+
+/** A misspelt name must not pass for "nothing is there", or "nothing is wrong". */
+async function mistakeIn(
+  { groups, site }: StatusFilter,
+  { selection }: StatusReport,
+  statusOf: Asker,
+): Promise<Refusal | null> {
+  if (selection?.unknownSite) return refuse("unknown_site", `no group has a site ${site}`);
+  const [name] = groups ?? [];
+  if (name === undefined || selection?.matching !== 0) return null;
+  const all = await statusOf({ briefAbove: 0 });
+  if (isRefusal(all)) return all;
+  const known = all.groups.map(({ group }) => group.id);
+  return known.some((id) => matchesGlob(name, id))
+    ? null
+    : refuse("unknown_group", unknownGroupText(name, known));
+}
+
 /** What is worst. One witness that is cut off knows no leader: it is believed only when no other one answers. */
-async function check(group: string | undefined, options: StatusOptions): Promise<CheckResult> {
+async function check(filter: StatusFilter, options: StatusOptions): Promise<CheckResult> {
   let leaderless: StatusReport | null = null;
-  const request = { kind: "status", linearizable: options.linearizable } as const;
   try {
-    const { answer } = await ask<AdminResponse>(
+    const { answer } = await ask<StatusReport>(
       options,
       () => undefined,
-      async (connection, { leftMs }) => {
-        const response = await connection.request(request, leftMs);
-        if (response.kind !== "status" || response.status.raft.leader !== null) return response;
-        leaderless ??= response.status;
-        return cutOff(response.status.witness);
+      async (connection, deadline) => {
+        const statusOf = asker(connection, deadline, options);
+        const status = await statusOf({ ...filter, briefAbove: 0 });
+        if (isRefusal(status)) return status;
+        if (status.raft.leader !== null) return (await mistakeIn(filter, status, statusOf)) ?? status;
+        leaderless ??= status;
+        return cutOff(status.witness);
       },
     );
-    return checkStatus(onlyGroup(expectKind(answer, "status").status, group));
+    return checkStatus(answer);
   } catch (error) {
     if (!(error instanceof CliError)) throw error;
     return leaderless === null ? checkResult("unknown", error.message) : checkStatus(leaderless);
   }
 }
 
-function onlyGroup(status: StatusReport, name: string | undefined): StatusReport {
-  if (name === undefined) return status;
-  const groups = status.groups.filter(({ group }) => group.id === name);
-  if (groups.length > 0) return { ...status, groups };
-  const known = status.groups.map(({ group }) => group.id).join(", ");
-  throw new CliError(EXIT.refused, "unknown_group", `group ${name} is not configured; there are: ${known}`);
+function parseGlob(text: string): string {
+  if (text.length <= NAME_MAX && GLOB_PATTERN.test(text)) return text;
+  throw new InvalidArgumentError(
+    `Give a name of 1 to ${NAME_MAX} letters, digits, dots, dashes and underscores; in a pattern * stands for any characters and ? for one.`,
+  );
 }

@@ -1,0 +1,36 @@
+/**
+ * `pointsman history GROUP --moves` in words: for each move when and what, why, and its steps.
+ */
+import type { Move, MoveStep } from "../../core/model/move.js";
+import { type Paint, printable } from "../terminal.js";
+import { instant, span } from "./format.js";
+import { columns, indent } from "./table.js";
+
+/** The lines of the moves, oldest first. */
+export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
+  return printable(moves).flatMap((move, at) => {
+    const { kind, from, to, epoch, by, reason, endReason, steps } = move;
+    const what = `${kind} ${from ?? "(none)"} → ${to}, epoch ${epoch}, by ${by}`;
+    return [
+      ...(at === 0 ? [] : [""]),
+      `${paint.dim(instant(move.startedWallMs))}  ${what}: ${resultWords(move, paint)}`,
+      `  because ${reason}`,
+      ...(endReason === null ? [] : [paint.red(`  ${endReason}`)]),
+      ...indent(columns(steps.map((step) => stepCells(step, move.startedAtMs))), 2),
+    ];
+  });
+}
+
+function resultWords({ status, startedAtMs, endedAtMs }: Move, paint: Paint): string {
+  const took = span(endedAtMs - startedAtMs);
+  if (status === "done") return `${paint.green("done")} in ${took}`;
+  return `${paint.red(status === "failed" ? "failed" : "rolled back")} after ${took}`;
+}
+
+function stepCells(record: MoveStep, startedAtMs: number): string[] {
+  const { step, status, attempt, begunAtMs, finishedAtMs, code } = record;
+  if (begunAtMs === null) return [step, "not begun"];
+  const outcome = `${status === "begun" ? "no outcome" : status}${code === null ? "" : ` [${code}]`}`;
+  const begun = `${attempt > 1 ? `attempt ${attempt} ` : ""}began after ${span(begunAtMs - startedAtMs)}`;
+  return [step, outcome, finishedAtMs === null ? begun : `${begun}, took ${span(finishedAtMs - begunAtMs)}`];
+}
