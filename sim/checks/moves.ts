@@ -1,6 +1,6 @@
 /**
- * The history of a disaster is kept (S7): from log version 3 on, each plan that ends is among its group's moves at every
- * witness, as it ended, until twenty later ones have ended; and before that version no group has any (S9).
+ * The history of a disaster is kept (S7): from log version 3 on, each plan that ends is among its group's moves at
+ * every witness, as it ended, until twenty later ones have ended; and before that version no group has any (S9).
  */
 import { logVersionOf } from "../../src/core/model/log-version.js";
 import { MOVES_MAX, type Move, movesOf } from "../../src/core/model/move.js";

@@ -75,7 +75,7 @@ function more(count: number): string {
   return count === 0 ? "" : ` (and ${count} more)`;
 }
 
-/** Whether the group would move by itself if its primary failed at this moment. `isMany`: no two have the same times. */
+/** Whether the group would move by itself if its primary failed now. `isMany`: without times, which all differ. */
 function failoverWords(report: GroupReport, nowMs: number, isMany: boolean): string {
   const { group, fence } = report;
   if (group.plan?.status === "running") return `under way to ${group.plan.to}`;
