@@ -16,6 +16,7 @@ import type { AgentConfig } from "./drivers/config/agent-file.js";
 import { commandsOfGroup } from "./drivers/config/commands.js";
 import { loadInChild } from "./drivers/config/load-in-child.js";
 import { formatPath, formatProblem } from "./drivers/config/problem.js";
+import { sumUpWarnings } from "./drivers/config/sum-up.js";
 import { createLog, type Log, type LogFormat, type LogLevel } from "./drivers/log/log.js";
 import { Tallies } from "./drivers/metrics/server.js";
 import { createProber } from "./drivers/probe/probe.js";
@@ -95,8 +96,10 @@ async function load({ configFile, witness, agentFile }: RunOptions, log: Log): P
     for (const problem of cluster.errors) log.error({ code: problem.code }, formatProblem(problem));
     return null;
   }
-  for (const { code, path, message, remedy } of cluster.warnings)
-    log.warn({ code }, `${formatPath(path)}: ${message}. ${remedy}`);
+  for (const { warning, more } of sumUpWarnings(cluster.warnings)) {
+    const { code, path, message, remedy } = warning;
+    log.warn({ code }, `${formatPath(path)}${more}: ${message}. ${remedy}`);
+  }
   warnOfCommands(cluster.config.groups.flatMap(commandsOfGroup), log);
   const weakness = http2Weakness(process.versions);
   if (weakness !== null) log.warn({ code: "node_http2" }, weakness);

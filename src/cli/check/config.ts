@@ -7,11 +7,13 @@ import type { ClusterConfig } from "../../core/model/config.js";
 import { adviseConfig, type MeasuredRtt } from "../../drivers/config/advise.js";
 import { adviseCommandsHere, commandsOfGroup } from "../../drivers/config/commands.js";
 import { loadConfig } from "../../drivers/config/config.js";
+import { type WitnessCost, witnessCost } from "../../drivers/config/cost.js";
 import { readDocument } from "../../drivers/config/document.js";
 import { type FailoverBound, failoverBound } from "../../drivers/config/failover-bound.js";
 import { type ConfigProblem, formatPath } from "../../drivers/config/problem.js";
 import { readConfigText } from "../../drivers/config/read-file.js";
 import { checkSecretFiles, type SecretFinding } from "../../drivers/config/secret-check.js";
+import { serverQueues } from "../../drivers/config/server-queues.js";
 import { adviseNameServers } from "./name-servers.js";
 import { measureConnectRtt } from "./round-trip.js";
 import { checkTlsFiles, type TlsFinding } from "./tls.js";
@@ -20,6 +22,21 @@ export interface CheckOptions {
   /** The witness that runs on this machine: its keys and programs are tried, and round trips are measured from it. */
   readonly witness?: string;
   readonly probeRtt: boolean;
+}
+
+/** What the groups add up to; the cost is that of each witness. */
+export interface Totals extends WitnessCost {
+  readonly groups: number;
+  /** From the loss of a site until the last group has moved: the highest bound. Unit: ms. */
+  readonly allMovedMs: number;
+  readonly allMovedWithElectionMs: number;
+  /** The servers of the routes, and in how many waves each takes its groups. */
+  readonly servers: readonly {
+    readonly server: string;
+    readonly groups: number;
+    readonly concurrency: number;
+    readonly waves: number;
+  }[];
 }
 
 /** The whole result of a check; also its JSON form. */
@@ -42,6 +59,8 @@ export interface ConfigCheck {
     readonly remedy: string;
   }[];
   readonly groups: readonly { readonly group: string; readonly bound: FailoverBound }[];
+  /** Null when there are errors. */
+  readonly totals: Totals | null;
   /** Measured with --probe-rtt, one an address. */
   readonly roundTrips: readonly {
     readonly from: WitnessId;
@@ -65,6 +84,7 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
     hash: null,
     warnings: [],
     groups: [],
+    totals: null,
     roundTrips: [],
   };
   if (result.kind === "refused") return { ...nothing, ok: false, errors: result.errors };
@@ -96,6 +116,7 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
     const document = typeof text === "string" ? readDocument(text, file) : { problems: [text] };
     if ("lineOf" in document) for (const { path } of here) lines.set(formatPath(path), document.lineOf(path));
   }
+  const groups = config.groups.map((group) => ({ group: group.id, bound: failoverBound(config, group) }));
   return {
     ok: true,
     file,
@@ -115,8 +136,23 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
       message: advice.message,
       remedy: advice.remedy,
     })),
-    groups: config.groups.map((group) => ({ group: group.id, bound: failoverBound(config, group) })),
+    groups,
+    totals: totalsOf(config, groups),
     roundTrips,
+  };
+}
+
+function totalsOf(config: ClusterConfig, groups: ConfigCheck["groups"]): Totals {
+  const longest = (field: "totalMs" | "totalWithElectionMs"): number =>
+    groups.reduce((ms, { bound }) => Math.max(ms, bound[field]), 0);
+  return {
+    groups: groups.length,
+    ...witnessCost(config),
+    allMovedMs: longest("totalMs"),
+    allMovedWithElectionMs: longest("totalWithElectionMs"),
+    servers: serverQueues(config.groups).map(({ server, limit, groups: { length } }) => {
+      return { server, groups: length, concurrency: limit, waves: Math.ceil(length / limit) };
+    }),
   };
 }
 

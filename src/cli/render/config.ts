@@ -1,22 +1,27 @@
 /**
  * `pointsman config check` in words: errors with `file:line:column: path: …` as compilers write it, then
- * warnings; then what the timings promise for each group.
+ * warnings; then what the timings promise for each group, and what all of them add up to. What many groups have
+ * in common is said once; the JSON has everything.
  */
 import type { FailoverBound } from "../../drivers/config/failover-bound.js";
 import { formatProblem } from "../../drivers/config/problem.js";
-import type { ConfigCheck } from "../check/config.js";
+import { alike, sumUpWarnings } from "../../drivers/config/sum-up.js";
+import type { ConfigCheck, Totals } from "../check/config.js";
 import { type Paint, printable } from "../terminal.js";
 import { plural, span } from "./format.js";
+
+/** So many bounds, and servers at which groups wait, are shown: the slowest. */
+const SHOWN_MAX = 10;
 
 /** The lines of a check. */
 export function renderConfigCheck(result: ConfigCheck, paint: Paint): string {
   const check = printable(result);
   const lines: string[] = [];
   for (const error of check.errors) lines.push(`${paint.red("error")}    ${formatProblem(error)}`);
-  for (const warning of check.warnings) {
+  for (const { warning, more } of sumUpWarnings(check.warnings)) {
     const place = warning.line === 0 ? check.file : `${check.file}:${warning.line}`;
     lines.push(
-      `${paint.yellow("warning")}  ${place}: ${warning.path}: ${warning.message} [${warning.code}]. ${warning.remedy}`,
+      `${paint.yellow("warning")}  ${place}: ${warning.path}${more}: ${warning.message} [${warning.code}]. ${warning.remedy}`,
     );
   }
   for (const trip of check.roundTrips) {
@@ -24,7 +29,8 @@ export function renderConfigCheck(result: ConfigCheck, paint: Paint): string {
       trip.rttMs === null ? paint.red(trip.problem ?? "no answer") : `${trip.rttMs.toFixed(1)} ms`;
     lines.push(`round trip to ${trip.to} at ${trip.address}: ${found}`);
   }
-  for (const { group, bound } of check.groups) lines.push(...boundLines(group, bound));
+  lines.push(...groupLines(check.groups));
+  if (check.totals !== null) lines.push(...totalLines(check.totals));
   const counts = `${plural(check.errors.length, "error")}, ${plural(check.warnings.length, "warning")}`;
   lines.push(
     check.ok
@@ -34,6 +40,46 @@ export function renderConfigCheck(result: ConfigCheck, paint: Paint): string {
   return lines.join("\n");
 }
 
+function groupLines(groups: ConfigCheck["groups"]): string[] {
+  const sets = alike(groups, ({ bound }) => JSON.stringify(bound));
+  if (sets.length > SHOWN_MAX) sets.sort(([a], [b]) => b.bound.totalMs - a.bound.totalMs);
+  const hidden = sets.slice(SHOWN_MAX).flat().length;
+  return [
+    ...sets
+      .slice(0, SHOWN_MAX)
+      .flatMap(([{ group, bound }, ...same]) =>
+        boundLines(same.length === 0 ? group : `${group} and ${same.length} more`, bound),
+      ),
+    ...(hidden === 0 ? [] : [`${plural(hidden, "more group")}: no slower than these; --json has each`]),
+  ];
+}
+
+function totalLines(totals: Totals): string[] {
+  const { groups, targets, probesPerSecond, cpuCores, memoryBytes } = totals;
+  const probes = plural(Number(probesPerSecond.toFixed(probesPerSecond < 10 ? 2 : 0)), "probe");
+  const cost = [
+    `in all: ${plural(groups, "group")}, ${plural(targets, "target")}`,
+    `  each witness makes ${probes} a second, and needs about ${Math.round(cpuCores * 100)} % of a core and ${Math.round(memoryBytes / 1e6)} MB`,
+  ];
+  if (groups < 2) return cost;
+  const crowded = totals.servers.filter(({ waves }) => waves > 1).sort((a, b) => b.waves - a.waves);
+  return [
+    ...cost,
+    `  when a site is lost, the last group has moved after at most ${atMost(totals.allMovedMs)}, or ${atMost(totals.allMovedWithElectionMs)} if the leader is lost with it`,
+    ...crowded
+      .slice(0, SHOWN_MAX)
+      .map(
+        (one) => `  ${one.server} takes its ${one.groups} groups in ${one.waves} waves of ${one.concurrency}`,
+      ),
+  ];
+}
+
+/** `span` rounds down, which a bound must not. */
+function atMost(ms: number): string {
+  const unitMs = ms < 10_000 ? 100 : ms < 3_600_000 ? 1000 : 60_000;
+  return span(Math.ceil(ms / unitMs) * unitMs);
+}
+
 function boundLines(group: string, bound: FailoverBound): string[] {
   const parts = [
     `detect ${span(bound.detectMs)}`,
@@ -41,16 +87,17 @@ function boundLines(group: string, bound: FailoverBound): string[] {
     ...(bound.fenceMs > 0 ? [`fence ${span(bound.fenceMs)}`] : []),
     ...(bound.promoteMs > 0 ? [`promote ${span(bound.promoteMs)}`] : []),
     ...(bound.openMs > 0 ? [`open ${span(bound.openMs)}`] : []),
+    ...(bound.waitMs === undefined ? [] : [`other groups ${span(bound.waitMs)}`]),
     ...(bound.routeMs > 0 || bound.openMs === 0 ? [`route ${span(bound.routeMs)}`] : []),
   ];
   const caches =
     bound.cacheMs > 0 ? `; afterwards caches may give the old address for ${span(bound.cacheMs)}` : "";
   const { totalWithSlowGateMs: slowMs = 0, secondariesMs } = bound;
   return [
-    `group ${group}: a failover takes at most ${span(bound.totalMs)} (${parts.join(" + ")}),`,
-    `  or ${span(bound.totalWithElectionMs)} if the leader is lost with the site`,
+    `group ${group}: a failover takes at most ${atMost(bound.totalMs)} (${parts.join(" + ")}),`,
+    `  or ${atMost(bound.totalWithElectionMs)} if the leader is lost with the site`,
     ...(slowMs > bound.totalMs
-      ? [`  or ${span(slowMs)} if the primary's host is too slow to keep its gate open`]
+      ? [`  or ${atMost(slowMs)} if the primary's host is too slow to keep its gate open`]
       : []),
     `  a killed service is detected within ${span(bound.detectKilledMs)}${caches}`,
     ...(secondariesMs === undefined

@@ -20,6 +20,8 @@ export const ADVICE_CODES = {
   election_below_rtt: "the election timeout is short for the measured round trip",
   view_timeout_tight: "a few lost messages are enough for a healthy witness to lose its say",
   lease_below_election: "a site may stop serving for a moment when the leader is lost",
+  too_many_probes: "probing takes so much of a core that a witness may fall behind when a site is lost",
+  much_memory: "a witness needs more memory than a small machine has",
   probe_timeout_over_interval: "the next probe is due before the last one may have ended",
   exec_probe_fast: "a process is started at a high rate",
   plugin_warning: "a service that only answers slowly counts neither as up nor as down",

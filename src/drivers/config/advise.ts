@@ -19,6 +19,7 @@ import { slowLine } from "../probe/pattern.js";
 import { modeWarning } from "../tls/warnings.js";
 import type { Advice, Warn } from "./advice-codes.js";
 import { commandsOfGroup } from "./commands.js";
+import { CORES_SENSIBLE, MEMORY_SENSIBLE, witnessCost } from "./cost.js";
 import { isSecretName, type Path } from "./problem.js";
 import { adviseRoutes } from "./route-advise.js";
 import { formatDuration } from "./values.js";
@@ -50,11 +51,25 @@ export function adviseConfig(config: ClusterConfig, measured: readonly MeasuredR
   };
   adviseWitnesses(config, warn);
   adviseTimings(config, measured, warn);
+  adviseCost(config, warn);
   adviseTls(config, warn);
   adviseZones(config, warn);
   for (const group of config.groups) adviseGroup(config, group, warn);
   advisePatterns(config, warn);
   return advice;
+}
+
+function adviseCost(config: ClusterConfig, warn: Warn): void {
+  const { targets, probesPerSecond, cpuCores, memoryBytes } = witnessCost(config);
+  const split = "split the groups between clusters; more witnesses do not help, as each probes every target.";
+  if (cpuCores > CORES_SENSIBLE) {
+    const message = `${Math.round(probesPerSecond)} probes a second take about ${Math.round(cpuCores * 100)} % of a core at each witness; above ${CORES_SENSIBLE * 100} % too little is left for a failover`;
+    warn("too_many_probes", ["groups"], message, `Write a longer \`probes.interval\`, or ${split}`);
+  }
+  if (memoryBytes > MEMORY_SENSIBLE) {
+    const message = `${targets} targets take about ${Math.round(memoryBytes / 1e6)} MB at each witness`;
+    warn("much_memory", ["groups"], message, `See that their machines have it, or ${split}`);
+  }
 }
 
 function adviseTls(config: ClusterConfig, warn: Warn): void {

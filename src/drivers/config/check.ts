@@ -6,6 +6,7 @@
  */
 import type { SiteId } from "../../core/base/ids.js";
 import {
+  type ClusterConfig,
   type DnsRecordSet,
   type EmbeddedDnsConfig,
   type GroupConfig,
@@ -13,6 +14,7 @@ import {
   WITNESSES_MAX,
 } from "../../core/model/config.js";
 import { agentsAt, holderTimerMs, leaseTerms } from "../../core/model/lease.js";
+import { FRAME_BYTES_MAX, OBSERVATIONS_MAX } from "../limits/peers.js";
 import { checkCommand, commandsOfGroup } from "./commands.js";
 import type { Draft, Find } from "./draft.js";
 import { type Finding, listNames, nearest, type Path, repeated, showValue } from "./problem.js";
@@ -39,6 +41,7 @@ export function checkDraft(draft: Draft): Finding[] {
   for (const group of draft.groups) checkGroup(group, draft, sites, find);
   checkSharedNames(draft, find);
   checkAgents(draft, find);
+  checkTargetCount(draft, findNew);
   checkSharedBackends(draft, find, findNew);
   for (const group of draft.groups) {
     checkName(group, findNew);
@@ -48,6 +51,28 @@ export function checkDraft(draft: Draft): Finding[] {
     findings.push(...commandsOfGroup(group).flatMap(({ command, path }) => checkCommand(command, path)));
   }
   return findings;
+}
+
+/** Witnesses report on an agent as they do on a target. */
+function checkTargetCount({ groups }: Draft, find: Find): void {
+  let count = 0;
+  for (const group of groups)
+    for (const { site, targets } of group.sites) count += targets.length + agentsAt(group, site).length;
+  if (count <= OBSERVATIONS_MAX) return;
+  const message = `has ${count} targets, the agents of each group included, but witnesses can tell each other of at most ${OBSERVATIONS_MAX}`;
+  find("out_of_range", ["groups"], message, "Remove targets, or split the groups between clusters.");
+}
+
+/** The document goes to the other witnesses as one entry of the log, with some room for what is around it. Unit: bytes. */
+const REPLICATED_BYTES_MAX = FRAME_BYTES_MAX - 64 * 1024;
+
+/** With defaults and aliases filled in, a document is several times as long as its file. */
+export function checkReplicatedSize(config: ClusterConfig): Finding[] {
+  const bytes = Buffer.byteLength(JSON.stringify(config));
+  if (bytes <= REPLICATED_BYTES_MAX) return [];
+  const message = `takes ${bytes} bytes with all defaults filled in, but witnesses can send each other at most ${REPLICATED_BYTES_MAX}`;
+  const remedy = "Remove targets, or split the groups between clusters.";
+  return [{ code: "out_of_range", path: ["groups"], message, remedy, value: null, wasAccepted: true }];
 }
 
 /** While one witness runs the first release, all forget the epochs of such a group when it is removed. */

@@ -9,7 +9,7 @@ import type { ClusterConfig, EmbeddedDnsConfig, GroupConfig } from "../../core/m
 import type { Advice } from "./advice-codes.js";
 import { adviseConfig } from "./advise.js";
 import { buildDns, buildGroup, buildSites, buildTimings, buildWitnesses } from "./build.js";
-import { checkDraft } from "./check.js";
+import { checkDraft, checkReplicatedSize } from "./check.js";
 import { PROFILES } from "./defaults.js";
 import { readDocument } from "./document.js";
 import { parseSection } from "./finding.js";
@@ -66,6 +66,7 @@ export function parseConfig(text: string, file: string, use: ConfigUse = "check"
   if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };
   const findings: Finding[] = [];
   const config = readConfig(document.value, findings);
+  if (config !== null) findings.push(...checkReplicatedSize(config));
   if (config === null || findings.some((finding) => isError(finding, use)))
     return { kind: "refused", errors: inOrder(findings.map(document.locate)) };
   const warnings = [...findings, ...adviseConfig(config)].map(({ code, path, message, remedy }) => ({

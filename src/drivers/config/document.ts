@@ -32,6 +32,7 @@ import {
   nearest,
   type Path,
   type ProblemCode,
+  TOO_LONG_REMEDY,
 } from "./problem.js";
 
 /** A document that was read. */
@@ -51,8 +52,8 @@ export function readDocument(
 ): ConfigDocument | { readonly problems: ConfigProblem[] } {
   const bytes = Buffer.byteLength(text);
   if (bytes > DOCUMENT_BYTES_MAX) {
-    const message = `is ${bytes} bytes long, more than ${DOCUMENT_BYTES_MAX}`;
-    return { problems: [problemAt(file, 0, 0, "syntax", message, "Is this the right file?")] };
+    const message = `is ${bytes} bytes long, more than ${DOCUMENT_BYTES_MAX} (1 MiB)`;
+    return { problems: [problemAt(file, 0, 0, "syntax", message, TOO_LONG_REMEDY)] };
   }
   const lines = new LineCounter();
   let document: Document.Parsed;

@@ -3,7 +3,8 @@
  *
  * Detection + one commit + hooks + route step. A killed service is definite evidence: interval x fall + timeout. A dead
  * host is silence, and takes as many probes as `falseAlarm` demands of a clean line; on a line that loses packets,
- * more. The bound says nothing of a plan step that fails and is retried.
+ * more. The bound says nothing of a plan step that fails and is retried. It holds when all groups move at once, also
+ * for the last of them.
  *
  * Where agents hold the ticket as a lease, fencing takes at most as long as the lease lives; the site's own word that
  * it has let go, which it gives when it is reachable, makes it a round trip.
@@ -12,6 +13,8 @@ import { silencesNeeded } from "../../core/health/health.js";
 import type { ClusterConfig, ExecHook, GroupConfig, TargetConfig } from "../../core/model/config.js";
 import { grantorWaitMs, leaseTerms } from "../../core/model/lease.js";
 import { isZoneRoute, type RouteConfig, routeMs as routeTimeMs } from "../../core/model/route.js";
+import { COSTS } from "./cost.js";
+import { queueWaits } from "./server-queues.js";
 
 /** The parts of the bound. Unit: ms. */
 export interface FailoverBound {
@@ -34,6 +37,8 @@ export interface FailoverBound {
   readonly openMs: number;
   /** The slowest route; routes run side by side, the servers of one are tried in turn. */
   readonly routeMs: number;
+  /** Where there are other groups: waiting for them, at the witnesses and at servers that take only so many at once. */
+  readonly waitMs?: number;
   /** The longest time to live of the group's records: until then caches may hold the old answer. */
   readonly cacheMs: number;
   /** Until the authoritative answer has changed, with the leader alive. Without `electMs` and `cacheMs`. */
@@ -59,11 +64,14 @@ export function failoverBound(config: ClusterConfig, group: GroupConfig): Failov
   const electMs = 2 * electionMaxMs;
   const fenceMs = isLeased ? grantorWaitMs(terms) : fence.kind === "exec" ? hookMs(fence.hook) : 0;
   const promoteMs = hookMs(group.promote) + (isLeased ? (fence.promoteMs ?? 0) : 0);
-  const openMs = isLeased ? 2 * terms.renewEveryMs + 2 * heartbeatMs : 0;
-  const routeMs = Math.max(0, ...group.route.map(routeTimeMs));
+  const openMs = openTimeMs(config, group);
+  const routeMs = slowestRouteMs(group);
+  const { waits, zoneUsers } = sharedOf(config);
+  const waitMs = (waits.get(group.id) ?? 0) + (config.groups.length - 1) * COSTS.moveMs;
+  const sharesZone = zonesOf(group).some((zone) => (zoneUsers.get(zone) ?? 0) > 1);
   // The last lease runs out; then the witnesses wait for another one (core/health/agent-watch.ts), and for a report.
   const detectShutMs = terms.leaseMs + grantorWaitMs(terms) + 3 * terms.renewEveryMs;
-  const totalMs = detectMs + agreeMs + fenceMs + promoteMs + openMs + routeMs;
+  const totalMs = detectMs + agreeMs + fenceMs + promoteMs + openMs + waitMs + routeMs;
   return {
     detectMs,
     detectKilledMs: slowest(group, killedMs),
@@ -73,19 +81,47 @@ export function failoverBound(config: ClusterConfig, group: GroupConfig): Failov
     promoteMs,
     openMs,
     routeMs,
+    ...(waitMs > 0 ? { waitMs } : {}),
     cacheMs: cacheSeconds(config, group) * 1000,
     totalMs,
     totalWithElectionMs: totalMs + electMs,
     ...(isLeased ? { totalWithSlowGateMs: totalMs - detectMs + detectShutMs } : {}),
-    ...(sharesZone(config, group) ? { secondariesMs: NOTIFY_DELAY_MS } : {}),
+    ...(sharesZone ? { secondariesMs: NOTIFY_DELAY_MS } : {}),
   };
 }
 
-function sharesZone({ groups }: ClusterConfig, group: GroupConfig): boolean {
-  const zonesOf = ({ route }: GroupConfig): string[] =>
-    route.flatMap((one) => (one.kind === "rfc2136" ? [one.zone] : []));
-  const own = zonesOf(group);
-  return groups.some((other) => other.id !== group.id && zonesOf(other).some((zone) => own.includes(zone)));
+function openTimeMs({ timings }: ClusterConfig, { fence }: GroupConfig): number {
+  return fence.kind === "agent" ? 2 * leaseTerms(timings).renewEveryMs + 2 * timings.heartbeatMs : 0;
+}
+
+function slowestRouteMs({ route }: GroupConfig): number {
+  return Math.max(0, ...route.map(routeTimeMs));
+}
+
+/** What the groups of a configuration have in common; worked out once, and not for each of them. */
+interface Shared {
+  readonly waits: ReadonlyMap<string, number>;
+  /** How many groups update each zone. */
+  readonly zoneUsers: ReadonlyMap<string, number>;
+}
+
+const shared = new WeakMap<ClusterConfig, Shared>();
+
+function sharedOf(config: ClusterConfig): Shared {
+  const known = shared.get(config);
+  if (known !== undefined) return known;
+  const zoneUsers = new Map<string, number>();
+  for (const zone of config.groups.flatMap(zonesOf)) zoneUsers.set(zone, (zoneUsers.get(zone) ?? 0) + 1);
+  // A place is taken from the commit of the step's beginning to that of its end.
+  const stepMs = (group: GroupConfig): number =>
+    slowestRouteMs(group) + openTimeMs(config, group) + 2 * config.timings.heartbeatMs;
+  const found = { waits: queueWaits(config.groups, stepMs), zoneUsers };
+  shared.set(config, found);
+  return found;
+}
+
+function zonesOf({ route }: GroupConfig): string[] {
+  return [...new Set(route.flatMap((one) => (one.kind === "rfc2136" ? [one.zone] : [])))];
 }
 
 /** Until one witness has settled on down, whichever required target it is that fails. */

@@ -73,6 +73,10 @@ export interface ConfigProblem {
   readonly value: string | null;
 }
 
+/** What helps with a file that is longer than a document may be. */
+export const TOO_LONG_REMEDY =
+  "If this is the right file, make it shorter (write short mappings on one line as { key: value }, and what all targets share in `probes`), or split the groups between clusters.";
+
 /** `pointsman.yaml:12:9: groups.shop.holdDown: is not a duration (found 60). Write a number with a unit: ...` */
 export function formatProblem(problem: Omit<ConfigProblem, "code">): string {
   const place = problem.line === 0 ? problem.file : `${problem.file}:${problem.line}:${problem.column}`;

@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { readFile, stat } from "node:fs/promises";
 import { DOCUMENT_BYTES_MAX } from "../limits/files.js";
-import type { ConfigProblem } from "./problem.js";
+import { type ConfigProblem, TOO_LONG_REMEDY } from "./problem.js";
 
 /** The text of a configuration file, or why there is none to read. Never rejects. */
 export async function readConfigText(path: string): Promise<string | ConfigProblem> {
@@ -13,8 +13,8 @@ export async function readConfigText(path: string): Promise<string | ConfigProbl
     if (!info.isFile())
       return refusedFile(path, "is not a regular file", "Give the path of the configuration file.");
     if (info.size > DOCUMENT_BYTES_MAX) {
-      const message = `is ${info.size} bytes long, more than ${DOCUMENT_BYTES_MAX}`;
-      return refusedFile(path, message, "Is this the right file?");
+      const message = `is ${info.size} bytes long, more than ${DOCUMENT_BYTES_MAX} (1 MiB)`;
+      return refusedFile(path, message, TOO_LONG_REMEDY);
     }
     bytes = await readFile(path);
   } catch (error) {

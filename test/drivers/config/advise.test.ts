@@ -290,6 +290,9 @@ describe("config check warns of", () => {
       // test/cli/check/name-servers.test.ts
       "secondaries_late",
       "several_writers",
+      // test/cli/check/many-groups.test.ts
+      "too_many_probes",
+      "much_memory",
       // test/cli/setup.test.ts
       "tls_prefer",
       "expired_refused",

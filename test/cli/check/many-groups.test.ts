@@ -1,0 +1,147 @@
+/**
+ * `pointsman config check` with many groups: what they add up to, how long the last one waits, and how much is printed.
+ */
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import fc from "fast-check";
+import { type ConfigCheck, checkConfig } from "../../../src/cli/check/config.js";
+import { renderConfigCheck } from "../../../src/cli/render/config.js";
+import type { Paint } from "../../../src/cli/terminal.js";
+import type { GroupConfig } from "../../../src/core/model/config.js";
+import { serverLimitsOf } from "../../../src/core/model/route.js";
+import { parseConfig } from "../../../src/drivers/config/config.js";
+import { COSTS } from "../../../src/drivers/config/cost.js";
+import { queueWaits, serverQueues } from "../../../src/drivers/config/server-queues.js";
+
+const directory = mkdtempSync(join(tmpdir(), "pointsman-check-"));
+after(() => rmSync(directory, { recursive: true }));
+
+const HEAD =
+  "cluster: acme\nversion: 1\nwitnesses: { w: { peer: h:1, admin: h:2 } }\nsites: [a, b]\ngroups:\n";
+const SITES =
+  "{ a: { targets: { web: { tcp: a:1 } } }, b: { targets: { web: { tcp: b:1, interval: 2s } } } }";
+const ROUTE = "route: [{ webhook: 'https://api.example' }]";
+
+function documentOf(count: number, more: (at: number) => string): string {
+  return (
+    HEAD + Array.from({ length: count }, (_, at) => `  g${at}: { sites: ${SITES}, ${more(at)} }\n`).join("")
+  );
+}
+
+function check(text: string): Promise<ConfigCheck> {
+  const file = join(directory, "pointsman.yaml");
+  writeFileSync(file, text);
+  return checkConfig(file, { probeRtt: false });
+}
+
+const plain = new Proxy({}, { get: () => (text: string) => text }) as Paint;
+
+test("the totals count every probe, and the last group waits for all waves before its own", async () => {
+  const alone = await check(documentOf(1, () => ROUTE));
+  const all = await check(documentOf(100, (at) => `${ROUTE}, priority: ${at === 7 ? 1 : 0}`));
+  const ownMs = (alone.totals?.allMovedMs ?? 0) + 99 * COSTS.moveMs;
+  const { cpuCores, memoryBytes, ...rest } = all.totals ?? assert.fail();
+  assert.deepEqual(rest, {
+    groups: 100,
+    targets: 200,
+    probesPerSecond: 150,
+    allMovedMs: ownMs + 3 * 5400,
+    allMovedWithElectionMs: ownMs + 3 * 5400 + 4000,
+    servers: [{ server: "https://api.example", groups: 100, concurrency: 32, waves: 4 }],
+  });
+  assert.ok(Math.abs(cpuCores - COSTS.restCores - 0.15 * COSTS.probeMs) < 0.001);
+  assert.equal(memoryBytes, COSTS.restBytes + 200 * COSTS.targetBytes);
+  assert.equal(all.groups[7]?.bound.totalMs, ownMs + 5400, "the most important waits for one wave");
+
+  const text = renderConfigCheck(all, plain);
+  assert.equal(all.warnings.filter(({ code }) => code === "unfenced").length, 100);
+  assert.equal(text.match(/\[unfenced\]/g)?.length, 1);
+  assert.match(text, /groups\.g0\.fence \(and 99 more places\): nothing keeps/);
+  assert.match(text, /^group g0 and 98 more: a failover .* other groups .*^group g7: /ms);
+  assert.match(text, /takes its 100 groups in 4 waves of 32/);
+  const printed = Number(/last group has moved after at most (\d+) s/.exec(text)?.[1]);
+  assert.equal(printed, Math.ceil(rest.allMovedMs / 1000));
+});
+
+test("groups that all differ do not fill the screen, and the slowest is shown", async () => {
+  const more = (at: number): string =>
+    `${ROUTE}, promote: { exec: [/p], timeout: ${at + 1}s }, budget: { switches: 9, within: ${at + 1}s }`;
+  const text = renderConfigCheck(await check(documentOf(100, more)), plain);
+  assert.ok(text.split("\n").length < 60, text);
+  assert.match(text, /\(and 90 more of this kind\).*budget_never_spent/);
+  assert.match(text, /^group g99: .*^90 more groups/ms);
+});
+
+test("more targets than witnesses can report on are refused, but start with warnings", () => {
+  const targets = Array.from({ length: 256 }, (_, at) => `t${at}: { tcp: h:${at + 1} }`).join(", ");
+  const groups = Array.from({ length: 63 }, (_, at) => `  g${at}: *g\n`).join("");
+  const full = `${HEAD}  first: &g { sites: { a: { targets: { ${targets} } } } }\n${groups}`;
+  const over = `${full}  last: { sites: { a: { targets: { t: { tcp: h:1 } } } } }\n`;
+  assert.equal(parseConfig(full, "f").kind, "accepted");
+  const checked = parseConfig(over, "f");
+  assert.ok(checked.kind === "refused");
+  assert.match(checked.errors.map(({ message }) => message).join(), /^has 16385 targets.* at most 16384$/);
+  const started = parseConfig(over, "f", "start");
+  assert.ok(started.kind === "accepted");
+  const codes = started.warnings.flatMap(({ path, code }) => (path.join() === "groups" ? [code] : []));
+  assert.deepEqual(codes, ["out_of_range", "too_many_probes", "much_memory"]);
+});
+
+test("a short file that is too long to be replicated is refused, but starts", () => {
+  const text = documentOf(
+    50,
+    (at) => `promote: ${at === 0 ? `&p { exec: [/p, ${"x".repeat(100_000)}] }` : "*p"}`,
+  );
+  const checked = parseConfig(text, "f");
+  assert.match(
+    checked.kind === "refused" ? (checked.errors[0]?.message ?? "") : "",
+    /with all defaults filled in/,
+  );
+  assert.equal(parseConfig(text, "f", "start").kind, "accepted");
+});
+
+test("a document that is too long is told how to become shorter", async () => {
+  const { errors, totals } = await check(documentOf(10_000, () => ROUTE));
+  assert.match(`${errors[0]?.message} ${errors[0]?.remedy}`, /1 MiB.*on one line.*split the groups/);
+  assert.equal(totals, null);
+});
+
+test("no group waits for longer than its bound, whenever the others come and whichever servers they share", () => {
+  const some = fc.record({
+    servers: fc.subarray([0, 1, 2], { minLength: 1 }),
+    priority: fc.integer({ min: 0, max: 2 }),
+    comesAt: fc.nat(8),
+    takes: fc.integer({ min: 1, max: 4 }),
+  });
+  const property = fc.property(
+    fc.array(some, { maxLength: 20, size: "max" }),
+    fc.integer({ min: 1, max: 4 }),
+    (all, limit) => {
+      const groups = all.map((one, at) => {
+        const route = one.servers.map((server) => ({
+          kind: "exec",
+          command: [`/${server}`],
+          concurrency: limit + server,
+        }));
+        return { ...one, id: `g${at}`, route } as unknown as GroupConfig & typeof one;
+      });
+      const bounds = queueWaits(groups, (group) => (group as (typeof groups)[number]).takes);
+      const places = new Map(
+        serverQueues(groups).map(({ server, limit }) => [server, Array<number>(limit).fill(0)]),
+      );
+      const waiting = new Set(groups.toSorted((a, b) => b.priority - a.priority));
+      for (let now = 0; waiting.size > 0; now++)
+        for (const group of waiting) {
+          const own = serverLimitsOf(group).map(({ server }) => places.get(server) ?? []);
+          if (group.comesAt > now || !own.every((ends) => ends.some((end) => end <= now))) continue;
+          for (const ends of own) ends[ends.findIndex((end) => end <= now)] = now + group.takes;
+          waiting.delete(group);
+          assert.ok(now - group.comesAt <= (bounds.get(group.id) ?? 0), group.id);
+        }
+    },
+  );
+  fc.assert(property, { numRuns: 1000 });
+});
