@@ -15,7 +15,7 @@ export type ZoneRoute = Rfc2136Route | EmbeddedRoute | ProviderRoute;
 export type ProviderRoute = PowerdnsRoute | CloudflareRoute | Route53Route;
 
 /** How many switches a server takes at once, unless a route says otherwise. */
-export const DEFAULT_CONCURRENCY = 32;
+const DEFAULT_CONCURRENCY = 32;
 
 /** A route that asks a server, or runs a program. */
 interface LimitedRoute {

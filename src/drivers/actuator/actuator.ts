@@ -51,7 +51,7 @@ export interface Actuator {
   reconcile(groups: readonly GroupState[], isCurrent?: (group: GroupState) => boolean): Promise<void>;
   /** Tells those who want to know that the group's last plan failed; logs who could not be told. Never rejects. */
   announceFailure(group: GroupState): Promise<void>;
-  /** Where the group's names point, found out without touching anything. Never rejects; ends within seconds of its turn. */
+  /** Where the group's names point; touches nothing. Never rejects; ends within seconds of its turn. */
   look(group: GroupConfig): Promise<Look>;
   /** What would keep these steps of the group from working on this host, found without touching anything. */
   lookAhead(group: string, steps: readonly StepName[]): Promise<readonly Obstacle[]>;

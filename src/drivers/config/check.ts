@@ -63,7 +63,7 @@ function checkTargetCount({ groups }: Draft, find: Find): void {
   find("out_of_range", ["groups"], message, "Remove targets, or split the groups between clusters.");
 }
 
-/** The document goes to the other witnesses as one entry of the log, with some room for what is around it. Unit: bytes. */
+/** The document goes to the other witnesses as one entry of the log, with room for what is around it. Unit: bytes. */
 const REPLICATED_BYTES_MAX = FRAME_BYTES_MAX - 64 * 1024;
 
 /** With defaults and aliases filled in, a document is several times as long as its file. */
