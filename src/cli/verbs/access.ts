@@ -4,7 +4,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Argument, type Command, Option } from "commander";
 import { type AccessReport, TOKEN_ROLES, type Token } from "../../core/model/access.js";
 import { certificatesIn, readTlsFile } from "../../drivers/tls/credentials.js";
-import { hashToken } from "../../drivers/tls/logins.js";
 import { DAY_MS, readIdentity } from "../../drivers/tls/verify.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
@@ -49,6 +48,7 @@ function registerGrant(access: Command, cli: Cli, user: string): void {
   withWriteOptions(withBy(command, user)).action(
     async (name: string, options: WriteOptions & { by: string; role: Token["role"]; days: number }) => {
       const { by, role, days } = options;
+      const { hashToken } = await import("../../drivers/tls/logins.js");
       // Made here, so that a repeated request grants the same token.
       const token = `pm_${randomBytes(32).toString("base64url")}`;
       const expiresWallMs = Date.now() + days * DAY_MS;

@@ -8,8 +8,7 @@
 import type { Command } from "commander";
 import { ADDRESS, GROUP, Lab, NAME, SITES } from "../demo/lab.js";
 import { Narrator } from "../demo/narrator.js";
-import { Observer } from "../demo/observer.js";
-import { runScript } from "../demo/script.js";
+import type { Observer } from "../demo/observer.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import type { Cli } from "../terminal.js";
 
@@ -29,6 +28,7 @@ export function registerDemo(program: Command, cli: Cli): void {
     .action(async (options: { script?: boolean; keep?: boolean }) => {
       const { interrupted } = cli;
       cli.out("Starting two sites with three services each, and three witnesses …");
+      const { Observer } = await import("../demo/observer.js");
       const lab = await Lab.start();
       const observer = new Observer(lab.witnesses.map(({ admin }) => admin));
       const startedAtMs = Date.now();
@@ -53,6 +53,7 @@ export function registerDemo(program: Command, cli: Cli): void {
 }
 
 async function script(lab: Lab, observer: Observer, narrator: Narrator, cli: Cli): Promise<void> {
+  const { runScript } = await import("../demo/script.js");
   const { interrupted } = cli;
   const stopped = new Promise<never>((_, reject) => {
     const fail = (): void => reject(new CliError(EXIT.unfinished, "interrupted", "the demo was interrupted"));

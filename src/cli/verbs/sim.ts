@@ -9,7 +9,6 @@ import { type Command, InvalidArgumentError } from "commander";
 import { SCENARIO_BYTES_MAX } from "../../drivers/limits/files.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { loadConfigOrEnd } from "../load-config.js";
-import { rehearsalJson, renderRehearsal, renderSweep } from "../render/rehearsal.js";
 import type { Cli } from "../terminal.js";
 
 interface SimOptions {
@@ -88,6 +87,7 @@ async function play(configFile: string, scenarioFile: string, options: SimOption
   const text = await readText(scenarioFile);
   const { parseScenario, ScenarioError } = await import("../../../sim/rehearsal/scenario.js");
   const { rehearse } = await import("../../../sim/rehearsal/rehearsal.js");
+  const { rehearsalJson, renderRehearsal, renderSweep } = await import("../render/rehearsal.js");
   const lines = (() => {
     try {
       return parseScenario(text, config);

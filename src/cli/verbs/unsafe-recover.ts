@@ -4,7 +4,7 @@
  */
 import type { Command } from "commander";
 import { LEAVE_OUT_EPOCHS } from "../recovery/new-directory.js";
-import { type RecoverOptions, recover } from "../recovery/unsafe-recover.js";
+import type { RecoverOptions } from "../recovery/unsafe-recover.js";
 import { renderSurvivor } from "../render/survivor.js";
 import { type Cli, printable } from "../terminal.js";
 
@@ -30,6 +30,7 @@ export function registerUnsafeRecover(program: Command, cli: Cli): void {
     .option("--i-accept-data-loss", "do it; without this, only show what would be done", false)
     .option("--json", "print JSON for programs", false)
     .action(async (options: RecoverOptions & { readonly json: boolean }) => {
+      const { recover } = await import("../recovery/unsafe-recover.js");
       const recovered = await recover(options, (survivor) => {
         for (const line of renderSurvivor(survivor, options)) cli.note(printable(line));
       });

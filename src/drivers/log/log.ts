@@ -11,6 +11,7 @@ import { createRequire } from "node:module";
 import { isatty } from "node:tty";
 import pino, { type DestinationStream, type Logger } from "pino";
 import type { Epoch } from "../../core/base/ids.js";
+import type { LogFormat, LogLevel } from "./levels.js";
 import { printableLine } from "./printable.js";
 import { protectedSecrets, sanitize, scrubLine } from "./redact.js";
 import { LineSink } from "./sink.js";
@@ -19,11 +20,7 @@ const load = createRequire(import.meta.url);
 
 export type Log = Logger;
 
-export const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "silent"] as const;
-export type LogLevel = (typeof LOG_LEVELS)[number];
-
-export const LOG_FORMATS = ["auto", "json", "pretty"] as const;
-export type LogFormat = (typeof LOG_FORMATS)[number];
+export type { LogFormat, LogLevel } from "./levels.js";
 
 export interface LogOptions {
   /** Stands in each line; null for a command that is no witness. */
