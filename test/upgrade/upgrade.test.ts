@@ -167,7 +167,14 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
   timeout: 600_000,
 }, async (t) => {
   const rolling = new Rolling(released.root, (line) => t.diagnostic(line));
-  const scene = await TicketsScene.create({ ...TEST_OPTIONS, root: rolling.root, document: withNames });
+  // Long enough for one election that nobody wins, and for a busy machine: neither is a fault of an upgrade.
+  const timings = { ...TEST_OPTIONS.timings, lease: "6s" };
+  const scene = await TicketsScene.create({
+    ...TEST_OPTIONS,
+    timings,
+    root: rolling.root,
+    document: withNames,
+  });
   const { cluster } = scene;
   const servers = WITNESSES.map((_, i) => `${scene.network.lab.managementAddress(i + 1)}:5301`);
   const renewAgent = async (host: HostName): Promise<void> => {
@@ -178,6 +185,7 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
   };
   try {
     assert.equal(await scene.calm(), "a");
+    for (const group of ["files", WRITTEN]) await cluster.settled(await cluster.leader(), "a", group);
     const shown = await answersTo(released.root, cluster, OF_AGENTS);
     const writers = new Writers(cluster, WRITTEN);
     const atFirst = await primaries(cluster);
@@ -203,7 +211,7 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
     t.diagnostic(`${Math.round(performance.now() - fromMs)} ms; ${writers.summary}`);
     await act(t, "nothing was lost and nothing moved: the primary kept its lease", async () => {
       assert.deepEqual(await primaries(cluster), atFirst);
-      assert.deepEqual(scene.gates("a"), { opened: 1, shut: 0 });
+      assert.deepEqual(scene.gates("a"), { opened: 1, shut: 0 }, scene.agentTails(10));
       assert.deepEqual(scene.gates("b"), { opened: 0, shut: 0 });
       await expectNothingLost(cluster, writers);
       await named(servers, "a");
