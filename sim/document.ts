@@ -30,6 +30,10 @@ export interface ClusterShape {
   readonly promotionChecks?: boolean;
   /** How long a tick of everybody's is; a probe is due every fourth. Absent: 25, as plans had it that do not say. */
   readonly tickMs?: number;
+  /** Even the smallest view travels in parts, one for each group. */
+  readonly smallParts?: boolean;
+  /** How many switches the name server takes at once; the groups then have priorities. Absent: the default. */
+  readonly concurrency?: number;
 }
 
 export const SMALL_CLUSTER: ClusterShape = {
@@ -52,7 +56,7 @@ const TIMINGS = {
   leaseMs: 1000,
   maxClockDrift: 0.05,
 } as const;
-const TICKS = { heartbeatMs: 2, probe: 4, renewEveryMs: 6, viewIntervalMs: 8 } as const;
+const TICKS = { heartbeatMs: 2, probe: 4, seldomProbe: 20, renewEveryMs: 6, viewIntervalMs: 8 } as const;
 const TICK_MS = 25;
 const BUDGET_MS = 20_000;
 
@@ -75,11 +79,13 @@ export function isWrongPort(probe: ProbeSpec): boolean {
   return probe.kind === "tcp" && probe.host === WRONG_PORT.host && probe.port === WRONG_PORT.port;
 }
 
+/** The groups that most clusters have. Further ones are probed less often, as in a large document. */
+export const FIRST_GROUPS = ["shop", "mail"];
 const TARGETS = ["web", "api", "db"];
 /** Watched, and no reason to move. */
 const OPTIONAL = "db";
 
-/** The document of a cluster: sites a, b, …, witnesses w-a, w-b, …, groups shop, mail, … */
+/** The document of a cluster: sites a, b, …, witnesses w-a, w-b, …, groups shop, mail, g3, g4, … */
 export function documentOf(shape: ClusterShape): ClusterConfig {
   const sites = SITES.slice(0, shape.sites);
   const ids = Array.from({ length: shape.witnesses }, (_, i) => `w-${String.fromCharCode(97 + i)}`);
@@ -94,20 +100,20 @@ export function documentOf(shape: ClusterShape): ClusterConfig {
       dns: null,
     })),
     sites: sites.map((id) => ({ id })),
-    groups: ["shop", "mail"].slice(0, shape.groups).map((id) => groupOf(id, sites, shape)),
+    groups: Array.from({ length: shape.groups }, (_, at) => groupOf(at, sites, shape)),
     timings: timingsOf(shape.tickMs ?? TICK_MS),
     dns: null,
   };
 }
 
-function targetOf(id: string, shape: ClusterShape): TargetConfig {
+function targetOf(id: string, shape: ClusterShape, ticks: number): TargetConfig {
   const { promotionChecks = false, tickMs = TICK_MS } = shape;
   return {
     id,
     required: id !== OPTIONAL,
     ...(promotionChecks && id === OPTIONAL ? { forPromotion: true } : {}),
     probe: { kind: "tcp", host: "192.0.2.1", port: 80 },
-    intervalMs: TICKS.probe * tickMs,
+    intervalMs: ticks * tickMs,
     timeoutMs: 200,
     fall: 3,
     rise: 2,
@@ -115,17 +121,20 @@ function targetOf(id: string, shape: ClusterShape): TargetConfig {
   };
 }
 
-function groupOf(id: string, sites: readonly SiteId[], shape: ClusterShape): GroupConfig {
-  const { agents = 0 } = shape;
+function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): GroupConfig {
+  const { agents = 0, concurrency } = shape;
+  const id = FIRST_GROUPS[at] ?? `g${at + 1}`;
+  const ticks = at < FIRST_GROUPS.length ? TICKS.probe : TICKS.seldomProbe;
   const hook = { command: ["/bin/true"], timeoutMs: 1000 };
   return {
     id,
     mode: shape.approve ? "approve" : "automatic",
     approveWithinMs: 15_000,
+    ...(concurrency === undefined ? {} : { priority: at % 3 }),
     sites: sites.map((site, i) => ({
       site,
       ...(agents === 0 ? {} : { agents: Array.from({ length: agents }, (_, n) => `${site}-${n + 1}`) }),
-      targets: TARGETS.map((target) => targetOf(target, shape)),
+      targets: TARGETS.map((target) => targetOf(target, shape, ticks)),
       records: [{ name: `${id}.example.test`, type: "A", values: [`192.0.2.${10 + i}`] }],
     })),
     stabilityMs: 1000,
@@ -149,6 +158,7 @@ function groupOf(id: string, sites: readonly SiteId[], shape: ClusterShape): Gro
         key: null,
         ttlSeconds: 30,
         timeoutMs: 1000,
+        ...(concurrency === undefined ? {} : { concurrency }),
       },
     ],
     verify: { servers: [], resolvers: [], timeoutMs: 1000 },

@@ -12,6 +12,7 @@ import type { GroupState } from "../src/core/model/state.js";
 import type { Effect } from "../src/core/witness/contract.js";
 import { watchStability } from "./checks/stability.js";
 import type { Clients } from "./clients.js";
+import { FIRST_GROUPS } from "./document.js";
 import type { FaultPlayer } from "./fault-player.js";
 import type { Hosts } from "./hosts/hosts.js";
 import type { Ending } from "./plan.js";
@@ -115,7 +116,8 @@ function heal(
     demand(world, "S9 UpgradeEnds", UPGRADED_WITHIN_MS, "the log has the version that all can read", () =>
       world.processes.every(({ witness }) => witness !== null && logVersionOf(witness.state) === LOG_VERSION),
     );
-  for (const { id: group } of world.options.config.groups) {
+  const groups = world.options.config.groups.map(({ id }) => id);
+  for (const group of groups.slice(0, FIRST_GROUPS.length)) {
     // It may be at its last attempt, and put the group on hold when that fails.
     demand(
       world,
@@ -173,10 +175,44 @@ function heal(
     for (const host of frozen) host.thaw();
     for (const host of slow) host.tools = "work";
   }
+  if (groups.length > FIRST_GROUPS.length)
+    failTogether({ world, clients }, core, groups.slice(FIRST_GROUPS.length), fails);
   // Who asked something new now could not be told in time.
   isOver = true;
   world.runUntil(told, ALL_TOLD_MS);
   return true;
+}
+
+/** The primaries of all these groups fail in one moment, and each is left. */
+function failTogether(
+  { world, clients }: Pick<Scene, "world" | "clients">,
+  core: readonly Process[],
+  groups: readonly string[],
+  fails: "refused" | "silent",
+): void {
+  const all = (promise: string, withinMs: number, what: string, holds: (group: string) => boolean): void =>
+    demand(world, promise, withinMs, `each of ${groups.length} groups ${what}`, () => groups.every(holds));
+  all(
+    "S6 EveryPlanEnds",
+    SETTLED_WITHIN_MS,
+    "ends its plan",
+    (id) => groupOf(core, id)?.plan?.status !== "running",
+  );
+  for (const group of groups) {
+    const state = groupOf(core, group);
+    const isLeftAlone =
+      state?.mode !== "hold" && state?.failedSites.length === 0 && state.automaticAtMs === undefined;
+    if (!isLeftAlone) clients.ask({ wish: "resume", group, at: core[0]?.id ?? "", patient: true });
+  }
+  all("S6 EveryPlanEnds", SETTLED_WITHIN_MS, "has a settled primary", (id) => isSettled(world, core, id));
+  const failed = new Map(groups.map((id) => [id, siteOf(core, id)]));
+  for (const [id, site] of failed) world.outside.set(`${id}/${site}/web`, fails);
+  // These groups are probed five times less often.
+  const seenWithinMs = (5 * SEEN_WITHIN_MS[fails]) / Math.min(1, ...core.map(({ clock }) => clock.rate));
+  all("S4 FaultIsActedUpon", seenWithinMs + FAILOVER_WITHIN_MS, "leaves its primary", (id) => {
+    return siteOf(core, id) !== failed.get(id) && isSettled(world, core, id);
+  });
+  for (const [id, site] of failed) world.outside.set(`${id}/${site}/web`, "up");
 }
 
 /**

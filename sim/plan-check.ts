@@ -46,7 +46,7 @@ const PLAN: Shape = {
 const CLUSTER: Shape = {
   witnesses: whole(1, 9),
   sites: whole(1, 4),
-  groups: whole(1, 2),
+  groups: whole(1, 1000),
   // Older plans lack what their documents had not.
   fence: optional(isFlag),
   failbackMs: optional((value) => value === null || isTime(value)),
@@ -57,6 +57,8 @@ const CLUSTER: Shape = {
   budget: optional(whole(1, 1000)),
   promotionChecks: optional(isFlag),
   tickMs: optional(whole(1, 1000)),
+  smallParts: optional(isFlag),
+  concurrency: optional(whole(1, 1000)),
 };
 
 const ENDINGS: Readonly<Record<string, Shape>> = {

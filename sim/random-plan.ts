@@ -13,8 +13,31 @@ import type { Ending, Plan } from "./plan.js";
 export function drawPlan(seed: number): Plan {
   const dice = new Dice(seed, "hostile");
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
-  const plan = withAccess(withLackedMeans(withReleases(drawMixedPlan(seed))));
+  const plan = withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed)))));
   return withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan);
+}
+
+/** Of so many seeds one has a document of that many groups; a run costs what it has groups. */
+const LARGE = [
+  { oneOf: 400, groups: [100, 300] },
+  { oneOf: 40, groups: [3, 30] },
+] as const;
+
+/**
+ * Some documents have many groups, and in many small ones happens what otherwise needs those: views travel in parts,
+ * and switches wait for their turn at the name server. The first release knew none of it.
+ */
+function withManyGroups(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "many groups");
+  if (plan.firstRelease === true) return plan;
+  const [least, most] = LARGE.find(({ oneOf }) => dice.chance(1 / oneOf))?.groups ?? [0, 0];
+  const groups = dice.chance(0.5) ? most : dice.between(least, most);
+  if (groups === 0) {
+    const limit = plan.cluster.groups > 1 && dice.chance(0.5) ? { concurrency: 1 } : {};
+    return { ...plan, cluster: { ...plan.cluster, smallParts: dice.chance(0.3), ...limit } };
+  }
+  const concurrency = groups < 100 ? dice.between(2, 8) : 32;
+  return { ...plan, cluster: { ...plan.cluster, groups, concurrency } };
 }
 
 /** In some clusters tokens are granted, and tokens and certificates revoked, by people whose clocks differ. */

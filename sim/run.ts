@@ -10,6 +10,7 @@ import { Audit } from "./checks/audit.js";
 import { watchBounds } from "./checks/bounds.js";
 import { checkBudget } from "./checks/budget.js";
 import { watchClusterTime } from "./checks/cluster-time.js";
+import { watchCost } from "./checks/cost.js";
 import { watchDecisions } from "./checks/decisions.js";
 import { watchDurability } from "./checks/durability.js";
 import { watchElections } from "./checks/elections.js";
@@ -27,6 +28,7 @@ import { watchPlans } from "./checks/plans.js";
 import { watchReads } from "./checks/reads.js";
 import { watchReasons } from "./checks/reasons.js";
 import { watchReleases } from "./checks/releases.js";
+import { watchRouteSlots } from "./checks/route-slots.js";
 import { watchStaleViews } from "./checks/stale-views.js";
 import { watchStates } from "./checks/states.js";
 import { watchUnheardLeaders } from "./checks/unheard-leaders.js";
@@ -116,7 +118,9 @@ function run(plan: Plan, options: RunOptions): SimResult {
 function worldOf({ cluster, seed, loss, delayMs, diskMs, turnMs = 0, firstRelease = false }: Plan): World {
   const limits = cluster.smallLogs ? { limits: { snapshotBytes: 6000, keepEntries: 3 } } : {};
   const release = firstRelease ? FIRST_RELEASE : THIS_RELEASE;
-  return new World({ seed, config: documentOf(cluster), loss, delayMs, diskMs, turnMs, release, ...limits });
+  const parts = cluster.smallParts === true ? { smallView: 1 } : {};
+  const config = documentOf(cluster);
+  return new World({ seed, config, loss, delayMs, diskMs, turnMs, release, ...limits, ...parts });
 }
 
 /** Every checker looks on, from the first event to the last. */
@@ -138,6 +142,8 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   watchStaleViews(world);
   watchAlarms(world, hosts);
   watchBounds(world);
+  watchCost(world);
+  watchRouteSlots(world);
   watchOnePrimary(world, hosts);
   new Orders(world);
   const audit = new Audit(world);

@@ -105,6 +105,8 @@ export interface WorldOptions {
   readonly release?: Release;
   /** When a witness cuts its log; absent: as in production. */
   readonly limits?: WitnessOptions["limits"];
+  /** Up to how many observations a view is sent whole; absent: as in production. */
+  readonly smallView?: number;
 }
 
 const DISK_MS = [0, 5] as const;
@@ -239,7 +241,7 @@ export class World {
       return this.note("refused", process);
     }
     const { restored } = found;
-    const { seed, limits } = this.options;
+    const { seed, limits, smallView } = this.options;
     process.config = config;
     process.incarnation++;
     process.paused = false;
@@ -263,6 +265,7 @@ export class World {
       seed: seed + process.incarnation * 7919,
       incarnation: process.incarnation,
       ...(limits === undefined ? {} : { limits }),
+      ...(smallView === undefined ? {} : { smallView }),
       release: process.release,
     });
     this.note("start", process);

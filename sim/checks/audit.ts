@@ -12,7 +12,7 @@ import type { Process, World } from "../world.js";
 const AUTOMATIC = /^(initial|failover|failback) of /;
 
 /** More records than one entry yields. */
-const SEQS = 1000;
+const SEQS = 100_000;
 
 const NAME = "S7 AuditIsWhole";
 
@@ -41,8 +41,9 @@ export class Audit {
 
   /** To be called at the end. */
   finish(): void {
+    const all = this.all();
     for (const [incarnation, { from, seen }] of this.published) {
-      const missing = this.all().find(({ index, seq }) => {
+      const missing = all.find(({ index, seq }) => {
         const order = index * SEQS + seq;
         return order > from && order < (this.lastOfIncarnation.get(incarnation) ?? 0) && !seen.has(order);
       });
@@ -50,7 +51,7 @@ export class Audit {
         throw new Violation(NAME, `${incarnation} never published ${missing.index}: ${missing.message}`);
     }
     const held = new Set<string>();
-    for (const { group, kind, message, index } of this.all()) {
+    for (const { group, kind, message, index } of all) {
       if (group === null) continue;
       if (kind === "hold") held.add(group);
       if (kind === "resume") held.delete(group);

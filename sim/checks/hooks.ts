@@ -2,6 +2,7 @@
  * The commands of a document are run (S1, S6): nobody is granted a ticket before the old site's fence has ended well,
  * and no plan is done without its drain and its promotion.
  */
+import { findGroup } from "../../src/core/model/config.js";
 import type { Plan, StepName } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
@@ -16,7 +17,7 @@ export function watchHooks(world: World): void {
     },
     onState: ({ witness }) => {
       for (const { id, plan, ticket } of Object.values(witness?.state.groups ?? {})) {
-        const group = world.options.config.groups.find((each) => each.id === id);
+        const group = findGroup(world.options.config, id);
         if (plan === null || group === undefined || plan.epoch <= (judged.get(id) ?? 0)) continue;
         if (ticket.status !== "held" || ticket.epoch !== plan.epoch) continue;
         const has = (step: string): boolean => done.has(`${id} ${plan.epoch} ${step}`);

@@ -3,6 +3,7 @@
 import { ACCESS } from "./catalogue/access.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
+import { MANY_GROUPS } from "./catalogue/many-groups.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
 import { MOVES } from "./catalogue/moves.js";
 import { OUTSIDERS } from "./catalogue/outsiders.js";
@@ -28,5 +29,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...TICKETS,
   ...OUTSIDERS,
   ...UPGRADES,
+  ...MANY_GROUPS,
   ...ACCESS,
 ];

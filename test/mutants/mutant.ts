@@ -38,6 +38,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   T: "Tickets and agents",
   H: "Hostile services, name servers, strangers and clients",
   U: "Upgrades, and members of two releases",
+  G: "Many groups: what an event costs, views in parts, switches that wait for their server",
   R: "Tokens and revoked certificates",
 };
 

@@ -1,44 +1,83 @@
-/**
- * What a large document costs a leader: an input that changes nothing must not make it judge every group again.
- */
+/** Documents with many groups, in virtual time: what travels, what is judged, and who goes first. */
 import assert from "node:assert/strict";
-import { performance } from "node:perf_hooks";
 import { test } from "node:test";
-import { World } from "../../sim/world.js";
-import type { GroupConfig } from "../../src/core/model/config.js";
-import { twoSites } from "./two-sites.js";
+import { watchCost } from "../../sim/checks/cost.js";
+import { watchRouteSlots } from "../../sim/checks/route-slots.js";
+import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
+import { leads, World } from "../../sim/world.js";
+import { allTargets } from "../../src/core/model/config.js";
+import type { GroupState } from "../../src/core/model/state.js";
 
-test("a probe that finds nothing new costs a leader of many groups next to nothing", () => {
-  const config = twoSites();
-  const groups = Array.from({ length: 12 }, (_, i): GroupConfig => {
-    const [group] = config.groups;
-    assert.ok(group);
-    return { ...group, id: `g${i}` };
-  });
-  const w = new World({ seed: 3, config: { ...config, groups }, loss: 0, delayMs: [5, 15] });
-  const settled = (): boolean =>
-    w.processes.every(({ witness }) =>
-      groups.every(({ id }) => witness?.state.groups[id]?.plan?.status === "done"),
+/** A cluster whose groups all rest at site a, under the checkers of cost. */
+function settled(shape: Partial<ClusterShape>) {
+  const config = documentOf({ ...SMALL_CLUSTER, tickMs: 50, ...shape });
+  const world = new World({ seed: 3, config, loss: 0, delayMs: [5, 15] });
+  watchCost(world);
+  watchRouteSlots(world);
+  const groups = (): GroupState[] => Object.values(world.processes.find(leads)?.witness?.state.groups ?? {});
+  const restAt = (site: string, withinMs = 30_000): void => {
+    const isThere = ({ ticket, plan }: GroupState): boolean =>
+      ticket.site === site && plan?.status === "done";
+    for (let ms = 0; groups().length === 0 || !groups().every(isThere); ms += 100) {
+      assert.ok(ms < withinMs, `all groups are at ${site} within ${withinMs} ms`);
+      world.run(100);
+    }
+  };
+  const setSite = (at: string, how: "up" | "refused"): void => {
+    for (const { key, site } of allTargets(config)) if (site === at) world.outside.set(key, how);
+  };
+  restAt("a");
+  world.run(4000);
+  return { world, config, groups, restAt, setSite };
+}
+
+test("forty groups wait for a name server that takes two: the important ones first, each with one attempt", () => {
+  const { groups, restAt, setSite, config } = settled({ groups: 40, concurrency: 2 });
+  setSite("a", "refused");
+  restAt("b");
+  const routes = groups().map(({ plan }) => plan?.steps.find(({ step }) => step === "route"));
+  assert.deepEqual(new Set(groups().map(({ lastEpoch }) => lastEpoch)), new Set([2]));
+  assert.deepEqual(new Set(routes.map((step) => step?.attempt)), new Set([1]));
+  const lastOf = (priority: number): number =>
+    Math.max(
+      ...routes.map((step, at) => (config.groups[at]?.priority === priority ? (step?.begunAtMs ?? 0) : 0)),
     );
-  assert.ok(w.runUntil(settled, 30_000), "every group has a primary");
-  w.run(2000);
-  const costMs = { tick: 0, probed: 0 };
-  const count = { tick: 0, probed: 0 };
-  for (const { witness } of w.processes) {
-    if (witness?.leaderContactAgeMs(1e15) !== 0) continue;
-    const step = witness.step.bind(witness);
-    witness.step = (input) => {
-      const startedAt = performance.now();
-      const effects = step(input);
-      if (input.kind === "tick" || input.kind === "probed") {
-        costMs[input.kind] += performance.now() - startedAt;
-        count[input.kind]++;
-      }
-      return effects;
-    };
-  }
-  w.run(3000);
-  assert.ok(count.probed > 100 && count.tick > 50, JSON.stringify(count));
-  const [tick, probed] = [costMs.tick / count.tick, costMs.probed / count.probed];
-  assert.ok(probed < tick / 3, `a probe costs ${probed.toFixed(3)} ms, a tick ${tick.toFixed(3)} ms`);
+  assert.ok(lastOf(2) < lastOf(1) && lastOf(1) < lastOf(0), `${[2, 1, 0].map(lastOf)}`);
+});
+
+test("a leader that came back with nothing in memory has every view again long before the groups were all repeated", () => {
+  const { world, restAt, setSite } = settled({ groups: 200 });
+  const [restarted, lost] = [world.processes.find((one) => !leads(one)), world.processes.find(leads)];
+  assert.ok(restarted !== undefined && lost !== undefined);
+  world.crash(restarted);
+  world.start(restarted);
+  world.run(500);
+  world.request(lost, { kind: "transfer", to: restarted.id }, () => undefined);
+  assert.ok(world.runUntil(() => leads(restarted), 2000));
+  world.crash(lost);
+  setSite("a", "refused");
+  restAt("b", 6000);
+});
+
+test("after a stall the probes of many targets start over several ticks, and the witness judges again", () => {
+  const { world } = settled({ groups: 60 });
+  const stalled = world.processes.find((one) => !leads(one));
+  assert.ok(stalled !== undefined);
+  const abstaining: boolean[] = [];
+  world.watch({
+    onState: ({ witness }) => void abstaining.push(witness?.state.witnesses[stalled.id]?.abstaining === true),
+  });
+  world.pause(stalled);
+  world.run(1200);
+  world.resume(stalled);
+  world.run(3000);
+  assert.deepEqual([abstaining.includes(true), abstaining.at(-1)], [true, false]);
+});
+
+test("a group that waits for its failback is judged although nothing happens to it", () => {
+  const { restAt, setSite } = settled({ groups: 3, failbackMs: 5000 });
+  setSite("a", "refused");
+  restAt("b");
+  setSite("a", "up");
+  restAt("a", 9000);
 });

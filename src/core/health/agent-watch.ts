@@ -34,6 +34,8 @@ const REPORTS = { opinion: "up", evidence: evidence("ok", "reports") } as const;
 interface Heard {
   readonly atMonoMs: number;
   readonly report: AgentReport;
+  /** The groups of that report. */
+  readonly claims: ReadonlyMap<string, AgentGroupReport>;
 }
 
 interface Served {
@@ -82,7 +84,8 @@ export class AgentWatch {
     const last = this.heard.get(report.agent)?.report;
     // It speaks over several connections, and one may be slower.
     if (last?.incarnation === report.incarnation && report.seq < last.seq) return;
-    this.heard.set(report.agent, { atMonoMs: monoMs, report });
+    const claims = new Map(report.groups.map((claim) => [claim.group, claim]));
+    this.heard.set(report.agent, { atMonoMs: monoMs, report, claims });
     for (const { group, serving } of report.groups)
       this.onServing(placeOf(report.agent, group), serving, monoMs);
   }
@@ -111,15 +114,14 @@ export class AgentWatch {
     }
   }
 
-  private claimOf(agent: string, group: string): AgentGroupReport | undefined {
-    return this.heard.get(agent)?.report.groups.find((one) => one.group === group);
+  /** What the agent last reported of the group. */
+  claimOf(agent: string, group: string): AgentGroupReport | undefined {
+    return this.heard.get(agent)?.claims.get(group);
   }
 
-  /** What agents found at their hosts, by group and agent. */
-  get found(): readonly { readonly group: string; readonly agent: string; readonly text: string }[] {
-    return [...this.heard.values()].flatMap(({ report: { agent, groups } }) =>
-      groups.flatMap(({ group, found: text }) => (text === undefined ? [] : [{ group, agent, text }])),
-    );
+  /** What this witness thinks of one agent of the document, as judged last. */
+  observationOf(target: TargetKey): Observation | undefined {
+    return this.observations[this.watched?.places.get(target) ?? -1];
   }
 
   /** Every agent that was ever heard here, by name. */
@@ -136,6 +138,7 @@ export class AgentWatch {
   /** Judges every agent of the document anew; true when an opinion has changed. */
   judge(config: ClusterConfig, monoMs: number): boolean {
     this.sinceMonoMs ??= monoMs;
+    if (this.watched?.config === config && this.watched.agents.length === 0) return false;
     const terms = leaseTerms(config.timings);
     // The last report that could have brought a lease, and one more that may be lost.
     const patienceMs = grantorWaitMs(terms) + terms.renewEveryMs;
@@ -157,7 +160,7 @@ export class AgentWatch {
 
   /** See `HeardTimes`: an agent that is down began to fail when its next good report was due. */
   timesOf(target: TargetKey): HeardTimes | undefined {
-    const opinion = this.observations[this.watched?.places.get(target) ?? -1]?.opinion;
+    const opinion = this.observationOf(target)?.opinion;
     if (opinion === undefined) return undefined;
     const answeredMs = this.wellMs.get(target) ?? null;
     const dueMs = (answeredMs ?? 0) + (this.watched?.terms.renewEveryMs ?? 0);

@@ -1,24 +1,34 @@
 /**
  * One witness's opinion of every target (`Detector`), and the quorum's verdict on them (`judge…`).
  *
- * The detector says which probes to start, takes in how they ended, and gives the whole view to be sent. A
- * change is to be sent at once (`takeChanged`), the whole view again at a steady pace: a lost message delays
- * and never hides.
+ * The detector says which probes to start, takes in how they ended, and gives the view to be sent: whole, or group by
+ * group. A change is to be sent soon (`takeChanged`), and the view again at a steady pace: a lost message delays and
+ * never hides. The result of a probe costs no more than its own group.
  *
  * Time is an input: monotonic milliseconds. A gap between two inputs longer than `stallMs` means that this process was
  * itself stopped (swap, SIGSTOP, a frozen virtual machine). Then it distrusts itself, not the others: probes under way
  * are forgotten, runs of silence start again, and it abstains until each target has brought a fresh result. (Compare
  * Redis Sentinel's TILT, and the self-awareness of Lifeguard, Dadgar et al. 2018.)
  */
+import { assert } from "../base/assert.js";
 import type { WitnessId } from "../base/ids.js";
 import { nextFraction, randomState } from "../base/random.js";
 import type { AgentHeard } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
-import { allTargets, type ClusterConfig, type ProbeSpec, type TargetKey } from "../model/config.js";
-import type { Look, ProbeResult, UnheardSite, View } from "../model/observation.js";
+import {
+  allTargets,
+  type ClusterConfig,
+  findGroup,
+  type GroupConfig,
+  type ProbeSpec,
+  type TargetKey,
+} from "../model/config.js";
+import { watchedOf } from "../model/lease.js";
+import type { GroupView, Look, ProbeResult, UnheardSite, View, ViewHeader } from "../model/observation.js";
 import { AgentWatch } from "./agent-watch.js";
 import { HostRun } from "./host-run.js";
 import { Neighbours } from "./neighbours.js";
+import { ProbePace } from "./probe-pace.js";
 import { PathLoss } from "./silence.js";
 import { type Path, TargetWatch } from "./target-watch.js";
 import { unheardSites } from "./unheard.js";
@@ -62,7 +72,10 @@ export interface ProbeOrder {
 /** A watched target and when to probe it. */
 interface Schedule {
   readonly watch: TargetWatch;
-  /** The next probe is due; on a grid of `intervalMs` with a random phase. Null before the first tick. */
+  group: GroupConfig;
+  /** The next regular probe: on a grid of `intervalMs` with a random phase. */
+  gridMs: number;
+  /** The next probe is due: the regular one, or one before it. Null before the first tick. */
   dueMs: number | null;
   running: { readonly probe: number; readonly sentMs: number; readonly giveUpMs: number } | null;
 }
@@ -72,20 +85,36 @@ export class Detector {
   readonly #schedules = new Map<TargetKey, Schedule>();
   readonly #paths = new Map<string, Path>();
   readonly #agents = new AgentWatch();
+  readonly #pace: ProbePace;
   #config: ClusterConfig;
+  /** The schedules, and where the next tick begins among them: with those that the last one had to leave out. */
+  #turns: readonly Schedule[] = [];
+  #turn = 0;
+  #groupsWithAgents: readonly GroupConfig[] = [];
   #nowMs: number | null = null;
   #probe = 0;
   #seq = 0;
-  #abstaining = false;
-  /** On so many sites a failover may wait that were not heard when the last view was made. */
-  #awaitedCount = 0;
+  /** The targets that have brought no result since a stall; while there are any, this witness abstains. */
+  readonly #unprobed = new Set<TargetKey>();
+  /** By group: on so many sites a failover may wait that were not heard when its last view was made. */
+  readonly #awaited = new Map<string, number>();
   #changed = false;
+  /** The groups whose view may have changed since `takeTouched`. */
+  #touched = new Set<string>();
   #stallSeen = false;
+  /** How many targets gave no answer to their last probe. */
+  #silentCount = 0;
 
   constructor(options: DetectorOptions) {
     this.#options = options;
     this.#config = options.config;
+    this.#pace = new ProbePace(options.config.timings.tickMs);
     this.#watchAll(options.config);
+  }
+
+  /** The document by which it judges. */
+  get config(): ClusterConfig {
+    return this.#config;
   }
 
   /** True when an opinion has changed since `takeChanged` was called last. */
@@ -93,11 +122,24 @@ export class Detector {
     return this.#changed;
   }
 
-  /** Whether an opinion has changed since the last call; the witness then sends its view at once. */
+  /** Whether an opinion has changed since the last call; the witness then sends its view. */
   takeChanged(): boolean {
     const changed = this.#changed;
     this.#changed = false;
     return changed;
+  }
+
+  /** The view of that group may have changed. */
+  touch(group: string): void {
+    if (findGroup(this.#config, group) !== undefined) this.#touched.add(group);
+  }
+
+  /** Every group whose view may have changed since the last call. Agents report all the time, so theirs always may. */
+  takeTouched(): ReadonlySet<string> {
+    const touched = this.#touched;
+    this.#touched = new Set();
+    for (const { id } of this.#groupsWithAgents) touched.add(id);
+    return touched;
   }
 
   /**
@@ -109,13 +151,21 @@ export class Detector {
     const stalled = this.#stallSeen;
     this.#stallSeen = false;
     const probes: ProbeOrder[] = [];
-    for (const schedule of this.#schedules.values()) {
-      const order = this.#startIfDue(schedule, nowMs);
+    const allowed = this.#pace.onTick(nowMs);
+    const { length } = this.#turns;
+    for (let left = length; left > 0 && probes.length < allowed; left--) {
+      const schedule = this.#turns[this.#turn];
+      this.#turn = (this.#turn + 1) % length;
+      const order = schedule === undefined ? null : this.#startIfDue(schedule, nowMs);
       if (order !== null) probes.push(order);
     }
-    if (this.#agents.judge(this.#config, nowMs)) this.#changed = true;
-    this.#noteHeard();
+    this.#judgeAgents(nowMs);
     return { probes, stalled };
+  }
+
+  #judgeAgents(nowMs: number): void {
+    if (this.#agents.judge(this.#config, nowMs)) this.#changed = true;
+    if (this.#awaited.size > 0) for (const group of this.#groupsWithAgents) this.#noteHeard(group);
   }
 
   /** What this witness hears of agents itself. */
@@ -123,17 +173,16 @@ export class Detector {
     return this.#agents.contacts(nowMs);
   }
 
-  /** What agents found at their hosts before they ran there for the first time. */
-  get agentsFound(): AgentWatch["found"] {
-    return this.#agents.found;
+  /** What the agent found of the group at its host before it ran there for the first time; undefined: nothing. */
+  foundByAgent(agent: string, group: string): string | undefined {
+    return this.#agents.claimOf(agent, group)?.found;
   }
 
   /** An agent spoke to this witness itself, and not by way of another one. */
   onAgentReport(report: AgentReport, nowMs: number): void {
     this.#passTo(nowMs);
     this.#agents.onReport(report, nowMs);
-    if (this.#agents.judge(this.#config, nowMs)) this.#changed = true;
-    this.#noteHeard();
+    this.#judgeAgents(nowMs);
   }
 
   /** The leader's reply to an agent came by this witness. `isMoving`: a plan of that group is under way. */
@@ -155,60 +204,73 @@ export class Detector {
     const schedule = this.#schedules.get(target);
     const running = schedule?.running;
     if (schedule === undefined || running === null || running?.probe !== probe) return stalled;
+    const changed = this.#takeResult(schedule, result, running.sentMs, nowMs);
+    if (changed && schedule.watch.opinion === "down") this.#askUnheard(schedule.group, nowMs);
+    else if (result.kind === "ok") this.#noteHeard(schedule.group);
+    return this.#onFresh(target) || changed;
+  }
+
+  /** True when the opinion changed. */
+  #takeResult(schedule: Schedule, result: ProbeResult, sentMs: number, nowMs: number): boolean {
     schedule.running = null;
-    const changed = schedule.watch.onResult(result, running.sentMs, nowMs);
+    this.#touched.add(schedule.group.id);
+    const { watch } = schedule;
+    const wasSilent = watch.silent;
+    const changed = watch.onResult(result, sentMs, nowMs);
+    this.#silentCount += Number(watch.silent) - Number(wasSilent);
     if (changed) this.#changed = true;
-    if (changed && schedule.watch.opinion === "down") this.#askUnheard(nowMs);
-    else if (result.kind === "ok") this.#noteHeard();
-    return this.#endAbstention() || changed;
+    return changed;
   }
 
-  /** The whole view, to be sent; its number grows with each call. `looks`: what else the witness has found out. */
+  /** The header of the next sending; its number grows with each call. */
+  nextHeader(): ViewHeader {
+    const { witness, incarnation } = this.#options;
+    const abstaining = this.#unprobed.size > 0;
+    return { witness, incarnation, seq: ++this.#seq, abstaining, configVersion: this.#config.version };
+  }
+
+  /** The whole view, to be sent. `looks`: what else the witness has found out. */
   view(looks: readonly Look[] = []): View {
-    this.#seq++;
-    const unheard = this.#unheardSince("any failure");
-    this.#awaitedCount = unheard.length === 0 ? 0 : this.#unheardSince("down").length;
-    const remark = this.#blindnessRemark();
-    return {
-      witness: this.#options.witness,
-      incarnation: this.#options.incarnation,
-      seq: this.#seq,
-      abstaining: this.#abstaining,
-      observations: [
-        ...[...this.#schedules.values()].map(({ watch }) =>
-          this.#abstaining ? watch.abstention() : watch.observation(remark),
-        ),
-        ...this.#agents.observations,
-      ],
-      configVersion: this.#config.version,
-      unheard,
-      looks,
-    };
+    const groups = this.#config.groups.map(({ id }) => this.viewOf(id, []));
+    const observations = groups.flatMap((group) => group.observations);
+    return { ...this.nextHeader(), observations, unheard: groups.flatMap(({ unheard }) => unheard), looks };
   }
 
-  #unheardSince(since: "any failure" | "down"): readonly UnheardSite[] {
-    const isFailing =
-      [...this.#schedules.values()].some(({ watch }) => watch.times.failingSinceMs !== null) ||
-      this.#agents.observations.some(({ opinion }) => opinion === "down");
-    if (!isFailing) return [];
-    return unheardSites(
-      this.#config,
-      (key) => this.#schedules.get(key)?.watch.times ?? this.#agents.timesOf(key),
-      since,
-    );
+  /** The view of one group of the document, to be sent. */
+  viewOf(id: string, looks: readonly Look[]): GroupView {
+    const group = findGroup(this.#config, id);
+    assert(group !== undefined, () => `no group ${id} is watched`);
+    const unheard = this.#unheardSince(group, "any failure");
+    const awaited = unheard.length === 0 ? 0 : this.#unheardSince(group, "down").length;
+    if (awaited > 0) this.#awaited.set(id, awaited);
+    else this.#awaited.delete(id);
+    const observations = watchedOf(group).flatMap(({ key }) => {
+      const watch = this.#schedules.get(key)?.watch;
+      if (watch === undefined) return this.#agents.observationOf(key) ?? [];
+      if (this.#unprobed.size > 0) return watch.abstention();
+      return watch.observation(this.#blindnessRemark());
+    });
+    return { group: id, observations, unheard, looks };
+  }
+
+  #unheardSince(group: GroupConfig, since: "any failure" | "down"): readonly UnheardSite[] {
+    const timesOf = (key: TargetKey) => this.#schedules.get(key)?.watch.times ?? this.#agents.timesOf(key);
+    const isFailing = watchedOf(group).some(({ key }) => timesOf(key)?.failingSinceMs != null);
+    return isFailing ? unheardSites({ groups: [group] }, timesOf, since) : [];
   }
 
   /** A site of which the last view said that it was not heard may have been heard: a failover may wait for that. */
-  #noteHeard(): void {
-    if (this.#awaitedCount > 0 && this.#unheardSince("down").length < this.#awaitedCount)
-      this.#changed = true;
+  #noteHeard(group: GroupConfig): void {
+    const awaited = this.#awaited.get(group.id);
+    if (awaited !== undefined && this.#unheardSince(group, "down").length < awaited) this.#changed = true;
   }
 
-  /** Something is down. What else could serve is asked soon, however seldom it is asked else. */
-  #askUnheard(nowMs: number): void {
-    const places = this.#unheardSince("down").map(({ group, site }) => `${group}/${site}/`);
-    for (const [key, schedule] of this.#schedules) {
-      if (schedule.dueMs === null || !places.some((place) => key.startsWith(place))) continue;
+  /** Something of the group is down. What else could serve is asked soon, however seldom it is asked else. */
+  #askUnheard(group: GroupConfig, nowMs: number): void {
+    const sites = this.#unheardSince(group, "down").map(({ site }) => site);
+    for (const { key, site } of watchedOf(group)) {
+      const schedule = this.#schedules.get(key);
+      if (schedule?.dueMs == null || !sites.includes(site)) continue;
       schedule.dueMs = Math.min(schedule.dueMs, nowMs + this.#phaseOf(schedule, REVIVAL_MS));
     }
   }
@@ -220,14 +282,13 @@ export class Detector {
     this.#watchAll(config);
     this.#agents.judge(config, nowMs);
     this.#changed = true;
-    this.#endAbstention();
   }
 
   #watchAll(config: ClusterConfig): void {
     const old = new Map(this.#schedules);
     this.#schedules.clear();
     const hosts = new Set<string>();
-    for (const { key, target } of allTargets(config)) {
+    for (const { key, group, target } of allTargets(config)) {
       const host = hostOf(target.probe, key);
       hosts.add(host);
       const path = this.#paths.get(host) ?? {
@@ -240,12 +301,31 @@ export class Detector {
       if (kept !== undefined && sameProbe(kept.watch.config.probe, target.probe)) {
         if (kept.watch.config.intervalMs !== target.intervalMs) kept.dueMs = null;
         kept.watch.config = target;
+        kept.group = group;
         this.#schedules.set(key, kept);
       } else {
-        this.#schedules.set(key, { watch: new TargetWatch(key, target, path), dueMs: null, running: null });
+        const watch = new TargetWatch(key, target, path);
+        this.#schedules.set(key, { watch, group, gridMs: 0, dueMs: null, running: null });
       }
     }
     for (const host of [...this.#paths.keys()]) if (!hosts.has(host)) this.#paths.delete(host);
+    this.#turns = [...this.#schedules.values()];
+    this.#turn = 0;
+    this.#silentCount = this.#turns.filter(({ watch }) => watch.silent).length;
+    this.#pace.configure(this.#turns.map(({ watch }) => watch.config.intervalMs));
+    this.#groupsWithAgents = config.groups.filter(({ fence }) => fence.kind === "agent");
+    this.#awaited.clear();
+    if (this.#unprobed.size > 0) this.#awaitFreshResults();
+    this.#touchAll();
+  }
+
+  #awaitFreshResults(): void {
+    this.#unprobed.clear();
+    for (const { watch } of this.#turns) if (!watch.fresh) this.#unprobed.add(watch.key);
+  }
+
+  #touchAll(): void {
+    this.#touched = new Set(this.#config.groups.map(({ id }) => id));
   }
 
   /** Moves the clock. True when the gap was a stall and opinions changed with it. */
@@ -255,7 +335,6 @@ export class Detector {
     if (gapMs <= this.#options.stallMs) return false;
     this.#stallSeen = true;
     this.#agents.restart(nowMs);
-    this.#abstaining = this.#schedules.size > 0;
     for (const schedule of this.#schedules.values()) {
       schedule.running = null;
       schedule.watch.onStall(gapMs);
@@ -264,6 +343,9 @@ export class Detector {
         schedule.dueMs = Math.min(schedule.dueMs, nowMs + this.#phaseOf(schedule, REVIVAL_MS));
     }
     for (const path of this.#paths.values()) path.host.forget();
+    this.#silentCount = 0;
+    this.#awaitFreshResults();
+    this.#touchAll();
     this.#changed = true;
     return true;
   }
@@ -279,37 +361,36 @@ export class Detector {
     if (schedule.dueMs === null) {
       // What is asked once in an hour is asked now too: a witness that was restarted has nothing to say until then.
       schedule.dueMs = nowMs + this.#phaseOf(schedule, Math.min(intervalMs, REVIVAL_MS));
+      schedule.gridMs = nowMs + this.#phaseOf(schedule, intervalMs);
     }
     if (schedule.running !== null && nowMs >= schedule.running.giveUpMs) {
       // The driver owes a result within the timeout; that it brought none is no evidence about the target.
       const { sentMs } = schedule.running;
-      schedule.running = null;
       const text = `the probe gave no result within ${Math.round(nowMs - sentMs)} ms, though its timeout is ${timeoutMs} ms`;
-      if (watch.onResult({ kind: "failed", text }, sentMs, nowMs)) this.#changed = true;
-      this.#endAbstention();
+      this.#takeResult(schedule, { kind: "failed", text }, sentMs, nowMs);
+      this.#onFresh(watch.key);
     }
     if (schedule.running !== null || nowMs < schedule.dueMs) return null;
     // Back on the grid: neither drift from late ticks, nor a volley to make up for what was missed.
-    schedule.dueMs += intervalMs * (Math.floor((nowMs - schedule.dueMs) / intervalMs) + 1);
+    schedule.gridMs += intervalMs * (Math.floor((nowMs - schedule.gridMs) / intervalMs) + 1);
+    schedule.dueMs = schedule.gridMs;
     if (watch.isNew) schedule.dueMs = Math.min(schedule.dueMs, nowMs + Math.max(REVIVAL_MS, timeoutMs));
     this.#probe++;
     schedule.running = { probe: this.#probe, sentMs: nowMs, giveUpMs: nowMs + 2 * timeoutMs + GIVE_UP_MS };
     return { target: watch.key, probe: this.#probe, spec, timeoutMs };
   }
 
-  /** True when abstention ended now. */
-  #endAbstention(): boolean {
-    if (!this.#abstaining) return false;
-    for (const { watch } of this.#schedules.values()) if (!watch.fresh) return false;
-    this.#abstaining = false;
+  /** The target has brought a result. True when abstention ended with that. */
+  #onFresh(target: TargetKey): boolean {
+    if (!this.#unprobed.delete(target) || this.#unprobed.size > 0) return false;
     this.#changed = true;
+    this.#touchAll();
     return true;
   }
 
   /** All hosts silent at once is more likely this witness's own network; the quorum decides, but people should know. */
   #blindnessRemark(): string {
-    if (this.#paths.size < 2) return "";
-    for (const { watch } of this.#schedules.values()) if (!watch.silent) return "";
+    if (this.#paths.size < 2 || this.#silentCount < this.#turns.length) return "";
     return "; no target answers this witness, so its own network may be the cause";
   }
 }

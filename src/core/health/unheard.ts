@@ -32,7 +32,7 @@ type TimesOf = (key: TargetKey) => HeardTimes | undefined;
  * it may be on its way down, but every line loses one now and then.
  */
 export function unheardSites(
-  { groups }: ClusterConfig,
+  { groups }: Pick<ClusterConfig, "groups">,
   timesOf: TimesOf,
   from: "any failure" | "down",
 ): readonly UnheardSite[] {

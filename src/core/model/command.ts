@@ -143,3 +143,24 @@ export interface Envelope {
   readonly session?: SessionKey;
   readonly command: Command;
 }
+
+const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly group: string }>["kind"]>([
+  "decide",
+  "propose",
+  "withdraw",
+  "reject",
+  "abort",
+  "lease",
+  "grant",
+  "close",
+  "hold",
+  "resume",
+  "note",
+]);
+
+/** The one group that the command reads and changes; null: it is about no single group. */
+export function groupOfCommand(command: Command): string | null {
+  if (command.kind === "begin" || command.kind === "finish") return command.key.group;
+  // By its kind: a command from the log may have fields that its kind does not know.
+  return NAMES_GROUP.has(command.kind) && "group" in command ? command.group : null;
+}

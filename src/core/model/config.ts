@@ -7,6 +7,7 @@
  * the secret, so this document may stand in the replicated log and in any answer.
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
+import { memoize } from "../base/memoize.js";
 import type { TlsConfig } from "./access.js";
 import type { RouteConfig } from "./route.js";
 import type { RetryConfig, StepsConfig } from "./step.js";
@@ -264,9 +265,18 @@ export function targetKey(group: string, site: SiteId, target: string): TargetKe
   return `${group}/${site}/${target}`;
 }
 
+/** The group that a target belongs to. */
+export function groupOfTarget(key: TargetKey): string {
+  return key.slice(0, key.indexOf("/"));
+}
+
+const groupsById = memoize(
+  (groups: readonly GroupConfig[]) => new Map(groups.toReversed().map((group) => [group.id, group])),
+);
+
 /** The group of that name, or undefined. */
 export function findGroup(config: ClusterConfig, group: string): GroupConfig | undefined {
-  return config.groups.find((candidate) => candidate.id === group);
+  return groupsById(config.groups).get(group);
 }
 
 /** How many witnesses are a majority of all configured ones. */

@@ -6,6 +6,7 @@
  * docs/protocol.md has the proof.
  */
 import type { SiteId } from "../base/ids.js";
+import { memoize } from "../base/memoize.js";
 import { type ClusterConfig, type GroupConfig, type TargetKey, type Timings, targetKey } from "./config.js";
 import type { StepName, Ticket, TicketLease } from "./state.js";
 
@@ -148,18 +149,27 @@ export function agentTarget(agent: string): string {
   return `agent ${agent}`;
 }
 
-/** Everything that witnesses have an opinion of, in the order of the document: targets, then agents. */
-export function allWatched(
-  config: ClusterConfig,
-): { readonly key: TargetKey; readonly group: GroupConfig; readonly site: SiteId; readonly name: string }[] {
-  return config.groups.flatMap((group) =>
-    group.sites.flatMap(({ site, targets }) =>
-      [...targets.map(({ id }) => id), ...agentsAt(group, site).map(agentTarget)].map((name) => ({
-        key: targetKey(group.id, site, name),
-        group,
-        site,
-        name,
-      })),
-    ),
-  );
+/** A target or an agent: something that witnesses have an opinion of. */
+export interface Watched {
+  readonly key: TargetKey;
+  readonly group: GroupConfig;
+  readonly site: SiteId;
+  readonly name: string;
 }
+
+/** All of one group, site by site: targets, then agents. */
+export const watchedOf = memoize((group: GroupConfig): readonly Watched[] =>
+  group.sites.flatMap(({ site, targets }) =>
+    [...targets.map(({ id }) => id), ...agentsAt(group, site).map(agentTarget)].map((name) => ({
+      key: targetKey(group.id, site, name),
+      group,
+      site,
+      name,
+    })),
+  ),
+);
+
+/** All of every group, in the order of the document. */
+export const allWatched = memoize((config: ClusterConfig): readonly Watched[] =>
+  config.groups.flatMap((group) => watchedOf(group)),
+);

@@ -49,8 +49,8 @@ export interface Observation {
   readonly evidence: Evidence;
 }
 
-/** A whole view as sent to the leader, again and again; a lost one delays and never hides. */
-export interface View {
+/** Whose view it is, and of which moment. */
+export interface ViewHeader {
   readonly witness: WitnessId;
   /** Which run of the witness process this is, a random number; `seq` starts again with each. */
   readonly incarnation: number;
@@ -58,12 +58,43 @@ export interface View {
   readonly seq: number;
   /** True while the witness distrusts itself after a stall: all its opinions count as unknown. */
   readonly abstaining: boolean;
-  readonly observations: readonly Observation[];
   /** Version of the document by which it judges; absent from releases that did not say. */
   readonly configVersion?: number;
+}
+
+/** What a witness sees, of one group or of all. */
+export interface ViewContent {
+  readonly observations: readonly Observation[];
   readonly unheard: readonly UnheardSite[];
   /** Of groups that have never had a primary. */
   readonly looks: readonly Look[];
+}
+
+/** A whole view as sent to the leader, again and again; a lost one delays and never hides. */
+export interface View extends ViewHeader, ViewContent {}
+
+/** What a witness sees of one group. */
+export interface GroupView extends ViewContent {
+  readonly group: string;
+}
+
+/** Some groups of a view that is too large to be sent whole each time (witness/view-parts.ts). */
+export interface ViewPart extends ViewHeader {
+  /** The sending with which the numbers below began: what came before it does not belong to this view. */
+  readonly firstSeq: number;
+  /** The sum of `changedSeq` of all groups of the view, also of those that are not in this part. */
+  readonly checksum: number;
+  readonly groups: readonly NumberedGroupView[];
+}
+
+export interface NumberedGroupView extends GroupView {
+  /** The sending in which the group last changed. */
+  readonly changedSeq: number;
+}
+
+/** A part was lost: that incarnation of the witness is asked for the groups that changed after the sending `afterSeq`. */
+export interface ViewRequest extends Pick<ViewHeader, "witness" | "incarnation"> {
+  readonly afterSeq: number;
 }
 
 /** What a witness found when it looked which site serves a group, before Pointsman gives the ticket to any. */

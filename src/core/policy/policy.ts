@@ -102,6 +102,16 @@ export function decide(input: PolicyInput): Decision {
   }
 }
 
+/** Whether `decide` gives the same until the group or a verdict changes: neither time nor the views have a say. */
+export function isAtRest(input: PolicyInput): boolean {
+  const { group, state } = input;
+  const { status, site } = state.ticket;
+  if (status !== "held" || site === null || state.plan?.status !== "done" || state.proposal !== null)
+    return false;
+  const isUp = (one: SiteId): boolean => verdictOn(input, one).verdict === "up";
+  return isUp(site) && (group.failback.kind === "manual" || !betterSites(input, site).some(isUp));
+}
+
 /** What status shows: why the group moves or stays at this moment. */
 export function standing(input: PolicyInput): PolicyStatus {
   const decision = decide(input);

@@ -5,7 +5,14 @@
  *
  * Log version 1 knew no new checks: what its documents had counts as passed.
  */
-import { allTargets, type ClusterConfig, majority, type TargetKey } from "../model/config.js";
+import {
+  allTargets,
+  type ClusterConfig,
+  findGroup,
+  majority,
+  type TargetKey,
+  targetKey,
+} from "../model/config.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import type { AuditEvent } from "./change.js";
@@ -32,7 +39,8 @@ export function newChecksUnder(
   old: GroupState | undefined,
   changed: ReadonlySet<TargetKey>,
 ): Pick<GroupState, "newChecks"> {
-  const keys = allTargets(config).flatMap(({ key, group: { id } }) => (id === group ? [key] : []));
+  const sites = findGroup(config, group)?.sites ?? [];
+  const keys = sites.flatMap(({ site, targets }) => targets.map(({ id }) => targetKey(group, site, id)));
   const newChecks = keys.filter((key) => changed.has(key) || old?.newChecks?.includes(key) === true);
   return newChecks.length === 0 ? {} : { newChecks };
 }
@@ -45,9 +53,10 @@ export function withoutPassed(state: State): {
   const { config } = state;
   const events: AuditEvent[] = [];
   const groups: Record<string, GroupState> = {};
-  for (const [id, group] of Object.entries(state.groups)) {
-    const passed = group.newChecks?.filter((key) => config !== null && isPassed(state, config, key)) ?? [];
-    groups[id] = group;
+  for (const group of Object.values(state.groups)) {
+    if (group.newChecks === undefined) continue;
+    const { id } = group;
+    const passed = group.newChecks.filter((key) => config !== null && isPassed(state, config, key));
     if (passed.length === 0) continue;
     const { newChecks = [], ...rest } = group;
     const left = newChecks.filter((key) => !passed.includes(key));
@@ -62,7 +71,10 @@ export function withoutPassed(state: State): {
         detail: [],
       });
   }
-  return { state: events.length === 0 ? state : { ...state, groups }, events };
+  return {
+    state: events.length === 0 ? state : { ...state, groups: { ...state.groups, ...groups } },
+    events,
+  };
 }
 
 function isPassed({ witnesses }: State, config: ClusterConfig, key: TargetKey): boolean {

@@ -4,15 +4,20 @@
  * It reads the replicated state and proposes the next command; no step runs before its `begin` is committed and
  * applied. It keeps only what no successor needs: which steps it runs itself, and outcomes that are not in the log yet.
  * If it dies, the next leader finds the step begun and begins it again.
+ *
+ * An event costs the groups that it concerns: whatever can change the judgement of a group has to touch it
+ * (due-groups.ts).
  */
 import { assert } from "../base/assert.js";
 import { type Epoch, epoch, type Term, type WitnessId } from "../base/ids.js";
+import { memoize } from "../base/memoize.js";
 import { judgeGroup } from "../health/health.js";
-import type { Command } from "../model/command.js";
-import type { ClusterConfig, GroupConfig, TargetKey } from "../model/config.js";
+import { type Command, groupOfCommand, isMemberCommand } from "../model/command.js";
+import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "../model/config.js";
+import { currentStep } from "../model/group.js";
 import { allWatched, isUngated } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
-import type { GroupState, Plan, State, StepKey, StepOutcome, StepRecord } from "../model/state.js";
+import type { GroupState, Plan, StepKey, StepOutcome, StepRecord } from "../model/state.js";
 import { turnsOf } from "../model/turns.js";
 import {
   judgeOutcome,
@@ -22,13 +27,15 @@ import {
   planSteps,
   rollbackSteps,
 } from "../plan/plan.js";
-import { decide, type PolicyInput } from "../policy/policy.js";
+import { decide, isAtRest, type PolicyInput } from "../policy/policy.js";
 import { configureRefusal } from "../state-machine/apply-config.js";
 import type { Founder } from "./bootstrap.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
+import { DueGroups } from "./due-groups.js";
+import { byPriority, RouteSlots } from "./route-slots.js";
 import type { Tickets } from "./tickets.js";
 import type { Upgrade } from "./upgrade.js";
-import type { Views } from "./views.js";
+import type { CurrentRecords, Views } from "./views.js";
 import type { Moment, WitnessContext } from "./witness-context.js";
 
 type Context = Pick<
@@ -56,6 +63,8 @@ function keyText(key: StepKey): string {
   return `${key.group}:${key.epoch}:${key.step}:${key.attempt}`;
 }
 
+const targetsOf = memoize((config: ClusterConfig) => new Set(allWatched(config).map(({ key }) => key)));
+
 export class Conductor {
   private readonly context: Context;
   private readonly parts: Parts;
@@ -69,12 +78,18 @@ export class Conductor {
   private readonly running = new Map<string, StepKey>();
   /** Of those that run, the ones that were cancelled. */
   private readonly stopping = new Set<string>();
-  private known: { readonly config: ClusterConfig; readonly targets: ReadonlySet<TargetKey> } | null = null;
-  private judged: {
-    readonly config: ClusterConfig;
-    readonly witnesses: State["witnesses"];
-    readonly verdicts: Map<string, { readonly of: GroupState; readonly verdicts: readonly SiteVerdict[] }>;
-  } | null = null;
+  private readonly due = new DueGroups();
+  private slots = new RouteSlots();
+  /** The groups whose steps have ended since outcomes were last taken up. */
+  private ended: string[] = [];
+  /** By group; dropped when the group is touched, so one that only waits is not judged from the records again. */
+  private readonly verdicts = new Map<
+    string,
+    { readonly verdicts: readonly SiteVerdict[]; readonly isComplete: boolean }
+  >();
+  /** What all groups were last judged by; when any of it changes, all are judged again. */
+  private judgedBy: { readonly config: ClusterConfig; readonly witnesses: string } | null = null;
+  private conductedAtMonoMs: number | null = null;
   /** Why this witness's own configuration was refused, as last reported. */
   private refusal: string | null = null;
 
@@ -86,6 +101,7 @@ export class Conductor {
   /** This witness became leader, or was confirmed as leader after it had stood still: views count from now on. */
   begin(): void {
     this.leadingSince = this.context.moment;
+    this.judgedBy = null;
   }
 
   /** This witness leads no longer: what it runs is cancelled, and its outcomes do not count any more. */
@@ -96,6 +112,32 @@ export class Conductor {
     this.stopping.clear();
     this.mine.clear();
     this.outcomes.clear();
+    this.due.clear();
+    this.verdicts.clear();
+    this.slots = new RouteSlots();
+    this.ended = [];
+  }
+
+  /** The state of the group has changed, or what a witness sees of it. */
+  touch(group: string): void {
+    if (this.leadingSince === null) return;
+    this.verdicts.delete(group);
+    this.due.touch(group);
+  }
+
+  /** An agent has reported, which a step may wait for. */
+  onAgentReport(): void {
+    this.due.touchWaiting();
+  }
+
+  /** A command was applied, whether it changed something or not. */
+  onApplied(command: Command): void {
+    if (this.leadingSince === null) return;
+    const group = groupOfCommand(command);
+    if (group !== null) this.touch(group);
+    else if (command.kind === "observe")
+      for (const { target } of command.observations) this.touch(groupOfTarget(target));
+    else if (command.kind === "configure" || isMemberCommand(command)) this.judgedBy = null;
   }
 
   /** A `begin` was applied; if this leader wrote it in this leadership, the step is its own to run. */
@@ -110,46 +152,71 @@ export class Conductor {
     const text = keyText(key);
     this.running.delete(text);
     this.stopping.delete(text);
-    if (this.mine.get(key.group) === text) this.outcomes.set(key.group, outcome);
+    if (this.mine.get(key.group) !== text) return;
+    this.outcomes.set(key.group, outcome);
+    this.ended.push(key.group);
   }
 
-  /** The witnesses' records without what this leader cannot know to be true now. */
-  currentRecords(): ReturnType<Views["currentRecords"]> {
+  /** The witnesses' records without what this leader cannot know to be true now. `of`: see `Views.currentRecords`. */
+  currentRecords(of?: GroupConfig | null): CurrentRecords {
     const sinceMonoMs = this.leadingSince?.monoMs ?? Number.POSITIVE_INFINITY;
     const { state, moment } = this.context;
-    return this.parts.views.currentRecords(state.witnesses, sinceMonoMs, moment.monoMs);
+    return this.parts.views.currentRecords(state.witnesses, sinceMonoMs, moment.monoMs, of);
   }
 
-  /** The targets of the replicated configuration. */
-  private targetsOf(config: ClusterConfig): ReadonlySet<TargetKey> {
-    if (this.known?.config !== config) {
-      this.known = { config, targets: new Set(allWatched(config).map(({ key }) => key)) };
-    }
-    return this.known.targets;
-  }
-
-  /** Does all that is due now. */
-  conduct(): void {
+  /** Does all that is due now; returns the groups that it has judged. */
+  conduct(): readonly GroupConfig[] {
     const since = this.leadingSince;
-    if (since === null) return;
-    const { state, moment } = this.context;
-    const { config } = state;
+    if (since === null) return [];
+    const { config } = this.context.state;
     this.configure();
     // A decision made now would follow the newer configuration in the log, and rest on the old one.
-    if (config === null || this.context.isProposed("configure")) return;
+    if (config === null || this.context.isProposed("configure")) return [];
+    this.touchDue(config);
     this.observe(config, since.monoMs);
-    const { witnesses, isComplete } = this.currentRecords();
-    const heard = this.parts.views.newest(moment.monoMs);
-    for (const group of config.groups) {
-      const current = state.groups[group.id];
-      if (current === undefined || this.context.isProposed(`group ${group.id}`)) continue;
-      if (this.lease(group, current)) continue;
-      const verdicts = this.verdictsOf(config, group, witnesses, current);
-      const input = { config, group, state: current, verdicts, nowMs: moment.nowMs, heard };
-      if (current.plan?.status === "running")
-        this.drive({ ...input, isComplete }, current.plan, moment.monoMs - since.monoMs);
-      else this.decide(input, isComplete);
+    const groups = this.due.take().flatMap((id) => findGroup(config, id) ?? []);
+    for (const group of groups.sort(byPriority)) this.judge(config, group, since);
+    for (const group of this.slots.admit(config)) this.judge(config, group, since);
+    return groups;
+  }
+
+  /** Touches the groups that are due for another reason than an event of their own. */
+  private touchDue(config: ClusterConfig): void {
+    const { monoMs } = this.context.moment;
+    const isTick = monoMs !== this.conductedAtMonoMs;
+    this.conductedAtMonoMs = monoMs;
+    if (isTick) this.due.touchWaiting();
+    // Each entry of the log costs a write at every witness, so of many steps the outcomes are taken up together.
+    if (isTick || this.ended.length >= this.running.size)
+      for (const group of this.ended.splice(0)) this.due.touch(group);
+    const witnesses = conditionOf(this.currentRecords(null));
+    if (this.judgedBy?.config === config && this.judgedBy.witnesses === witnesses) return;
+    if (this.judgedBy?.config !== config) {
+      this.parts.views.compareAll();
+      this.slots.forgetWaiting();
+      for (const group of this.mine.keys())
+        if (findGroup(config, group) === undefined) this.slots.release(group);
     }
+    this.judgedBy = { config, witnesses };
+    for (const { id } of config.groups) this.touch(id);
+  }
+
+  /** Does what the group needs next, and notes whether that may change with time. */
+  private judge(config: ClusterConfig, group: GroupConfig, since: Moment): void {
+    const { state, moment } = this.context;
+    const current = state.groups[group.id];
+    this.due.setWaiting(group.id, current !== undefined);
+    if (current === undefined || this.context.isProposed(`group ${group.id}`)) return;
+    if (this.lease(group, current)) return;
+    const { verdicts, isComplete } = this.verdictsOf(config, group, current);
+    const heard = this.parts.views.newest(moment.monoMs, group.id);
+    const input = { config, group, state: current, verdicts, nowMs: moment.nowMs, heard };
+    if (current.plan?.status === "running")
+      return this.drive({ ...input, isComplete }, current.plan, moment.monoMs - since.monoMs);
+    this.slots.release(group.id);
+    const isDone = this.decide(input, isComplete);
+    if (isDone && isAtRest(input) && current.ticket.ungated === undefined)
+      this.due.setWaiting(group.id, false);
   }
 
   /** Proposes what differs between the views of the witnesses and their records. */
@@ -161,7 +228,7 @@ export class Conductor {
       sinceMonoMs,
       viewTimeoutMs,
       configVersion: config.version,
-      targets: this.targetsOf(config),
+      targets: targetsOf(config),
     };
     for (const { id } of config.witnesses) {
       const key = `observe ${id}`;
@@ -181,20 +248,14 @@ export class Conductor {
     return true;
   }
 
-  /** The result of `judgeGroup`; judged again only when what it looks at has changed, which is seldom. */
-  private verdictsOf(
-    config: ClusterConfig,
-    group: GroupConfig,
-    witnesses: State["witnesses"],
-    current: GroupState,
-  ): readonly SiteVerdict[] {
-    if (this.judged?.config !== config || !sameRecords(this.judged.witnesses, witnesses))
-      this.judged = { config, witnesses, verdicts: new Map() };
-    const known = this.judged.verdicts.get(group.id);
-    if (known?.of === current) return known.verdicts;
-    const verdicts = judgeGroup(config, group, witnesses, current);
-    this.judged.verdicts.set(group.id, { of: current, verdicts });
-    return verdicts;
+  private verdictsOf(config: ClusterConfig, group: GroupConfig, current: GroupState) {
+    let judged = this.verdicts.get(group.id);
+    if (judged === undefined) {
+      const { witnesses, isComplete } = this.currentRecords(group);
+      judged = { verdicts: judgeGroup(config, group, witnesses, current), isComplete };
+      this.verdicts.set(group.id, judged);
+    }
+    return judged;
   }
 
   /**
@@ -246,9 +307,9 @@ export class Conductor {
 
   /**
    * Decides on a group without a running plan. `isComplete`: every witness that is not stale was heard in
-   * this leadership.
+   * this leadership. Returns true when there is nothing to write.
    */
-  private decide(input: PolicyInput, isComplete: boolean): void {
+  private decide(input: PolicyInput, isComplete: boolean): boolean {
     const { group, state: current } = input;
     const propose = (command: Command): void => void this.context.propose(`group ${group.id}`, command);
     const decision = decide(input);
@@ -271,10 +332,10 @@ export class Conductor {
         evidence,
         by: "policy",
       });
-      return;
+      return false;
     }
     // A leader that has not heard everybody yet would report a problem where only its own knowledge is missing.
-    if (!isComplete) return;
+    if (!isComplete) return true;
     if (decision.kind === "propose") {
       const { plan, from, to, reason, evidence } = decision;
       propose({
@@ -287,18 +348,19 @@ export class Conductor {
         reason,
         evidence,
       });
-      return;
+      return false;
     }
     if (decision.kind === "withdraw") {
       const { proposal, reason } = decision;
       propose({ kind: "withdraw", group: group.id, proposal: proposal.index, reason });
-      return;
+      return false;
     }
     const { standing } = decision;
     const noted = standing.noteworthy ? standing.code : null;
-    if (noted === current.notedCode) return;
+    if (noted === current.notedCode) return true;
     const { message, evidence } = standing;
     propose({ kind: "note", group: group.id, code: noted, message, evidence });
+    return false;
   }
 
   /** Does what the running plan needs next. `leadingMs`: how long this leader has led. */
@@ -308,6 +370,7 @@ export class Conductor {
     const agents = this.parts.tickets.judge(group, input.state, plan);
     const turns = turnsOf(this.context.state, config, plan);
     const ended = this.outcomeOf(plan);
+    if (ended !== null || currentStep(plan)?.step !== "route") this.slots.release(group.id);
     // A look that found nothing leaves the precheck to what the witnesses see.
     const hasLooked = ended?.key.step === "precheck" && ended.outcome.kind === "done";
     if (ended !== null && !hasLooked) {
@@ -330,8 +393,12 @@ export class Conductor {
       // By the own monotonic clock: cluster time leaps when a new leader learns the stamps of its predecessor.
       leaderSinceMs: input.nowMs - leadingMs,
     });
+    if (action.kind !== "begin" && action.kind !== "run" && action.kind !== "stop")
+      this.slots.release(group.id);
     switch (action.kind) {
       case "begin":
+        if (action.key.step === "route" && !this.slots.acquire(group))
+          return this.due.setWaiting(group.id, false);
         return propose({ kind: "begin", key: action.key, leader: this.context.self });
       case "run":
         return this.run(action.key, action.deadlineMs, plan, input);
@@ -404,10 +471,12 @@ function beginRefusal(founders: readonly Founder[], { witnesses }: ClusterConfig
   return `the cluster began with the witnesses ${names}, in this order: name these, then add or remove others by \`pointsman members\``;
 }
 
-/** True when both hold the very same records; they are replaced, never changed. */
-function sameRecords(a: State["witnesses"], b: State["witnesses"]): boolean {
-  const ids = Object.keys(a);
-  return ids.length === Object.keys(b).length && ids.every((id) => a[id] === b[id]);
+/** All that the verdicts of every group depend on, as text: whose opinions count, and since when. */
+function conditionOf({ witnesses, isComplete }: CurrentRecords): string {
+  let text = `${isComplete}`;
+  for (const { witness, stale, abstaining, sinceMs } of Object.values(witnesses))
+    text += ` ${witness} ${stale} ${abstaining} ${sinceMs}`;
+  return text;
 }
 
 /** The epoch after `last`. */

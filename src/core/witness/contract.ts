@@ -9,7 +9,7 @@ import type { LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import type { AdminRequest, AdminResponse, ExerciseRequest, WriteRequest } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { GroupConfig, ProbeSpec, TargetKey } from "../model/config.js";
-import type { Look, ProbeResult, View } from "../model/observation.js";
+import type { Look, ProbeResult, View, ViewPart, ViewRequest } from "../model/observation.js";
 import type { AuditRecord, Plan, Routed, State, StepKey, StepOutcome } from "../model/state.js";
 import type { Entry, HardState, Message, Snapshot } from "../raft/types.js";
 import type { BootstrapMessage } from "./bootstrap.js";
@@ -46,6 +46,8 @@ export interface PeerAddress {
 export type PeerMessage =
   | { readonly kind: "raft"; readonly message: Message }
   | { readonly kind: "view"; readonly view: View }
+  | { readonly kind: "view_part"; readonly part: ViewPart }
+  | { readonly kind: "view_request"; readonly request: ViewRequest }
   /** Before the cluster has begun, and to whoever does not know that it has. */
   | BootstrapMessage
   /**

@@ -4,7 +4,7 @@
  * the line; the leader hears of it with their views.
  */
 import type { Detector } from "../health/health.js";
-import { findGroup } from "../model/config.js";
+import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
 import { agentsAt } from "../model/lease.js";
 import type { Look, ServingSign } from "../model/observation.js";
 import type { WitnessContext } from "./witness-context.js";
@@ -14,43 +14,52 @@ const AGAIN_MS = 5000;
 
 export class FirstLook {
   private readonly context: Pick<WitnessContext, "state" | "monoMs" | "emit">;
-  private readonly detector: Pick<Detector, "agentsFound">;
+  private readonly detector: Pick<Detector, "foundByAgent" | "touch">;
   private readonly askedMs = new Map<string, number>();
-  private found: readonly Look[] = [];
+  private readonly found = new Map<string, Look>();
+  /** The groups of that document that had never had a primary at the last tick. */
+  private open: { readonly config: ClusterConfig; groups: readonly GroupConfig[] } | null = null;
 
-  constructor(context: FirstLook["context"], detector: Pick<Detector, "agentsFound">) {
+  constructor(context: FirstLook["context"], detector: FirstLook["detector"]) {
     this.context = context;
     this.detector = detector;
   }
 
   onTick(): void {
     const { state, monoMs } = this.context;
-    for (const group of state.config?.groups ?? []) {
-      if (!this.isOpen(group.id) || monoMs - (this.askedMs.get(group.id) ?? -AGAIN_MS) < AGAIN_MS) continue;
+    const { config } = state;
+    if (config === null) return;
+    if (this.open?.config !== config) this.open = { config, groups: config.groups };
+    this.open.groups = this.open.groups.filter(({ id }) => this.isOpen(id));
+    for (const group of this.open.groups) {
+      if (monoMs - (this.askedMs.get(group.id) ?? -AGAIN_MS) < AGAIN_MS) continue;
       this.askedMs.set(group.id, monoMs);
       this.context.emit({ kind: "look", group });
     }
   }
 
   onLooked(look: Look): void {
-    this.found = [...this.found.filter(({ group }) => group !== look.group), look];
+    this.found.set(look.group, look);
+    this.detector.touch(look.group);
   }
 
-  /** What was found last for each group that has never had a primary. */
-  get looks(): readonly Look[] {
-    if (this.found.length === 0) return this.found;
-    const open = this.found.filter(({ group }) => this.isOpen(group));
-    return open.map((look) => ({ ...look, signs: [...look.signs, ...this.atHosts(look.group)] }));
+  /** What was found last, if the group has never had a primary: one look, or none. */
+  looksAt(group: string): readonly Look[] {
+    const look = this.found.get(group);
+    if (look === undefined || !this.isOpen(group)) return [];
+    return [{ ...look, signs: [...look.signs, ...this.atHosts(group)] }];
   }
 
   private atHosts(id: string): readonly ServingSign[] {
     const { config } = this.context.state;
     const group = config === null ? undefined : findGroup(config, id);
-    return this.detector.agentsFound.flatMap(({ group: of, agent, text }) => {
-      const at =
-        of === id ? group?.sites.find(({ site }) => agentsAt(group, site).includes(agent)) : undefined;
-      return at === undefined ? [] : [{ site: at.site, text: `the host of agent ${agent} ${text}` }];
-    });
+    if (group === undefined) return [];
+    return group.sites.flatMap(({ site }) =>
+      agentsAt(group, site).flatMap((agent) => {
+        const text = this.detector.foundByAgent(agent, id);
+        return text === undefined ? [] : [{ site, text: `the host of agent ${agent} ${text}` }];
+      }),
+    );
   }
 
   private isOpen(group: string): boolean {

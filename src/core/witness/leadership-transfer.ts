@@ -6,10 +6,12 @@
  * All but the first two are attempts: a transfer that fails costs nothing, and the leader goes on.
  */
 import { type LogIndex, logIndex, NO_NODE, type NodeId, type WitnessId } from "../base/ids.js";
+import { memoize } from "../base/memoize.js";
 import { refuse } from "../model/admin.js";
 import type { Command } from "../model/command.js";
+import type { GroupConfig } from "../model/config.js";
 import { memberByNode } from "../model/members.js";
-import type { StepRecord } from "../model/state.js";
+import type { State, StepRecord } from "../model/state.js";
 import { isUnreadable, lacksMeans } from "../model/step.js";
 import { TRIES_OF_ONE, whoTried } from "../model/turns.js";
 import type { ProgressStatus } from "../raft/types.js";
@@ -32,6 +34,14 @@ export function isForAnother({ status, attempt, outcome }: StepRecord): boolean 
   if (outcome === null || (status !== "failed" && status !== "unknown")) return false;
   return lacksMeans(outcome) || attempt % TRIES_OF_ONE === 0;
 }
+
+/** The groups whose plan runs, and has not failed at its present step. */
+const goingWell = memoize((groups: State["groups"]) =>
+  Object.values(groups).flatMap(({ id, plan }) => {
+    const record = plan?.status === "running" ? plan.steps[plan.cursor] : undefined;
+    return record?.status === "begun" || record?.status === "pending" ? [id] : [];
+  }),
+);
 
 /** A transfer that a person asked for. */
 interface RequestedTransfer {
@@ -166,10 +176,10 @@ export class LeadershipTransfer {
     return true;
   }
 
-  /** Lets another witness lead, if that is better. */
-  update(): void {
+  /** Lets another witness lead, if that is better. `judged`: the groups that the conductor has just looked at. */
+  update(judged: readonly Pick<GroupConfig, "id">[]): void {
     this.yieldToPreferred();
-    this.yieldAfterFailures();
+    this.yieldAfterFailures(judged);
   }
 
   private yieldToPreferred(): void {
@@ -179,11 +189,11 @@ export class LeadershipTransfer {
       return;
     const { preferred } = this;
     if (preferred.length === 0 || preferred.includes(self)) return;
-    if (Object.values(state.groups).some(({ plan }) => plan?.status === "running")) return;
     const { lastIndex, leadTransferee } = raft.status();
     // During a transfer nothing can be proposed: only when nobody wants to.
     if (lastIndex !== this.idleSince.index) this.idleSince = { index: lastIndex, monoMs };
     if (leadTransferee !== NO_NODE || monoMs - this.idleSince.monoMs < IDLE_MS) return;
+    if (Object.values(state.groups).some(({ plan }) => plan?.status === "running")) return;
     const successor = this.candidates().find(({ id, match }) => {
       const witness = raft.witnessOf(id);
       return match === lastIndex && witness !== null && preferred.includes(witness) && this.isSteady(witness);
@@ -199,9 +209,10 @@ export class LeadershipTransfer {
    * reach the name server. Another witness goes on with the plan; one transfer for each attempt, whether it succeeds or
    * not. An answer that nobody can read is no such fault: whoever sends it must not decide who leads.
    */
-  private yieldAfterFailures(): void {
+  private yieldAfterFailures(judged: readonly Pick<GroupConfig, "id">[]): void {
     const { state, raft, self } = this.context;
-    for (const { id, plan } of Object.values(state.groups)) {
+    for (const { id } of judged) {
+      const plan = state.groups[id]?.plan ?? null;
       const record = plan?.status === "running" ? plan.steps[plan.cursor] : undefined;
       if (plan === null || record === undefined || record.outcome === null || record.by !== self) continue;
       const { attempt, outcome } = record;
@@ -232,10 +243,7 @@ export class LeadershipTransfer {
     const { state, moment } = this.context;
     if (failed.step !== "announce" && moment.nowMs - (failed.finishedAtMs ?? 0) >= OTHERS_END_MS)
       return false;
-    return Object.values(state.groups).some(({ id, plan }) => {
-      const record = plan?.status === "running" ? plan.steps[plan.cursor] : undefined;
-      return id !== group && (record?.status === "begun" || record?.status === "pending");
-    });
+    return goingWell(state.groups).some((id) => id !== group);
   }
 
   /** It has not been silent, nor stood still itself, for as long as a leader has to be settled. */

@@ -48,8 +48,8 @@ import {
   type ReadState,
   type Recovering,
 } from "../raft/types.js";
-import { type Applied, apply, applyEmpty } from "../state-machine/apply.js";
-import { assertInvariants } from "../state-machine/invariants.js";
+import { applyEmpty } from "../state-machine/apply.js";
+import { type AppliedCommand, applyEntry } from "../state-machine/apply-entry.js";
 import type { Adopted, Effect, Input, StateSnapshot } from "./contract.js";
 import { mergeAcknowledgements, mergeAppends } from "./merge-messages.js";
 import { Roster } from "./roster.js";
@@ -73,7 +73,7 @@ export interface AppliedEntry {
   readonly index: LogIndex;
   readonly term: Term;
   readonly envelope: Envelope | null;
-  readonly applied: Applied | null;
+  readonly applied: AppliedCommand | null;
 }
 
 /** What came out of Raft besides effects. */
@@ -496,16 +496,18 @@ export class Replica {
       !("error" in envelopes),
       () => `entry ${entry.index}: ${"error" in envelopes ? envelopes.error : ""}`,
     );
-    return envelopes.map((envelope) => {
-      const before = this.state;
-      const applied = apply(before, at, envelope);
-      assertInvariants(before, applied.state, envelope.command);
-      this.state = applied.state;
-      this.roster.follow(this.state);
-      if (change !== null && applied.accepted) this.confState = this.node.applyConfChange(entry);
-      if (before.members.length === 0 && this.state.members.length > 0) this.beginMembership();
-      return { ...at, envelope, applied };
-    });
+    const before = this.state;
+    const { state, commands } = applyEntry(before, at, envelopes);
+    this.state = state;
+    this.roster.follow(this.state);
+    if (change !== null && commands[0]?.accepted === true) this.confState = this.node.applyConfChange(entry);
+    if (before.members.length === 0 && this.state.members.length > 0) this.beginMembership();
+    return envelopes.map((envelope, i) => ({
+      index: at.index,
+      term: at.term,
+      envelope,
+      applied: commands[i] ?? null,
+    }));
   }
 
   /**

@@ -1,34 +1,58 @@
 /**
- * How views travel: each witness sends its whole view to the others, at once when it changed and again at a steady
- * pace, and each passes it on to the leader. So a lost message or a cut line delays a view and never hides it.
+ * How views travel: each witness sends its view to the others when it changed, at most once a tick, and again at a
+ * steady pace, and each passes it on to the leader. So a lost message or a cut line delays a view and never hides it.
+ *
+ * A small view is sent whole, a large one in parts (view-parts.ts). While a member may run a release that knows no
+ * parts, a large one is sent whole too, and only at the steady pace.
  */
 import type { WitnessId } from "../base/ids.js";
 import type { Detector } from "../health/health.js";
-import type { View } from "../model/observation.js";
+import type { ClusterConfig } from "../model/config.js";
+import { allWatched } from "../model/lease.js";
+import { logVersionOf } from "../model/log-version.js";
+import type { ViewRequest } from "../model/observation.js";
+import type { PeerMessage } from "./contract.js";
 import type { FirstLook } from "./first-look.js";
+import { ViewSplitter } from "./view-parts.js";
 import type { Views } from "./views.js";
 import type { WitnessContext } from "./witness-context.js";
 
+type ViewMessage = Extract<PeerMessage, { kind: "view" | "view_part" }>;
+
 /** With more witnesses than this a view goes to the leader alone: everybody's relay would be too many messages. */
 const RELAY_MAX = 7;
+/** A view of up to so many observations is sent whole; of a larger one so many are repeated in each interval. */
+const SMALL_VIEW = 64;
+/** A part holds so many times that. */
+const PART_FACTOR = 4;
+/** From this log version on every member knows parts. */
+const PARTS_SINCE_VERSION = 3;
 
 export class ViewExchange {
   private readonly context: WitnessContext;
   private readonly detector: Detector;
   private readonly views: Views;
-  private readonly firstLook: Pick<FirstLook, "looks">;
+  private readonly firstLook: Pick<FirstLook, "looksAt">;
+  private readonly smallView: number;
   private sentAtMonoMs = Number.NEGATIVE_INFINITY;
+  /** When a change was last sent. The clock moves only with a tick. */
+  private changedAtMonoMs = Number.NEGATIVE_INFINITY;
+  private splitting: { readonly config: ClusterConfig; readonly splitter: ViewSplitter } | null = null;
+  /** Somebody lacks what changed after this sending; and when that was last sent again. */
+  private lackedAfterSeq: number | null = null;
+  private resentAtMonoMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     context: WitnessContext,
     detector: Detector,
     views: Views,
-    firstLook: Pick<FirstLook, "looks">,
+    firstLook: Pick<FirstLook, "looksAt">,
   ) {
     this.context = context;
     this.detector = detector;
     this.views = views;
     this.firstLook = firstLook;
+    this.smallView = context.options.smallView ?? SMALL_VIEW;
   }
 
   /** There is a new leader: it gets the view at once. */
@@ -36,35 +60,115 @@ export class ViewExchange {
     this.sentAtMonoMs = Number.NEGATIVE_INFINITY;
   }
 
+  /** Asks for parts that have been missing for a whole tick: the other parts of their sending have come by now. */
+  onTick(): void {
+    const { monoMs, timings, isLeader } = this.context;
+    for (const request of this.views.takeRequests(monoMs - timings.tickMs - 1))
+      for (const to of isLeader ? this.others() : [request.witness])
+        this.context.send(to, { kind: "view_request", request });
+  }
+
+  /** An opinion has changed, and may be sent now. */
+  get hasChangeToSend(): boolean {
+    if (!this.detector.changed || this.context.monoMs === this.changedAtMonoMs) return false;
+    return this.isSmall || this.mayUseParts;
+  }
+
+  private get isSmall(): boolean {
+    return allWatched(this.detector.config).length <= this.smallView;
+  }
+
+  private get mayUseParts(): boolean {
+    return logVersionOf(this.context.state) >= PARTS_SINCE_VERSION;
+  }
+
   /** Sends the view of this witness if that is due; returns whether a leader, which keeps its own, has a new one. */
   update(): boolean {
-    const { self, monoMs, timings, role, state, options } = this.context;
+    const { self, monoMs, timings, role } = this.context;
     const isDue = monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;
-    if (!isDue && !this.detector.changed) return false;
-    this.detector.takeChanged();
-    this.sentAtMonoMs = monoMs;
-    const view = this.detector.view(this.firstLook.looks);
+    const isAsked =
+      this.lackedAfterSeq !== null && monoMs - this.resentAtMonoMs >= timings.viewIntervalMs / 2;
+    if (!isDue && !isAsked && !this.hasChangeToSend) return false;
+    if (this.detector.takeChanged()) this.changedAtMonoMs = monoMs;
+    const afterSeq = isAsked ? this.lackedAfterSeq : null;
+    if (isAsked) [this.lackedAfterSeq, this.resentAtMonoMs] = [null, monoMs];
+    const isWhole = this.isSmall || !this.mayUseParts;
+    // Parts of other groups are repeated at their own pace, however much changes.
+    if (isDue || isWhole) this.sentAtMonoMs = monoMs;
+    const messages = isWhole ? [this.whole()] : this.parts(afterSeq, isDue);
     const { leader } = role;
-    if (leader === self) return this.views.onView(view, monoMs);
+    // Its own parts it keeps in any role: as a leader it could ask nobody for them.
+    if (leader === self || !isWhole) for (const message of messages) this.keep(message);
+    if (leader === self) return true;
     // Everybody passes it on to the leader that it knows. In a large cluster only where the leader is not known here.
-    const { witnesses } = state.config ?? options.config;
-    const to = leader !== null && witnesses.length > RELAY_MAX ? [leader] : witnesses.map(({ id }) => id);
-    for (const id of to) if (id !== self) this.context.send(id, { kind: "view", view });
+    const others = this.others();
+    for (const to of leader !== null && others.length >= RELAY_MAX ? [leader] : others)
+      for (const message of messages) this.send(to, message);
     return false;
   }
 
+  private whole(): ViewMessage {
+    const { detector, firstLook } = this;
+    this.splitting = null;
+    const looks = detector.config.groups.flatMap(({ id }) => firstLook.looksAt(id));
+    return { kind: "view", view: detector.view(looks) };
+  }
+
+  private parts(afterSeq: number | null, isDue: boolean): readonly ViewMessage[] {
+    const { detector, firstLook, smallView } = this;
+    const { config } = detector;
+    if (this.splitting?.config !== config) {
+      const groups = config.groups.map(({ id }) => id);
+      const splitter = new ViewSplitter(groups, (group) => detector.viewOf(group, firstLook.looksAt(group)));
+      this.splitting = { config, splitter };
+    }
+    const sizes = { repeat: isDue ? smallView : 0, size: PART_FACTOR * smallView };
+    return this.splitting.splitter
+      .split(detector.nextHeader(), { touched: detector.takeTouched(), afterSeq, ...sizes })
+      .map((part) => ({ kind: "view_part", part }));
+  }
+
   /**
-   * Takes a view from its owner, or from a witness that passed it on; returns whether it is new. One from its owner is
-   * passed on to the leader: the owner may reach this witness and not the leader, and a fault that a majority sees must
-   * not wait for that line.
+   * Takes a view or a part from its owner, or from a witness that passed it on; returns whether a newer view is known
+   * now. One from its owner is passed on to the leader: the owner may reach this witness and not the leader, and a
+   * fault that a majority sees must not wait for that line.
    */
-  onView(from: WitnessId, view: View): boolean {
-    const { self, raft, role, monoMs } = this.context;
-    if (view.witness === self || raft.nodeOf(view.witness) === null) return false;
-    const isNew = this.views.onView(view, monoMs);
+  onView(from: WitnessId, message: ViewMessage): boolean {
+    const { self, raft, role } = this.context;
+    const { witness } = message.kind === "view" ? message.view : message.part;
+    if (witness === self || raft.nodeOf(witness) === null) return false;
+    const isNew = this.keep(message);
     const { leader } = role;
-    if (view.witness === from && leader !== null && leader !== self && leader !== from)
-      this.context.send(leader, { kind: "view", view });
+    if (witness === from && leader !== null && leader !== self && leader !== from) this.send(leader, message);
     return isNew;
+  }
+
+  /** Somebody lacks parts of a view. The leader's request is passed on, as the view was. */
+  onRequest(from: WitnessId, request: ViewRequest): void {
+    const { self, raft, role, options } = this.context;
+    if (request.witness !== self) {
+      if (from === role.leader && raft.nodeOf(request.witness) !== null)
+        this.context.send(request.witness, { kind: "view_request", request });
+    } else if (request.incarnation === options.incarnation)
+      this.lackedAfterSeq = Math.min(request.afterSeq, this.lackedAfterSeq ?? request.afterSeq);
+  }
+
+  private keep(message: ViewMessage): boolean {
+    const { views, context } = this;
+    return message.kind === "view"
+      ? views.onView(message.view, context.monoMs)
+      : views.onPart(message.part, context.monoMs);
+  }
+
+  /** Full parts come in numbers, and must not stand in the way of heartbeats. */
+  private send(to: WitnessId, message: ViewMessage): void {
+    const groups = message.kind === "view" ? [] : message.part.groups;
+    const count = groups.reduce((sum, { observations }) => sum + observations.length, 0);
+    this.context.emit({ kind: "send", to, message, urgent: count < PART_FACTOR * this.smallView });
+  }
+
+  private others(): readonly WitnessId[] {
+    const { self, state, options } = this.context;
+    return (state.config ?? options.config).witnesses.flatMap(({ id }) => (id === self ? [] : [id]));
   }
 }

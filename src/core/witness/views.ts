@@ -1,74 +1,176 @@
 /**
- * What the leader knows of each witness's view: the newest one, and when it came.
+ * What a witness knows of each witness's view: the newest complete one, and when it came.
  *
- * A view is always sent whole, so a lost one delays news and never hides it. Only what changed is proposed: a quiet
- * cluster writes next to nothing to its log. A view of a former incarnation of a witness, or one that was overtaken, is
- * dropped. Invariant: a witness whose views stopped counts as stale no later than `viewTimeoutMs` after the last one,
- * and never sooner than that after this leader began to listen.
+ * Only what differs from the replicated record is proposed: a quiet cluster writes next to nothing to its log. A view
+ * of a former incarnation of a witness, or one that was overtaken, is dropped. Invariant: a witness whose views stopped
+ * counts as stale no later than `viewTimeoutMs` after the last one, and never sooner than that after this leader began
+ * to listen.
  */
 import type { WitnessId } from "../base/ids.js";
 import type { Command } from "../model/command.js";
-import type { TargetKey } from "../model/config.js";
+import { type GroupConfig, groupOfTarget, type TargetKey } from "../model/config.js";
 import { lookup } from "../model/group.js";
-import type { View } from "../model/observation.js";
-import type { State, WitnessRecord } from "../model/state.js";
+import { watchedOf } from "../model/lease.js";
+import type {
+  GroupView,
+  Look,
+  Observation,
+  UnheardSite,
+  View,
+  ViewHeader,
+  ViewPart,
+  ViewRequest,
+} from "../model/observation.js";
+import type { RecordedObservation, State, WitnessRecord } from "../model/state.js";
 import type { HeardView } from "../policy/policy.js";
+import { isSameContent, type JoinedView, ViewJoiner } from "./view-parts.js";
 
-interface Heard {
-  view: View;
-  atMonoMs: number;
+type Sending = Pick<ViewHeader, "incarnation" | "seq">;
+
+/** The incarnation of a witness that is taken for the present one. */
+interface Sender extends Sending {
+  readonly atMonoMs: number;
   /** Incarnations that were replaced by another one, with their last `seq`: late messages of theirs are dropped. */
-  formerIncarnations: readonly Pick<View, "incarnation" | "seq">[];
+  readonly formerIncarnations: readonly Sending[];
+}
+
+/** The newest complete view of a witness. */
+interface Heard {
+  header: ViewHeader;
+  atMonoMs: number;
+  groups: Map<string, GroupView>;
+  /** The groups of which the replicated record may say something else. */
+  readonly unwritten: Set<string>;
+}
+
+/** The records of the witnesses, as far as a leader can rely on them. */
+export interface CurrentRecords {
+  readonly witnesses: State["witnesses"];
+  /** The log holds all that was heard, and every witness that is not stale was heard. */
+  readonly isComplete: boolean;
 }
 
 /** So many former incarnations are remembered; a message older than that many restarts does not exist. */
 const FORMER_INCARNATIONS_MAX = 8;
+/** A command takes no further group once it has so many observations; the rest follows in the next one. */
+const OBSERVE_MAX = 512;
 
 export class Views {
+  private readonly senders = new Map<WitnessId, Sender>();
+  private readonly joiners = new Map<WitnessId, ViewJoiner>();
   private readonly heard = new Map<WitnessId, Heard>();
   private readonly silenceMs: number;
+  private readonly onChanged: (group: string) => void;
 
-  /** `silenceMs`: an incarnation without a view for so long may be over, since views are sent at a steady pace. */
-  constructor(silenceMs: number) {
+  /**
+   * `silenceMs`: an incarnation without a view for so long may be over, since views are sent at a steady pace.
+   * `onChanged` hears of each group of which some witness sees something else now.
+   */
+  constructor(silenceMs: number, onChanged: (group: string) => void = () => undefined) {
     this.silenceMs = silenceMs;
+    this.onChanged = onChanged;
   }
 
-  /** Takes in a view that arrived at `monoMs`. Returns false for one that is out of date. */
+  /** Takes in a whole view that arrived at `monoMs`. Returns false for one that is out of date. */
   onView(view: View, monoMs: number): boolean {
-    const known = this.heard.get(view.witness);
-    if (known === undefined) {
-      this.heard.set(view.witness, { view, atMonoMs: monoMs, formerIncarnations: [] });
-      return true;
+    if (this.isOvertaken(view) || !this.admits(view, monoMs)) return false;
+    this.joiners.delete(view.witness);
+    this.take({ header: view, groups: byGroup(view), isWhole: true, atMonoMs: monoMs });
+    return true;
+  }
+
+  /** Takes in a part of a view. Returns whether it has completed a newer view. */
+  onPart(part: ViewPart, monoMs: number): boolean {
+    const isOvertaken = this.isOvertaken(part);
+    if (!this.admits(part, monoMs)) return false;
+    let joiner = this.joiners.get(part.witness);
+    if (joiner?.firstSeq !== part.firstSeq) {
+      if (isOvertaken) return false;
+      joiner = new ViewJoiner(part, monoMs);
+      this.joiners.set(part.witness, joiner);
     }
-    if (known.view.incarnation === view.incarnation) {
-      if (view.seq <= known.view.seq) return false;
+    const joined = joiner.add(part, monoMs);
+    if (joined !== null) this.take(joined);
+    return joined !== null;
+  }
+
+  /** What to ask other witnesses for, because parts of their views have been missing since `byMonoMs`. */
+  takeRequests(byMonoMs: number): readonly ViewRequest[] {
+    return [...this.joiners.values()].flatMap((joiner) => joiner.takeRequest(byMonoMs) ?? []);
+  }
+
+  private isOvertaken({ witness, incarnation, seq }: ViewHeader): boolean {
+    const known = this.senders.get(witness);
+    return known?.incarnation === incarnation && seq <= known.seq;
+  }
+
+  /** Whether it is of the witness's present incarnation, which may be another one from now on. */
+  private admits({ witness, incarnation, seq }: ViewHeader, monoMs: number): boolean {
+    const known = this.senders.get(witness);
+    let formerIncarnations = known?.formerIncarnations ?? [];
+    if (known === undefined || known.incarnation === incarnation) {
+      if (known !== undefined && seq <= known.seq) return true;
     } else {
       // Incarnations have no order. A late view of a former one may come first, or last, and look like a new one; then
       // the one that goes on sending is the present one.
-      const former = known.formerIncarnations.find(({ incarnation }) => incarnation === view.incarnation);
+      const former = formerIncarnations.find((each) => each.incarnation === incarnation);
       const isSilent = monoMs - known.atMonoMs > this.silenceMs;
-      if (former !== undefined && (!isSilent || view.seq <= former.seq)) return false;
-      const others = known.formerIncarnations.filter((each) => each !== former);
-      const { incarnation, seq } = known.view;
-      known.formerIncarnations = [...others, { incarnation, seq }].slice(-FORMER_INCARNATIONS_MAX);
+      if (former !== undefined && (!isSilent || seq <= former.seq)) return false;
+      const others = formerIncarnations.filter((each) => each !== former);
+      const replaced = { incarnation: known.incarnation, seq: known.seq };
+      formerIncarnations = [...others, replaced].slice(-FORMER_INCARNATIONS_MAX);
+      this.joiners.delete(witness);
     }
-    known.view = view;
-    known.atMonoMs = monoMs;
+    this.senders.set(witness, { incarnation, seq, atMonoMs: monoMs, formerIncarnations });
     return true;
+  }
+
+  private take({ header, groups, isWhole, atMonoMs }: JoinedView): void {
+    const heard = this.heard.get(header.witness) ?? {
+      header,
+      atMonoMs,
+      groups: new Map(),
+      unwritten: new Set(),
+    };
+    this.heard.set(header.witness, heard);
+    const before = heard.groups;
+    heard.header = header;
+    heard.atMonoMs = atMonoMs;
+    if (isWhole) heard.groups = new Map();
+    for (const view of groups) {
+      const old = before.get(view.group);
+      heard.groups.set(view.group, view);
+      if (old !== undefined && isSameContent(old, view)) continue;
+      heard.unwritten.add(view.group);
+      this.onChanged(view.group);
+    }
+    for (const group of isWhole ? before.keys() : []) {
+      if (heard.groups.has(group)) continue;
+      heard.unwritten.delete(group);
+      this.onChanged(group);
+    }
+  }
+
+  /** The records may have changed otherwise than by this leader's `dueCommand`: every group is compared again. */
+  compareAll(): void {
+    for (const { groups, unwritten } of this.heard.values())
+      for (const group of groups.keys()) unwritten.add(group);
   }
 
   /**
    * The records without what a leader cannot know to be true now, if it began to listen at `sinceMonoMs`. A witness
    * that it has not heard since counts as stale, and an opinion that its latest view contradicts counts as unknown: the
-   * log may be from before a power cut, and its correction still on the way. `isComplete`: the log holds all that was
-   * heard, and every witness that is not stale was heard. The last view of a stale one does not count and may never be
-   * written: nobody waits for it once it is silent.
+   * log may be from before a power cut, and its correction still on the way. The last view of a stale one does not
+   * count and may never be written: nobody waits for it once it is silent.
+   *
+   * `of`: the result is good for that group alone, and costs no more than that group; null: for none.
    */
   currentRecords(
     records: State["witnesses"],
     sinceMonoMs: number,
     monoMs: number,
-  ): { readonly witnesses: State["witnesses"]; readonly isComplete: boolean } {
+    of?: GroupConfig | null,
+  ): CurrentRecords {
     let isComplete = true;
     const witnesses: Record<string, WitnessRecord> = {};
     for (const [id, record] of Object.entries(records)) {
@@ -78,7 +180,7 @@ export class Views {
         if (isHeard && monoMs - heard.atMonoMs <= this.silenceMs) isComplete = false;
         witnesses[id] = record;
       } else if (isHeard) {
-        const current = withoutOutdated(record, heard.view);
+        const current = withoutOutdated(record, heard, of);
         if (current !== record) isComplete = false;
         witnesses[id] = current;
       } else {
@@ -89,16 +191,23 @@ export class Views {
     return { witnesses, isComplete };
   }
 
-  /** The newest view of each witness. */
-  newest(monoMs: number): readonly HeardView[] {
-    return [...this.heard.values()].map(({ view: { witness, unheard, looks }, atMonoMs }) => {
-      return { witness, ageMs: monoMs - atMonoMs, unheard, looks };
+  /** The newest view of each witness: of one group, or of all. */
+  newest(monoMs: number, group?: string): readonly HeardView[] {
+    return [...this.heard.values()].map(({ header: { witness }, groups, atMonoMs }) => {
+      const views = group === undefined ? [...groups.values()] : [groups.get(group)];
+      const unheard = views.flatMap((view) => view?.unheard ?? []);
+      return {
+        witness,
+        ageMs: monoMs - atMonoMs,
+        unheard,
+        looks: views.flatMap((view) => view?.looks ?? []),
+      };
     });
   }
 
   /**
-   * The command that brings the record of `witness` up to date, or null when it is.
-   * `sinceMonoMs`: when this leader began to listen; `targets`: those of the replicated configuration.
+   * The command that brings the record of `witness` up to date, or null when it is. Not to be asked while the last one
+   * is on its way. `sinceMonoMs`: when this leader began to listen; `targets`: those of the replicated configuration.
    */
   dueCommand(
     witness: WitnessId,
@@ -118,34 +227,69 @@ export class Views {
     if (at.monoMs - lastMs > at.viewTimeoutMs) return record.stale ? null : { kind: "stale", witness };
     if (heard === undefined || at.monoMs - heard.atMonoMs > at.viewTimeoutMs) return null;
     // What was seen under an older document may be the answer to another question. The next view is on its way.
-    if ((heard.view.configVersion ?? at.configVersion) < at.configVersion) return null;
-    return changes(record, heard.view, at.targets);
+    if ((heard.header.configVersion ?? at.configVersion) < at.configVersion) return null;
+    return changes(record, heard, at.targets);
   }
 }
 
-/** An observe command with what differs between the record and the view, or null. */
-function changes(record: WitnessRecord, view: View, targets: ReadonlySet<TargetKey>): Command | null {
-  const whole = record.stale;
-  const observations = view.observations.filter(
-    (seen) =>
-      targets.has(seen.target) && (whole || record.observations[seen.target]?.opinion !== seen.opinion),
-  );
-  const gone = record.abstaining !== view.abstaining;
-  if (!whole && !gone && observations.length === 0) return null;
-  return { kind: "observe", witness: view.witness, abstaining: view.abstaining, observations };
+function byGroup(view: View): readonly GroupView[] {
+  type Gathered = { group: string; observations: Observation[]; unheard: UnheardSite[]; looks: Look[] };
+  const groups = new Map<string, Gathered>();
+  const of = (group: string): Gathered => {
+    const known = groups.get(group) ?? { group, observations: [], unheard: [], looks: [] };
+    groups.set(group, known);
+    return known;
+  };
+  for (const one of view.observations) of(groupOfTarget(one.target)).observations.push(one);
+  for (const one of view.unheard) of(one.group).unheard.push(one);
+  for (const one of view.looks) of(one.group).looks.push(one);
+  return [...groups.values()];
 }
 
-/** The record with each opinion that the view contradicts made unknown. */
-function withoutOutdated(record: WitnessRecord, view: View): WitnessRecord {
-  const outdated = view.observations.filter(({ target, opinion }) => {
-    const recorded = lookup(record.observations, target);
-    return recorded !== undefined && recorded.opinion !== "unknown" && recorded.opinion !== opinion;
-  });
-  if (outdated.length === 0 && record.abstaining === view.abstaining) return record;
-  const observations = { ...record.observations };
+/** An observe command with what differs between the record and the view, or null. */
+function changes(record: WitnessRecord, heard: Heard, targets: ReadonlySet<TargetKey>): Command | null {
+  const { header, groups, unwritten } = heard;
+  // A witness that is heard again brings fresh evidence of everything, if one command can hold that.
+  const whole = record.stale && targets.size <= OBSERVE_MAX;
+  const observations: Observation[] = [];
+  for (const group of whole ? groups.keys() : unwritten) {
+    if (observations.length >= OBSERVE_MAX) break;
+    const differing = (groups.get(group)?.observations ?? []).filter(
+      (seen) =>
+        targets.has(seen.target) && (whole || record.observations[seen.target]?.opinion !== seen.opinion),
+    );
+    if (differing.length === 0) unwritten.delete(group);
+    observations.push(...differing);
+  }
+  if (!record.stale && record.abstaining === header.abstaining && observations.length === 0) return null;
+  return { kind: "observe", witness: header.witness, abstaining: header.abstaining, observations };
+}
+
+/** The record with each opinion that the view contradicts made unknown. `of`: see `currentRecords`. */
+function withoutOutdated(record: WitnessRecord, heard: Heard, of?: GroupConfig | null): WitnessRecord {
+  const groups = of === undefined ? [...heard.unwritten] : of === null ? [] : [of.id];
+  const outdated = groups
+    .flatMap((group) => heard.groups.get(group)?.observations ?? [])
+    .filter(({ target, opinion }) => {
+      const recorded = lookup(record.observations, target);
+      return recorded !== undefined && recorded.opinion !== "unknown" && recorded.opinion !== opinion;
+    });
+  const { abstaining } = heard.header;
+  if (outdated.length === 0)
+    return record.abstaining === abstaining ? record : { ...record, abstaining: true };
+  const observations = of == null ? { ...record.observations } : observationsOf(record, of);
   for (const { target } of outdated) {
     const recorded = observations[target];
     if (recorded !== undefined) observations[target] = { ...recorded, opinion: "unknown" };
   }
-  return { ...record, abstaining: record.abstaining || view.abstaining, observations };
+  return { ...record, abstaining: record.abstaining || abstaining, observations };
+}
+
+function observationsOf(record: WitnessRecord, group: GroupConfig): Record<TargetKey, RecordedObservation> {
+  const observations: Record<TargetKey, RecordedObservation> = {};
+  for (const { key } of watchedOf(group)) {
+    const recorded = record.observations[key];
+    if (recorded !== undefined) observations[key] = recorded;
+  }
+  return observations;
 }

@@ -28,6 +28,8 @@ export interface WitnessOptions {
   readonly seed: number;
   /** When the log is cut; absent: as the program does it. */
   readonly limits?: { readonly snapshotBytes: number; readonly keepEntries: number };
+  /** Up to how many observations a view is sent whole; absent: as the program does it. */
+  readonly smallView?: number;
   /** The release that this witness plays, for tests and the simulator; absent: this one. */
   readonly release?: Release;
   /** Random number of this process: another one after each start. */

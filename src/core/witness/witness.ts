@@ -73,7 +73,7 @@ export class Witness {
     const context = new WitnessContext(options);
     const { timings } = context;
     this.context = context;
-    const views = new Views(2 * timings.viewIntervalMs);
+    const views = new Views(2 * timings.viewIntervalMs, (group) => this.conductor.touch(group));
     this.views = views;
     this.requests = new PendingRequests(context, {
       resendMs: timings.electionMinMs,
@@ -135,8 +135,9 @@ export class Witness {
       else this.onInput(input);
     }
     // Most inputs are probes that change no opinion: they leave nothing to do.
-    const isIdle = !this.detector.changed && inputs.every(({ kind }) => kind === "probed");
-    if (this.context.replica !== null && !isIdle) this.settle(this.context.replica);
+    const { replica } = this.context;
+    const areProbes = inputs.every(({ kind }) => kind === "probed");
+    if (replica !== null && (!areProbes || this.viewExchange.hasChangeToSend)) this.settle(replica);
     const effects = this.context.takeEffects();
     // The leader's own replies, and those that it sends by way of this witness.
     for (const effect of effects) if (effect.kind === "agent_reply") this.onAgentReply(effect.reply);
@@ -265,6 +266,7 @@ export class Witness {
     const { probes, stalled } = this.detector.tick(monoMs);
     for (const probe of probes) context.emit({ kind: "probe", ...probe });
     this.firstLook.onTick();
+    this.viewExchange.onTick();
     this.tickRaft(gapMs, stalled);
     this.storageWatch.onTick();
     this.membership.onTick(stalled);
@@ -305,8 +307,11 @@ export class Witness {
     if (!context.raft.roster.isKnown(context.state, from, disk)) return;
     switch (message.kind) {
       case "view":
-        if (this.viewExchange.onView(from, message.view)) this.conductDue = true;
+      case "view_part":
+        if (this.viewExchange.onView(from, message)) this.conductDue = true;
         return;
+      case "view_request":
+        return this.viewExchange.onRequest(from, message.request);
       case "forward":
         return this.requestHandler.onForward(from, message);
       case "forwarded":
@@ -386,10 +391,10 @@ export class Witness {
       if (this.viewExchange.update() || applied.length > 0) this.conductDue = true;
       if (this.conductDue && context.isReady && this.confirming === null && !context.isStopping) {
         this.conductDue = false;
-        this.conductor.conduct();
+        const judged = this.conductor.conduct();
         this.membership.upgrade.update();
         this.membership.update();
-        this.leadershipTransfer.update();
+        this.leadershipTransfer.update(judged);
       }
       this.membership.publishPeers();
       if (!replica.node.hasReady()) return;
@@ -446,8 +451,9 @@ export class Witness {
     const { envelope, applied } = entry;
     const { term } = context.role;
     context.clock.onEntry(envelope.atMs, context.monoMs, context.isLeader && entry.term === term);
-    if (!applied.accepted) return;
     const { command } = envelope;
+    this.conductor.onApplied(command);
+    if (!applied.accepted) return;
     if (command.kind === "begin") this.conductor.onBegun(command.key, command.leader, entry.term, term);
     if (command.kind === "configure") this.onConfigured(command.config, command.hash);
     if (entry.index <= this.publishedIndex) return;
@@ -456,7 +462,7 @@ export class Witness {
       context.publish({ kind: "audit", record, ...(hasFailed ? { failed: true } : {}) });
     if (command.kind === "finish" && command.key.step === "route") {
       const { group, epoch } = command.key;
-      const routed = lookup(applied.state.groups, group)?.routed;
+      const routed = applied.group?.routed;
       if (routed?.epoch === epoch) context.publish({ kind: "routed", group, site: routed.site });
     }
   }
@@ -479,6 +485,7 @@ export class Witness {
     if (from === null) this.detector.onAgentReport(report, monoMs);
     if (isLeader) {
       this.conductDue = true;
+      this.conductor.onAgentReport();
       this.tickets.onReport(report, from);
     } else if (from === null && role.leader !== null)
       this.context.send(role.leader, { kind: "agent_report", report });

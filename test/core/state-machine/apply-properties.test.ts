@@ -14,7 +14,8 @@ import {
 } from "../../../src/core/model/command-codec.js";
 import { takenFrom } from "../../../src/core/model/group.js";
 import { EMPTY_STATE, type State, type StepName } from "../../../src/core/model/state.js";
-import { apply } from "../../../src/core/state-machine/apply.js";
+import { type Applied, apply } from "../../../src/core/state-machine/apply.js";
+import { applyEntry } from "../../../src/core/state-machine/apply-entry.js";
 import {
   A,
   ALL_STEPS,
@@ -170,6 +171,61 @@ function play(
   }
   return log;
 }
+
+test("the commands of one entry give the same state and the same records as one after the other", () => {
+  fc.assert(
+    fc.property(choices, fc.array(fc.boolean(), { minLength: 60, maxLength: 60 }), (chosen, isLast) => {
+      let [single, joined] = [EMPTY_STATE, EMPTY_STATE];
+      let entry: { readonly envelope: Envelope; readonly applied: Applied }[] = [];
+      for (const [i, choice] of chosen.entries()) {
+        const at = { index: logIndex(joined.appliedIndex + 1), term: term(3) };
+        const command = typeof choice === "number" ? sensible(single, choice) : choice;
+        const session = i % 3 === 0 ? { session: { id: "of-a-test", sequence: 1 + (i >> 2) } } : {};
+        const envelope = { atMs: 10 * i, wallMs: i, leader: LEADER, request: null, command, ...session };
+        const applied = apply(single, at, envelope);
+        single = applied.state;
+        entry.push({ envelope, applied });
+        if (i < chosen.length - 1 && !(isLast[i] && isLast[i + 1])) continue;
+        const { state, commands } = applyEntry(
+          joined,
+          at,
+          entry.map((one) => one.envelope),
+        );
+        assert.equal(JSON.stringify(state), JSON.stringify(single));
+        assert.deepEqual(
+          commands.map(({ group: _, ...told }) => told),
+          entry.map(({ applied: { state: _, ...told } }) => told),
+        );
+        [joined, entry] = [state, []];
+      }
+    }),
+    { numRuns: RUNS },
+  );
+});
+
+test("an entry with a command for each of many groups reads the record of all groups once", () => {
+  const ids = Array.from({ length: 50 }, (_, i) => `g${i}`);
+  const log = new Log();
+  log.push({ kind: "configure", config: config(ids.map((id) => group({ id }))), hash: "h" });
+  let walks = 0;
+  const groups = new Proxy(log.state.groups, {
+    ownKeys: (all) => {
+      walks++;
+      return Reflect.ownKeys(all);
+    },
+  });
+  const holds = ids.map((id): Envelope => {
+    const command = { kind: "hold", group: id, by: "me", reason: "r" } as const;
+    return { atMs: 1, wallMs: 1, leader: LEADER, request: null, command };
+  });
+  const { state, commands } = applyEntry(
+    { ...log.state, groups },
+    { index: logIndex(9), term: term(3) },
+    holds,
+  );
+  assert.equal(walks, 1);
+  assert.ok(commands.every(({ group: after }) => after?.mode === "hold" && after === state.groups[after.id]));
+});
 
 test("apply is total: no envelope makes it throw, and what it refuses changes nothing but position and time", () => {
   const garbage = fc.oneof(

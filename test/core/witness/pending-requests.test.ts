@@ -101,7 +101,7 @@ test("copies of a named write wait for the first one in the log, also when its c
   const outcome = { kind: "refused", code: "not_held", message: "m" } as const;
   const command = { kind: "resume", group: "shop", by: "me" } as const;
   const envelope = { atMs: 1, wallMs: 1, leader: A, request: "first", session, command };
-  const applied = { state: EMPTY_STATE, records: [], accepted: false, reason: "m", outcome };
+  const applied = { group: null, records: [], accepted: false, reason: "m", outcome };
   const entry = { index: logIndex(7), term: term(3), envelope, applied };
   requests.onApplied(entry);
   says("second told not_held", "third told w-b not_held");

@@ -103,7 +103,14 @@ export const DETECTION: readonly Mutant[] = [
     what: "a witness that was restarted is not heard until it has said as much as before",
     from: OWN,
     breaks: "S4 NoMissedEvent",
-    edits: [witness("views", "if (known.view.incarnation === view.incarnation) {", "if (true) {")],
+    edits: [
+      witness(
+        "views",
+        "known?.incarnation === incarnation && seq <= known.seq",
+        "known !== undefined && seq <= known.seq",
+      ),
+      witness("views", "known === undefined || known.incarnation === incarnation", "true"),
+    ],
   },
   {
     id: "P18",
@@ -438,8 +445,8 @@ export const PLANS: readonly Mutant[] = [
     edits: [
       witness(
         "conductor",
-        "const { witnesses, isComplete } = this.currentRecords();\n",
-        "const { witnesses: fresh, isComplete } = this.currentRecords();\n        if (!(moment.monoMs - this.lookedAtMs < 2500)) {\n            this.lookedAtMs = moment.monoMs;\n            this.picture = fresh;\n        }\n        const witnesses = this.picture;\n",
+        "this.verdicts.delete(group);",
+        "if (this.context.monoMs % 2500 < 100) this.verdicts.delete(group);",
       ),
     ],
   },
@@ -517,7 +524,7 @@ export const PLANS: readonly Mutant[] = [
     edits: [
       witness(
         "views",
-        "if ((heard.view.configVersion ?? at.configVersion) < at.configVersion)",
+        "if ((heard.header.configVersion ?? at.configVersion) < at.configVersion)",
         "if (false)",
       ),
     ],

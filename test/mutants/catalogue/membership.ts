@@ -142,7 +142,9 @@ export const MEMBERSHIP: readonly Mutant[] = [
     what: "a change that the state refused is made all the same",
     from: "openraft 5215bf14; etcd 5eb0a8c (the other way round)",
     breaks: "I13 ConfigSafety",
-    edits: [witness("replica", "if (change !== null && applied.accepted)", "if (change !== null)")],
+    edits: [
+      witness("replica", "if (change !== null && commands[0]?.accepted === true)", "if (change !== null)"),
+    ],
   },
   {
     id: "C18",

@@ -61,6 +61,7 @@ export const OUTSIDERS: readonly Mutant[] = [
         "(whole || record.observations[seen.target]?.opinion !== seen.opinion)",
         "(whole || record.observations[seen.target]?.evidence.text !== seen.evidence.text)",
       ),
+      witness("views", "if (old !== undefined && isSameContent(old, view))", "if (false)"),
     ],
   },
   {

@@ -39,7 +39,7 @@ import {
 } from "./snapshot.js";
 import { incarnation, name, text, witness } from "./text.js";
 import { ACK, FRAME, pack, unpack, type WireType } from "./types.js";
-import { view } from "./view.js";
+import { view, viewPart, viewRequest } from "./view.js";
 
 /** The oldest reader that understands what this version writes. 2: node ids are no places in a list any more. */
 export const PROTOCOL_VERSION = 2;
@@ -120,6 +120,8 @@ const peerMessage = union<PeerMessage>(
   {
     raft: only("message", raftMessage),
     view: only("view", view),
+    view_part: only("part", viewPart),
+    view_request: only("request", viewRequest),
     forward,
     forwarded,
     refused: message<Of<"refused">>({ code: oneOf(["other_disk", "no_member"]), message: text }),

@@ -2,10 +2,15 @@
 import type {
   Evidence,
   Look,
+  NumberedGroupView,
   Observation,
   ServingSign,
   UnheardSite,
   View,
+  ViewContent,
+  ViewHeader,
+  ViewPart,
+  ViewRequest,
 } from "../../../core/model/observation.js";
 import { OBSERVATIONS_MAX } from "../../limits/peers.js";
 import {
@@ -17,6 +22,7 @@ import {
   nullable,
   oneOf,
   real,
+  type Table,
   zeroIfMissing,
 } from "../../protobuf/codec.js";
 import { incarnation, name, site, text, witness } from "./text.js";
@@ -47,14 +53,34 @@ const look = message<Look>({
   problem: text,
 });
 
-/** View. */
-export const view: MessageCodec<View> = message<View>({
+const header: Table<ViewHeader> = {
   witness,
   incarnation,
   seq: count,
   abstaining: flag,
-  observations: list(observation, OBSERVATIONS_MAX),
   configVersion: zeroIfMissing(0, count),
+};
+
+const content: Table<ViewContent> = {
+  observations: list(observation, OBSERVATIONS_MAX),
   unheard: list(unheardSite, OBSERVATIONS_MAX),
   looks: list(look, OBSERVATIONS_MAX),
+};
+
+/** View. */
+export const view: MessageCodec<View> = message<View>({ ...header, ...content });
+
+/** ViewPart. */
+export const viewPart: MessageCodec<ViewPart> = message<ViewPart>({
+  ...header,
+  firstSeq: count,
+  checksum: count,
+  groups: list(message<NumberedGroupView>({ group: name, changedSeq: count, ...content }), OBSERVATIONS_MAX),
+});
+
+/** ViewRequest. */
+export const viewRequest: MessageCodec<ViewRequest> = message<ViewRequest>({
+  witness,
+  incarnation,
+  afterSeq: count,
 });

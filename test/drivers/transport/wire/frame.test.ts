@@ -7,7 +7,7 @@ import fc from "fast-check";
 import { epoch, isCount, logIndex, nodeId, siteId, term, witnessId } from "../../../../src/core/base/ids.js";
 import type { AdminResponse, WriteRequest } from "../../../../src/core/model/admin.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../../../src/core/model/code.js";
-import type { View } from "../../../../src/core/model/observation.js";
+import type { View, ViewPart } from "../../../../src/core/model/observation.js";
 import type { Entry, Message } from "../../../../src/core/raft/types.js";
 import type { PeerMessage } from "../../../../src/core/witness/contract.js";
 import { CONTEXT_BYTES_MAX, FRAME_ENTRIES_MAX, PEER_TEXT_MAX } from "../../../../src/drivers/limits/peers.js";
@@ -107,6 +107,12 @@ const view: fc.Arbitrary<View> = fc.record({
   ),
 });
 
+const viewPart: fc.Arbitrary<ViewPart> = fc
+  .tuple(view, count, count, name, count)
+  .map(([{ observations, unheard, looks, ...header }, firstSeq, checksum, group, changedSeq]) => {
+    return { ...header, firstSeq, checksum, groups: [{ group, changedSeq, observations, unheard, looks }] };
+  });
+
 const peers = fc.array(name, { maxLength: 3 });
 const unnamed: fc.Arbitrary<WriteRequest> = fc.oneof(
   fc.record(
@@ -180,6 +186,11 @@ const response: fc.Arbitrary<AdminResponse> = fc.oneof(
 const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   fc.record({ kind: fc.constant("raft"), message: raft }),
   fc.record({ kind: fc.constant("view"), view }),
+  fc.record({ kind: fc.constant("view_part"), part: viewPart }),
+  fc.record({
+    kind: fc.constant("view_request"),
+    request: fc.record({ witness: name.map(witnessId), incarnation: count, afterSeq: count }),
+  }),
   fc.record({ kind: fc.constant("forward"), request: name, term: count.map(term), write }),
   fc.record({ kind: fc.constant("forwarded"), request: name, response }),
   fc.record({
@@ -404,6 +415,16 @@ function checkFrame({ seq, sentMs: at, body }: Frame): void {
       return checkRaft(body.message.message);
     case "view":
       return checkView(body.message.view);
+    case "view_part": {
+      const { groups, ...header } = body.message.part;
+      assert.ok(
+        [header.firstSeq, header.checksum, ...groups.map(({ changedSeq }) => changedSeq)].every(isCount),
+      );
+      for (const group of groups) checkView({ ...header, ...group });
+      return;
+    }
+    case "view_request":
+      return assert.ok(isCount(body.message.request.incarnation) && isCount(body.message.request.afterSeq));
     case "forward": {
       const { session, ...write } = body.message.write;
       assert.ok(body.message.request.length > 0 && isCount(body.message.term));

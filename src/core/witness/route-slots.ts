@@ -1,0 +1,74 @@
+/**
+ * Lets only as many route steps run at once as their servers take (model/route.ts). A step that waits here has not
+ * begun: neither its attempts nor its deadline are used up. The highest priority goes first, then whoever came first.
+ */
+import { memoize } from "../base/memoize.js";
+import type { ClusterConfig, GroupConfig } from "../model/config.js";
+import { serverLimitsOf } from "../model/route.js";
+
+const serversOf = memoize((group: GroupConfig) => serverLimitsOf(group).map(({ server }) => server));
+
+/** By server: the lowest limit that any group gives it. */
+const limitsOf = memoize((config: ClusterConfig) => {
+  const limits = new Map<string, number>();
+  for (const { server, limit } of config.groups.flatMap((group) => serverLimitsOf(group)))
+    limits.set(server, Math.min(limit, limits.get(server) ?? limit));
+  return limits;
+});
+
+/** For sorting: the highest priority first. */
+export function byPriority(a: GroupConfig, b: GroupConfig): number {
+  return (b.priority ?? 0) - (a.priority ?? 0);
+}
+
+export class RouteSlots {
+  /** By group: the servers at which it has a slot. */
+  private readonly holders = new Map<string, readonly string[]>();
+  /** By server: how many slots are taken. */
+  private readonly taken = new Map<string, number>();
+  private readonly waiting = new Map<string, GroupConfig>();
+  /** A group came or went since `admit` was called last. */
+  private hasChanged = false;
+
+  /** Whether the group may begin its route step now. If not, it waits until `admit` names it. */
+  acquire(group: GroupConfig): boolean {
+    if (this.holders.has(group.id) || serversOf(group).length === 0) return true;
+    if (!this.waiting.has(group.id)) this.hasChanged = true;
+    this.waiting.set(group.id, group);
+    return false;
+  }
+
+  /** The group needs no slot any more, whether it had one or waited for one. */
+  release(group: string): void {
+    this.waiting.delete(group);
+    for (const server of this.holders.get(group) ?? []) this.count(server, -1);
+    if (this.holders.delete(group)) this.hasChanged = true;
+  }
+
+  /** Gives the free slots to waiting groups, and returns those. */
+  admit(config: ClusterConfig): readonly GroupConfig[] {
+    if (!this.hasChanged) return [];
+    this.hasChanged = false;
+    const limits = limitsOf(config);
+    const isFree = (server: string): boolean => (this.taken.get(server) ?? 0) < (limits.get(server) ?? 1);
+    const mayBegin = (group: GroupConfig): boolean => serversOf(group).every(isFree);
+    const admitted: GroupConfig[] = [];
+    for (const group of [...this.waiting.values()].filter(mayBegin).sort(byPriority)) {
+      if (!mayBegin(group)) continue;
+      this.waiting.delete(group.id);
+      this.holders.set(group.id, serversOf(group));
+      for (const server of serversOf(group)) this.count(server, 1);
+      admitted.push(group);
+    }
+    return admitted;
+  }
+
+  /** Nobody waits any more: those that still want a slot ask again, under the document that counts now. */
+  forgetWaiting(): void {
+    this.waiting.clear();
+  }
+
+  private count(server: string, by: number): void {
+    this.taken.set(server, (this.taken.get(server) ?? 0) + by);
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * A large view travels in parts of a bounded size: the groups that changed, and in turn a few of the others.
+ *
+ * Each group carries the number of the sending in which it last changed, and each part the sum of these numbers over
+ * the whole view. A receiver's numbers are never higher than the sender's, so the two sums are equal only if no group
+ * is missing or out of date. Until then the receiver uses nothing of what has come, and asks for the rest.
+ *
+ * Invariant: however parts are lost, doubled or overtaken, the receiver only ever holds a view that its sender had.
+ */
+import type {
+  GroupView,
+  NumberedGroupView,
+  ViewContent,
+  ViewHeader,
+  ViewPart,
+  ViewRequest,
+} from "../model/observation.js";
+
+/** No document names so many groups: whoever sends more does not get them kept. */
+const GROUPS_MAX = 65_536;
+
+/** Whether a leader would conclude the same from both. Evidence changes with every probe, and does not count. */
+export function isSameContent(a: ViewContent, b: ViewContent): boolean {
+  const isSameText = (one: readonly object[], other: readonly object[]): boolean =>
+    one.length === other.length && (one.length === 0 || JSON.stringify(one) === JSON.stringify(other));
+  return (
+    a.observations.length === b.observations.length &&
+    a.observations.every(({ target, opinion }, at) => {
+      const other = b.observations[at];
+      return other?.opinion === opinion && other.target === target;
+    }) &&
+    isSameText(a.unheard, b.unheard) &&
+    isSameText(a.looks, b.looks)
+  );
+}
+
+/** The sender's side, for one list of groups. */
+export class ViewSplitter {
+  private readonly groups: readonly string[];
+  private readonly viewOf: (group: string) => GroupView;
+  /** Each group as it was when it last changed. */
+  private readonly sent = new Map<string, NumberedGroupView>();
+  private firstSeq: number | null = null;
+  private checksum = 0;
+  /** Where in `groups` the next repetition begins. */
+  private repeatAt = 0;
+
+  constructor(groups: readonly string[], viewOf: (group: string) => GroupView) {
+    this.groups = groups;
+    this.viewOf = viewOf;
+  }
+
+  /**
+   * The parts of one sending; at least one. `touched`: every group that may have changed since the last sending.
+   * `afterSeq`: also the groups that changed after that sending. `repeat`: and so many observations of other groups, in
+   * turn. `size`: a part takes no further group once it has so many observations.
+   */
+  split(
+    header: ViewHeader,
+    what: {
+      readonly touched: Iterable<string>;
+      readonly afterSeq: number | null;
+      readonly repeat: number;
+      readonly size: number;
+    },
+  ): ViewPart[] {
+    const chosen = new Map<string, NumberedGroupView>();
+    for (const group of this.firstSeq === null ? this.groups : what.touched) {
+      const [before, now] = [this.sent.get(group), this.viewOf(group)];
+      if (before !== undefined && isSameContent(before, now)) continue;
+      const numbered = { ...now, changedSeq: header.seq };
+      this.checksum += header.seq - (before?.changedSeq ?? 0);
+      this.sent.set(group, numbered);
+      chosen.set(group, numbered);
+    }
+    this.firstSeq ??= header.seq;
+    const again = (group: string): number => {
+      const view = chosen.get(group) ?? {
+        ...this.viewOf(group),
+        changedSeq: this.sent.get(group)?.changedSeq ?? 0,
+      };
+      chosen.set(group, view);
+      return view.observations.length;
+    };
+    if (what.afterSeq !== null)
+      for (const { group, changedSeq } of this.sent.values()) if (changedSeq > what.afterSeq) again(group);
+    for (let left = what.repeat, turns = this.groups.length; left > 0 && turns > 0; turns--) {
+      left -= again(this.groups[this.repeatAt] ?? "");
+      this.repeatAt = (this.repeatAt + 1) % this.groups.length;
+    }
+    const { firstSeq, checksum } = this;
+    return inBatches(chosen.values(), what.size).map((groups) => ({ ...header, firstSeq, checksum, groups }));
+  }
+}
+
+function inBatches(groups: Iterable<NumberedGroupView>, size: number): NumberedGroupView[][] {
+  const batches: NumberedGroupView[][] = [[]];
+  let count = 0;
+  for (const group of groups) {
+    if (count >= size) {
+      batches.push([]);
+      count = 0;
+    }
+    batches.at(-1)?.push(group);
+    count += group.observations.length;
+  }
+  return batches;
+}
+
+/** A view that is complete again. */
+export interface JoinedView {
+  readonly header: ViewHeader;
+  /** The groups that came since it was last complete. */
+  readonly groups: readonly GroupView[];
+  /** True the first time: these are all groups. */
+  readonly isWhole: boolean;
+  /** When the first part of that sending came. */
+  readonly atMonoMs: number;
+}
+
+/** The receiver's side, for the parts of one incarnation that have the same `firstSeq`. */
+export class ViewJoiner {
+  readonly firstSeq: number;
+  private readonly changedSeqs = new Map<string, number>();
+  private checksum = 0;
+  private readonly arrived = new Map<string, GroupView>();
+  /** A part of the latest sending. */
+  private latest: { readonly part: ViewPart; readonly atMonoMs: number };
+  /** The last sending of which nothing was missing; 0: none. */
+  private completeSeq = 0;
+  /** When the first part came that left something missing, since the last request; null: none did. */
+  private missingSinceMonoMs: number | null = null;
+
+  constructor(part: ViewPart, monoMs: number) {
+    this.firstSeq = part.firstSeq;
+    this.latest = { part, atMonoMs: monoMs };
+  }
+
+  /** Takes a part; returns the view if that has completed a newer one. */
+  add(part: ViewPart, monoMs: number): JoinedView | null {
+    if (part.seq <= this.completeSeq) return null;
+    if (part.seq > this.latest.part.seq) this.latest = { part, atMonoMs: monoMs };
+    for (const view of part.groups) {
+      const before = this.changedSeqs.get(view.group) ?? 0;
+      if (view.changedSeq < before || this.changedSeqs.size >= GROUPS_MAX) continue;
+      this.checksum += view.changedSeq - before;
+      this.changedSeqs.set(view.group, view.changedSeq);
+      this.arrived.set(view.group, view);
+    }
+    const { part: header, atMonoMs } = this.latest;
+    if (this.checksum !== header.checksum) {
+      this.missingSinceMonoMs ??= monoMs;
+      return null;
+    }
+    const joined = { header, groups: [...this.arrived.values()], isWhole: this.completeSeq === 0, atMonoMs };
+    this.arrived.clear();
+    this.completeSeq = header.seq;
+    this.missingSinceMonoMs = null;
+    return joined;
+  }
+
+  /** What to ask the sender for, if something has been missing since `byMonoMs`. The next request needs another part. */
+  takeRequest(byMonoMs: number): ViewRequest | null {
+    if (this.missingSinceMonoMs === null || this.missingSinceMonoMs > byMonoMs) return null;
+    this.missingSinceMonoMs = null;
+    const { witness, incarnation } = this.latest.part;
+    return { witness, incarnation, afterSeq: this.completeSeq };
+  }
+}
