@@ -3,7 +3,7 @@
  */
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
 import { findGroup } from "../../src/core/model/config.js";
-import { DEFAULT_CONCURRENCY } from "../../src/core/model/route.js";
+import { serverLimitsOf } from "../../src/core/model/route.js";
 import type { StepKey } from "../../src/core/model/state.js";
 import { isFirstRelease } from "../releases.js";
 import { Violation } from "../violation.js";
@@ -14,8 +14,9 @@ const NAME = "S6 RouteSlots";
 export function watchRouteSlots(world: World): void {
   const { config } = world.options;
   // All simulated groups have the same name server.
-  const [route] = config.groups[0]?.route ?? [];
-  const limit = (route?.kind === "rfc2136" ? route.concurrency : undefined) ?? DEFAULT_CONCURRENCY;
+  const limit = Math.min(
+    ...config.groups.flatMap((group) => serverLimitsOf(group).map((server) => server.limit)),
+  );
   if (config.groups.length <= limit) return;
   const running = new Map<Process, Set<string>>();
   const nameOf = ({ group, epoch, step, attempt }: StepKey): string => `${group} ${epoch} ${step} ${attempt}`;
