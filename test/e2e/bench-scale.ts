@@ -94,8 +94,10 @@ async function checkDocument({ cluster, script }: Scene): Promise<ConfigCheck> {
 
 /** Until the last group has moved. Unit: s. */
 function boundOf(check: ConfigCheck, withElection: boolean): number {
-  const field = withElection ? "totalWithElectionMs" : "totalMs";
-  return Math.max(...check.groups.map(({ bound }) => bound[field])) / 1000;
+  const allMs = withElection ? check.totals?.allMovedWithElectionMs : check.totals?.allMovedMs;
+  // An older checkout has no totals.
+  const each = check.groups.map(({ bound }) => (withElection ? bound.totalWithElectionMs : bound.totalMs));
+  return (allMs ?? Math.max(...each)) / 1000;
 }
 
 async function run(scene: Scene): Promise<void> {
