@@ -35,7 +35,7 @@ const TOLD_WITHIN_MS = 30_000;
 const LOST_LEADER_MS = 50;
 /** Some of the longest leases. */
 const STEADY_MS = 8000;
-/** Longer than it takes to see a refusal at every site. */
+/** Longer than it takes to see a refusal and to decide. */
 const SHARED_CAUSE_MS = 3000;
 /** A lease that was lost is asked for again. */
 const OPENS_WITHIN_MS = 5000;
@@ -217,7 +217,8 @@ function failTogether(
 
 /**
  * The same service dies at all sites of a settled group in the same moment: the group stays where it is (S5). Each
- * site is seen to fail at another moment, and one that looks well a little longer must not get the ticket.
+ * site is seen to fail at another moment, and one that looks well a little longer must not get the ticket. The primary
+ * refuses and the others fall silent, which takes longer to see: else there is hardly a moment in which to go wrong.
  */
 function checkSharedCause(world: World, core: readonly Process[], group: string): void {
   const { loss } = world.network;
@@ -226,7 +227,8 @@ function checkSharedCause(world: World, core: readonly Process[], group: string)
   world.network.loss = 0;
   world.run((at?.holdDownMs ?? 0) + 2 * (at?.stabilityMs ?? 0));
   const before = groupOf(core, group);
-  for (const { site } of at?.sites ?? []) world.outside.set(`${group}/${site}/web`, "refused");
+  for (const { site } of at?.sites ?? [])
+    world.outside.set(`${group}/${site}/web`, site === before?.ticket.site ? "refused" : "silent");
   world.run(SHARED_CAUSE_MS);
   const after = groupOf(core, group);
   for (const { site } of at?.sites ?? []) world.outside.set(`${group}/${site}/web`, "up");
