@@ -22,7 +22,7 @@ export function rehearsalPage(run: Rehearsal, lines: readonly Line[], title: str
   const bad = verdicts.find(({ ok }) => !ok);
   const switches = `${run.switches.length} ${run.switches.length === 1 ? "switch" : "switches"}`;
   return pageOf({
-    ...drawn(recording, beganAtMs - LEAD_IN_MS, toMs),
+    ...drawn(recording, Math.max(0, beganAtMs - LEAD_IN_MS), toMs),
     title,
     ok: run.ok,
     outcome: bad === undefined ? `all as expected, ${switches}` : `${bad.text}: ${bad.instead}`,
@@ -37,7 +37,7 @@ function faultsOf(lines: readonly Line[], beganAtMs: number, endMs: number): Pag
   return lines.flatMap(({ atMs, text, happening }, at) => {
     const { verb } = happening;
     if (["expect", "end", "heal", "restore"].includes(verb)) return [];
-    const isAsked = ["hold", "resume", "switchover"].includes(verb);
+    const isAsked = ["serving", "hold", "resume", "switchover"].includes(verb);
     const isLine = ["isolate", "cut", "oneway", "loss", "delay"].includes(verb);
     const end = lines.slice(at + 1).find((later) => {
       if (isLine) return later.happening.verb === "heal";

@@ -3,17 +3,17 @@
  * time.
  *
  * The run begins with a cluster that has been up for long: every automatic group has its primary, and stability and
- * hold-down have passed. Only then does the clock of the scenario start. What the rehearsal assumes of the world that
- * it does not know (how long hooks take, how far sites are apart) is said in `ASSUMPTIONS`, and the scenario can say
- * otherwise.
+ * hold-down have passed. Only then does the clock of the scenario start, unless it says `serving`: then it starts with
+ * the cluster. What the rehearsal assumes of the world that it does not know (how long hooks take, how far sites are
+ * apart) is said in `ASSUMPTIONS`, and the scenario can say otherwise.
  */
-import type { ClusterConfig } from "../../src/core/model/config.js";
+import { allTargets, type ClusterConfig } from "../../src/core/model/config.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
 import { watchOnePrimary } from "../checks/one-primary.js";
 import { Hosts } from "../hosts/hosts.js";
 import { World } from "../world.js";
 import { Recorder, type Recording } from "./recorder.js";
-import type { Expectation, Line } from "./scenario.js";
+import { type Expectation, type Line, servingSite } from "./scenario.js";
 import { ScenarioPlayer } from "./scenario-player.js";
 
 export interface Verdict {
@@ -69,7 +69,8 @@ export function rehearse(config: ClusterConfig, lines: readonly Line[], seed: nu
   const hosts = new Hosts(world);
   watchOnePrimary(world, hosts);
   const recorder = new Recorder(world, hosts);
-  const begun = settle(world, recorder, config);
+  failStandbyChecks(world, config, lines);
+  const begun = lines[0]?.happening.verb === "serving" || settle(world, recorder, config);
   const beganAtMs = world.agenda.nowMs;
   const remarks = begun
     ? []
@@ -100,6 +101,14 @@ export function rehearse(config: ClusterConfig, lines: readonly Line[], seed: nu
     recording: recorder,
     groups: Object.values(recorder.state?.groups ?? {}),
   };
+}
+
+/** A check that only a primary passes fails at the other sites, or all would seem to serve and none would begin. */
+function failStandbyChecks(world: World, config: ClusterConfig, lines: readonly Line[]): void {
+  for (const { key, group, site, target } of allTargets(config)) {
+    if (target.passesAt === "primary" && site !== (servingSite(lines, group.id) ?? group.sites[0]?.site))
+      world.outside.set(key, "wrong");
+  }
 }
 
 /** Runs until the cluster is as one that has been up for long. */

@@ -8,7 +8,8 @@
 import { assertNever } from "../../src/core/base/assert.js";
 import { siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest } from "../../src/core/model/admin.js";
-import { allTargets, type ClusterConfig } from "../../src/core/model/config.js";
+import { allTargets, type ClusterConfig, findGroup } from "../../src/core/model/config.js";
+import { isZoneRoute } from "../../src/core/model/route.js";
 import type { StepName } from "../../src/core/model/state.js";
 import { WRONG_PORT } from "../document.js";
 import type { Host } from "../hosts/host.js";
@@ -50,6 +51,8 @@ export class ScenarioPlayer {
         this.onRefused(`${verb} ${subject.id}: it was killed before; \`restore\` starts it again`);
     }
     switch (happening.verb) {
+      case "serving":
+        return this.#serve(happening.group, happening.site);
       case "isolate": {
         const inside = this.#points(happening.place);
         return this.#breakLines(inside, this.#others(inside), { cut: true }, true);
@@ -106,6 +109,18 @@ export class ScenarioPlayer {
       default:
         assertNever(happening, "verb");
     }
+  }
+
+  /** Real witnesses know only what the group's names and checks show, and so do these. */
+  #serve(id: string, site: string): void {
+    const group = findGroup(this.#config, id);
+    const hasNames = group?.route.some((route) => isZoneRoute(route) && route.kind !== "embedded");
+    const checks = group?.sites.find((at) => at.site === site)?.targets;
+    if (hasNames) this.#world.outside.serve(id, siteId(site));
+    else if (!checks?.some(({ passesAt }) => passesAt === "primary"))
+      this.onRefused(
+        `serving ${site}: ${id} has no names at a name server of yours and no check with \`passesAt: primary\` there; only an agent could show that it serves, which is not rehearsed`,
+      );
   }
 
   /** The points of the network at a place. */

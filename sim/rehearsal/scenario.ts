@@ -29,6 +29,8 @@ export type HookBehaviour =
   | { readonly kind: "takes"; readonly ms: number };
 
 export type ScenarioEvent =
+  /** The cluster is new when the scenario begins, and this site serves the group already. */
+  | { readonly verb: "serving"; readonly group: string; readonly site: string }
   /** Nothing passes between the place and all others. */
   | { readonly verb: "isolate"; readonly place: Subject }
   /** Nothing passes from the one to the other; `cut`: in neither direction. */
@@ -104,6 +106,7 @@ export const VERBS: readonly { readonly form: string; readonly help: string }[] 
   { form: "mistype SERVICE", help: "a new configuration with a wrong port in this check is rolled out" },
   { form: "restore WHAT", help: "it works as before" },
   { form: "hook STEP works|fails|hangs|takes 20s", help: "how your own command for a step behaves" },
+  { form: "serving [GROUP] SITE", help: "at the top: the cluster is new, and this site serves already" },
   { form: "switchover [GROUP] SITE", help: "an operator moves the group" },
   { form: "hold [GROUP]", help: "an operator stops automatic switches" },
   { form: "resume [GROUP]", help: "an operator allows them again" },
@@ -140,11 +143,25 @@ export function parseScenario(text: string, config: ClusterConfig): readonly Lin
     }
     if (lines.at(-1)?.happening.verb === "end") reader.fail("the run has ended in the line above");
     const rest = reader.rest();
-    lines.push({ number: at + 1, atMs, text: rest, happening: happeningOf(reader) });
+    const happening = happeningOf(reader);
+    if (happening.verb === "serving") {
+      if (atMs > 0 || lines.some((line) => line.happening.verb !== "serving"))
+        reader.fail("serving says how the run begins; put it at the top, without a time");
+      if (servingSite(lines, happening.group) !== undefined)
+        reader.fail(`a line above says already which site serves ${happening.group}`);
+    }
+    lines.push({ number: at + 1, atMs, text: rest, happening });
   }
   if (lines.length === 0)
     throw new ScenarioError(1, "the scenario is empty; for instance: at 10s isolate SITE");
   return lines;
+}
+
+/** The site that serves the group before the cluster begins, if the scenario names one. */
+export function servingSite(lines: readonly Line[], group: string): string | undefined {
+  for (const { happening } of lines)
+    if (happening.verb === "serving" && happening.group === group) return happening.site;
+  return undefined;
 }
 
 function happeningOf(line: Reader): ScenarioEvent {
@@ -156,6 +173,10 @@ function happeningOf(line: Reader): ScenarioEvent {
 
 function readVerb(line: Reader, verb: string): ScenarioEvent {
   switch (verb) {
+    case "serving": {
+      const group = line.group();
+      return { verb, group, site: line.site(group) };
+    }
     case "isolate":
       return { verb, place: line.place() };
     case "cut":

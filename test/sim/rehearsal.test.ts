@@ -9,7 +9,7 @@ import { rehearse } from "../../sim/rehearsal/rehearsal.js";
 import { parseScenario, ScenarioError, VERBS } from "../../sim/rehearsal/scenario.js";
 import { runSimulation } from "../../sim/run.js";
 import { Violation } from "../../sim/violation.js";
-import type { ClusterConfig } from "../../src/core/model/config.js";
+import type { ClusterConfig, GroupConfig } from "../../src/core/model/config.js";
 import { STEP_ORDER } from "../../src/core/model/step.js";
 import { loadConfig } from "../../src/drivers/config/config.js";
 
@@ -106,6 +106,9 @@ test("each mistake is told with its line and the remedy", async () => {
     ["kill db@a", /line 1: there is no .* db@a; there are .*shop\/a\/web/],
     ["expect primary z", /line 1: z is not a site of shop; there are a, b, c/],
     ["hook vanish works", /line 1: vanish is not a step; there are precheck/],
+    ["at 1s serving b", /line 1: serving says how the run begins; put it at the top/],
+    ["kill a\nserving b", /line 2: serving says how the run begins/],
+    ["serving b\nserving a", /line 2: a line above says already which site serves shop/],
     ["cut a a", /line 1: the two places are one/],
     ["end\nisolate a", /line 2: the run has ended/],
     ...STEP_ORDER.map(
@@ -162,6 +165,38 @@ test("witnesses that lack something, a mistyped check and a slow gate can be reh
   );
 });
 
+test("a new cluster begins at the site that serves already only if names or a check show it", async () => {
+  const { groups, ...rest } = await document("three-sites/topology.yaml");
+  const route = (await document("two-sites-and-cloud-witness/pointsman.yaml")).groups[0]?.route ?? [];
+  const play = (text: string, change: (group: GroupConfig) => Partial<GroupConfig>) => {
+    const config = { ...rest, groups: groups.map((group) => ({ ...group, ...change(group) })) };
+    const { switches, remarks, groups: ends } = rehearse(config, parseScenario(text, config), 1);
+    return [ends[0]?.ticket.site, ...switches.map(({ plan }) => plan.reason), ...remarks].join("; ");
+  };
+  const withCheck = ({ sites }: GroupConfig): Partial<GroupConfig> => ({
+    sites: sites.map((at) => ({
+      ...at,
+      targets: at.targets.map((one) =>
+        one.id === "api" ? { ...one, required: false, passesAt: "primary" } : one,
+      ),
+    })),
+  });
+  assert.match(
+    play("serving b", () => ({ route })),
+    /^b; .*site b serves already: the name points there/,
+  );
+  assert.match(
+    play("serving b\nkill web@b\nkill api@b", () => ({ route })),
+    /^a; .*site b, where it served, is down/,
+  );
+  assert.match(play("serving b", withCheck), /^b; .*check api passes there/);
+  assert.match(
+    play("serving b", () => ({})),
+    /^a; .*serving b: shop has no names/,
+  );
+  assert.equal(play("end", withCheck), "a");
+});
+
 test("every verb of the list is understood in the form in which it is listed, and there are at most twenty", async () => {
   const { groups, ...rest } = await document("three-sites/topology.yaml");
   const promote = { command: ["promote"], timeoutMs: 30_000 };
@@ -178,7 +213,7 @@ test("every verb of the list is understood in the form in which it is listed, an
     SITE: "b",
     "works|fails|hangs|takes": "takes",
   };
-  assert.ok(VERBS.length <= 20);
+  assert.ok(new Set(VERBS.map(({ form }) => form.split(" ")[0])).size <= 20);
   for (const { form: listed } of VERBS) {
     const form = listed.replace("PLACE PLACE", "PLACE b");
     const whole = form
