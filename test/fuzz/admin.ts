@@ -74,6 +74,10 @@ const wire = fc.record(
     sha256: fc.constant("0".repeat(64)),
     untilWallMs: place,
     force: fc.boolean(),
+    filter: fc.record({
+      groups: fc.array(anyText(fc.constant("shop-*"), ["*", "?"]), { maxLength: 3 }),
+      site: name,
+    }),
     sinceIndex: place,
     sinceSeq: place,
     limit: fc.nat(3000),

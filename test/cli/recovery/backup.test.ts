@@ -79,7 +79,7 @@ describe("backup and restore", () => {
   it("writes the whole state, confirmed by a majority, and leaves nothing but the file", async () => {
     const ended = await run(["backup", "--out", file, "-a", address, "--json"]);
     assert.equal(ended.exit, 0, ended.stderr);
-    assert.deepEqual(backend.requests.at(-1), { kind: "status", linearizable: true });
+    assert.deepEqual(backend.requests.at(-1), { kind: "status", linearizable: true, filter: { groups: [] } });
     const told = JSON.parse(ended.stdout) as { index: number; sha256: string; bytes: number };
     const backup = await readBackup(file);
     assert.deepEqual(backup.state, backend.replicated);
