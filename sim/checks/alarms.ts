@@ -26,6 +26,7 @@ export function watchAlarms(world: World, hosts: Hosts): void {
   /** When something was last wrong between a witness and a site of a group: "w-a shop/a". */
   const troubledMs = new Map<string, number>();
   const judged = new Map<string, number>();
+  const judgedRecords = new WeakSet<object>();
   let appliedIndex = 0;
   /** Where an answer may take longer than a probe waits, silence is nobody's fault. */
   const isSlow =
@@ -34,9 +35,9 @@ export function watchAlarms(world: World, hosts: Hosts): void {
       ...config.groups.flatMap(({ sites }) => sites.flatMap((site) => site.targets.map((t) => t.timeoutMs))),
     );
   // An agent's trouble reaches everybody, also who has not probed since.
-  const wasTroubled = (witness: string, where: string, withinMs: number): boolean =>
-    [witness, EVERYBODY].some(
-      (who) => (troubledMs.get(`${who} ${where}`) ?? -withinMs) >= world.agenda.nowMs - withinMs,
+  const wasTroubled = (witness: string, group: string, site: string | null): boolean =>
+    [`${witness} ${group}/${site}`, `${EVERYBODY} ${site}`].some(
+      (place) => (troubledMs.get(place) ?? -MEMORY_MS) >= world.agenda.nowMs - MEMORY_MS,
     );
 
   /**
@@ -58,27 +59,25 @@ export function watchAlarms(world: World, hosts: Hosts): void {
     const from = appliedIndex;
     appliedIndex = Math.max(from, now);
     if (now <= from) return;
-    for (const { witness, observations } of Object.values(witnesses))
+    for (const { witness, observations } of Object.values(witnesses)) {
+      if (judgedRecords.has(observations)) continue;
+      judgedRecords.add(observations);
       for (const [target, { opinion, index, evidence }] of Object.entries(observations)) {
-        const [, , name = ""] = target.split("/");
-        if (opinion !== "down" || index <= from || name.startsWith("agent ")) continue;
+        if (opinion !== "down" || index <= from || target.includes("/agent ")) continue;
         if ((results.get(`${witness} ${target}`)?.downMs ?? -WORD_MS) < world.agenda.nowMs - WORD_MS)
           throw new Violation(
             "S5 NoFalseAlarm",
             `${witness} calls ${target} down without a reason: ${evidence.text}`,
           );
       }
+    }
   };
 
   const noteHosts = (): void => {
+    // It may have failed while no witness lived to see it, and reports that until it has worked some times.
     for (const { site, isSound, failedAtMs } of hosts.all)
-      for (const group of config.groups) {
-        const place = `${EVERYBODY} ${group.id}/${site}`;
-        // It may have failed while no witness lived to see it, and reports that until it has worked some times.
-        const isFresh = !isSound || failedAtMs >= world.agenda.nowMs - RECOVERED_MS;
-        const atMs = isFresh ? world.agenda.nowMs : Number.NEGATIVE_INFINITY;
-        if (atMs > (troubledMs.get(place) ?? Number.NEGATIVE_INFINITY)) troubledMs.set(place, atMs);
-      }
+      if (!isSound || failedAtMs >= world.agenda.nowMs - RECOVERED_MS)
+        troubledMs.set(`${EVERYBODY} ${site}`, world.agenda.nowMs);
   };
 
   world.watch({
@@ -108,9 +107,7 @@ export function watchAlarms(world: World, hosts: Hosts): void {
         judged.set(id, plan.epoch);
         if (plan.kind !== "failover" || plan.by !== "policy" || plan.reason.startsWith("the ")) continue;
         const from = plan.from ?? ticket.site;
-        const troubled = world.processes.filter((process) =>
-          wasTroubled(process.id, `${id}/${from}`, MEMORY_MS),
-        );
+        const troubled = world.processes.filter((process) => wasTroubled(process.id, id, from));
         if (troubled.length * 2 <= config.witnesses.length)
           throw new Violation(
             "S5 NoFalseAlarm",

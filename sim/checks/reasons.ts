@@ -9,8 +9,15 @@
  * time: a decision may wait in the log for longer than any moment, until a later leader commits it.
  */
 import { siteId } from "../../src/core/base/ids.js";
-import { allTargets, type GroupConfig, type TargetConfig, targetKey } from "../../src/core/model/config.js";
-import { agentsAt, agentTarget } from "../../src/core/model/lease.js";
+import {
+  allTargets,
+  type ClusterConfig,
+  findGroup,
+  type GroupConfig,
+  type TargetConfig,
+  targetKey,
+} from "../../src/core/model/config.js";
+import { agentsAt, agentTarget, allWatched, watchedOf } from "../../src/core/model/lease.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
@@ -21,6 +28,24 @@ const RECENT_MS = 3000;
 /** A check with what it asks: another address makes another check of it. */
 function asked(key: string, { probe }: TargetConfig): string {
   return `${key} ${JSON.stringify(probe)}`;
+}
+
+/** The groups of which something else is on record than in `former`, or that have another plan. */
+function changedGroups(former: State | null, state: State, config: ClusterConfig): readonly GroupConfig[] {
+  if (former === null || former.config?.version !== config.version || former.logVersion !== state.logVersion)
+    return config.groups;
+  const changed = new Set<string>();
+  for (const { witness, sinceMs, stale, abstaining, observations } of Object.values(state.witnesses)) {
+    const was = former.witnesses[witness];
+    if (was?.sinceMs !== sinceMs || was.stale !== stale || was.abstaining !== abstaining)
+      return config.groups;
+    for (const { key, group } of was.observations === observations ? [] : allWatched(config))
+      if (was.observations[key]?.index !== observations[key]?.index) changed.add(group.id);
+  }
+  if (Object.keys(former.witnesses).length !== Object.keys(state.witnesses).length) return config.groups;
+  return config.groups.filter(
+    ({ id }) => changed.has(id) || former.groups[id]?.lastEpoch !== state.groups[id]?.lastEpoch,
+  );
 }
 
 export function watchReasons(world: World): void {
@@ -34,27 +59,27 @@ export function watchReasons(world: World): void {
   const passed = new Set<string>();
   let before: State | null = null;
 
-  const note = ({ witnesses }: State, nowMs: number, stabilityMs: number): void => {
-    for (const { witness, stale, abstaining, sinceMs, observations } of Object.values(witnesses)) {
-      if (stale || abstaining) continue;
-      for (const [target, seen] of Object.entries(observations)) {
-        const place = `${witness} ${target}`;
-        if (seen.opinion === "down") lastMs.set(`${place} down`, nowMs);
-        if (seen.opinion !== "up") continue;
+  const note = ({ witnesses }: State, group: GroupConfig, nowMs: number): void => {
+    for (const { witness, stale, abstaining, sinceMs, observations } of Object.values(witnesses))
+      for (const { key } of watchedOf(group)) {
+        const place = `${witness} ${key}`;
+        const seen = stale || abstaining ? undefined : observations[key];
+        if (seen?.opinion === "down") lastMs.set(`${place} down`, nowMs);
         const last = ups.get(place);
-        const isShort = last !== undefined && last.seenMs >= nowMs - RECENT_MS;
-        const fromMs = Math.max(sinceMs, seen.sinceMs);
-        ups.set(place, { sinceMs: isShort ? Math.min(last.sinceMs, fromMs) : fromMs, seenMs: nowMs });
+        // Also of who has wavered or fallen silent a moment ago: that may be on its way to the log at the decision.
+        let upSinceMs = last !== undefined && last.seenMs >= nowMs - RECENT_MS ? last.sinceMs : Infinity;
+        if (seen?.opinion === "up") {
+          upSinceMs = Math.min(upSinceMs, Math.max(sinceMs, seen.sinceMs));
+          ups.set(place, { sinceMs: upSinceMs, seenMs: nowMs });
+        }
+        if (nowMs - upSinceMs >= group.stabilityMs) lastMs.set(`${place} up`, nowMs);
       }
-    }
-    // Also of who has wavered or fallen silent a moment ago: that may be on its way to the log at the decision.
-    for (const [place, { sinceMs, seenMs }] of ups)
-      if (seenMs >= nowMs - RECENT_MS && nowMs - sinceMs >= stabilityMs) lastMs.set(`${place} up`, nowMs);
   };
 
-  const notePassed = ({ config, witnesses, logVersion = 0 }: State): void => {
-    if (config === null) return;
-    for (const { key, target } of allTargets(config)) {
+  const notePassed = ({ config, witnesses, logVersion = 0 }: State, id: string): void => {
+    const group = config === null ? undefined : findGroup(config, id);
+    if (config === null || group === undefined) return;
+    for (const { key, target } of allTargets({ ...config, groups: [group] })) {
       const up = config.witnesses.filter(({ id }) => {
         const record = witnesses[id];
         return record?.stale === false && !record.abstaining && record.observations[key]?.opinion === "up";
@@ -151,14 +176,14 @@ export function watchReasons(world: World): void {
       const former = before;
       before = state;
       if (config === null) return;
-      const stabilityMs = Math.max(...config.groups.map((group) => group.stabilityMs));
       // What stood on record until now counts until now, however long nothing was written.
-      for (const on of former === null ? [state] : [former, state]) {
-        note(on, state.clusterTimeMs, stabilityMs);
-        summon(on, state.clusterTimeMs);
-        notePassed(on);
-      }
-      for (const group of config.groups) {
+      const states = former === null ? [state] : [former, state];
+      for (const on of states) summon(on, state.clusterTimeMs);
+      for (const group of changedGroups(former, state, config)) {
+        for (const on of states) {
+          note(on, group, state.clusterTimeMs);
+          notePassed(on, group.id);
+        }
         const was = former?.groups[group.id];
         const plan = state.groups[group.id]?.plan;
         if (was === undefined || plan == null || plan.epoch <= was.lastEpoch || plan.by !== "policy")

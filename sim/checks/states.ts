@@ -3,9 +3,9 @@
  * they came to it entry by entry or by a snapshot, and count by the same configuration (I13); and no witness undoes
  * what it applied.
  *
- * States share what did not change, so the text of each part is made once for as long as that part exists.
+ * States share what did not change, so the text of each part is made once, and a state is kept as their numbers.
  */
-import type { State } from "../../src/core/model/state.js";
+import type { State, WitnessRecord } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import type { Process, World } from "../world.js";
 
@@ -13,7 +13,8 @@ const NAME = "I7 StateMachineSafety";
 
 export function watchStates(world: World): void {
   const votersAt = new Map<number, string>();
-  const stateAt = new Map<number, string>();
+  const stateAt = new Map<number, readonly number[]>();
+  const texts = new Texts();
   const appliedBy = new Map<Process, { readonly incarnation: number; readonly index: number }>();
 
   const judgeVoters = ({ id, witness }: Process, index: number): void => {
@@ -35,37 +36,60 @@ export function watchStates(world: World): void {
       if (before?.incarnation === incarnation && index < before.index)
         throw new Violation(NAME, `${process.id} went back from index ${before.index} to ${index}`);
       appliedBy.set(process, { incarnation, index });
-      const text = textOf(state);
+      const parts = texts.ofState(state);
       // Before the log has named the first members, each goes by its own document.
       if (state.members.length > 0) judgeVoters(process, index);
-      const known = stateAt.get(index);
-      if (known === undefined) stateAt.set(index, text);
-      else if (known !== text)
-        throw new Violation(NAME, `${process.id} differs at ${index}:\n${known}\n${text}`);
+      const known = stateAt.get(index) ?? parts;
+      stateAt.set(index, known);
+      const at = parts.findIndex((part, place) => part !== known[place]);
+      if (at >= 0)
+        throw new Violation(
+          NAME,
+          `${process.id} differs at ${index}:\n${texts.of(known[at])}\n${texts.of(parts[at])}`,
+        );
     },
   });
 }
 
-const texts = new WeakMap<object, string>();
+/** Gives equal texts the same number. */
+class Texts {
+  readonly #numbers = new Map<string, number>();
+  readonly #parts = new WeakMap<object, number>();
 
-/** JSON of a part that is never changed, only replaced. */
-function partText(part: object): string {
-  const known = texts.get(part);
-  if (known !== undefined) return known;
-  const text = JSON.stringify(part);
-  texts.set(part, text);
-  return text;
-}
+  of(number: number | undefined): string {
+    return [...this.#numbers.keys()][number ?? -1] ?? "nothing";
+  }
 
-function textOf({ config, history, groups, witnesses, members, sessions, ...rest }: State): string {
-  return [
-    JSON.stringify(rest),
-    config?.version ?? "no document",
-    // Records are compared one by one elsewhere (audit.ts).
-    history.length,
-    partText(members),
-    partText(sessions),
-    ...Object.values(groups).map(partText),
-    ...Object.values(witnesses).map(partText),
-  ].join("\n");
+  ofState({ config, history, groups, witnesses, members, sessions, ...rest }: State): readonly number[] {
+    const [allGroups, records] = [Object.values(groups), Object.values(witnesses)];
+    // Records of the history are compared one by one elsewhere (audit.ts).
+    const sizes = [config?.version, history.length, allGroups.length, records.length];
+    return [
+      this.#numberOf(JSON.stringify([rest, sizes])),
+      ...[members, sessions, ...allGroups].map((part) => this.#ofPart(part)),
+      ...records.map((record) => this.#ofPart(record, () => this.#recordText(record))),
+    ];
+  }
+
+  #recordText({ observations, ...rest }: WitnessRecord): string {
+    const seen = Object.entries(observations).map(([target, one]) =>
+      this.#ofPart(one, () => JSON.stringify([target, one])),
+    );
+    return JSON.stringify([rest, seen]);
+  }
+
+  /** Of a part that is never changed, only replaced. */
+  #ofPart(part: object, text = (): string => JSON.stringify(part)): number {
+    const known = this.#parts.get(part);
+    if (known !== undefined) return known;
+    const number = this.#numberOf(text());
+    this.#parts.set(part, number);
+    return number;
+  }
+
+  #numberOf(text: string): number {
+    const number = this.#numbers.get(text) ?? this.#numbers.size;
+    this.#numbers.set(text, number);
+    return number;
+  }
 }
