@@ -9,6 +9,7 @@
 import { REFUSAL_CODE_LIST } from "../src/core/model/code.js";
 import type { PlanKind, StepName } from "../src/core/model/state.js";
 import type { Effect, PublishedEvent } from "../src/core/witness/contract.js";
+import { FIRST_GROUPS } from "./document.js";
 import { leads, type Process, type World } from "./world.js";
 
 const STEPS: readonly StepName[] = ["precheck", "drain", "fence", "promote", "route", "verify"];
@@ -142,7 +143,7 @@ function shapeOf({ processes }: World): string {
   const newest = processes
     .flatMap(({ witness }) => (witness === null ? [] : [witness.state]))
     .sort((a, b) => b.appliedIndex - a.appliedIndex)[0];
-  const groups = Object.values(newest?.groups ?? {}).map(({ ticket, mode, plan }) => {
+  const groups = FIRST_GROUPS.flatMap((id) => newest?.groups[id] ?? []).map(({ ticket, mode, plan }) => {
     const step = plan?.steps[plan.cursor];
     return [ticket.status, mode, plan?.kind, plan?.status, step?.step, step?.status].join(" ");
   });

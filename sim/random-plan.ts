@@ -36,8 +36,11 @@ function withManyGroups(plan: Plan): Plan {
     const limit = plan.cluster.groups > 1 && dice.chance(0.5) ? { concurrency: 1 } : {};
     return { ...plan, cluster: { ...plan.cluster, smallParts: dice.chance(0.3), ...limit } };
   }
-  const concurrency = groups < 100 ? dice.between(2, 8) : 32;
-  return { ...plan, cluster: { ...plan.cluster, groups, concurrency } };
+  if (groups < 100) return { ...plan, cluster: { ...plan.cluster, groups, concurrency: dice.between(2, 8) } };
+  // Each report of an agent and each status of a flood names every group: with hundreds a run would take an hour.
+  const cluster = { ...plan.cluster, groups, concurrency: 32, agents: 0 };
+  const kinds = new Set([...kindsIn(faultTargetsOf(cluster, dice)), ...HOSTILE_KINDS, "means"]);
+  return { ...plan, cluster, faults: plan.faults.filter(({ kind }) => kinds.has(kind) && kind !== "flood") };
 }
 
 /** In some clusters tokens are granted, and tokens and certificates revoked, by people whose clocks differ. */

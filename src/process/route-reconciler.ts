@@ -3,6 +3,7 @@
  * restarted, and repeats the switch there.
  */
 import { canForget } from "../core/model/route.js";
+import { NO_GROUPS } from "../core/model/status-filter.js";
 import type { Actuator } from "../drivers/actuator/actuator.js";
 import type { Runtime } from "../drivers/runtime/runtime.js";
 import type { Closer } from "./stop.js";
@@ -20,10 +21,13 @@ export function reconcileRoutes(runtime: Runtime, actuator: Actuator): Closer {
     const groups = runtime.state().config?.groups ?? [];
     if (!leads || !groups.some(({ route }) => route.some(canForget))) return;
     // Linearizable: a majority has just confirmed that this witness leads.
-    const answer = await runtime.request({ kind: "status", linearizable: true }, stopped.signal);
+    const answer = await runtime.request(
+      { kind: "status", linearizable: true, filter: NO_GROUPS },
+      stopped.signal,
+    );
     if (answer.kind !== "status" || answer.status.raft.role !== "leader") return;
     await actuator.reconcile(
-      answer.status.groups.map(({ group }) => group),
+      Object.values(runtime.state().groups),
       ({ id, lastEpoch }) => leads && runtime.state().groups[id]?.lastEpoch === lastEpoch,
     );
   };

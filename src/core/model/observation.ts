@@ -92,7 +92,7 @@ export interface NumberedGroupView extends GroupView {
   readonly changedSeq: number;
 }
 
-/** A part was lost: that incarnation of the witness is asked for the groups that changed after the sending `afterSeq`. */
+/** A part was lost: that incarnation is asked for the groups that changed after the sending `afterSeq`. */
 export interface ViewRequest extends Pick<ViewHeader, "witness" | "incarnation"> {
   readonly afterSeq: number;
 }

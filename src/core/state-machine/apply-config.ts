@@ -138,7 +138,12 @@ export function configure(
 }
 
 function duplicate(names: readonly string[]): string | null {
-  return names.find((name, i) => names.indexOf(name) !== i) ?? null;
+  const seen = new Set<string>();
+  for (const name of names) {
+    if (seen.has(name)) return name;
+    seen.add(name);
+  }
+  return null;
 }
 
 /**

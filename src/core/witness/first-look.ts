@@ -11,6 +11,8 @@ import type { WitnessContext } from "./witness-context.js";
 
 /** People may still change the names. Unit: ms. */
 const AGAIN_MS = 5000;
+/** Of many groups each is looked at less often: one look in this time, on average. Unit: ms. */
+const EACH_MS = 50;
 
 export class FirstLook {
   private readonly context: Pick<WitnessContext, "state" | "monoMs" | "emit">;
@@ -31,8 +33,9 @@ export class FirstLook {
     if (config === null) return;
     if (this.open?.config !== config) this.open = { config, groups: config.groups };
     this.open.groups = this.open.groups.filter(({ id }) => this.isOpen(id));
+    const againMs = Math.max(AGAIN_MS, EACH_MS * this.open.groups.length);
     for (const group of this.open.groups) {
-      if (monoMs - (this.askedMs.get(group.id) ?? -AGAIN_MS) < AGAIN_MS) continue;
+      if (monoMs - (this.askedMs.get(group.id) ?? -againMs) < againMs) continue;
       this.askedMs.set(group.id, monoMs);
       this.context.emit({ kind: "look", group });
     }

@@ -88,8 +88,9 @@ export class PendingRequests {
     this.patienceMs = options.patienceMs;
   }
 
-  get isFull(): boolean {
-    return this.proposed.size + this.forwarded.size + this.reads.size >= WAITING_MAX;
+  /** Whether no further request may wait. `elsewhere`: so many wait outside of this class. */
+  isFull(elsewhere: number): boolean {
+    return this.proposed.size + this.forwarded.size + this.reads.size + elsewhere >= WAITING_MAX;
   }
 
   /** True when the write is known already: it was answered again, or still waits for its decision. */

@@ -85,7 +85,7 @@ export class RequestHandler {
   }
 
   onRequest(id: string, request: AdminRequest | ExerciseRequest): void {
-    if (this.requests.isFull)
+    if (this.requests.isFull(this.postponed.length))
       return this.context.reply(id, refuse("busy", "too many requests are waiting; try again"));
     const { state, role, moment, isLeader, isReady } = this.context;
     switch (request.kind) {

@@ -159,7 +159,7 @@ export class ViewJoiner {
     return joined;
   }
 
-  /** What to ask the sender for, if something has been missing since `byMonoMs`. The next request needs another part. */
+  /** What to ask the sender for, if something has been missing since `byMonoMs`; once, until another part comes. */
   takeRequest(byMonoMs: number): ViewRequest | null {
     if (this.missingSinceMonoMs === null || this.missingSinceMonoMs > byMonoMs) return null;
     this.missingSinceMonoMs = null;

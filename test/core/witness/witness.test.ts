@@ -172,6 +172,23 @@ test("a leader that has not applied an entry of its own term neither acts nor an
   assert.ok(h.witness.state.config !== null, "then it begins");
 });
 
+test("writes that wait until the leader has applied more count against the limit of waiting requests", () => {
+  const h = new Hand().start().lead();
+  h.disk = "slow";
+  h.hear(forward("r", h.term));
+  const { lastIndex: index, term: now } = h.status().raft;
+  h.raft({ type: "MsgAppResp", term: now, index });
+  const fromThird = message({ type: "MsgAppResp", from: nodeId(3), to: nodeId(1), term: now, index });
+  h.hear({ kind: "raft", message: fromThird }, witnessId("w-c"));
+  const request = { kind: "resume", group: "none", by: "me" } as const;
+  const answers = Array.from({ length: 1030 }, (_, i) => h.step({ kind: "request", id: `${i}`, request }))
+    .flat()
+    .flatMap((effect) =>
+      effect.kind === "reply" && effect.response.kind === "refused" ? [effect.response.code] : [],
+    );
+  assert.deepEqual(answers, Array(7).fill("busy"));
+});
+
 test("a write that is repeated waits with its first copy, also where it is a hand-over", () => {
   const h = new Hand().start().lead();
   assert.deepEqual(told(h.hear(forward("r", h.term))), []);
