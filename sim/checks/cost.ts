@@ -129,7 +129,7 @@ function watchProbes(world: World): void {
   const { config } = world.options;
   const { tickMs } = config.timings;
   const asked = allTargets(config).reduce((sum, { target }) => sum + tickMs / target.intervalMs, 0);
-  const most = Math.ceil(Math.max(2 * tickMs, 1.25 * asked)) + 1;
+  const most = Math.ceil(Math.max(32, 0.75 * tickMs, 1.25 * asked)) + 1;
   const allowed = new Map<Process, number>();
   let isNewStep = true;
   world.watch({

@@ -4,8 +4,10 @@
  * halves the number; each punctual one raises it again. Probes that wait make a failure known later, never a false one.
  */
 
-/** About two thirds of a thread's time, unless the document asks for more all the time. Unit: probes a ms. */
-const BURST_RATE = 2;
+/** About a third of a thread's time, unless the document asks for more all the time. Unit: probes a ms. */
+const BURST_RATE = 0.75;
+/** So few hold up nothing, however late the tick is. */
+const ALWAYS = 32;
 /** So much more than the document asks for, so that a backlog ends. */
 const HEADROOM = 1.25;
 /** A tick is late after so many times its length. */
@@ -34,6 +36,6 @@ export class ProbePace {
     const isLate = nowMs - (this.#tickedAtMs ?? nowMs) > LATE * this.#tickMs;
     this.#tickedAtMs = nowMs;
     this.#steps = isLate ? Math.max(1, this.#steps / 2) : Math.min(STEPS, this.#steps + 1);
-    return Math.ceil((this.#most * this.#steps) / STEPS);
+    return Math.max(ALWAYS, Math.ceil((this.#most * this.#steps) / STEPS));
   }
 }

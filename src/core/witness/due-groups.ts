@@ -2,6 +2,10 @@
  * Which groups a leader has to judge: those that something happened to, and at each tick those that wait for something.
  * A group whose primary is well is in neither set, and costs nothing.
  */
+
+/** Of more waiting groups each has its turn only every few ticks. */
+const WAITING_AT_ONCE = 100;
+
 export class DueGroups {
   private readonly touched = new Set<string>();
   private readonly waiting = new Set<string>();
@@ -13,7 +17,13 @@ export class DueGroups {
 
   /** Time has passed, or something else that any waiting group may wait for. */
   touchWaiting(): void {
-    for (const group of this.waiting) this.touched.add(group);
+    let left = Math.min(this.waiting.size, WAITING_AT_ONCE);
+    for (const group of this.waiting) {
+      if (left-- === 0) return;
+      this.touched.add(group);
+      this.waiting.delete(group);
+      this.waiting.add(group);
+    }
   }
 
   /** Says of a group that was judged whether time alone may change the result. */

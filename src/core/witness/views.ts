@@ -194,14 +194,8 @@ export class Views {
   /** The newest view of each witness: of one group, or of all. */
   newest(monoMs: number, group?: string): readonly HeardView[] {
     return [...this.heard.values()].map(({ header: { witness }, groups, atMonoMs }) => {
-      const views = group === undefined ? [...groups.values()] : [groups.get(group)];
-      const unheard = views.flatMap((view) => view?.unheard ?? []);
-      return {
-        witness,
-        ageMs: monoMs - atMonoMs,
-        unheard,
-        looks: views.flatMap((view) => view?.looks ?? []),
-      };
+      const { unheard = [], looks = [] } = (group === undefined ? ofAll(groups) : groups.get(group)) ?? {};
+      return { witness, ageMs: monoMs - atMonoMs, unheard, looks };
     });
   }
 
@@ -230,6 +224,11 @@ export class Views {
     if ((heard.header.configVersion ?? at.configVersion) < at.configVersion) return null;
     return changes(record, heard, at.targets);
   }
+}
+
+function ofAll(groups: Heard["groups"]): Pick<GroupView, "unheard" | "looks"> {
+  const views = [...groups.values()];
+  return { unheard: views.flatMap(({ unheard }) => unheard), looks: views.flatMap(({ looks }) => looks) };
 }
 
 function byGroup(view: View): readonly GroupView[] {

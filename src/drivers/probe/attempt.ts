@@ -7,6 +7,7 @@
  * `guard` alone.
  */
 import type { EventEmitter } from "node:events";
+import { memoize } from "../../core/base/memoize.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../log/printable.js";
 
@@ -36,6 +37,15 @@ export interface AttemptOptions {
   readonly stage: () => string;
 }
 
+/** What ends each attempt under way. One listener for all: a signal looks through its listeners for each new one. */
+const attemptsOf = memoize((signal: AbortSignal) => {
+  const ends = new Set<() => void>();
+  signal.addEventListener("abort", () => {
+    for (const end of ends) end();
+  });
+  return ends;
+});
+
 /**
  * Runs `start` within the time. Never rejects.
  * Answers that already lie in the kernel when the timer fires are read first: the timer of a busy process is no judge.
@@ -47,6 +57,7 @@ export function attempt(
   return new Promise((resolve) => {
     const startedAt = performance.now();
     const cleanups: (() => void)[] = [];
+    const underWay = attemptsOf(signal);
     let ended = false;
     const brokenBy = (error: unknown): ProbeResult => ({
       kind: "failed",
@@ -64,7 +75,7 @@ export function attempt(
         if (ended) return;
         ended = true;
         clearTimeout(timer);
-        signal.removeEventListener("abort", onAbort);
+        underWay.delete(onAbort);
         resolve(result instanceof Promise ? result.catch(brokenBy) : result);
         // Taken out, not only called: V8 keeps some of what has ended until its next full collection, and each request
         // that hung on it was 10 KB.
@@ -96,7 +107,7 @@ export function attempt(
     const timer = setTimeout(() => {
       setImmediate(() => self.end({ kind: "ambiguous", text: `${stage()} in ${timeoutMs} ms` }));
     }, timeoutMs);
-    signal.addEventListener("abort", onAbort, { once: true });
+    underWay.add(onAbort);
     guarded(() => {
       start(self)?.catch((error: unknown) => self.end(brokenBy(error)));
     });

@@ -6,9 +6,9 @@ import { Bench, configOf, targetOf } from "./fixture.js";
 
 test("late ticks halve the probes that a tick may start, and punctual ones bring them back", () => {
   const pace = new ProbePace(100);
-  pace.configure([5000]);
+  pace.configure(Array.from({ length: 1638 }, () => 1024));
   const allowed = [0, 100, 300, 500, 700, 900, 1000, 1100].map((nowMs) => pace.onTick(nowMs));
-  assert.deepEqual(allowed, [200, 200, 100, 50, 25, 25, 50, 75]);
+  assert.deepEqual(allowed, [200, 200, 100, 50, 32, 32, 50, 75]);
 });
 
 test("a document that asks for more than a burst gets it, as long as the ticks are punctual", () => {
