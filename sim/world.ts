@@ -411,6 +411,7 @@ export class World {
       monoMs: clock.uptimeMs(nowMs),
       awakeMs: clock.monoMs(nowMs),
       wallMs: clock.wallMs(nowMs),
+      busy: Math.min(1, process.busyMs / this.options.config.timings.tickMs),
     };
   }
 

@@ -14,6 +14,7 @@ import { createActuator } from "./drivers/actuator/actuator.js";
 import { loadProviders } from "./drivers/actuator/route-step.js";
 import type { AgentConfig } from "./drivers/config/agent-file.js";
 import { commandsOfGroup } from "./drivers/config/commands.js";
+import { witnessCost } from "./drivers/config/cost.js";
 import { loadInChild } from "./drivers/config/load-in-child.js";
 import { formatPath, formatProblem } from "./drivers/config/problem.js";
 import { sumUpWarnings } from "./drivers/config/sum-up.js";
@@ -29,6 +30,7 @@ import { modeWarning } from "./drivers/tls/warnings.js";
 import { openTransport } from "./drivers/transport/transport.js";
 import type { StartupState } from "./format/startup-state.js";
 import { warnOfCommands } from "./process/command-warnings.js";
+import { tuneEngineForProbes } from "./process/engine.js";
 import { logEvent } from "./process/event-log.js";
 import { EXIT_CONFIG, EXIT_UNAVAILABLE, logFailure } from "./process/failure.js";
 import { announceFailures } from "./process/failure-announcer.js";
@@ -163,6 +165,7 @@ async function run(
   // Peers and the leader tell a new incarnation from the former one by this number; it only has to differ.
   const incarnation = randomInt(2 ** 47);
   const seed = randomInt(2 ** 32);
+  tuneEngineForProbes(witnessCost(config).probesPerSecond);
   const witness = new Witness({ self: self.id, config, configHash: hash, seed, incarnation });
 
   const prober = createProber();

@@ -85,7 +85,7 @@ export class Detector {
   readonly #schedules = new Map<TargetKey, Schedule>();
   readonly #paths = new Map<string, Path>();
   readonly #agents = new AgentWatch();
-  readonly #pace: ProbePace;
+  readonly #pace = new ProbePace();
   #config: ClusterConfig;
   /** The schedules, and where the next tick begins among them: with those that the last one had to leave out. */
   #turns: readonly Schedule[] = [];
@@ -108,7 +108,6 @@ export class Detector {
   constructor(options: DetectorOptions) {
     this.#options = options;
     this.#config = options.config;
-    this.#pace = new ProbePace(options.config.timings.tickMs);
     this.#watchAll(options.config);
   }
 
@@ -145,13 +144,14 @@ export class Detector {
   /**
    * Time has come to `nowMs`: which probes to start now, and whether a stall was noticed since the last tick.
    * At most one probe of a target runs at a time; one that is due while another runs starts at the tick after its end.
+   * `busy`: see `ProbePace.onTick`.
    */
-  tick(nowMs: number): { readonly probes: readonly ProbeOrder[]; readonly stalled: boolean } {
+  tick(nowMs: number, busy = 0): { readonly probes: readonly ProbeOrder[]; readonly stalled: boolean } {
     this.#passTo(nowMs);
     const stalled = this.#stallSeen;
     this.#stallSeen = false;
     const probes: ProbeOrder[] = [];
-    const allowed = this.#pace.onTick(nowMs);
+    const allowed = this.#pace.onTick(busy);
     const { length } = this.#turns;
     for (let left = length; left > 0 && probes.length < allowed; left--) {
       const schedule = this.#turns[this.#turn];
@@ -312,7 +312,10 @@ export class Detector {
     this.#turns = [...this.#schedules.values()];
     this.#turn = 0;
     this.#silentCount = this.#turns.filter(({ watch }) => watch.silent).length;
-    this.#pace.configure(this.#turns.map(({ watch }) => watch.config.intervalMs));
+    this.#pace.configure(
+      this.#options.config.timings.tickMs,
+      this.#turns.map(({ watch }) => watch.config.intervalMs),
+    );
     this.#groupsWithAgents = config.groups.filter(({ fence }) => fence.kind === "agent");
     this.#awaited.clear();
     if (this.#unprobed.size > 0) this.#awaitFreshResults();

@@ -94,7 +94,14 @@ export type Input =
    * for people. One comes before any other input when `tickMs` or more have passed since the last, so that a witness
    * that stood still knows it before it hears anything.
    */
-  | { readonly kind: "tick"; readonly monoMs: number; readonly awakeMs: number; readonly wallMs: number }
+  | {
+      readonly kind: "tick";
+      readonly monoMs: number;
+      readonly awakeMs: number;
+      readonly wallMs: number;
+      /** For which share of the time since the last tick the thread worked, 0 to 1; absent: 0. */
+      readonly busy?: number;
+    }
   | {
       readonly kind: "message";
       readonly from: WitnessId;

@@ -84,7 +84,9 @@ export class ViewExchange {
 
   /** Sends the view of this witness if that is due; returns whether a leader, which keeps its own, has a new one. */
   update(): boolean {
-    const { self, monoMs, timings, role } = this.context;
+    const { self, monoMs, timings, role, state } = this.context;
+    // No leader can use it yet, and a cluster that begins has enough to do.
+    if (state.config === null && !this.isSmall) return false;
     const isDue = monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;
     const isAsked =
       this.lackedAfterSeq !== null && monoMs - this.resentAtMonoMs >= timings.viewIntervalMs / 2;

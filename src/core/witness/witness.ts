@@ -255,7 +255,7 @@ export class Witness {
     }
   }
 
-  private onTick({ monoMs, awakeMs, wallMs }: Extract<Input, { kind: "tick" }>): void {
+  private onTick({ monoMs, awakeMs, wallMs, busy }: Extract<Input, { kind: "tick" }>): void {
     const { context } = this;
     const gapMs = this.tickedAtMonoMs === null ? 0 : monoMs - this.tickedAtMonoMs;
     this.tickedAtMonoMs = monoMs;
@@ -263,7 +263,7 @@ export class Witness {
     context.awakeMs = awakeMs;
     context.wallMs = wallMs;
     this.conductDue = true;
-    const { probes, stalled } = this.detector.tick(monoMs);
+    const { probes, stalled } = this.detector.tick(monoMs, busy);
     for (const probe of probes) context.emit({ kind: "probe", ...probe });
     this.firstLook.onTick();
     this.viewExchange.onTick();

@@ -85,6 +85,8 @@ export class Runtime {
   private requestCount = 0;
   private clock: { readonly tickMs: number; readonly monoMs: () => number; tickedAtMonoMs: number } | null =
     null;
+  /** At the last tick: for how long this thread had had nothing to do, all in all. */
+  private waited = { atMs: 0, idleMs: 0 };
   private isStepping = false;
   /** What waits is taken at the end of this turn of the event loop. */
   private isRunDue = false;
@@ -205,7 +207,10 @@ export class Runtime {
 
   private tick(monoMs: number): Input {
     if (this.clock !== null) this.clock.tickedAtMonoMs = monoMs;
-    return { kind: "tick", monoMs, awakeMs: Math.floor(performance.now()), wallMs: Date.now() };
+    const [before, atMs, idleMs] = [this.waited, performance.now(), performance.nodeTiming.idleTime];
+    this.waited = { atMs, idleMs };
+    const busy = 1 - Math.min(1, (idleMs - before.idleMs) / Math.max(1, atMs - before.atMs));
+    return { kind: "tick", monoMs, awakeMs: Math.floor(atMs), wallMs: Date.now(), busy };
   }
 
   /**

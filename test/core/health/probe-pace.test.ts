@@ -4,16 +4,16 @@ import { test } from "node:test";
 import { ProbePace } from "../../../src/core/health/probe-pace.js";
 import { Bench, configOf, targetOf } from "./fixture.js";
 
-test("late ticks halve the probes that a tick may start, and punctual ones bring them back", () => {
-  const pace = new ProbePace(100);
-  pace.configure(Array.from({ length: 1638 }, () => 1024));
-  const allowed = [0, 100, 300, 500, 700, 900, 1000, 1100].map((nowMs) => pace.onTick(nowMs));
-  assert.deepEqual(allowed, [200, 200, 100, 50, 32, 32, 50, 75]);
+test("a busy thread starts fewer probes with each tick, but never none, and more again when it has time", () => {
+  const pace = new ProbePace();
+  pace.configure(100, [5000]);
+  const allowed = [0, 0.8, 0.9, 1, 1, 1, 0.5, 0.5].map((busy) => pace.onTick(busy));
+  assert.deepEqual(allowed, [75, 75, 57, 43, 32, 32, 37, 42]);
 });
 
-test("a document that asks for more than a burst gets it, as long as the ticks are punctual", () => {
-  const pace = new ProbePace(100);
-  pace.configure(Array.from({ length: 4096 }, () => 1024));
+test("a document that asks for more than a burst gets it, as long as the thread has time", () => {
+  const pace = new ProbePace();
+  pace.configure(100, Array(4096).fill(1024));
   assert.equal(pace.onTick(0), 500);
 });
 
