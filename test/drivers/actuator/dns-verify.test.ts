@@ -9,6 +9,7 @@ import {
   verifyDns,
 } from "../../../src/drivers/actuator/dns-verify.js";
 import { encodeValue } from "../../../src/drivers/dns/rdata.js";
+import { ZONE_QUESTION_MS } from "../../../src/drivers/limits/dns.js";
 import { answerDns } from "../../../src/drivers/name-server/answer.js";
 import { type DnsServer, startDnsServer } from "../../../src/drivers/name-server/server.js";
 import type { DnsZoneData, EmbeddedRecordSet } from "../../../src/drivers/name-server/zone.js";
@@ -81,6 +82,21 @@ function request(more: Partial<DnsVerifyRequest>): DnsVerifyRequest {
     ...more,
   };
 }
+
+test("the more groups wait for a late secondary, the less often each of them asks", async (context) => {
+  const [groups, forMs] = [40, 600];
+  let questions = 0;
+  const late = await speaker(context, ({ name, type }) => {
+    questions++;
+    return { answers: [recordOf(name, type, encodeValue("A", "192.0.2.1"))] };
+  });
+  const waiting = request({ authoritative: [late], intervalMs: 5, timeoutMs: 60_000 });
+  const startedMs = performance.now();
+  await Promise.all(Array.from({ length: groups }, () => verifyDns(waiting, AbortSignal.timeout(forMs))));
+  // Together one question in each `ZONE_QUESTION_MS`, and a few of each before all of them wait.
+  const most = (performance.now() - startedMs) / ZONE_QUESTION_MS + 4 * groups;
+  assert.ok(questions <= most, `${questions} questions, and ${most} are allowed`);
+});
 
 test("a secondary that follows later is waited for, and the report says when each server agreed", async () => {
   const primary = await start(NEW);

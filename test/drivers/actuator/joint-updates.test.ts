@@ -10,6 +10,7 @@ import { JointUpdates } from "../../../src/drivers/actuator/joint-updates.js";
 import { DnsError } from "../../../src/drivers/dns/error.js";
 import { decodeMessage } from "../../../src/drivers/dns/message.js";
 import { TYPE, txtRdata } from "../../../src/drivers/dns/rdata.js";
+import { type Channel, withDeadline } from "../../../src/drivers/dns-client/channel.js";
 import { parseEndpoint } from "../../../src/drivers/dns-client/endpoint.js";
 import { queryDns } from "../../../src/drivers/dns-client/query.js";
 import { openTcp } from "../../../src/drivers/dns-client/tcp.js";
@@ -43,6 +44,42 @@ function swap(label: string, from: string | null, to: string): DnsUpdate {
     changes: [...change.deleteSet(name, TYPE.TXT), ...change.add(name, TYPE.TXT, 5, [txtRdata(to)])],
   };
 }
+
+test("a cancel ends the exchange of the joint update, so no further copy of it is sent", async () => {
+  const server = parseEndpoint("127.0.0.1:9");
+  const [cancelled, others] = [new AbortController(), new AbortController()];
+  let isEnded: boolean | undefined;
+  // It has no socket, and never answers.
+  const channel: Channel = {
+    server,
+    nextId: () => 1,
+    close: () => {},
+    exchange: (request, deadline, signal) =>
+      withDeadline(
+        deadline,
+        signal,
+        server,
+        () => true,
+        () => {
+          if (new Set(decodeMessage(request).authorities.map(({ name }) => name)).size > 1)
+            setImmediate(() => {
+              cancelled.abort();
+              isEnded = signal.aborted;
+              others.abort();
+            });
+          return () => {};
+        },
+      ),
+  };
+  const joint = new JointUpdates();
+  const context = { channel, key, wallClockMs: Date.now, deadline: Deadline.in(10_000) };
+  await Promise.allSettled(
+    [others, others, cancelled].map(({ signal }, at) =>
+      joint.send(swap(`s${at}`, null, "1"), { ...context, signal }),
+    ),
+  );
+  assert.equal(isEnded, true);
+});
 
 for (const kind of ["bind", "knot", "powerdns"] as const) {
   describe(`joint updates on ${kind}`, {
