@@ -38,7 +38,7 @@ export interface BatchReport {
 
 /** One run in so many plays a variant. */
 const VARIANTS_ONE_IN = 4;
-/** So many plans are tried to make one smaller. */
+/** So many plans are tried to make one smaller; fewer of a large document, whose runs take long. */
 const SHRINK_RUNS = 120;
 /** More failures than this of one promise in a batch are not worth the time to make them smaller. */
 const SHRUNK_MAX = 1;
@@ -95,6 +95,7 @@ const notTheSame = {
 function failureOf(run: string, plan: Plan, found: Found, makesSmaller: boolean): Failure {
   const faultsBefore = plan.faults.length;
   if (!makesSmaller) return { run, plan, faultsBefore, ...found };
-  const smaller = shrink(plan, found.checker, SHRINK_RUNS).plan;
+  const runs = Math.floor(SHRINK_RUNS / Math.ceil(plan.cluster.groups / 2));
+  const smaller = shrink(plan, found.checker, runs).plan;
   return { run, plan: smaller, faultsBefore, ...(runSimulation({ plan: smaller }).violation ?? found) };
 }
