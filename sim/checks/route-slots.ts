@@ -64,7 +64,7 @@ export function watchRouteSlots(world: World): void {
           type === "EntryNormal" && data.length > 0 && term === process.witness?.state.appliedTerm;
         const envelopes = isOwn ? decodeEnvelopes(data) : [];
         for (const { command } of "error" in envelopes ? [] : envelopes)
-          if (command.kind === "begin" && command.key.step === "route")
+          if (command.kind === "begin" && command.key.step === "route" && command.key.attempt === 1)
             judgeBegun(process, command.key.group);
       }
     },

@@ -1,7 +1,7 @@
 /**
  * How many probes one tick may start. Probes share a thread with votes and leases, so they never all begin at once: not
- * after a start, a stall or a failure elsewhere. While the thread has little time to spare, each tick starts fewer; when
- * it has, more again. Probes that wait make a failure known later, never a false one.
+ * after a start, a stall or a failure elsewhere. While the thread has little time to spare, each tick starts fewer;
+ * when it has, more again. Probes that wait make a failure known later, never a false one.
  */
 
 /** About a third of a thread's time, unless the document asks for more all the time. Unit: probes a ms. */

@@ -397,7 +397,7 @@ export class Conductor {
       this.slots.release(group.id);
     switch (action.kind) {
       case "begin":
-        if (action.key.step === "route" && !this.slots.acquire(group))
+        if (action.key.step === "route" && !this.slots.acquire(group, action.key.attempt))
           return this.due.setWaiting(group.id, false);
         return propose({ kind: "begin", key: action.key, leader: this.context.self });
       case "run":

@@ -1,6 +1,10 @@
 /**
  * Lets only as many route steps run at once as their servers take (model/route.ts). A step that waits here has not
- * begun: neither its attempts nor its deadline are used up. The highest priority goes first, then whoever came first.
+ * begun: neither its attempts nor its deadline are used up.
+ *
+ * The highest priority goes first, then whoever came first. Steps that are tried again have every fourth turn, the
+ * lowest attempt first: those that fail for ever keep nobody out, and a leader that cannot reach the server finds that
+ * out by a second attempt without waiting for the first attempts of all groups.
  */
 import { memoize } from "../base/memoize.js";
 import type { ClusterConfig, GroupConfig } from "../model/config.js";
@@ -21,20 +25,29 @@ export function byPriority(a: GroupConfig, b: GroupConfig): number {
   return (b.priority ?? 0) - (a.priority ?? 0);
 }
 
+/** So many first attempts are admitted for each later one, while both kinds wait. */
+const FIRST_ATTEMPTS_A_RETRY = 3;
+
+interface Waiting {
+  readonly group: GroupConfig;
+  readonly attempt: number;
+}
+
 export class RouteSlots {
   /** By group: the servers at which it has a slot. */
   private readonly holders = new Map<string, readonly string[]>();
   /** By server: how many slots are taken. */
   private readonly taken = new Map<string, number>();
-  private readonly waiting = new Map<string, GroupConfig>();
+  private readonly waiting = new Map<string, Waiting>();
+  private firstAttemptsInARow = 0;
   /** A group came or went since `admit` was called last. */
   private hasChanged = false;
 
-  /** Whether the group may begin its route step now. If not, it waits until `admit` names it. */
-  acquire(group: GroupConfig): boolean {
+  /** Whether the group may begin that attempt of its route step now. If not, it waits until `admit` names it. */
+  acquire(group: GroupConfig, attempt: number): boolean {
     if (this.holders.has(group.id) || serversOf(group).length === 0) return true;
     if (!this.waiting.has(group.id)) this.hasChanged = true;
-    this.waiting.set(group.id, group);
+    this.waiting.set(group.id, { group, attempt });
     return false;
   }
 
@@ -51,16 +64,25 @@ export class RouteSlots {
     this.hasChanged = false;
     const limits = limitsOf(config);
     const isFree = (server: string): boolean => (this.taken.get(server) ?? 0) < (limits.get(server) ?? 1);
-    const mayBegin = (group: GroupConfig): boolean => serversOf(group).every(isFree);
+    const mayBegin = ({ group }: Waiting): boolean => serversOf(group).every(isFree);
+    const inOrder = [...this.waiting.values()]
+      .filter(mayBegin)
+      .sort((a, b) => a.attempt - b.attempt || byPriority(a.group, b.group));
+    const first = inOrder.filter(({ attempt }) => attempt === 1);
+    const later = inOrder.slice(first.length);
     const admitted: GroupConfig[] = [];
-    for (const group of [...this.waiting.values()].filter(mayBegin).sort(byPriority)) {
-      if (!mayBegin(group)) continue;
+    for (;;) {
+      const isRetryDue = this.firstAttemptsInARow >= FIRST_ATTEMPTS_A_RETRY;
+      const next = isRetryDue ? (later.shift() ?? first.shift()) : (first.shift() ?? later.shift());
+      if (next === undefined) return admitted;
+      if (!mayBegin(next)) continue;
+      const { group, attempt } = next;
+      this.firstAttemptsInARow = attempt === 1 ? this.firstAttemptsInARow + 1 : 0;
       this.waiting.delete(group.id);
       this.holders.set(group.id, serversOf(group));
       for (const server of serversOf(group)) this.count(server, 1);
       admitted.push(group);
     }
-    return admitted;
   }
 
   /** Nobody waits any more: those that still want a slot ask again, under the document that counts now. */

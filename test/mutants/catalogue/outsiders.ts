@@ -72,7 +72,7 @@ export const OUTSIDERS: readonly Mutant[] = [
     edits: [
       witness(
         "pending-requests",
-        "return this.proposed.size + this.forwarded.size + this.reads.size >= WAITING_MAX;",
+        "return this.proposed.size + this.forwarded.size + this.reads.size + elsewhere >= WAITING_MAX;",
         "return false;",
       ),
     ],
