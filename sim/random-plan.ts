@@ -37,10 +37,10 @@ function withManyGroups(plan: Plan): Plan {
     return { ...plan, cluster: { ...plan.cluster, smallParts: dice.chance(0.3), ...limit } };
   }
   if (groups < 100) return { ...plan, cluster: { ...plan.cluster, groups, concurrency: dice.between(2, 8) } };
-  // Each report of an agent and each status of a flood names every group: with hundreds a run would take an hour.
+  // Each report of an agent names every group: with hundreds a run would take many minutes.
   const cluster = { ...plan.cluster, groups, concurrency: 32, agents: 0 };
-  const kinds = new Set([...kindsIn(faultTargetsOf(cluster, dice)), ...HOSTILE_KINDS, "means"]);
-  return { ...plan, cluster, faults: plan.faults.filter(({ kind }) => kinds.has(kind) && kind !== "flood") };
+  const kinds = new Set([...kindsIn(faultTargetsOf(cluster, dice)), "means"]);
+  return { ...plan, cluster, faults: plan.faults.filter(({ kind }) => kinds.has(kind)) };
 }
 
 /** In some clusters tokens are granted, and tokens and certificates revoked, by people whose clocks differ. */

@@ -2,9 +2,9 @@
  * Gathers the audit records of the whole run and checks what they promise: one record has one place and one
  * wording at every witness; each incarnation of a witness publishes, from its first record on, every record once and
  * in order; on hold nothing is decided by itself. (What was on the disk of a witness and not applied when it
- * died, its next incarnation takes for old and does not publish.)
+ * died, its next incarnation takes for old and does not publish; and a snapshot brings only the newest records.)
  */
-import type { AuditRecord } from "../../src/core/model/state.js";
+import { type AuditRecord, HISTORY_MAX } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import type { Process, World } from "../world.js";
 
@@ -27,6 +27,9 @@ export class Audit {
   constructor(world: World) {
     world.watch({
       onState: (process) => this.gather(process),
+      onDurable: (process, { snapshot }) => {
+        if (snapshot !== null) this.onSnapshot(process, snapshot.data.history);
+      },
       onEffect: (process, effect) => {
         if (effect.kind === "publish" && effect.event.kind === "audit")
           this.onPublished(process, effect.event.record);
@@ -57,6 +60,18 @@ export class Audit {
       if (kind === "resume") held.delete(group);
       if (kind === "decision" && held.has(group) && AUTOMATIC.test(message))
         throw new Violation("S5 HoldIsKept", `index ${index}, on hold: ${message}`);
+    }
+  }
+
+  /** What lies between the last record that was published and a full history counts as published. */
+  private onSnapshot({ id, incarnation }: Process, history: readonly AuditRecord[]): void {
+    const lived = this.published.get(`${id} ${incarnation}`);
+    const [oldest] = history;
+    if (lived === undefined || oldest === undefined || history.length < HISTORY_MAX) return;
+    const last = this.lastOfIncarnation.get(`${id} ${incarnation}`) ?? 0;
+    for (const { index, seq } of this.records.values()) {
+      const order = index * SEQS + seq;
+      if (order > last && order < oldest.index * SEQS + oldest.seq) lived.seen.add(order);
     }
   }
 

@@ -106,7 +106,18 @@ export class Upgrade {
   private versionOf({ witness, node, disk }: Reader): number | null {
     if (node === this.context.raft.adopted.node) return this.context.release.logVersion;
     const heard = this.heard.get(witness);
-    return heard !== undefined && heard.disk === disk && this.isRecent(heard) ? heard.logVersion : null;
+    if (heard !== undefined && heard.disk === disk && this.isRecent(heard)) return heard.logVersion;
+    return this.waitsToBegin() ? (heard?.logVersion ?? this.context.release.logVersion) : null;
+  }
+
+  /**
+   * The first configuration needs a newer log version. A founder that was lost meanwhile must not hold that up: before
+   * there is a configuration, no member can be replaced or removed.
+   */
+  private waitsToBegin(): boolean {
+    const { state, options } = this.context;
+    const { config, configHash: hash } = options;
+    return state.config === null && !this.context.isReadable({ kind: "configure", config, hash });
   }
 
   private isRecent({ atMonoMs }: Heard): boolean {
