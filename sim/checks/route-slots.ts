@@ -19,6 +19,10 @@ export function watchRouteSlots(world: World): void {
   );
   if (config.groups.length <= limit) return;
   const running = new Map<Process, Set<string>>();
+  const hadSlots = new Map<Process, readonly string[]>();
+  const slotsAt = ({ witness }: Process): readonly string[] => [
+    ...(witness?.["conductor"]["slots"]["holders"].keys() ?? []),
+  ];
   const nameOf = ({ group, epoch, step, attempt }: StepKey): string => `${group} ${epoch} ${step} ${attempt}`;
   const priorityOf = (group: string): number => findGroup(config, group)?.priority ?? 0;
 
@@ -33,7 +37,12 @@ export function watchRouteSlots(world: World): void {
     });
 
   const judgeBegun = (process: Process, group: string): void => {
-    const passedOver = waitingAt(process).find((other) => priorityOf(other) > priorityOf(group));
+    // A group keeps its slot while Raft takes no proposal, and begins later than it had its turn.
+    if (hadSlots.get(process)?.includes(group) === true) return;
+    const holders = slotsAt(process);
+    const passedOver = waitingAt(process).find(
+      (other) => priorityOf(other) > priorityOf(group) && !holders.includes(other),
+    );
     if (passedOver !== undefined)
       throw new Violation(
         NAME,
@@ -43,6 +52,7 @@ export function watchRouteSlots(world: World): void {
 
   world.watch({
     onStart: (process) => void running.delete(process),
+    onStep: (process) => void hadSlots.set(process, isFirstRelease(process.release) ? [] : slotsAt(process)),
     onInput: (process, input) => {
       if (input.kind === "actuated") running.get(process)?.delete(nameOf(input.key));
     },
