@@ -36,11 +36,14 @@ function withManyGroups(plan: Plan): Plan {
     const limit = plan.cluster.groups > 1 && dice.chance(0.5) ? { concurrency: 1 } : {};
     return { ...plan, cluster: { ...plan.cluster, smallParts: dice.chance(0.3), ...limit } };
   }
-  if (groups < 100) return { ...plan, cluster: { ...plan.cluster, groups, concurrency: dice.between(2, 8) } };
+  // Many groups keep a disk busy, and two writes of the slowest kind in a row outlast an election timeout.
+  const diskMs = [plan.diskMs[0], Math.min(plan.diskMs[1], 80)] as const;
+  if (groups < 100)
+    return { ...plan, diskMs, cluster: { ...plan.cluster, groups, concurrency: dice.between(2, 8) } };
   // Each report of an agent names every group: with hundreds a run would take many minutes.
   const cluster = { ...plan.cluster, groups, concurrency: 32, agents: 0 };
   const kinds = new Set([...kindsIn(faultTargetsOf(cluster, dice)), "means"]);
-  return { ...plan, cluster, faults: plan.faults.filter(({ kind }) => kinds.has(kind)) };
+  return { ...plan, diskMs, cluster, faults: plan.faults.filter(({ kind }) => kinds.has(kind)) };
 }
 
 /** In some clusters tokens are granted, and tokens and certificates revoked, by people whose clocks differ. */

@@ -15,6 +15,8 @@ import { isSentByLeader, watchRaftMessages } from "./raft-messages.js";
 
 /** Every step of a plan once, the wait for the old site's lease included, on a busy witness. Unit: ms. */
 const PLAN_MS = 2000;
+/** The deadline of a hook, and an election timeout. Unit: ms. */
+const TAKEOVER_MS = 2600;
 
 /** True when nothing is wrong in the plan but what comes from outside. */
 export function hasOnlyOutsiderFaults({ faults, loss, turnMs = 0, delayMs, diskMs }: Plan): boolean {
@@ -88,9 +90,18 @@ function watchLeases(world: World, hosts: Hosts): () => void {
   };
 }
 
-/** A plan of a group whose name server was sound all the while ends in time. */
+/**
+ * A plan of a group whose name server was sound all the while ends in time. It gets more when the lead is handed
+ * over meanwhile: the next leader waits until the hooks of the last one must have ended.
+ */
 function watchPlans(world: World): () => void {
   const sinceMs = new Map<string, number>();
+  world.watch({
+    onEffect: (_, effect) => {
+      if (effect.kind !== "publish" || effect.event.kind !== "role") return;
+      for (const id of sinceMs.keys()) sinceMs.set(id, world.agenda.nowMs + TAKEOVER_MS);
+    },
+  });
   return () => {
     const { nowMs } = world.agenda;
     for (const { id } of world.options.config.groups) {

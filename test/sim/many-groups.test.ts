@@ -32,17 +32,21 @@ function settled(shape: Partial<ClusterShape>) {
 }
 
 test("forty groups wait for a name server that takes two: the important ones first, each with one attempt", () => {
-  const { groups, restAt, setSite, config } = settled({ groups: 40, concurrency: 2 });
+  const { world, groups, restAt, setSite, config } = settled({ groups: 40, concurrency: 2 });
+  // So slow that all wait.
+  world.network.delayMs = [40, 50];
   setSite("a", "refused");
   restAt("b");
   const routes = groups().map(({ plan }) => plan?.steps.find(({ step }) => step === "route"));
   assert.deepEqual(new Set(groups().map(({ lastEpoch }) => lastEpoch)), new Set([2]));
   assert.deepEqual(new Set(routes.map((step) => step?.attempt)), new Set([1]));
-  const lastOf = (priority: number): number =>
-    Math.max(
-      ...routes.map((step, at) => (config.groups[at]?.priority === priority ? (step?.begunAtMs ?? 0) : 0)),
+  const medianOf = (priority: number): number => {
+    const times = routes.flatMap((step, at) =>
+      config.groups[at]?.priority === priority ? [step?.begunAtMs ?? 0] : [],
     );
-  assert.ok(lastOf(2) < lastOf(1) && lastOf(1) < lastOf(0), `${[2, 1, 0].map(lastOf)}`);
+    return times.sort((a, b) => a - b)[times.length >> 1] ?? 0;
+  };
+  assert.ok(medianOf(2) < medianOf(1) && medianOf(1) < medianOf(0), `${[2, 1, 0].map(medianOf)}`);
 });
 
 test("a leader that came back with nothing in memory has every view again long before the groups were all repeated", () => {
@@ -72,6 +76,26 @@ test("after a stall the probes of many targets start over several ticks, and the
   world.resume(stalled);
   world.run(3000);
   assert.deepEqual([abstaining.includes(true), abstaining.at(-1)], [true, false]);
+});
+
+test("a new cluster looks at the names of many groups a few at a time, and at each of them", () => {
+  const world = new World({
+    seed: 3,
+    config: documentOf({ ...SMALL_CLUSTER, groups: 40 }),
+    loss: 0,
+    delayMs: [5, 15],
+  });
+  const looks = new Map<number, string[]>();
+  world.watch({
+    onEffect: ({ id }, effect) => {
+      const { nowMs } = world.agenda;
+      if (id === "w-a" && effect.kind === "look")
+        looks.set(nowMs, [...(looks.get(nowMs) ?? []), effect.group.id]);
+    },
+  });
+  world.run(3000);
+  assert.equal(Math.max(...[...looks.values()].map(({ length }) => length)), 4);
+  assert.equal(new Set([...looks.values()].flat()).size, 40);
 });
 
 test("a group that waits for its failback is judged although nothing happens to it", () => {

@@ -11,15 +11,17 @@ import type { WitnessContext } from "./witness-context.js";
 
 /** People may still change the names. Unit: ms. */
 const AGAIN_MS = 5000;
-/** Of many groups each is looked at less often: one look in this time, on average. Unit: ms. */
-const EACH_MS = 50;
+/** A look costs as much as eight probes, in the thread that votes: of many groups each waits for its turn. */
+const LOOKS_A_TICK = 4;
+/** And each is looked at again less often: so long for each group that has no primary yet. Unit: ms. */
+const AGAIN_EACH_MS = 100;
 
 export class FirstLook {
   private readonly context: Pick<WitnessContext, "state" | "monoMs" | "emit">;
   private readonly detector: Pick<Detector, "foundByAgent" | "touch">;
   private readonly askedMs = new Map<string, number>();
   private readonly found = new Map<string, Look>();
-  /** The groups of that document that had never had a primary at the last tick. */
+  /** The groups of that document that had no primary yet at the last tick; the one that waits longest first. */
   private open: { readonly config: ClusterConfig; groups: readonly GroupConfig[] } | null = null;
 
   constructor(context: FirstLook["context"], detector: FirstLook["detector"]) {
@@ -31,14 +33,19 @@ export class FirstLook {
     const { state, monoMs } = this.context;
     const { config } = state;
     if (config === null) return;
-    if (this.open?.config !== config) this.open = { config, groups: config.groups };
-    this.open.groups = this.open.groups.filter(({ id }) => this.isOpen(id));
-    const againMs = Math.max(AGAIN_MS, EACH_MS * this.open.groups.length);
-    for (const group of this.open.groups) {
-      if (monoMs - (this.askedMs.get(group.id) ?? -againMs) < againMs) continue;
+    if (this.open?.config !== config) {
+      this.open = { config, groups: config.groups };
+      this.askedMs.clear();
+    }
+    const open = this.open.groups.filter(({ id }) => this.isOpen(id));
+    const againMs = Math.max(AGAIN_MS, AGAIN_EACH_MS * open.length);
+    const isDue = ({ id }: GroupConfig): boolean => monoMs - (this.askedMs.get(id) ?? -againMs) >= againMs;
+    const due = open.slice(0, LOOKS_A_TICK).filter(isDue);
+    for (const group of due) {
       this.askedMs.set(group.id, monoMs);
       this.context.emit({ kind: "look", group });
     }
+    this.open.groups = [...open.filter((group) => !due.includes(group)), ...due];
   }
 
   onLooked(look: Look): void {

@@ -13,7 +13,7 @@ export const COSTS = {
   /** The same for starting a program, without what the program itself takes. Unit: ms. */
   execProbeMs: 2,
   restBytes: 80e6,
-  targetBytes: 70e3,
+  targetBytes: 35e3,
   /** By how much each further group that moves at the same moment delays the last one, at most. Unit: ms. */
   moveMs: 30,
 } as const;
@@ -21,7 +21,7 @@ export const COSTS = {
 /** A witness decides in one thread, and needs the rest of it when a site is lost. Unit: cores. */
 export const CORES_SENSIBLE = 0.5;
 /** What a small virtual machine can spare. Unit: bytes. */
-export const MEMORY_SENSIBLE = 1e9;
+export const MEMORY_SENSIBLE = 512e6;
 
 /** The work of one witness at rest. */
 export interface WitnessCost {
