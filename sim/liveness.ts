@@ -135,6 +135,7 @@ function heal(
     );
     if (sharedCause === true) checkSharedCause(world, core, group);
     const failed = siteOf(core, group);
+    const version = configVersionOf(core);
     const judgeAgain = unjudged === true ? [...unjudge(world, group, failed, spared)] : [];
     const own = hosts.all.filter(({ site }) => site === failed);
     const slow = slowGates === true ? own : [];
@@ -163,8 +164,12 @@ function heal(
       // An agent that has lost its ticket need not serve, and is well again.
       () => isSeenDown(core, `${group}/${failed}/${seen}`) || siteOf(core, group) !== failed,
     );
+    // A new leader may bring a document in which the failed check asks something else, and has never passed.
+    const isNew = (): boolean =>
+      configVersionOf(core) > version &&
+      groupOf(core, group)?.newChecks?.includes(`${group}/${failed}/web`) === true;
     demand(world, "S4 FaultIsActedUpon", FAILOVER_WITHIN_MS, `${group} leaves ${failed}`, () => {
-      return siteOf(core, group) !== failed && isSettled(world, core, group);
+      return (siteOf(core, group) !== failed || isNew()) && isSettled(world, core, group);
     });
     demand(world, "S4 PrimaryServes", OPENS_WITHIN_MS, `${group} lets traffic in at its primary`, () => {
       return !hosts.guards(group) || hosts.open(group)[0] === siteOf(core, group);
@@ -339,6 +344,10 @@ function isLed({ agenda, options, processes }: World): boolean {
 function groupOf(core: readonly Process[], id: string): GroupState | undefined {
   const states = core.flatMap(({ witness }) => (witness === null ? [] : [witness.state]));
   return states.sort((a, b) => b.appliedIndex - a.appliedIndex)[0]?.groups[id];
+}
+
+function configVersionOf(core: readonly Process[]): number {
+  return Math.max(...core.map(({ witness }) => witness?.state.config?.version ?? 0));
 }
 
 function siteOf(core: readonly Process[], group: string): string | null {
