@@ -9,6 +9,7 @@
  * Where agents hold the ticket as a lease, fencing takes at most as long as the lease lives; the site's own word that
  * it has let go, which it gives when it is reachable, makes it a round trip.
  */
+import { memoize } from "../../core/base/memoize.js";
 import { silencesNeeded } from "../../core/health/health.js";
 import type { ClusterConfig, ExecHook, GroupConfig, TargetConfig } from "../../core/model/config.js";
 import { grantorWaitMs, leaseTerms } from "../../core/model/lease.js";
@@ -105,20 +106,14 @@ interface Shared {
   readonly zoneUsers: ReadonlyMap<string, number>;
 }
 
-const shared = new WeakMap<ClusterConfig, Shared>();
-
-function sharedOf(config: ClusterConfig): Shared {
-  const known = shared.get(config);
-  if (known !== undefined) return known;
+const sharedOf = memoize((config: ClusterConfig): Shared => {
   const zoneUsers = new Map<string, number>();
   for (const zone of config.groups.flatMap(zonesOf)) zoneUsers.set(zone, (zoneUsers.get(zone) ?? 0) + 1);
   // A place is taken from the commit of the step's beginning to that of its end.
   const stepMs = (group: GroupConfig): number =>
     slowestRouteMs(group) + openTimeMs(config, group) + 2 * config.timings.heartbeatMs;
-  const found = { waits: queueWaits(config.groups, stepMs), zoneUsers };
-  shared.set(config, found);
-  return found;
-}
+  return { waits: queueWaits(config.groups, stepMs), zoneUsers };
+});
 
 function zonesOf({ route }: GroupConfig): string[] {
   return [...new Set(route.flatMap((one) => (one.kind === "rfc2136" ? [one.zone] : [])))];
