@@ -8,7 +8,7 @@
 import { siteId } from "../src/core/base/ids.js";
 import { agentTarget } from "../src/core/model/lease.js";
 import { LOG_VERSION, logVersionOf } from "../src/core/model/log-version.js";
-import type { GroupState } from "../src/core/model/state.js";
+import type { GroupState, State } from "../src/core/model/state.js";
 import type { Effect } from "../src/core/witness/contract.js";
 import { watchStability } from "./checks/stability.js";
 import type { Clients } from "./clients.js";
@@ -95,6 +95,7 @@ function heal(
   // Who was asked to stop while it stood still does so now.
   world.run(STOPPED_MS);
   for (const process of [...core, ...joined]) world.start(process);
+  if (sound.length < order.length && missesRemoval(core, joined)) return false;
   for (const host of hosts.all) host.start();
   let isOver = false;
   world.watch({ onStep: (process) => (isOver ? undefined : answer(process)) });
@@ -136,11 +137,17 @@ function heal(
     if (sharedCause === true) checkSharedCause(world, core, group);
     const failed = siteOf(core, group);
     const version = configVersionOf(core);
+    const epoch = groupOf(core, group)?.lastEpoch;
     const judgeAgain = unjudged === true ? [...unjudge(world, group, failed, spared)] : [];
     const own = hosts.all.filter(({ site }) => site === failed);
     const slow = slowGates === true ? own : [];
     // Only who has served for a while is left for it.
     if (slow.length > 0) world.run(STEADY_MS);
+    // After a shared cause the standby may have come back first, and has not served for long by now.
+    if (slow.length > 0 && groupOf(core, group)?.lastEpoch !== epoch) {
+      for (const end of judgeAgain) end();
+      continue;
+    }
     for (const host of slow) host.tools = "too slow";
     if (slow.length === 0) world.outside.set(`${group}/${failed}/web`, fails);
     const frozen = frozenAgents === true ? own : [];
@@ -186,6 +193,23 @@ function heal(
   isOver = true;
   world.runUntil(told, ALL_TOLD_MS);
   return true;
+}
+
+/**
+ * A witness knows that it was removed, and the core still counts it as a voter. With a lost disk besides there is no
+ * majority that could tell them (docs/failure-modes.md).
+ */
+function missesRemoval(core: readonly Process[], joined: readonly Process[]): boolean {
+  return joined.some(({ id, witness: removed }) => {
+    const isVoterAt = (state?: State): boolean =>
+      state?.members.some(({ witness, role }) => witness === id && role === "voter") === true;
+    const isBehind = (state?: State): boolean =>
+      (state?.appliedIndex ?? 0) < (removed?.state.appliedIndex ?? 0);
+    return (
+      !isVoterAt(removed?.state) &&
+      core.every(({ witness }) => isVoterAt(witness?.state) && isBehind(witness?.state))
+    );
+  });
 }
 
 /** The primaries of all these groups fail in one moment, and each is left. */

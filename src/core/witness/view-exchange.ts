@@ -136,9 +136,11 @@ export class ViewExchange {
    * fault that a majority sees must not wait for that line.
    */
   onView(from: WitnessId, message: ViewMessage): boolean {
-    const { self, raft, role } = this.context;
-    const { witness } = message.kind === "view" ? message.view : message.part;
+    const { self, raft, role, state } = this.context;
+    const { witness, configVersion } = message.kind === "view" ? message.view : message.part;
     if (witness === self || raft.nodeOf(witness) === null) return false;
+    // It is never written. If it counted as heard, a leader would wait for that as long as the log does not reach there.
+    if (configVersion !== undefined && configVersion < (state.config?.version ?? 0)) return false;
     const isNew = this.keep(message);
     const { leader } = role;
     if (witness === from && leader !== null && leader !== self && leader !== from) this.send(leader, message);

@@ -172,6 +172,27 @@ test("a leader that has not applied an entry of its own term neither acts nor an
   assert.ok(h.witness.state.config !== null, "then it begins");
 });
 
+test("a witness that goes on judging by an older document counts as not heard of, so that nothing waits for it", () => {
+  const h = new Hand({ ...twoSites(), version: 2 }).start().lead();
+  const header = {
+    witness: PEER,
+    incarnation: 1,
+    abstaining: false,
+    observations: [],
+    unheard: [],
+    looks: [],
+  };
+  h.hear({ kind: "view", view: { ...header, seq: 1, configVersion: 2 } });
+  assert.equal(h.acknowledge().witness.state.witnesses[PEER]?.stale, false);
+  for (let seq = 2; seq < 80; seq++) {
+    h.tick();
+    h.raft({ type: "MsgHeartbeatResp", term: h.term });
+    h.hear({ kind: "view", view: { ...header, seq, configVersion: 1 } });
+    h.acknowledge();
+  }
+  assert.equal(h.witness.state.witnesses[PEER]?.stale, true);
+});
+
 test("writes that wait until the leader has applied more count against the limit of waiting requests", () => {
   const h = new Hand().start().lead();
   h.disk = "slow";
