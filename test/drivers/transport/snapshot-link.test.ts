@@ -218,7 +218,7 @@ test("what the receiver refuses has failed at once, and both logs say why", asyn
   const { a, b, told } = await pair(t, {}, { limits: { snapshotBytes: 300_000 } });
   send(a, stateOf(7, 50, 20_000));
   await until(() => told.length > 0, "the refusal");
-  const unfit = snapMessage({ ...stateOf(8, 1, 1), groups: 7 as never });
+  const unfit = snapMessage({ ...stateOf(8, 1, 1), witnesses: 7 as never });
   a.transport.send(W2, { kind: "raft", message: unfit }, { urgent: false });
   await until(() => told.length > 1, "the second refusal");
   const misplaced = { ...snapMessage(stateOf(9, 1, 1)), commit: stateOf(9, 0, 0).appliedIndex };
