@@ -66,10 +66,15 @@ export function registerStatus(program: Command, cli: Cli): void {
     const filter = { ...chosen, ...(problems ? { problems } : {}), ...brevity };
     const { answer } = await ask(options, cli.note, async (connection, deadline) => {
       const statusOf = asker(connection, deadline, options);
+      // Scripts may rely on `status GROUP --json` to have what is seen of the other groups, too.
+      const isScript = options.json && !problems && site === undefined && /^[^*?]+$/.test(group ?? "");
+      const whole = isScript ? await statusOf({}) : null;
+      if (whole !== null && isRefusal(whole)) return whole;
       const status = await statusOf(filter);
       if (isRefusal(status)) return status;
       const mistake = await mistakeIn(filter, status, statusOf);
       if (mistake !== null) return mistake;
+      if (whole !== null) return { status: { ...whole, groups: status.groups }, details: status };
       const groups = status.selection?.brief
         ? overviewOf(status).shown.map(({ example }) => example.group.id)
         : [];
