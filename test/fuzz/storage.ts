@@ -17,6 +17,7 @@ import { decodeState, encodeState } from "../../src/core/model/snapshot.js";
 import type { State } from "../../src/core/model/state.js";
 import type { Entry } from "../../src/core/raft/types.js";
 import { apply } from "../../src/core/state-machine/apply.js";
+import { applyEntry } from "../../src/core/state-machine/apply-entry.js";
 import { EpochFile } from "../../src/drivers/storage/epoch-file.js";
 import { tableProblem } from "../../src/drivers/storage/table-check.js";
 import { decodeEntry, encodeEntry, entryKey, hashEntry, NO_HASH } from "../../src/format/entry-codec.js";
@@ -46,11 +47,11 @@ const nextEntry = fc.record({
   ),
 });
 
-function applyEntry({ state, bytes }: { readonly state: State; readonly bytes: Buffer }): State | null {
+function applyBytes({ state, bytes }: { readonly state: State; readonly bytes: Buffer }): State | null {
   const envelopes = decodeEnvelopes(bytes);
   if ("error" in envelopes) return null;
   const at = { index: logIndex(state.appliedIndex + 1), term: state.appliedTerm };
-  return envelopes.reduce((now, envelope) => apply(now, at, envelope).state, state);
+  return applyEntry(state, at, envelopes).state;
 }
 
 /** The last epoch of a group after it left the document and came back; `name` is whatever a document may call it. */
@@ -314,7 +315,7 @@ export const readers = [
   reader({
     name: "log entries, applied",
     inputs: nextEntry,
-    call: applyEntry,
+    call: applyBytes,
     holds: (after, { state }) => assert.ok(after === null || after.appliedIndex === state.appliedIndex + 1),
   }),
   reader({

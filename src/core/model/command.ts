@@ -158,9 +158,12 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "note",
 ]);
 
-/** The one group that the command reads and changes; null: it is about no single group. */
+/**
+ * The one group that the command reads and changes; null: it is about no single group. Total: a command from the log
+ * may lack fields, or have some that its kind does not know.
+ */
 export function groupOfCommand(command: Command): string | null {
-  if (command.kind === "begin" || command.kind === "finish") return command.key.group;
-  // By its kind: a command from the log may have fields that its kind does not know.
-  return NAMES_GROUP.has(command.kind) && "group" in command ? command.group : null;
+  const { kind, group, key } = command as { kind: string; group?: unknown; key?: { group?: unknown } | null };
+  const named = kind === "begin" || kind === "finish" ? key?.group : NAMES_GROUP.has(kind) ? group : null;
+  return typeof named === "string" ? named : null;
 }

@@ -90,7 +90,7 @@ export function releaseWith(newWords: typeof LOG_ADDITIONS): Release {
   }
   const versionOf = (command: Command): number => {
     // Whoever reads it has to know what follows.
-    if (command.kind === "upgrade") return command.version;
+    if (command.kind === "upgrade" && typeof command.version === "number") return command.version;
     const used = (byKind.get(command.kind) ?? []).filter(({ path, value }) => isUsed(command, path, value));
     return Math.max(0, ...used.map(({ version }) => version));
   };

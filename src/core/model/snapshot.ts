@@ -87,8 +87,8 @@ export class StateDecoder {
   push(bytes: Uint8Array): string | null {
     this.position++;
     const value = unpart(bytes);
-    if (typeof value === "object" && value !== null && "error" in value)
-      return `part ${this.position} of the state: ${String(value.error)}`;
+    if (typeof value === "object" && value !== null && "error" in value && typeof value.error === "string")
+      return `part ${this.position} of the state: ${value.error}`;
     if (this.head === null) {
       if (!isHead(value)) return "part 1 of the state lacks its place in the log, its members or its groups";
       this.head = value;

@@ -130,12 +130,12 @@ export class Conductor {
     this.due.touchWaiting();
   }
 
-  /** A command was applied, whether it changed something or not. */
-  onApplied(command: Command): void {
+  /** A command was applied. One that was not `accepted` has changed nothing, and may be malformed. */
+  onApplied(command: Command, accepted: boolean): void {
     if (this.leadingSince === null) return;
     const group = groupOfCommand(command);
     if (group !== null) this.touch(group);
-    else if (command.kind === "observe")
+    else if (command.kind === "observe" && accepted)
       for (const { target } of command.observations) this.touch(groupOfTarget(target));
     else if (command.kind === "configure" || isMemberCommand(command)) this.judgedBy = null;
   }

@@ -452,7 +452,7 @@ export class Witness {
     const { term } = context.role;
     context.clock.onEntry(envelope.atMs, context.monoMs, context.isLeader && entry.term === term);
     const { command } = envelope;
-    this.conductor.onApplied(command);
+    this.conductor.onApplied(command, applied.accepted);
     if (!applied.accepted) return;
     if (command.kind === "begin") this.conductor.onBegun(command.key, command.leader, entry.term, term);
     if (command.kind === "configure") this.onConfigured(command.config, command.hash);

@@ -193,6 +193,22 @@ test("a witness that goes on judging by an older document counts as not heard of
   assert.equal(h.witness.state.witnesses[PEER]?.stale, true);
 });
 
+test("malformed commands in the log are refused, and stop no leader", () => {
+  const commands = [
+    { kind: "begin" },
+    { kind: "finish", key: null },
+    { kind: "hold", group: { toString: 0 } },
+    { kind: "observe", observations: 7 },
+    { kind: "upgrade", version: { toString: 0 } },
+  ] as unknown as readonly Command[];
+  const entries = commands.map((command, at): Entry => {
+    const data = encodeEnvelope({ atMs: 1, wallMs: 1, leader: PEER, request: null, command });
+    return { index: logIndex(at + 1), term: term(1), type: "EntryNormal", data };
+  });
+  const { state } = new Hand().start(1, entries).lead().witness;
+  assert.deepEqual(state.history.map(({ kind }) => kind).slice(0, 1), ["config"]);
+});
+
 test("writes that wait until the leader has applied more count against the limit of waiting requests", () => {
   const h = new Hand().start().lead();
   h.disk = "slow";
