@@ -139,7 +139,7 @@ export class ViewExchange {
     const { self, raft, role, state } = this.context;
     const { witness, configVersion } = message.kind === "view" ? message.view : message.part;
     if (witness === self || raft.nodeOf(witness) === null) return false;
-    // It is never written. If it counted as heard, a leader would wait for that as long as the log does not reach there.
+    // Such a view is never written: if it counted as heard, a leader would wait for that without end.
     if (configVersion !== undefined && configVersion < (state.config?.version ?? 0)) return false;
     const isNew = this.keep(message);
     const { leader } = role;
