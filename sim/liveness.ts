@@ -89,6 +89,7 @@ function heal(
   const answer = answerer(world, core, clients);
   // Who joined in the storm may vote by now, and is well.
   const joined = world.processes.filter(({ id }) => !order.includes(id));
+  const version = configVersionOf(core);
   play.heal(new Set(names));
   world.network.loss = Math.min(world.network.loss, 0.02);
   for (const process of [...core, ...joined]) world.start(process);
@@ -136,7 +137,6 @@ function heal(
     );
     if (sharedCause === true) checkSharedCause(world, core, group);
     const failed = siteOf(core, group);
-    const version = configVersionOf(core);
     const epoch = groupOf(core, group)?.lastEpoch;
     const judgeAgain = unjudged === true ? [...unjudge(world, group, failed, spared)] : [];
     const own = hosts.all.filter(({ site }) => site === failed);
