@@ -3,7 +3,7 @@
  * A group whose primary is well is in neither set, and costs nothing.
  */
 
-/** Of more waiting groups each has its turn only every few ticks. */
+/** So many waiting groups are judged in one tick; if there are more, they take turns. */
 const WAITING_AT_ONCE = 100;
 
 export class DueGroups {

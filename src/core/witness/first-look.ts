@@ -13,7 +13,7 @@ import type { WitnessContext } from "./witness-context.js";
 const AGAIN_MS = 5000;
 /** A look costs as much as eight probes, in the thread that votes: of many groups each waits for its turn. */
 const LOOKS_A_TICK = 4;
-/** And each is looked at again less often: so long for each group that has no primary yet. Unit: ms. */
+/** The pause between two looks at a group grows by so much for each group without a primary. Unit: ms. */
 const AGAIN_EACH_MS = 100;
 
 export class FirstLook {

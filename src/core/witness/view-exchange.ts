@@ -23,7 +23,7 @@ type ViewMessage = Extract<PeerMessage, { kind: "view" | "view_part" }>;
 const RELAY_MAX = 7;
 /** A view of up to so many observations is sent whole; of a larger one so many are repeated in each interval. */
 const SMALL_VIEW = 64;
-/** A part holds so many times that. */
+/** A part holds this many times as many observations as a small view. */
 const PART_FACTOR = 4;
 /** From this log version on every member knows parts. */
 const PARTS_SINCE_VERSION = 3;
@@ -99,7 +99,7 @@ export class ViewExchange {
     if (isDue || isWhole) this.sentAtMonoMs = monoMs;
     const messages = isWhole ? [this.whole()] : this.parts(afterSeq, isDue);
     const { leader } = role;
-    // Its own parts it keeps in any role: as a leader it could ask nobody for them.
+    // A witness keeps its own parts in any role: once it leads, it could ask nobody for them.
     if (leader === self || !isWhole) for (const message of messages) this.keep(message);
     if (leader === self) return true;
     // Everybody passes it on to the leader that it knows. In a large cluster only where the leader is not known here.
