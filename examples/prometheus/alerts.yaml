@@ -1,4 +1,4 @@
-# Alerts on Pointsman for Prometheus; docs/operations.md ("Monitoring") says what to do for each.
+# Alerts on Pointsman for Prometheus; docs/monitoring.md says what to do for each.
 # They expect the witnesses in a job called pointsman; docs/security.md ("Give a program access") has one.
 
 groups:

@@ -47,7 +47,7 @@ export function registerCodes(program: Command, cli: Cli): void {
     });
 }
 
-/** Links as a terminal shows them: `[Upgrade](operations.md#upgrade)` becomes `Upgrade (docs/operations.md)`. */
+/** Links as a terminal shows them: `[Upgrade](upgrading.md)` becomes `Upgrade (docs/operations.md)`. */
 function withoutLinks(text: string): string {
   return text.replace(/\[([^\]]+)\]\(([^)#]+)[^)]*\)/g, (_, label: string, page: string) =>
     label === page ? `docs/${page}` : `${label} (docs/${page})`,

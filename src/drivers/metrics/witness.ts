@@ -2,7 +2,7 @@
  * What a witness tells Prometheus: its status, its lines, its disk and what it counted, as metric families.
  *
  * Pure: figures in, families out. Durations are in seconds and shares from 0 to 1, as Prometheus wants them. What only
- * the leader knows is told by the leader alone; an alert takes the highest of all witnesses. docs/operations.md has the
+ * the leader knows is told by the leader alone; an alert takes the highest of all witnesses. docs/monitoring.md has the
  * table and the alerts that an operator should have.
  */
 
