@@ -47,7 +47,7 @@ export function registerCodes(program: Command, cli: Cli): void {
     });
 }
 
-/** Links as a terminal shows them: `[Upgrade](upgrading.md)` becomes `Upgrade (docs/operations.md)`. */
+/** Links as a terminal shows them: `[Back up](recovery.md#back-up)` becomes `Back up (docs/recovery.md)`. */
 function withoutLinks(text: string): string {
   return text.replace(/\[([^\]]+)\]\(([^)#]+)[^)]*\)/g, (_, label: string, page: string) =>
     label === page ? `docs/${page}` : `${label} (docs/${page})`,
