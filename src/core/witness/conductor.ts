@@ -8,6 +8,7 @@
  * An event costs the groups that it concerns: whatever can change the judgement of a group has to touch it
  * (due-groups.ts).
  */
+
 import { assert } from "../base/assert.js";
 import { type Epoch, epoch, type Term, type WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
@@ -32,6 +33,7 @@ import { configureRefusal } from "../state-machine/apply-config.js";
 import type { Founder } from "./bootstrap.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
 import { DueGroups } from "./due-groups.js";
+import type { LeadershipTransfer } from "./leadership-transfer.js";
 import { byPriority, RouteSlots } from "./route-slots.js";
 import type { Tickets } from "./tickets.js";
 import type { Upgrade } from "./upgrade.js";
@@ -49,6 +51,7 @@ interface Parts {
   readonly tickets: Pick<Tickets, "judge" | "asking">;
   readonly bootstrap: Pick<BootstrapDriver, "founders">;
   readonly upgrade: Pick<Upgrade, "waitsFor">;
+  readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldAfterFailure">;
 }
 
 /** This witness's own configuration on its way into the log. */
@@ -397,6 +400,8 @@ export class Conductor {
       this.slots.release(group.id);
     switch (action.kind) {
       case "begin":
+        // On a slow line the backoff is over by the time the failure is committed.
+        if (this.parts.leadershipTransfer.yieldAfterFailure(group.id)) return;
         if (action.key.step === "route" && !this.slots.acquire(group, action.key.attempt))
           return this.due.setWaiting(group.id, false);
         return propose({ kind: "begin", key: action.key, leader: this.context.self });

@@ -179,7 +179,7 @@ export class LeadershipTransfer {
   /** Lets another witness lead, if that is better. `judged`: the groups that the conductor has just looked at. */
   update(judged: readonly Pick<GroupConfig, "id">[]): void {
     this.yieldToPreferred();
-    this.yieldAfterFailures(judged);
+    for (const { id } of judged) if (this.yieldAfterFailure(id)) return;
   }
 
   private yieldToPreferred(): void {
@@ -207,32 +207,33 @@ export class LeadershipTransfer {
   /**
    * When a step fails at this leader, the fault may be its own: its key is wrong, a hook is missing here, or it cannot
    * reach the name server. Another witness goes on with the plan; one transfer for each attempt, whether it succeeds or
-   * not. An answer that nobody can read is no such fault: whoever sends it must not decide who leads.
+   * not. An answer that nobody can read is no such fault: whoever sends it must not decide who leads. True when a
+   * transfer begins now.
    */
-  private yieldAfterFailures(judged: readonly Pick<GroupConfig, "id">[]): void {
+  yieldAfterFailure(id: string): boolean {
     const { state, raft, self } = this.context;
-    for (const { id } of judged) {
-      const plan = state.groups[id]?.plan ?? null;
-      const record = plan?.status === "running" ? plan.steps[plan.cursor] : undefined;
-      if (plan === null || record === undefined || record.outcome === null || record.by !== self) continue;
-      const { attempt, outcome } = record;
-      const step = `${id} ${plan.epoch} ${record.step}`;
-      if (isUnreadable(outcome)) this.unreadable.set(id, step);
-      if (this.unreadable.get(id) === step || !isForAnother(record)) continue;
-      // The conductor has just been here: what it proposed is the plan's end, or an attempt that is already due.
-      if (this.context.isProposed(`group ${id}`)) continue;
-      if ((lacksMeans(outcome) || record.step === "announce") && this.isBusyWithOthers(id, record)) continue;
-      const { offered } = this;
-      if (offered.step === step && offered.attempt === attempt) continue;
-      if (this.requested !== null || raft.changeRunning || raft.status().leadTransferee !== NO_NODE) return;
-      // Whoever had the offer for this step and did not take it is passed over until all others have had it.
-      const last = offered.step === step ? offered.to : raft.adopted.node;
-      const next = this.nextInTurn(last, whoTried(state, plan));
-      if (next === null) return;
-      this.offered = { step, attempt, to: next };
-      raft.node.transferLeader(next);
-      return;
-    }
+    const plan = state.groups[id]?.plan ?? null;
+    const record = plan?.status === "running" ? plan.steps[plan.cursor] : undefined;
+    if (plan === null || record === undefined || record.outcome === null || record.by !== self) return false;
+    const { attempt, outcome } = record;
+    const step = `${id} ${plan.epoch} ${record.step}`;
+    if (isUnreadable(outcome)) this.unreadable.set(id, step);
+    if (this.unreadable.get(id) === step || !isForAnother(record)) return false;
+    // The conductor has just been here: what it proposed is the plan's end, or the next attempt.
+    if (this.context.isProposed(`group ${id}`)) return false;
+    if ((lacksMeans(outcome) || record.step === "announce") && this.isBusyWithOthers(id, record))
+      return false;
+    const { offered } = this;
+    if (offered.step === step && offered.attempt === attempt) return false;
+    if (this.requested !== null || raft.changeRunning || raft.status().leadTransferee !== NO_NODE)
+      return false;
+    // Whoever had the offer for this step and did not take it is passed over until all others have had it.
+    const last = offered.step === step ? offered.to : raft.adopted.node;
+    const next = this.nextInTurn(last, whoTried(state, plan));
+    if (next === null) return false;
+    this.offered = { step, attempt, to: next };
+    raft.node.transferLeader(next);
+    return true;
   }
 
   /**

@@ -88,6 +88,7 @@ export class Witness {
       tickets: this.tickets,
       bootstrap: this.bootstrap,
       upgrade: this.membership.upgrade,
+      leadershipTransfer: this.leadershipTransfer,
     });
     this.detector = new Detector({
       config: options.config,

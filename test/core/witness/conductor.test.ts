@@ -63,6 +63,7 @@ function stage(by = ME, underWay = "") {
     tickets: { judge: () => NO_AGENTS, asking: () => [] },
     bootstrap: { founders: [] },
     upgrade: { waitsFor: () => null },
+    leadershipTransfer: { yieldAfterFailure: () => false },
   });
   const begin = (monoMs: number, nowMs: number): void => {
     context.moment = { monoMs, nowMs };
