@@ -135,6 +135,12 @@ test("filters go to the witness, and a misspelt name is an error, not an empty a
   assert.doesNotMatch(elsewhere.stdout, /no group is configured/);
 });
 
+test("a malformed name is an unknown group, as in the first release", async () => {
+  const { exit, stderr } = await ask(current, "status", "my shop");
+  assert.equal(exit, 1);
+  assert.match(stderr, /group my shop is not configured; .* \[unknown_group\]/);
+});
+
 test("the witness refuses too many patterns, a long one, and what is no glob", async () => {
   const connection = await connectAdmin(addressOf(current), 30_000);
   try {

@@ -3,7 +3,7 @@
  *
  * Of many groups the witness is asked for all in brief, and then in full for the few that are shown.
  */
-import { Argument, type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import {
   type Refusal,
   refuse,
@@ -13,7 +13,7 @@ import {
 } from "../../core/model/admin.js";
 import { ensureFiltered, matchesGlob } from "../../core/model/status-filter.js";
 import type { AdminConnection } from "../../drivers/admin/client.js";
-import { GLOB_PATTERN, isRefusal, NAME_MAX } from "../../drivers/admin/requests.js";
+import { isGlob, isRefusal } from "../../drivers/admin/requests.js";
 import type { Deadline } from "../../drivers/net/deadline.js";
 import { CliError } from "../exit-codes.js";
 import { FEW_GROUPS, overviewOf } from "../render/overview.js";
@@ -36,11 +36,7 @@ export function registerStatus(program: Command, cli: Cli): void {
   const command = program
     .command("status")
     .description("show the leader, the primary site of each group, and what each witness sees")
-    .addArgument(
-      new Argument("[group]", "only this group, or those that fit a pattern such as 'shop-*'").argParser(
-        parseGlob,
-      ),
-    )
+    .argument("[group]", "only this group, or those that fit a pattern such as 'shop-*'")
     .option("--problems", "only groups that are not fine", false)
     .option("--site <site>", "only groups that are primary at this site, or moving from or to it", parseName)
     .option("--all", `show each group in full, also when there are more than ${FEW_GROUPS}`, false)
@@ -96,7 +92,9 @@ function asker(connection: AdminConnection, deadline: Deadline, { linearizable }
   return async (filter) => {
     if (whole !== null) return ensureFiltered(whole, filter);
     const isFiltered = Object.keys(filter).length > 0;
-    const request = { kind: "status", linearizable, ...(isFiltered ? { filter } : {}) } as const;
+    // A witness would refuse a malformed name, which for the user is one more unknown group.
+    const isSent = isFiltered && (filter.groups ?? []).every(isGlob);
+    const request = { kind: "status", linearizable, ...(isSent ? { filter } : {}) } as const;
     const response = await connection.request(request, deadline.leftMs);
     if (response.kind === "refused") return response;
     const { status } = expectKind(response, "status");
@@ -143,11 +141,4 @@ async function check(filter: StatusFilter, options: StatusOptions): Promise<Chec
     if (!(error instanceof CliError)) throw error;
     return leaderless === null ? checkResult("unknown", error.message) : checkStatus(leaderless);
   }
-}
-
-function parseGlob(text: string): string {
-  if (text.length <= NAME_MAX && GLOB_PATTERN.test(text)) return text;
-  throw new InvalidArgumentError(
-    `Give a name of 1 to ${NAME_MAX} letters, digits, dots, dashes and underscores; in a pattern * stands for any characters and ? for one.`,
-  );
 }

@@ -45,8 +45,11 @@ const PEERS_MAX = 16;
 
 /** How a name looks. */
 export const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
-/** How a pattern for names looks: `*` stands for any characters, `?` for one. At most `NAME_MAX` long. */
-export const GLOB_PATTERN = /^[A-Za-z0-9*?][A-Za-z0-9._*?-]*$/;
+/** Whether it is a name, or a pattern for names: `*` stands for any characters, `?` for one. */
+export function isGlob(text: string): boolean {
+  return text.length <= NAME_MAX && /^[A-Za-z0-9*?][A-Za-z0-9._*?-]*$/.test(text);
+}
+
 /** How the id of a session looks: long enough that two clients do not choose the same. */
 const SESSION_PATTERN = /^[A-Za-z0-9_-]{16,64}$/;
 /** Control characters, line and paragraph separators, and the marks that reorder text on a screen. */
@@ -148,7 +151,7 @@ const session = optional(
 
 const globs = list(
   strict((value) => {
-    if (value.length <= NAME_MAX && GLOB_PATTERN.test(value)) return value;
+    if (isGlob(value)) return value;
     throw new FieldError(
       `is ${show(value)}: give a name or a pattern of 1 to ${NAME_MAX} letters, digits, dots, dashes, underscores, * and ?`,
     );
