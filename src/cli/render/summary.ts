@@ -2,6 +2,7 @@
  * The state of the cluster in one to three lines: who is primary, whether it could fail over now, and what is wrong.
  * Pure.
  */
+import { shortened } from "../../core/base/shortened.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { hasProblem } from "../../core/model/status-filter.js";
 import { PROFILES } from "../../drivers/config/defaults.js";
@@ -118,6 +119,5 @@ function byWords(groups: readonly GroupReport[], words: (report: GroupReport) =>
 
 /** "a, b, c, d, e and 7 more". */
 export function someNames(names: readonly string[]): string {
-  const left = names.length - NAMED_MAX;
-  return `${names.slice(0, NAMED_MAX).join(", ")}${left > 0 ? ` and ${left} more` : ""}`;
+  return shortened(names, NAMED_MAX);
 }

@@ -4,7 +4,9 @@
  * Reads are answered by any witness from its applied state, with its age; writes go to the leader. `drivers/admin`
  * turns this into gRPC, `cli` into words. Refusals carry one of the closed codes of code.ts.
  */
+
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
+import { shortened } from "../base/shortened.js";
 import type { AccessCommand, AccessReport, TlsReport } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { Member } from "./members.js";
@@ -406,7 +408,5 @@ const GROUPS_NAMED_MAX = 20;
 
 /** The message of `unknown_group`. */
 export function unknownGroupText(group: string, known: readonly string[]): string {
-  const left = known.length - GROUPS_NAMED_MAX;
-  const named = `${known.slice(0, GROUPS_NAMED_MAX).join(", ")}${left > 0 ? ` and ${left} more` : ""}`;
-  return `group ${group} is not configured; there are: ${named}`;
+  return `group ${group} is not configured; there are: ${shortened(known, GROUPS_NAMED_MAX)}`;
 }

@@ -50,6 +50,8 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "refuse.code=token_exists",
     "refuse.code=unknown_token",
   ],
+  // 4: the history names only the first groups and new checks of a large document (state-machine/apply-config.ts).
+  [],
 ];
 
 /** The newest log version that this release can read and apply. */

@@ -7,7 +7,9 @@
  * is kept aside (`retired`): when it comes back its site may still serve, and the targets that compare epochs have seen
  * its last one.
  */
+
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
+import { shortened } from "../base/shortened.js";
 import type { Command } from "../model/command.js";
 import {
   allTargets,
@@ -24,6 +26,9 @@ import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
 import { documentMembersRefusal, firstMembers, membersAfterDocument } from "./apply-members.js";
 import { type Change, refused, type Stamp } from "./change.js";
 import { changedChecks, newChecksUnder } from "./new-checks.js";
+
+/** So many groups, and so many new checks, are named in the history. */
+const NAMED_MAX = 10;
 
 /** Why `config` may not replace the replicated document now, or null when it may. */
 export function configureRefusal(state: State, config: ClusterConfig): string | null {
@@ -108,6 +113,8 @@ export function configure(
     state.config === null
       ? `configuration: first document, version ${config.version}, by ${stamp.leader}`
       : `configuration: version ${config.version} replaces ${state.config.version}, by ${stamp.leader}`;
+  const named = (names: readonly string[]): string =>
+    shortened(names, logVersionOf(state) >= 4 ? NAMED_MAX : names.length);
   return {
     kind: "changed",
     state: {
@@ -129,8 +136,8 @@ export function configure(
         detail: [
           `hash ${command.hash}`,
           `witnesses ${config.witnesses.map(({ id }) => id).join(", ")}`,
-          `groups ${config.groups.map(({ id }) => id).join(", ")}`,
-          ...(changed.size === 0 ? [] : [`new checks ${[...changed].join(", ")}`]),
+          `groups ${named(config.groups.map(({ id }) => id))}`,
+          ...(changed.size === 0 ? [] : [`new checks ${named([...changed])}`]),
         ],
       },
     ],

@@ -6,6 +6,7 @@
  * an operator who pastes a key in the wrong place must not find it again in a log or a ticket.
  */
 
+import { shortened } from "../../core/base/shortened.js";
 import { NAMES_SHOWN_MAX, PROBLEMS_MAX } from "../limits/files.js";
 
 /** Where in the configuration: mapping keys and list positions from the root. */
@@ -161,8 +162,7 @@ export function nearest(name: string, known: readonly string[]): string | null {
 
 /** The names for a remedy: `a, b, c`, and how many more when there are many. */
 export function listNames(names: readonly string[]): string {
-  const more = names.length - NAMES_SHOWN_MAX;
-  return `${names.slice(0, NAMES_SHOWN_MAX).join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
+  return shortened(names, NAMES_SHOWN_MAX);
 }
 
 function editDistance(a: string, b: string, limit: number): number {

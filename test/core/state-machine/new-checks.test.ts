@@ -98,3 +98,17 @@ test("before every member can read it, all checks count as they did", () => {
   observe(log, "down", W);
   assert.equal(verdict(log), "down");
 });
+
+test("the history names ten new checks of a large document, and all of them before log version 4", () => {
+  const groups = (port: number): GroupConfig[] =>
+    ["shop", "g1", "g2", "g3"].map((id) => ({ ...withPort(port), id }) as GroupConfig);
+  const told = (version: number): string | undefined => {
+    const log = withPrimary();
+    log.must({ kind: "upgrade", version, nodes: log.state.members.map(({ node }) => node) });
+    log.must({ kind: "configure", config: config(groups(80), { version: 2 }), hash: "h2" });
+    log.must({ kind: "configure", config: config(groups(81), { version: 3 }), hash: "h3" });
+    return log.state.history.at(-1)?.detail.at(-1);
+  };
+  assert.match(told(3) ?? "", /^new checks shop\/a\/web, .*, g3\/c\/web$/);
+  assert.match(told(4) ?? "", /^new checks shop\/a\/web, .*, g3\/a\/web and 2 more$/);
+});
