@@ -1,8 +1,13 @@
 /** The settings of V8 for a witness. */
-import { setFlagsFromString } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 
 /** With more, the probes under way no longer fit into the smallest space for young objects. */
 const MANY_PROBES_A_SECOND = 200;
+/** Buffers are collected when they have grown by so much. Unit: bytes. */
+const BUFFER_GROWTH_MAX = 2 * 1024 * 1024;
+/** How often that is checked. Unit: ms. */
+const BUFFER_CHECK_MS = 100;
 
 /**
  * Makes V8 suit a process that does little, but runs for years.
@@ -20,6 +25,24 @@ export function tuneEngine(): void {
   setFlagsFromString("--heap-growing-percent=40");
   // Later versions of Node compile early by themselves, and print an error for this flag.
   if (process.versions.node.startsWith("20.")) setFlagsFromString("--interrupt-budget=20000");
+  collectBuffersEarly();
+}
+
+/**
+ * Each read from a socket leaves a buffer of up to 64 KB, which V8 counts as a small object. Under a flood, 20 MB of
+ * them would pile up before the next collection of young objects.
+ */
+function collectBuffersEarly(): void {
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc") as (options: { readonly type: "minor" }) => void;
+  let lowest = Number.POSITIVE_INFINITY;
+  setInterval(() => {
+    const bytes = getHeapStatistics().external_memory;
+    lowest = Math.min(lowest, bytes);
+    if (bytes - lowest < BUFFER_GROWTH_MAX) return;
+    collect({ type: "minor" });
+    lowest = getHeapStatistics().external_memory;
+  }, BUFFER_CHECK_MS).unref();
 }
 
 /** Lets the space for young objects grow again if there are many probes: each would else be copied into the old one. */
