@@ -292,7 +292,7 @@ const outcome = shape<StepOutcome>({
   reached: optional(oneOf("announced", "observed")),
 });
 
-const planKind = oneOf("initial", "failover", "failback", "switchover", "rollback");
+export const planKind = oneOf("initial", "failover", "failback", "switchover", "rollback");
 
 const command = union<Command>({
   configure: { config, hash: text, disks: optional(list(text)) },
@@ -362,7 +362,7 @@ const ordinal: Check = (value, path) =>
   value === 0 ? `${path} is 0, and the first one is 1` : count(value, path);
 const session = shape<SessionKey>({ id: name, sequence: ordinal });
 
-const wallMs: Check = (value, path) =>
+export const wallMs: Check = (value, path) =>
   typeof value === "number" && Number.isFinite(value) ? null : `${path} is not a time`;
 
 const envelope = shape<Envelope>({

@@ -5,8 +5,10 @@
  * as objects they would take several times the memory. The text is part of the replicated state, so its form and its
  * limits change only with the log version.
  */
-import { type Epoch, isCount, type SiteId } from "../base/ids.js";
+import type { Epoch, SiteId } from "../base/ids.js";
+import { planKind, wallMs as wallTime } from "./command-shape.js";
 import { logVersionOf } from "./log-version.js";
+import { count, integer, list, oneOf, optional, orNull, text, tuple } from "./shape.js";
 import type { GroupState, Plan, PlanKind, State, StepRecord } from "./state.js";
 import { STEP_ORDER } from "./step.js";
 
@@ -81,6 +83,28 @@ type MoveRow = readonly [
   steps: readonly StepRow[],
 ];
 
+const stepRow = tuple<StepRow>([count, count, count, orNull(integer), orNull(integer), optional(text)]);
+
+const moveRow = tuple<MoveRow>([
+  count,
+  planKind,
+  orNull(text),
+  text,
+  text,
+  text,
+  oneOf<Move["status"]>("done", "failed", "rolled_back"),
+  orNull(text),
+  count,
+  integer,
+  wallTime,
+  wallTime,
+  list(stepRow),
+]);
+
+function isMoveRow(value: unknown): value is MoveRow {
+  return moveRow(value, "move") === null;
+}
+
 /** The move as the state holds it, with its texts cut. */
 export function writeMove(move: Move): string {
   const startedAtMs = Math.round(move.startedAtMs);
@@ -119,8 +143,7 @@ export function writeMove(move: Move): string {
 /** The move that `writeMove` wrote; null for a text of another form. */
 export function readMove(text: string): Move | null {
   const row = parsed(text);
-  if (!Array.isArray(row) || !isCount(row[0]) || !Array.isArray(row[12]) || !row[12].every(Array.isArray))
-    return null;
+  if (!isMoveRow(row)) return null;
   const [
     epoch,
     kind,
@@ -135,7 +158,7 @@ export function readMove(text: string): Move | null {
     wallMs,
     tookWallMs,
     rows,
-  ] = row as unknown as MoveRow;
+  ] = row;
   const at = (ms: number | null): number | null => (ms === null ? null : startedAtMs + ms);
   const steps: MoveStep[] = [];
   for (const [stepAt, statusAt, attempt, begunMs, finishedMs, code = null] of rows) {

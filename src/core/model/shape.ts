@@ -102,6 +102,19 @@ export function pair(of: Check): Check {
     Array.isArray(value) && value.length === 2 ? all(value, path) : `${path} is not a pair`;
 }
 
+/** A list with one check for each place of `T`, and nothing behind them. */
+export function tuple<T extends readonly unknown[]>(places: { readonly [K in keyof T]-?: Check }): Check {
+  return (value, path) => {
+    if (!Array.isArray(value) || value.length > places.length)
+      return `${path} is not a list of at most ${places.length}`;
+    for (const [i, check] of places.entries()) {
+      const flaw = check(value[i], `${path}[${i}]`);
+      if (flaw !== null) return flaw;
+    }
+    return null;
+  };
+}
+
 /** An object with all fields of `T`; further fields are let pass. */
 export function shape<T>(fields: { readonly [K in keyof T]-?: Check }): Check {
   const entries = Object.entries<Check>(fields);

@@ -180,3 +180,27 @@ test("the moves of a thousand groups, also of removed ones, are read back to the
       /^{"error":"part 2/,
     );
 });
+
+test("a state is refused if any field of a move is damaged, missing or too many", () => {
+  const log = atVersion();
+  move(log);
+  const row = JSON.parse(log.group.moves?.[0] ?? "") as unknown[];
+  const isRead = (moveRow: readonly unknown[]): boolean => {
+    const shop = { ...log.group, moves: [JSON.stringify(moveRow)] };
+    return !("error" in decodeState(encodeState({ ...log.state, groups: { shop } })));
+  };
+  const withStep = (step: readonly unknown[]): unknown[] => row.with(12, [step]);
+  const step = [0, 3, 1, 0, 5, "exit_1"];
+  assert.ok(isRead(withStep(step)));
+  assert.ok(isRead(row.with(11, -5)), "the wall clock may be set back during a move");
+  const damaged = [
+    ...row.map((_, at) => row.with(at, {})),
+    ...step.map((_, at) => withStep(step.with(at, [0] as never))),
+    row.with(1, "leap"),
+    row.with(6, "running"),
+    [...row, 0],
+    withStep([0, 3]),
+    withStep([...step, 0]),
+  ];
+  for (const one of damaged) assert.ok(!isRead(one), JSON.stringify(one));
+});
