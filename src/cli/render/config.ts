@@ -4,7 +4,7 @@
  * in common is said once; the JSON has everything.
  */
 import type { FailoverBound } from "../../drivers/config/failover-bound.js";
-import { formatProblem } from "../../drivers/config/problem.js";
+import { formatProblem, sumUpProblems } from "../../drivers/config/problem.js";
 import { alike, sumUpWarnings } from "../../drivers/config/sum-up.js";
 import type { ConfigCheck, Totals } from "../check/config.js";
 import { type Paint, printable } from "../terminal.js";
@@ -17,7 +17,8 @@ const SHOWN_MAX = 10;
 export function renderConfigCheck(result: ConfigCheck, paint: Paint): string {
   const check = printable(result);
   const lines: string[] = [];
-  for (const error of check.errors) lines.push(`${paint.red("error")}    ${formatProblem(error)}`);
+  for (const error of sumUpProblems(check.errors))
+    lines.push(`${paint.red("error")}    ${formatProblem(error)}`);
   for (const { warning, more } of sumUpWarnings(check.warnings)) {
     const place = warning.line === 0 ? check.file : `${check.file}:${warning.line}`;
     lines.push(
@@ -31,7 +32,8 @@ export function renderConfigCheck(result: ConfigCheck, paint: Paint): string {
   }
   lines.push(...groupLines(check.groups));
   if (check.totals !== null) lines.push(...totalLines(check.totals));
-  const counts = `${plural(check.errors.length, "error")}, ${plural(check.warnings.length, "warning")}`;
+  const errorCount = check.errors.reduce((sum, { moreGroups = 0 }) => sum + 1 + moreGroups, 0);
+  const counts = `${plural(errorCount, "error")}, ${plural(check.warnings.length, "warning")}`;
   lines.push(
     check.ok
       ? `${paint.green("ok")}  ${check.file}: cluster ${check.cluster}, version ${check.version} (${counts})`

@@ -8,6 +8,7 @@
 
 import { shortened } from "../../core/base/shortened.js";
 import { NAMES_SHOWN_MAX, PROBLEMS_MAX } from "../limits/files.js";
+import { alike } from "./sum-up.js";
 
 /** Where in the configuration: mapping keys and list positions from the root. */
 export type Path = readonly (string | number)[];
@@ -72,6 +73,8 @@ export interface ConfigProblem {
   readonly message: string;
   readonly remedy: string;
   readonly value: string | null;
+  /** So many further groups have the same problem, and are not listed. Absent: none. */
+  readonly moreGroups?: number;
 }
 
 /** What helps with a file that is longer than a document may be. */
@@ -81,15 +84,36 @@ export const TOO_LONG_REMEDY =
 /** `pointsman.yaml:12:9: groups.shop.holdDown: is not a duration (found 60). Write a number with a unit: ...` */
 export function formatProblem(problem: Omit<ConfigProblem, "code">): string {
   const place = problem.line === 0 ? problem.file : `${problem.file}:${problem.line}:${problem.column}`;
-  const path = problem.path === "" ? "" : `${problem.path}: `;
+  const { moreGroups = 0 } = problem;
+  const more = moreGroups === 0 ? "" : ` (and ${moreGroups} more ${moreGroups === 1 ? "group" : "groups"})`;
+  const path = problem.path === "" ? "" : `${problem.path}${more}: `;
   const value = problem.value === null ? "" : ` (found ${problem.value})`;
   return `${place}: ${path}${problem.message}${value}. ${problem.remedy}`;
+}
+
+/** The beginning of a path that names a group, in both forms of `formatPath`. */
+const GROUP_PATH = /^groups(\.[\w-]+|\["[^"]*"\])/;
+
+/** Of a problem that many groups have at one key, the first. Values, and remedies that quote them, may differ. */
+export function sumUpProblems<P extends Omit<ConfigProblem, "code">>(problems: readonly P[]): P[] {
+  const keyOf = (problem: P): string =>
+    GROUP_PATH.test(problem.path)
+      ? `${problem.path.replace(GROUP_PATH, "")} ${problem.message}`
+      : formatProblem(problem);
+  return alike(problems, keyOf).flatMap((set) => {
+    const [first] = set;
+    // A group may have several at one path, each about another value.
+    const moreGroups = new Set(set.map(({ path }) => path)).size - 1;
+    return moreGroups === 0 ? set : [{ ...first, moreGroups }];
+  });
 }
 
 /** Each problem once, in the order of the file; of many the first, and how many follow. */
 export function inOrder(problems: readonly ConfigProblem[]): ConfigProblem[] {
   const once = new Map(problems.map((problem) => [formatProblem(problem), problem]));
-  const all = [...once.values()].sort((a, b) => a.line - b.line || a.column - b.column);
+  const sorted = [...once.values()].sort((a, b) => a.line - b.line || a.column - b.column);
+  // One mistake that was copied into every group must not push the others out.
+  const all = sorted.length > PROBLEMS_MAX ? sumUpProblems(sorted) : sorted;
   const next = all[PROBLEMS_MAX];
   if (next === undefined) return all;
   const count = all.length - PROBLEMS_MAX;

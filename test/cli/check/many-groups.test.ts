@@ -75,6 +75,19 @@ test("groups that all differ do not fill the screen, and the slowest is shown", 
   assert.match(text, /^group g99: .*^90 more groups/ms);
 });
 
+test("an error that many groups have is said once, and hides no other one", async () => {
+  for (const count of [20, 300]) {
+    const last = `  last: { sites: ${SITES}, stability: 7 }\n`;
+    const checked = await check(documentOf(count, (at) => `holdDown: ${at + 1}`) + last);
+    const [first, second, verdict, ...more] = renderConfigCheck(checked, plain).split("\n");
+    assert.ok(first?.includes(`groups.g0.holdDown (and ${count - 1} more groups): `), first);
+    assert.match(second ?? "", /groups\.last\.stability: /);
+    assert.ok(verdict?.includes(`${count + 1} errors`), verdict);
+    assert.deepEqual(more, []);
+    assert.equal(checked.errors.length, count === 20 ? 21 : 2, "the JSON has each for as long as all fit");
+  }
+});
+
 test("more targets than witnesses can report on are refused, but start with warnings", () => {
   const targets = Array.from({ length: 256 }, (_, at) => `t${at}: { tcp: h:${at + 1} }`).join(", ");
   const groups = Array.from({ length: 63 }, (_, at) => `  g${at}: *g\n`).join("");
