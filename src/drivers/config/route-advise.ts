@@ -37,6 +37,15 @@ export function adviseRoutes(config: ClusterConfig, group: GroupConfig, path: Pa
         "Write 1m on other plans.",
       );
     }
+    // A batch names records by their ids, and an edit keeps the id: no change can depend on a record's content.
+    if (route.kind === "cloudflare") {
+      warn(
+        "edit_overwritten",
+        [...path, "route", at, "cloudflare"],
+        "Cloudflare compares only the epoch record: an edit by hand in the moment of a move is overwritten",
+        "Let nothing but Pointsman edit the names that it moves.",
+      );
+    }
     if (route.kind === "rfc2136" && route.key === null) {
       warn(
         "unsigned_update",

@@ -137,6 +137,13 @@ const cases: { name: string; code: AdviceCode; path: string; line: number; text:
     ]),
   },
   {
+    name: "a provider that does not notice an edit by hand during a move",
+    code: "edit_overwritten",
+    path: "groups.shop.route[2].cloudflare",
+    line: 38,
+    text: `${GOOD}      - cloudflare: { zone: example.com, zoneId: abc, secretEnv: K }\n`,
+  },
+  {
     name: "a time to live that most plans of Cloudflare refuse",
     code: "enterprise_ttl",
     path: "groups.shop.route[2].cloudflare.ttl",
