@@ -42,12 +42,16 @@ export interface LeaderView {
 /** A learner with no more entries than these to go has caught up: the rest is on its way. */
 const CAUGHT_UP_LAG = 1000;
 
-/** True when the member has the log but for what is on its way: it may vote without holding anybody up. */
+/**
+ * True when the member has the log but for what is on its way: it may vote without holding anybody up. A new disk is
+ * `recovering`, and gives no vote, until it has applied the entry that binds it; without a leader it never would.
+ */
 export function isCaughtUp(progress: MemberProgress | null, lastIndex: LogIndex): boolean {
   return (
     progress?.active === true &&
     progress.refused === null &&
     progress.state === "StateReplicate" &&
+    !progress.recovering &&
     progress.match > 0 &&
     lastIndex - progress.match <= CAUGHT_UP_LAG
   );
@@ -264,6 +268,7 @@ function behind(view: LeaderView, member: Member): string {
   if (progress === null || !progress.active)
     return `${who} does not answer: start it with an empty data directory; is ${member.peers.join(" or ")} its peer address?`;
   const entries = view.lastIndex - progress.match;
+  if (progress.recovering && entries <= CAUGHT_UP_LAG) return `${who} cannot vote yet: wait a moment`;
   return `${who} has ${progress.match} of ${view.lastIndex} entries, ${entries} are missing: wait, \`pointsman members\` shows how far it is`;
 }
 

@@ -131,6 +131,7 @@ test("promote: only a learner that has the log, is alive, and has said on which 
   refuses(log, view({ 4: { refused: "other_disk" } }), promotion("w-d"), "not_caught_up", /other_disk/);
   refuses(log, view(), promotion("w-d"), "not_caught_up", /has not reported its disk/);
   bound(log, 4);
+  refuses(log, view({ 4: { recovering: true } }), promotion("w-d"), "not_caught_up", /cannot vote yet/);
   takes(log, view(), promotion("w-d"));
 });
 

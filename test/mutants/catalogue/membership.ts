@@ -177,7 +177,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
     edits: [
       stateMachine(
         "judge-members",
-        'progress.state === "StateReplicate" &&\n        progress.match > 0 &&\n        lastIndex - progress.match <= CAUGHT_UP_LAG',
+        'progress.state === "StateReplicate" &&\n        !progress.recovering &&\n        progress.match > 0 &&\n        lastIndex - progress.match <= CAUGHT_UP_LAG',
         "true",
       ),
     ],
