@@ -53,14 +53,15 @@ export const CLIENTS: Family<"dashboard" | "replace" | "join"> = {
         if (roleOf(world, NEWCOMER) === "learner") ask("promote");
         return () => undefined;
       });
-      return context.overlap(
+      const leave = context.overlap(
         "joined",
         () => undefined,
-        () => {
-          endLooking();
-          ask("remove");
-        },
+        () => ask("remove"),
       );
+      return () => {
+        endLooking();
+        leave();
+      };
     },
   },
 };
