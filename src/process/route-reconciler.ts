@@ -26,10 +26,14 @@ export function reconcileRoutes(runtime: Runtime, actuator: Actuator): Closer {
       stopped.signal,
     );
     if (answer.kind !== "status" || answer.status.raft.role !== "leader") return;
-    await actuator.reconcile(
-      Object.values(runtime.state().groups),
-      ({ id, lastEpoch }) => leads && runtime.state().groups[id]?.lastEpoch === lastEpoch,
-    );
+    const before = runtime.state();
+    // A group may wait seconds for its turn.
+    await actuator.reconcile(Object.values(before.groups), ({ id, lastEpoch }) => {
+      const now = runtime.state();
+      return (
+        leads && now.config?.version === before.config?.version && now.groups[id]?.lastEpoch === lastEpoch
+      );
+    });
   };
   let timer: NodeJS.Timeout | null = null;
   const next = (): void => {
