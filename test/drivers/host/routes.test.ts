@@ -65,6 +65,14 @@ function bird(host: number, protocols: string): void {
   daemons.set(host, segment.spawn(host, "bird", args, { stdio: "ignore" }));
 }
 
+/** ExaBGP runs with the setting that the manual recommends. */
+function documentedApiVersion(): string {
+  const page = readFileSync(new URL("../../../../docs/agents.md", import.meta.url), "utf8");
+  const version = /`exabgp\.api\.version=(\d+)`/.exec(page)?.[1];
+  assert.ok(version !== undefined, "docs/agents.md says which version of ExaBGP's API the helper speaks");
+  return version;
+}
+
 function exabgp(): void {
   const file = join(folder, "exabgp.conf");
   writeFileSync(
@@ -76,7 +84,12 @@ function exabgp(): void {
       api { processes [ pointsman ]; }
     }`,
   );
-  const env = { ...process.env, "exabgp.daemon.user": "root", "exabgp.log.destination": "stderr" };
+  const env = {
+    ...process.env,
+    "exabgp.daemon.user": "root",
+    "exabgp.log.destination": "stderr",
+    "exabgp.api.version": documentedApiVersion(),
+  };
   daemons.set(2, segment.spawn(2, "exabgp", [file], { stdio: "ignore", env }));
 }
 
