@@ -37,6 +37,9 @@ export class ViewExchange {
   private sentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** When a change was last sent. The clock moves only with a tick. */
   private changedAtMonoMs = Number.NEGATIVE_INFINITY;
+  /** A new leader has not got the view yet; and when one last did. */
+  private isLeaderNew = false;
+  private sentToNewLeaderAtMonoMs = Number.NEGATIVE_INFINITY;
   private splitting: { readonly config: ClusterConfig; readonly splitter: ViewSplitter } | null = null;
   /** Somebody lacks what changed after this sending; and when that was last sent again. */
   private lackedAfterSeq: number | null = null;
@@ -55,9 +58,9 @@ export class ViewExchange {
     this.smallView = context.options.smallView ?? SMALL_VIEW;
   }
 
-  /** There is a new leader: it gets the view at once. */
+  /** A new leader gets the view at once, but only one a tick: a witness that wakes up may hear of many in a row. */
   onNewLeader(): void {
-    this.sentAtMonoMs = Number.NEGATIVE_INFINITY;
+    this.isLeaderNew = true;
   }
 
   /** Asks for parts that have been missing for a whole tick: the other parts of their sending have come by now. */
@@ -87,7 +90,9 @@ export class ViewExchange {
     const { self, monoMs, timings, role, state } = this.context;
     // No leader can use it yet, and a cluster that begins has enough to do.
     if (state.config === null && !this.isSmall) return false;
-    const isDue = monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;
+    const isForNewLeader = this.isLeaderNew && monoMs !== this.sentToNewLeaderAtMonoMs;
+    if (isForNewLeader) [this.isLeaderNew, this.sentToNewLeaderAtMonoMs] = [false, monoMs];
+    const isDue = isForNewLeader || monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;
     const isAsked =
       this.lackedAfterSeq !== null && monoMs - this.resentAtMonoMs >= timings.viewIntervalMs / 2;
     if (!isDue && !isAsked && !this.hasChangeToSend) return false;

@@ -12,7 +12,7 @@ export const DETECTION: readonly Mutant[] = [
     edits: [
       witness(
         "view-exchange",
-        "const isDue = monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;",
+        "const isDue = isForNewLeader || monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;",
         "const isDue = false;",
       ),
     ],
