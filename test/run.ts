@@ -2,9 +2,9 @@
  * Runs the compiled tests with node's own runner: every `*.test.js` below `dist/test`, or those whose path contains
  * one of the words on the command line (`npm test -- storage dns`).
  *
- * Two files at a time. Those with several real processes (`e2e/`, `upgrade/`) judge what happens in time and mostly
- * wait, so they run beside each other and not beside those that compute. A line for each file; what failed stands once
- * more at the end, whole, because the end is what people and builds keep.
+ * First one file that only computes runs beside two that often wait. Those with several real processes (`e2e/`,
+ * `upgrade/`) judge what happens in time, so they come afterwards, two at a time. A line for each file; what failed
+ * stands once more at the end, whole, because the end is what people and builds keep.
  */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -124,11 +124,10 @@ process.execArgv.push("--enable-source-maps");
 const isReal = (file: string): boolean => /^(e2e|upgrade)/.test(file);
 /** These load the machine on purpose, or have leases too short to share it. */
 const isAlone = (file: string): boolean => /^e2e.(hostile|slow-gate)/.test(file);
+const computes = (file: string): boolean => /^(core|sim|fuzz)/.test(file);
+const waits = (file: string): boolean => !computes(file) && !isReal(file);
 const reports = [
-  ...(await runAll(
-    files.filter((file) => !isReal(file)),
-    2,
-  )),
+  ...(await Promise.all([runAll(files.filter(computes), 1), runAll(files.filter(waits), 2)])).flat(),
   // From the end: the longest ones are there.
   ...(await runAll(files.filter((file) => isReal(file) && !isAlone(file)).reverse(), 2)),
   ...(await runAll(files.filter(isAlone), 1)),
