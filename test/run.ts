@@ -2,7 +2,7 @@
  * Runs the compiled tests with node's own runner: every `*.test.js` below `dist/test`, or those whose path contains
  * one of the words on the command line (`npm test -- storage dns`).
  *
- * First one file that only computes runs beside two that often wait. Those with several real processes (`e2e/`,
+ * Three files run at a time: one that only computes, two that often wait. Those with several real processes (`e2e/`,
  * `upgrade/`) judge what happens in time, so they come afterwards, two at a time. A line for each file; what failed
  * stands once more at the end, whole, because the end is what people and builds keep.
  */

@@ -43,8 +43,8 @@ export interface LeaderView {
 const CAUGHT_UP_LAG = 1000;
 
 /**
- * True when the member has the log but for what is on its way: it may vote without holding anybody up. A new disk is
- * `recovering`, and gives no vote, until it has applied the entry that binds it; without a leader it never would.
+ * True when the member has the log but for what is on its way: it may vote without holding anybody up. A member with a
+ * new disk is `recovering` and gives no vote until it has applied `member_bind`, which only a leader can send it.
  */
 export function isCaughtUp(progress: MemberProgress | null, lastIndex: LogIndex): boolean {
   return (

@@ -400,7 +400,7 @@ export class Conductor {
       this.slots.release(group.id);
     switch (action.kind) {
       case "begin":
-        // On a slow line the backoff is over by the time the failure is committed.
+        // Hand over before a retry: on a slow line the retry is due as soon as the failure is committed.
         if (this.parts.leadershipTransfer.yieldAfterFailure(group.id)) return;
         if (action.key.step === "route" && !this.slots.acquire(group, action.key.attempt))
           return this.due.setWaiting(group.id, false);

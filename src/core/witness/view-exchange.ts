@@ -37,7 +37,7 @@ export class ViewExchange {
   private sentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** When a change was last sent. The clock moves only with a tick. */
   private changedAtMonoMs = Number.NEGATIVE_INFINITY;
-  /** A new leader has not got the view yet; and when one last did. */
+  /** The leader has changed, and has not been sent the view yet. */
   private isLeaderNew = false;
   private sentToNewLeaderAtMonoMs = Number.NEGATIVE_INFINITY;
   private splitting: { readonly config: ClusterConfig; readonly splitter: ViewSplitter } | null = null;
@@ -58,7 +58,7 @@ export class ViewExchange {
     this.smallView = context.options.smallView ?? SMALL_VIEW;
   }
 
-  /** A new leader gets the view at once, but only one a tick: a witness that wakes up may hear of many in a row. */
+  /** Sends the view to a new leader at once, but at most once a tick: after a pause many leaders are heard in a row. */
   onNewLeader(): void {
     this.isLeaderNew = true;
   }

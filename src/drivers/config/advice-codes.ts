@@ -40,7 +40,8 @@ export const ADVICE_CODES = {
   no_resolvers: "nobody checks what users' resolvers answer",
   unsigned_update: "anyone who can send from an allowed address may change the zone",
   cannot_compare: "the target cannot refuse an [outdated order](routes.md#outdated-orders) by itself",
-  edit_overwritten: "Cloudflare does not notice an edit by hand between a move's look and its change",
+  edit_overwritten:
+    "a move at Cloudflare overwrites a manual edit that is made after Pointsman has read the records",
   key_clear_text: "anybody who listens on the line can read the key and move the traffic",
   local_socket: "only the witness beside the balancer reaches its unix socket, and any witness may lead",
   name_server_without_address: "the zone names a server without an address for it",

@@ -42,7 +42,7 @@ export function adviseRoutes(config: ClusterConfig, group: GroupConfig, path: Pa
       warn(
         "edit_overwritten",
         [...path, "route", at, "cloudflare"],
-        "Cloudflare compares only the epoch record: an edit by hand in the moment of a move is overwritten",
+        "Cloudflare compares only the epoch record: a manual edit during a move is overwritten",
         "Let nothing but Pointsman edit the names that it moves.",
       );
     }
