@@ -5,7 +5,8 @@
  * done, trying again is safe. 4: look first. Codes from 64 on are those of sysexits.h. docs/errors.md holds
  * the same table, and a test compares the two.
  */
-import { isSafeToRetry, type RefusalCode } from "../core/model/code.js";
+import { type AdminError, kindOfRefusal } from "../client/error.js";
+import type { RefusalCode } from "../core/model/code.js";
 
 export const EXIT = {
   ok: 0,
@@ -37,17 +38,9 @@ export const EXIT_MEANING: Readonly<Record<ExitName, string>> = {
   config: "the configuration has errors",
 };
 
-/** Refusals after which the request may have been decided all the same. */
-const MAY_BE_DECIDED: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
-  "unknown_outcome",
-  "session_expired",
-  "session_stale",
-]);
-
 /** The exit code for a refusal. */
 export function exitOfRefusal(code: RefusalCode): number {
-  if (MAY_BE_DECIDED.has(code)) return EXIT.unknown;
-  return isSafeToRetry(code) ? EXIT.unreachable : EXIT.refused;
+  return EXIT[kindOfRefusal(code)];
 }
 
 /** The table of exit codes for `--help`. */
@@ -72,4 +65,9 @@ export class CliError extends Error {
     this.code = code;
     this.facts = facts;
   }
+}
+
+/** An error of the client library as the end of the command. */
+export function cliErrorOf({ kind, code, message, facts }: AdminError): CliError {
+  return new CliError(EXIT[kind], code, message, facts);
 }

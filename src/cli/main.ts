@@ -7,8 +7,9 @@
  * `{"error":{"code":…,"message":…}}` there, and the sentence for people goes to stderr.
  */
 import { CommanderError } from "commander";
+import { AdminError } from "../client/error.js";
 import { TlsFileError } from "../drivers/tls/credentials.js";
-import { CliError, EXIT } from "./exit-codes.js";
+import { CliError, cliErrorOf, EXIT } from "./exit-codes.js";
 import { buildProgram } from "./program.js";
 import { checkResult } from "./render/summary.js";
 import { type Cli, terminal } from "./terminal.js";
@@ -44,6 +45,7 @@ async function run(cli: Cli, argv: readonly string[]): Promise<number> {
 
 function failureOf(error: unknown): CliError {
   if (error instanceof CliError) return error;
+  if (error instanceof AdminError) return cliErrorOf(error);
   if (error instanceof TlsFileError) return new CliError(EXIT.usage, error.code, error.message);
   return new CliError(
     EXIT.internal,

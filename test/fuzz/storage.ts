@@ -7,8 +7,8 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import fc from "fast-check";
-import { CliError } from "../../src/cli/exit-codes.js";
-import { readBackup } from "../../src/cli/recovery/backup-file.js";
+import { readBackup } from "../../src/client/backup-file.js";
+import { AdminError } from "../../src/client/error.js";
 import { crc32c } from "../../src/core/base/crc32c.js";
 import { epoch, logIndex, NO_NODE, nodeId, term, witnessId } from "../../src/core/base/ids.js";
 import { decodeUtf8, encodeUtf8 } from "../../src/core/base/utf8.js";
@@ -389,7 +389,7 @@ export const readers = [
       await writeFile("backup", bytes);
       return readBackup("backup");
     },
-    refuses: thrown(CliError),
+    refuses: thrown(AdminError),
     weight: 20,
   }),
   reader({

@@ -1,7 +1,7 @@
 /** What a build reads out of files that an earlier one wrote, as plain data that can be compared and stored. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { readBackup } from "../../src/cli/recovery/backup-file.js";
+import type { readBackup } from "../../src/client/backup-file.js";
 import { THIS_RELEASE } from "../../src/core/model/log-version.js";
 import type * as replicas from "../../src/core/witness/replica.js";
 import type * as epochFiles from "../../src/drivers/storage/epoch-file.js";

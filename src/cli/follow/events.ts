@@ -1,22 +1,9 @@
-/**
- * Follows the events of the cluster until Ctrl-C.
- *
- * It survives the loss of the witness that it listens to: the place of the last record is kept, and the watch goes on
- * after it, at the next address or at the same one. Records keep their place in the log at every witness, so nothing is
- * lost or printed twice; the role of a witness, its warnings and `routed` are about the moment and are not repeated.
- */
-import { isSafeToRetry } from "../../core/model/code.js";
-import type { AdminConnection } from "../../drivers/admin/client.js";
+/** Follows the events of the cluster until Ctrl-C. */
 import type { Place } from "../../drivers/admin/requests.js";
 import type { WatchMessage } from "../../drivers/admin/wire.js";
-import { CliError, EXIT } from "../exit-codes.js";
-import { refusedError } from "../request/ask.js";
+import { withClient } from "../request/ask.js";
 import type { ClientOptions } from "../request/options.js";
-import { connectAny } from "../request/reach.js";
 import type { Cli } from "../terminal.js";
-
-const RETRY_MIN_MS = 250;
-const RETRY_MAX_MS = 3_000;
 
 /** What is watched. `from`: the records after that place come first; null: only what happens from now on. */
 interface Watch {
@@ -26,94 +13,13 @@ interface Watch {
 }
 
 /** Keeps one watch going over all addresses until interrupted; throws when no address ever answered. */
-export async function followEvents(
+export function followEvents(
   { group, from, onMessage }: Watch,
-  { address: addresses, timeout, ...login }: ClientOptions,
+  options: ClientOptions,
   cli: Cli,
 ): Promise<void> {
-  const { AdminClientError } = await import("../../drivers/admin/client.js");
-  const stop = cli.interrupted;
-  let place = from;
-  let everStarted = false;
-  let failures = 0;
-  let waitMs = RETRY_MIN_MS;
-
-  for (let first = 0; !stop.aborted; ) {
-    const order = [...addresses.slice(first), ...addresses.slice(0, first)];
-    let why: string;
-    // As many have failed if none can be reached.
-    let failed = addresses.length;
-    try {
-      const connection = await connectAny(order, timeout, stop, login);
-      const { address } = connection;
-      failed = 1;
-      first = (addresses.indexOf(address) + 1) % addresses.length;
-      try {
-        if (everStarted) cli.note(`watching ${address} now, after ${placeWords(place)}`);
-        else if (group !== null) await checkGroup(connection, group, timeout);
-        const stream = connection.watch({ group, since: place }, stop);
-        for (;;) {
-          const next = await stream.next();
-          if (next.done === true) {
-            if (stop.aborted) return;
-            if (next.value !== null && !isSafeToRetry(next.value.code)) throw refusedError(next.value);
-            why = next.value?.message ?? `${address} ended the watch`;
-            break;
-          }
-          everStarted = true;
-          failures = 0;
-          waitMs = RETRY_MIN_MS;
-          onMessage(next.value);
-          place = placeAfter(next.value) ?? place;
-        }
-      } finally {
-        connection.close();
-      }
-    } catch (error) {
-      if (!(error instanceof AdminClientError)) throw error;
-      if (stop.aborted) return;
-      why = error.message;
-      failures += failed;
-      if (!everStarted && failures >= addresses.length) throw new CliError(EXIT.unreachable, error.code, why);
-    }
-    if (stop.aborted) return;
-    // One note for each address: a long outage is not reported every second.
-    if (failures <= addresses.length) cli.note(`${why}; trying again`);
-    if (failures >= addresses.length) {
-      await pause(waitMs, stop);
-      waitMs = Math.min(waitMs * 2, RETRY_MAX_MS);
-    } else if (failures === 0) {
-      await pause(RETRY_MIN_MS, stop);
-    }
-  }
-}
-
-/** Where to go on after this message; null: where it was. */
-function placeAfter(message: WatchMessage): Place | null {
-  if (message.kind === "started") return { index: message.afterIndex, seq: message.afterSeq };
-  if (message.kind === "audit") return { index: message.record.index, seq: message.record.seq };
-  return null;
-}
-
-/** A watch of a group that is not configured would be silent for ever. */
-async function checkGroup(connection: AdminConnection, group: string, timeoutMs: number): Promise<void> {
-  const answer = await connection.request({ kind: "explain", group }, timeoutMs);
-  if (answer.kind === "refused" && answer.code === "unknown_group") throw refusedError(answer);
-}
-
-function placeWords(place: Place | null): string {
-  if (place === null) return "now";
-  return `#${place.index}${place.seq === null ? "" : `.${place.seq}`}`;
-}
-
-function pause(ms: number, stop: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(done, ms);
-    function done(): void {
-      clearTimeout(timer);
-      stop.removeEventListener("abort", done);
-      resolve();
-    }
-    stop.addEventListener("abort", done);
+  return withClient(options, cli.note, async (client) => {
+    for await (const message of client.watch({ group, since: from, signal: cli.interrupted }))
+      onMessage(message);
   });
 }

@@ -1,19 +1,15 @@
 /**
  * Follows a plan to its end: prints each step, and ends the command by the plan's result.
- *
- * Waiting reads the status again and again rather than a stream: each answer is complete, so it goes on
- * through the loss of the leader or of the witness that is asked. A plan that was replaced by a later one
- * between two looks is judged by its own closing record in the history.
  */
 import { type Command, Option } from "commander";
-import type { Epoch } from "../../core/base/ids.js";
-import type { AuditKind, Plan } from "../../core/model/state.js";
+import type { SwitchResult } from "../../client/wait-for-switch.js";
+import type { Plan } from "../../core/model/state.js";
 import type { AcceptedResponse } from "../../drivers/admin/wire.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
 import { span } from "../render/format.js";
 import { renderStep, stepTrouble } from "../render/plan.js";
-import { ask, cutOff, expectKind } from "../request/ask.js";
+import { withClient } from "../request/ask.js";
 import { parseDuration, type WriteOptions } from "../request/options.js";
 import { type Cli, printable } from "../terminal.js";
 
@@ -22,10 +18,6 @@ export interface PlanOptions extends WriteOptions {
   readonly wait: boolean;
   readonly waitTimeout: number;
 }
-
-const LOOK_EVERY_MS = 300;
-/** Records that close a plan. */
-const CLOSING: ReadonlySet<AuditKind> = new Set<AuditKind>(["plan_done", "plan_failed", "plan_rolled_back"]);
 
 /** Adds `--wait` and `--wait-timeout`. */
 export function withWaiting(command: Command): Command {
@@ -61,114 +53,26 @@ export async function followPlan(
   printResult(asked, await waitForPlan(asked, accepted, options, cli), accepted, options, cli);
 }
 
-/** What is known of the plan at one look. */
-type Look =
-  | { readonly kind: "waiting"; readonly plan: Plan | null; readonly nowMs: number }
-  | { readonly kind: "ended"; readonly plan: Plan; readonly nowMs: number; readonly isHeld: boolean }
-  /** A later plan stands in its place; `closing` are the records that say how ours ended. */
-  | { readonly kind: "replaced"; readonly reached: boolean; readonly closing: readonly string[] };
-
-/** How a plan ended. `plan`: null when a later one stands in its place. */
-interface Result {
-  readonly reached: boolean;
-  readonly message: string;
-  readonly plan: Plan | null;
-}
-
 async function waitForPlan(
   { group, what }: Asked,
-  { index, epoch }: AcceptedResponse,
+  accepted: AcceptedResponse,
   options: PlanOptions,
   cli: Cli,
-): Promise<Result> {
-  if (epoch === null)
-    throw new CliError(EXIT.internal, "internal", "the switch was accepted without an epoch");
-  const endAt = Date.now() + options.waitTimeout;
+): Promise<SwitchResult> {
   const lastReported = new Map<string, string>();
-  let isUnreachable = false;
-  while (Date.now() < endAt) {
-    const timeout = Math.min(options.timeout, endAt - Date.now());
-    const look = await lookAtPlan(group, epoch, index, { ...options, timeout }).catch((error: unknown) => {
-      if (!(error instanceof CliError) || error.exit !== EXIT.unreachable) throw error;
-      // The plan goes on without us: one note is enough.
-      if (!isUnreachable) cli.note(`${error.message}. The switch goes on meanwhile; asking again`);
-      isUnreachable = true;
-      return null;
-    });
-    if (look !== null) {
-      isUnreachable = false;
-      if (look.kind === "replaced") {
-        const message = look.closing.join("; ") || "a later plan took its place";
-        return { reached: look.reached, message, plan: null };
-      }
-      if (look.plan !== null && !options.json) printSteps(look.plan, look.nowMs, lastReported, cli);
-      if (look.kind === "ended") {
-        if (look.isHeld)
-          cli.note(`${group} is still on hold. To allow automatic switches again: pointsman resume ${group}`);
-        return resultOf(look.plan);
-      }
-    }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
-  }
-  throw new CliError(
-    EXIT.unknown,
-    "still_running",
-    `the ${what} (epoch ${epoch}) has not ended after ${span(options.waitTimeout)}, and goes on. To follow it: pointsman watch ${group}`,
-    { index, epoch },
-  );
-}
-
-/** How long it took stands behind a success; behind the reason of a failure it would read as part of it. */
-function resultOf(plan: Plan): Result {
-  const reached = plan.status === "done";
-  const took = plan.endedAtMs === null ? "" : ` in ${span(plan.endedAtMs - plan.startedAtMs)}`;
-  const message = reached ? `all steps are done${took}` : (plan.endReason ?? `the plan ${plan.status}`);
-  return { reached, message, plan };
-}
-
-async function lookAtPlan(
-  group: string,
-  epoch: Epoch,
-  decidedAt: number,
-  options: PlanOptions,
-): Promise<Look> {
-  const { answer } = await ask<Look>(
-    options,
-    () => undefined,
-    async (connection, deadline) => {
-      const response = await connection.request(
-        { kind: "status", linearizable: false, filter: { groups: [group] } },
-        deadline.leftMs,
-      );
-      if (response.kind === "refused") return response;
-      const { status } = expectKind(response, "status");
-      const nowMs = status.clusterTimeMs;
-      if (status.raft.applied < decidedAt && status.raft.leader === null) return cutOff(status.witness);
-      const state = status.groups.find((candidate) => candidate.group.id === group)?.group;
-      // A follower may not have applied the decision yet.
-      if (status.raft.applied < decidedAt || state === undefined || state.lastEpoch < epoch) {
-        return { kind: "waiting", plan: null, nowMs };
-      }
-      const { plan } = state;
-      if (plan !== null && plan.epoch === epoch) {
-        if (plan.status === "running") return { kind: "waiting", plan, nowMs };
-        return { kind: "ended", plan, nowMs, isHeld: state.mode === "hold" };
-      }
-      const page = await connection.history(
-        { group, since: { index: decidedAt - 1, seq: null }, limit: 2000 },
-        deadline.leftMs,
-      );
-      if (!("records" in page)) return page;
-      const closing = page.records.filter((record) => CLOSING.has(record.kind) && record.epoch === epoch);
-      // A grant is not enough: a plan that failed at a later step had one too, and its rollback may not be through yet.
-      return {
-        kind: "replaced",
-        reached: closing.some((record) => record.kind === "plan_done"),
-        closing: closing.map((record) => record.message),
-      };
-    },
-  );
-  return answer;
+  const onProgress = (plan: Plan, nowMs: number): void => {
+    if (!options.json) printSteps(plan, nowMs, lastReported, cli);
+  };
+  const result = await withClient(options, cli.note, (client) =>
+    client.waitForSwitch(group, accepted, { timeoutMs: options.waitTimeout, onProgress }),
+  ).catch((error: unknown) => {
+    if (!(error instanceof CliError) || error.code !== "still_running") throw error;
+    const message = `the ${what} (epoch ${accepted.epoch}) has not ended after ${span(options.waitTimeout)}, and goes on. To follow it: pointsman watch ${group}`;
+    throw new CliError(error.exit, error.code, message, error.facts);
+  });
+  if (result.isHeld)
+    cli.note(`${group} is still on hold. To allow automatic switches again: pointsman resume ${group}`);
+  return result;
 }
 
 /** Prints the steps whose state has changed since they were last printed. */
@@ -188,7 +92,7 @@ function printSteps(plan: Plan, nowMs: number, lastReported: Map<string, string>
 /** Prints a plan that reached its site; throws `CliError` for any other. */
 function printResult(
   { what, to }: Asked,
-  { reached, message, plan }: Result,
+  { reached, message, plan }: SwitchResult,
   { index, epoch }: AcceptedResponse,
   { json }: PlanOptions,
   cli: Cli,

@@ -3,10 +3,10 @@
  * witness of the configuration from the same backup.
  */
 import { mkdir, readdir } from "node:fs/promises";
+import type { Backup } from "../../client/backup-file.js";
 import { nodeId, term, witnessId } from "../../core/base/ids.js";
 import { indexAfterRestore } from "../../core/state-machine/restore.js";
 import { instant } from "../render/format.js";
-import type { Backup } from "./backup-file.js";
 import { loadNewConfig, makeDirectory, requireNewer } from "./new-directory.js";
 import { recoveryError } from "./recovery-codes.js";
 

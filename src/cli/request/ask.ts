@@ -1,100 +1,64 @@
-/**
- * Puts a request to the first witness that can answer it.
- *
- * Any witness answers; what differs is who is reachable (reach.ts). The next one is asked only while nothing can
- * have been done: no connection, a read without an answer, or a refusal that says so. After an unknown
- * outcome nobody else is asked, since a second switchover is not the same as one.
- */
+/** The command's way to the client library: its options become a client, and the client's errors end the command. */
+import { AdminClient } from "../../client/admin-client.js";
+import type { Answered, AnswerOf } from "../../client/ask.js";
+import { AdminError } from "../../client/error.js";
 import type { AdminRequest, AdminResponse, Refusal } from "../../core/model/admin.js";
-import { isSafeToRetry } from "../../core/model/code.js";
-import type { AdminClientError, AdminConnection } from "../../drivers/admin/client.js";
-import { isRefusal } from "../../drivers/admin/requests.js";
-import { Deadline } from "../../drivers/net/deadline.js";
-import { CliError, EXIT, exitOfRefusal } from "../exit-codes.js";
-import { Failures } from "./failures.js";
-import type { AskOptions } from "./options.js";
-import { Reach } from "./reach.js";
+import type { AdminConnection } from "../../drivers/admin/client.js";
+import type { Deadline } from "../../drivers/net/deadline.js";
+import { CliError, cliErrorOf, EXIT } from "../exit-codes.js";
+import { type AskOptions, isDefault } from "./options.js";
 
-/** An answer, and which address gave it. */
-export interface Answered<T> {
-  readonly answer: T;
-  readonly address: string;
+// biome-ignore lint/performance/noBarrelFile: the verbs need these with every question
+export { type Answered, type AnswerOf, cutOff, expectKind } from "../../client/ask.js";
+
+/** Gives `use` a client with the command's options. Throws `CliError` for each `AdminError`. */
+export async function withClient<T>(
+  { address, identity, tokenFile, caFile, timeout, patience }: AskOptions & { readonly patience?: number },
+  note: (text: string) => void,
+  use: (client: AdminClient) => Promise<T>,
+): Promise<T> {
+  if (tokenFile && !caFile)
+    throw new CliError(
+      EXIT.usage,
+      "usage",
+      "--token-file needs --ca-file with the cluster's ca.crt, so that only a witness gets the token",
+    );
+  try {
+    return await use(
+      new AdminClient({
+        address,
+        identity,
+        tokenFile,
+        caFile,
+        timeoutMs: Math.max(0, timeout),
+        patienceMs: patience,
+        onNote: note,
+        onWarning: (text) => process.stderr.write(`warning: ${text}\n`),
+      }),
+    );
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error;
+    const hint = " (This is the default address: give another one with --address or POINTSMAN_ADDRESS.)";
+    if (isDefault(address) && error.code.startsWith("admin_")) error.message += hint;
+    throw cliErrorOf(error);
+  }
 }
 
-/**
- * Tries `work` on a connection to one address after the other until one gives something else than "ask another one".
- * Throws `CliError` with the exit code when none does before the timeout; `work` keeps to the deadline that it gets.
- * `note` is told of each witness that was passed over.
- */
-export async function ask<T extends object>(
+/** `work` on the first witness that can answer; `note` is told of each one that was passed over. */
+export function ask<T extends object>(
   options: AskOptions,
   note: (text: string) => void,
   work: (connection: AdminConnection, deadline: Deadline) => Promise<T | Refusal>,
 ): Promise<Answered<T>> {
-  const { AdminClientError } = await import("../../drivers/admin/client.js");
-  const deadline = Deadline.in(options.timeout);
-  const failures = new Failures(options.address);
-  const reach = new Reach(options.address, deadline, options);
-  const passOver = (address: string, error: AdminClientError): void => {
-    failures.addSilence(address, error);
-    if (reach.hasMore) note(`${error.message}; trying the next one`);
-  };
-  try {
-    for (let next = await reach.next(); next !== null; next = await reach.next()) {
-      const { address, connection } = next;
-      if (connection instanceof AdminClientError) {
-        passOver(address, connection);
-        continue;
-      }
-      try {
-        const answer = await work(connection, deadline);
-        if (!isRefusal(answer)) return { answer, address };
-        const error = failures.add(address, refusedError(answer));
-        if (!isSafeToRetry(answer.code)) throw error;
-      } catch (error) {
-        if (!(error instanceof AdminClientError)) throw error;
-        passOver(address, error);
-      } finally {
-        connection.close();
-      }
-    }
-  } finally {
-    reach.close();
-  }
-  throw failures.worst();
+  return withClient(options, note, (client) => client.withWitness(work));
 }
 
 /** One request; gives the answer of the kind that belongs to it. */
-export async function askRequest<K extends AdminResponse["kind"]>(
+export function askRequest<K extends AdminResponse["kind"]>(
   options: AskOptions,
   note: (text: string) => void,
   request: AdminRequest,
   kind: K,
 ): Promise<AnswerOf<K>> {
-  const { answer } = await ask<AdminResponse>(options, note, (connection, { leftMs }) =>
-    connection.request(request, leftMs),
-  );
-  return expectKind(answer, kind);
-}
-
-export type AnswerOf<K extends AdminResponse["kind"]> = Extract<AdminResponse, { readonly kind: K }>;
-
-/** The answer as what was asked for; a witness that gives another kind has a bug. */
-export function expectKind<K extends AdminResponse["kind"]>(answer: AdminResponse, kind: K): AnswerOf<K> {
-  if (answer.kind === kind) return answer as AnswerOf<K>;
-  throw new CliError(EXIT.internal, "internal", `the witness answered ${answer.kind} instead of ${kind}`);
-}
-
-/** Stands for the answer of a witness that has no leader, and has not heard of what another one accepted. */
-export function cutOff(witness: string): Refusal {
-  const message = `${witness} has no leader, and has not heard of the change yet`;
-  return { kind: "refused", code: "no_leader", message, leader: null };
-}
-
-/** The error that ends the command after a refusal. */
-export function refusedError(refusal: Refusal): CliError {
-  const hint = refusal.leader === null ? "" : ` (leader: ${refusal.leader})`;
-  return new CliError(exitOfRefusal(refusal.code), refusal.code, `${refusal.message}${hint}`, {
-    leader: refusal.leader,
-  });
+  return withClient(options, note, (client) => client.read(request, kind));
 }

@@ -2,8 +2,16 @@
  * The options and arguments that several verbs share: which addresses to ask, for how long, and how to print.
  */
 
-import { accessSync, constants } from "node:fs";
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
+import {
+  DEFAULT_ADDRESS,
+  LOCAL_SOCKET,
+  localAddresses,
+  PATIENCE_MS,
+  PATIENCE_MS_MAX,
+  splitAddresses,
+  TIMEOUT_MS,
+} from "../../client/settings.js";
 import { NAME_MAX, NAME_PATTERN, type Place, TEXT_MAX } from "../../drivers/admin/requests.js";
 import { splitHostPort } from "../../drivers/net/host-port.js";
 
@@ -26,8 +34,6 @@ export interface ClientOptions extends AskOptions {
   readonly json: boolean;
 }
 
-const LOCAL_SOCKET = "/var/lib/pointsman/admin.sock";
-const DEFAULT_ADDRESS = "127.0.0.1:7401";
 /** Compared by identity: the value that stands for "none given". */
 const DEFAULT_ADDRESSES: readonly string[] = [DEFAULT_ADDRESS];
 
@@ -46,8 +52,8 @@ export function withClientOptions(command: Command): Command {
       command.getOptionValueSource("tokenFile") === "env"
     )
       command.setOptionValue("tokenFile", undefined);
-    if (isDefault(address) && !identity && !tokenFile && mayWrite(LOCAL_SOCKET))
-      command.setOptionValue("address", [`unix:${LOCAL_SOCKET}`, ...address]);
+    if (isDefault(address) && !identity && !tokenFile && localAddresses().length > 1)
+      command.setOptionValue("address", localAddresses());
   });
   return command
     .optionsGroup("Common options:")
@@ -77,18 +83,9 @@ export function withClientOptions(command: Command): Command {
     .addOption(
       new Option("--timeout <duration>", "give up after this time, such as 500ms or 10s")
         .argParser(parseDuration)
-        .default(10_000, "10s"),
+        .default(TIMEOUT_MS, "10s"),
     )
     .option("--json", "print JSON for programs", false);
-}
-
-function mayWrite(path: string): boolean {
-  try {
-    accessSync(path, constants.W_OK);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 /** Adds --by: the history names whoever asked for a change. */
@@ -116,9 +113,6 @@ export interface WriteOptions extends ClientOptions {
   readonly patience: number;
 }
 
-/** Longer would outlast what the cluster remembers of a write. */
-const PATIENCE_MS_MAX = 30 * 60_000;
-
 /** Adds --patience to the options that all verbs have. */
 export function withWriteOptions(command: Command): Command {
   // Whoever says when to give up means the whole command.
@@ -134,7 +128,7 @@ export function withWriteOptions(command: Command): Command {
       "while no leader answers, keep trying for this long (the change is made only once); 0: try once",
     )
       .argParser(parsePatience)
-      .default(15_000, "15s"),
+      .default(PATIENCE_MS, "15s"),
   );
 }
 
@@ -194,15 +188,10 @@ export function parsePlace(text: string): Place {
   return { index, seq: match?.[2] === undefined ? null : Number(match[2]) };
 }
 
-/** One value may hold several, separated by commas or spaces: there is only one environment variable. */
 function collectAddresses(value: string, previous: readonly string[]): string[] {
-  const isSocket = (part: string): boolean => part.includes("/") && part.endsWith(".sock");
-  const parts = value.split(",").map((part) => part.trim());
-  const added = parts.some(isSocket)
-    ? parts.flatMap((part) =>
-        isSocket(part) ? [`unix:${part.replace(/^unix:/, "")}`] : parseAddresses(part),
-      )
-    : parseAddresses(value);
+  const added = splitAddresses(value);
+  const hosts = added.filter((address) => !/^unix:.*\.sock$/.test(address));
+  if (hosts.length > 0 || added.length === 0) parseAddresses(hosts.join(","));
   return previous === DEFAULT_ADDRESSES ? added : [...previous, ...added];
 }
 

@@ -4,8 +4,7 @@
 import type { WriteRequest } from "../../core/model/admin.js";
 import type { AcceptedResponse } from "../../drivers/admin/wire.js";
 import type { Cli } from "../terminal.js";
-import { askRequest, expectKind } from "./ask.js";
-import { askPatiently } from "./ask-patiently.js";
+import { withClient } from "./ask.js";
 import type { WriteOptions } from "./options.js";
 
 /** Asks for as long as the patience lasts; throws `CliError` unless the write was accepted. */
@@ -14,7 +13,5 @@ export async function askWrite(
   options: WriteOptions,
   cli: Cli,
 ): Promise<AcceptedResponse> {
-  if (options.patience === 0) return askRequest(options, cli.note, request, "accepted");
-  const { answer } = await askPatiently(options, cli.note, request);
-  return expectKind(answer, "accepted");
+  return withClient(options, cli.note, (client) => client.write(request));
 }

@@ -2,8 +2,7 @@
  * `pointsman backup --out FILE`: the replicated state as one file.
  */
 import { type Command, Option } from "commander";
-import { type Taken, takeBackup } from "../recovery/take-backup.js";
-import { ask } from "../request/ask.js";
+import { withClient } from "../request/ask.js";
 import { type ClientOptions, withClientOptions } from "../request/options.js";
 import { type Cli, printable } from "../terminal.js";
 
@@ -22,8 +21,8 @@ export function registerBackup(program: Command, cli: Cli): void {
     .addOption(new Option("-o, --out <file>", "where to write it").makeOptionMandatory())
     .option("--force", "replace the file if it exists", false);
   withClientOptions(command).action(async (options: BackupOptions) => {
-    const { answer } = await ask<Taken>(options, cli.note, (connection, { leftMs }) =>
-      takeBackup(connection, leftMs, options, progressOn(cli, options)),
+    const answer = await withClient(options, cli.note, (client) =>
+      client.backup({ out: options.out, force: options.force, onProgress: progressOn(cli, options) }),
     );
     if (options.json) return cli.json(answer);
     const { file, cluster, index, bytes, sha256 } = answer;

@@ -3,7 +3,7 @@
  * witness of a new cluster.
  */
 import type { Command } from "commander";
-import { readBackup } from "../recovery/backup-file.js";
+import { readBackup } from "../../client/backup-file.js";
 import { LEAVE_OUT_EPOCHS } from "../recovery/new-directory.js";
 import { type RestoreOptions, restore } from "../recovery/restore.js";
 import { instant } from "../render/format.js";

@@ -7,7 +7,14 @@
  * connect timeout of its own and would read proxy variables from the environment; both are settled here.
  */
 import { Client, connectivityState, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
-import { type AdminRequest, type AdminResponse, isWrite, type Refusal } from "../../core/model/admin.js";
+import {
+  type AdminRequest,
+  type AdminResponse,
+  isWrite,
+  type Refusal,
+  refuse,
+} from "../../core/model/admin.js";
+import { isSafeToRetry } from "../../core/model/code.js";
 import { Deadline } from "../net/deadline.js";
 import { dial } from "../net/dial.js";
 import type { Codec, WireObject } from "../protobuf/codec.js";
@@ -52,6 +59,9 @@ export class AdminClientError extends Error {
   }
 }
 
+/** What became of one entry of an exercise: it is applied at `index` of the log, or refused. */
+export type ExerciseAnswer = { readonly kind: "applied"; readonly index: number } | Refusal;
+
 /** One connection to one witness. */
 export interface AdminConnection {
   readonly address: string;
@@ -70,6 +80,8 @@ export interface AdminConnection {
    * ended it; throws `AdminClientError` when the connection broke.
    */
   backup(silenceMs: number): AsyncGenerator<BackupChunk, Refusal | null, undefined>;
+  /** One answer for each entry, in their order; a refusal if the witness took none because it does not lead. */
+  exercise(entries: readonly Uint8Array[], timeoutMs: number): Promise<readonly ExerciseAnswer[] | Refusal>;
   close(): void;
 }
 
@@ -246,6 +258,35 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
       throw noWord(answer, address);
     },
 
+    async exercise(entries, timeoutMs) {
+      const method = adminMethod("Exercise");
+      const call = client.makeBidiStreamRequest(
+        method.path,
+        method.requestSerialize,
+        method.responseDeserialize,
+        metadata,
+        { deadline: Date.now() + timeoutMs },
+      );
+      for (const [tag, data] of entries.entries()) call.write({ requests: [{ tag, data }] });
+      call.end();
+      const answers: ExerciseAnswer[] = [];
+      try {
+        for await (const wire of call as AsyncIterable<ExerciseAnswers>)
+          for (const { tag, index, refused } of wire.answers)
+            answers[tag] = refused
+              ? refuse(refused.code, refused.message, refused.leader ?? null)
+              : { kind: "applied", index: Number(index) };
+      } catch (error) {
+        if (!isServiceError(error)) throw error;
+        const refusal = fromGrpcStatus(error);
+        if (refusal !== null) return refusal;
+        throw noWord(error, address);
+      }
+      const [first] = answers;
+      const isTurnedAway = answers.every((one) => one.kind === "refused" && isSafeToRetry(one.code));
+      return isTurnedAway && first?.kind === "refused" ? first : answers;
+    },
+
     async *backup(silenceMs) {
       const method = adminMethod("Backup");
       const call = client.makeServerStreamRequest(
@@ -300,6 +341,11 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
       }
     },
   };
+}
+
+/** The message of that name, as protobuf gives it. */
+interface ExerciseAnswers {
+  readonly answers: readonly { readonly tag: number; readonly index?: string; readonly refused?: Refusal }[];
 }
 
 function readAnswer<T>(address: string, codec: Codec<T>, wire: unknown): T {

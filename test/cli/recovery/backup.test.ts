@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
-import { BackupWriter, readBackup } from "../../../src/cli/recovery/backup-file.js";
+import { BackupWriter, readBackup } from "../../../src/client/backup-file.js";
 import { crc32c } from "../../../src/core/base/crc32c.js";
 import { witnessId } from "../../../src/core/base/ids.js";
 import { NEWEST_FORMAT } from "../../../src/core/model/snapshot.js";

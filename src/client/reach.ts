@@ -6,9 +6,9 @@
  * Only connections are made side by side. What is asked, and of how many, is up to the caller.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AdminClientError, AdminConnection } from "../../drivers/admin/client.js";
-import { Deadline } from "../../drivers/net/deadline.js";
-import type { LoginOptions } from "./options.js";
+import type { AdminClientError, AdminConnection } from "../drivers/admin/client.js";
+import { Deadline } from "../drivers/net/deadline.js";
+import type { LoginSettings } from "./settings.js";
 
 /** So long an address is tried alone. Unit: ms. */
 const HEAD_START_MS = 500;
@@ -22,12 +22,12 @@ export interface Reached {
 export class Reach {
   readonly #untried: string[];
   readonly #deadline: Deadline;
-  readonly #login: LoginOptions;
+  readonly #login: LoginSettings;
   readonly #pending = new Map<object, Promise<Reached & { readonly attempt: object }>>();
   readonly #closed = new AbortController();
 
   /** Every connection has to be ready before `deadline`. */
-  constructor(addresses: readonly string[], deadline: Deadline, login: LoginOptions = {}) {
+  constructor(addresses: readonly string[], deadline: Deadline, login: LoginSettings = {}) {
     this.#login = login;
     this.#untried = [...addresses];
     this.#deadline = deadline;
@@ -78,7 +78,7 @@ export class Reach {
   }
 
   async #connect(address: string, attempt: object): Promise<Reached & { readonly attempt: object }> {
-    const { AdminClientError } = await import("../../drivers/admin/client.js");
+    const { AdminClientError } = await import("../drivers/admin/client.js");
     const { connectWith } = await import("./login.js");
     const { signal } = this.#closed;
     try {
@@ -101,7 +101,7 @@ export async function connectAny(
   addresses: readonly string[],
   timeoutMs: number,
   stop: AbortSignal,
-  login: LoginOptions = {},
+  login: LoginSettings = {},
 ): Promise<AdminConnection> {
   const reach = new Reach(addresses, Deadline.in(timeoutMs), login);
   const close = (): void => reach.close();

@@ -10,15 +10,14 @@
  * name never stands for half a backup.
  */
 import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
 import { type FileHandle, open, readFile, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import { crc32c } from "../../core/base/crc32c.js";
-import { amount, count, shape, text } from "../../core/model/shape.js";
-import { decodeState, NEWEST_FORMAT } from "../../core/model/snapshot.js";
-import type { State } from "../../core/model/state.js";
-import type { CliError } from "../exit-codes.js";
-import { isThere } from "../is-there.js";
-import { recoveryError } from "./recovery-codes.js";
+import { crc32c } from "../core/base/crc32c.js";
+import { amount, count, shape, text } from "../core/model/shape.js";
+import { decodeState, NEWEST_FORMAT } from "../core/model/snapshot.js";
+import type { State } from "../core/model/state.js";
+import { AdminError } from "./error.js";
 
 /** What a backup says of itself. */
 export interface BackupHeader {
@@ -60,15 +59,16 @@ export class BackupWriter {
     header: BackupHeader,
     format: number,
   ): Promise<BackupWriter> {
-    if (!force && (await isThere(path))) {
-      throw recoveryError(
+    if (!force && existsSync(path)) {
+      throw new AdminError(
+        "refused",
         "backup_exists",
         `${path} exists: give another file with --out, or replace it with --force`,
       );
     }
     const draft = `${path}.${process.pid}.part`;
     const file = await open(draft, "wx", 0o600).catch((error: Error) => {
-      throw recoveryError("backup_unwritable", `cannot write ${draft}: ${error.message}`);
+      throw new AdminError("refused", "backup_unwritable", `cannot write ${draft}: ${error.message}`);
     });
     const writer = new BackupWriter(path, draft, file);
     try {
@@ -129,7 +129,7 @@ export class BackupWriter {
 
   #unwritable(error: unknown): Error {
     const reason = error instanceof Error ? error.message : String(error);
-    return recoveryError("backup_unwritable", `cannot write ${this.#draft}: ${reason}`);
+    return new AdminError("refused", "backup_unwritable", `cannot write ${this.#draft}: ${reason}`);
   }
 }
 
@@ -140,13 +140,17 @@ export interface Backup {
   readonly sha256: string;
 }
 
-/** Reads a backup; throws `CliError` `backup_damaged` with what is wrong unless every byte is as it was written. */
+/** Reads a backup; throws `AdminError` `backup_damaged` with what is wrong unless every byte is as it was written. */
 export async function readBackup(path: string): Promise<Backup> {
   const bytes = await readFile(path).catch((error: Error) => {
-    throw recoveryError("backup_unreadable", `cannot read ${path}: ${error.message}`);
+    throw new AdminError("refused", "backup_unreadable", `cannot read ${path}: ${error.message}`);
   });
-  const damaged = (what: string): CliError =>
-    recoveryError("backup_damaged", `${path} is damaged, or not a backup: ${what}. Use another backup`);
+  const damaged = (what: string): AdminError =>
+    new AdminError(
+      "refused",
+      "backup_damaged",
+      `${path} is damaged, or not a backup: ${what}. Use another backup`,
+    );
   if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) throw damaged("it does not begin as a backup does");
   const end = bytes.length - TRAILER_LENGTH;
   const frames: Buffer[] = [];
@@ -170,7 +174,8 @@ export async function readBackup(path: string): Promise<Backup> {
   if (first === null) throw damaged("it has no header");
   const { format, ...header } = first;
   if (format > NEWEST_FORMAT) {
-    throw recoveryError(
+    throw new AdminError(
+      "refused",
       "backup_newer",
       `${path} has format ${format}, but this release reads up to format ${NEWEST_FORMAT}: use the release that wrote it`,
     );

@@ -11,16 +11,16 @@
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AdminResponse, Refusal, WriteRequest } from "../../core/model/admin.js";
-import type { AdminConnection } from "../../drivers/admin/client.js";
-import { isRefusal } from "../../drivers/admin/requests.js";
-import { Deadline } from "../../drivers/net/deadline.js";
-import { type CliError, EXIT } from "../exit-codes.js";
-import { span } from "../render/format.js";
-import { type Answered, refusedError } from "./ask.js";
+import type { AdminResponse, Refusal, WriteRequest } from "../core/model/admin.js";
+import type { AdminConnection } from "../drivers/admin/client.js";
+import { isRefusal } from "../drivers/admin/requests.js";
+import { Deadline } from "../drivers/net/deadline.js";
+import type { Answered } from "./ask.js";
+import { type AdminError, errorOfRefusal } from "./error.js";
 import { Failures } from "./failures.js";
-import type { WriteOptions } from "./options.js";
 import { Reach } from "./reach.js";
+import type { Settings } from "./settings.js";
+import { span } from "./words.js";
 
 /** Between two rounds over all addresses. Unit: ms. */
 const PAUSE_MIN_MS = 200;
@@ -32,19 +32,19 @@ const TRIES = 3;
 
 type Done = Answered<Exclude<AdminResponse, Refusal>>;
 
-/** Asks until a witness says what became of the write; throws `CliError` when none does in time. */
+/** Asks until a witness says what became of the write; throws `AdminError` when none does in time. */
 export async function askPatiently(
-  options: Omit<WriteOptions, "json">,
+  options: Settings,
   note: (text: string) => void,
   write: WriteRequest,
 ): Promise<Done> {
   const { address: addresses, patience, timeout } = options;
-  const request = { ...write, session: { id: randomBytes(16).toString("hex"), sequence: 1 } };
-  const { AdminClientError } = await import("../../drivers/admin/client.js");
+  const request = { session: { id: randomBytes(16).toString("hex"), sequence: 1 }, ...write };
+  const { AdminClientError } = await import("../drivers/admin/client.js");
   const deadline = Deadline.in(patience);
   const failures = new Failures(addresses);
   const reported = new Set<string>();
-  let unknown: CliError | null = null;
+  let unknown: AdminError | null = null;
 
   /** How long one try may take now. */
   const shareMs = (): number =>
@@ -54,9 +54,9 @@ export async function askPatiently(
   const tryOnce = async (address: string, connection: AdminConnection): Promise<Done | null> => {
     const answer = await connection.request(request, shareMs()).finally(() => connection.close());
     if (!isRefusal(answer)) return { answer, address };
-    const failure = failures.add(address, refusedError(answer));
+    const failure = failures.add(address, errorOfRefusal(answer));
     if (failure.code === "unknown_outcome") unknown = failure;
-    else if (failure.exit !== EXIT.unreachable) throw failure;
+    else if (failure.kind !== "unreachable") throw failure;
     return null;
   };
 

@@ -2,13 +2,21 @@
  * Takes a backup from a witness: the replicated state, confirmed by a majority, as one file that is whole or not there.
  */
 import { createHash } from "node:crypto";
-import { crc32c } from "../../core/base/crc32c.js";
-import type { Refusal } from "../../core/model/admin.js";
-import type { AdminConnection } from "../../drivers/admin/client.js";
-import type { BackupStart } from "../../drivers/admin/wire.js";
-import type { CliError } from "../exit-codes.js";
+import { crc32c } from "../core/base/crc32c.js";
+import type { Refusal } from "../core/model/admin.js";
+import type { AdminConnection } from "../drivers/admin/client.js";
+import type { BackupStart } from "../drivers/admin/wire.js";
 import { type BackupHeader, BackupWriter } from "./backup-file.js";
-import { recoveryError } from "./recovery-codes.js";
+import { AdminError } from "./error.js";
+
+export interface BackupOptions {
+  /** The file to write. */
+  readonly out: string;
+  /** Replace the file if it exists. */
+  readonly force?: boolean;
+  /** Hears how many bytes are written. */
+  readonly onProgress?: (bytes: number) => void;
+}
 
 export interface Taken extends BackupHeader {
   readonly file: string;
@@ -23,8 +31,9 @@ export async function takeBackup(
   { out, force }: { readonly out: string; readonly force: boolean },
   onProgress: (bytes: number) => void,
 ): Promise<Taken | Refusal> {
-  const broken = (what: string): CliError =>
-    recoveryError(
+  const broken = (what: string): AdminError =>
+    new AdminError(
+      "unreachable",
       "backup_broken",
       `the backup from ${connection.address} did not arrive whole (${what}); no file was written. Try again`,
     );

@@ -1,0 +1,274 @@
+/**
+ * The admin API for programs, and for the `pointsman` command: one method for each RPC of admin.proto, under its name.
+ *
+ * A client holds no connection between calls, so there is nothing to close. Each call goes to the first witness that
+ * can answer it. A write is repeated while no leader answers, and the cluster applies it once.
+ * Every failure is an `AdminError`.
+ */
+import { randomBytes } from "node:crypto";
+import type { AccessReport, Token } from "../core/model/access.js";
+import type {
+  AdminRequest,
+  AdminResponse,
+  Explanation,
+  MembersReport,
+  MovesReport,
+  PlanPreview,
+  Refusal,
+  StatusReport,
+  WriteRequest,
+} from "../core/model/admin.js";
+import type { AdminConnection, ExerciseAnswer } from "../drivers/admin/client.js";
+import {
+  type HistoryQuery,
+  historyQuery,
+  isRefusal,
+  readQuery,
+  readRequest,
+  watchQuery,
+  writeRequest,
+} from "../drivers/admin/requests.js";
+import type { AcceptedResponse, HistoryPage, WatchMessage } from "../drivers/admin/wire.js";
+import type { Deadline } from "../drivers/net/deadline.js";
+import { type Answered, type AnswerOf, ask, expectKind } from "./ask.js";
+import { askPatiently } from "./ask-patiently.js";
+import { AdminError, errorOfRefusal } from "./error.js";
+import { type AdminClientOptions, type Settings, settingsOf } from "./settings.js";
+import { type BackupOptions, type Taken, takeBackup } from "./take-backup.js";
+import { type SwitchResult, type WaitOptions, waitForSwitch } from "./wait-for-switch.js";
+import { type WatchOptions, watchEvents } from "./watch.js";
+
+type Kind = AdminRequest["kind"];
+type Fields<K extends Kind> = Omit<Extract<AdminRequest, { readonly kind: K }>, "kind">;
+/** Names of sites and witnesses are plain strings to a caller. */
+type Plain<T> = T extends { readonly length: number } & string
+  ? keyof T extends keyof string
+    ? T
+    : string
+  : T;
+
+/** The fields of a request. `by` and those in `Optional` may be left out. */
+export type RequestOf<K extends Kind, Optional extends keyof Fields<K> = never> = {
+  readonly [F in keyof Fields<K> as F extends Optional | "by" ? never : F]: Plain<Fields<K>[F]>;
+} & { readonly [F in keyof Fields<K> as F extends Optional | "by" ? F : never]?: Plain<Fields<K>[F]> };
+
+const TOKEN_LIFETIME_MS = 365 * 24 * 3_600_000;
+
+export class AdminClient {
+  readonly #settings: Settings;
+
+  /** Connects to nobody yet. Throws `AdminError` for a wrong option. */
+  constructor(options: AdminClientOptions = {}) {
+    this.#settings = settingsOf(options);
+  }
+
+  /** The cluster as the answering witness has it; with `linearizable`, confirmed by a majority. */
+  async status(request: RequestOf<"status", "linearizable"> = {}): Promise<StatusReport> {
+    return (await this.read(checked("status", { linearizable: false }, request), "status")).status;
+  }
+
+  /** Why a group stays or moves, and what would have to change. */
+  async explain(request: RequestOf<"explain">): Promise<Explanation> {
+    return (await this.read(checked("explain", {}, request), "explain")).explanation;
+  }
+
+  /** Audit records, oldest first: at most `limit` (100) of them, those after `since` or else the latest. */
+  async history(request: Partial<HistoryQuery> = {}): Promise<HistoryPage> {
+    const { group = null, since = null, limit = 100 } = fieldsOf("history", request);
+    const query = valid(readQuery(historyQuery, historyQuery.encode({ group, since, limit })));
+    return (await this.withWitness((witness, { leftMs }) => witness.history(query, leftMs))).answer;
+  }
+
+  /** The last moves of a group. */
+  async moves(request: RequestOf<"moves">): Promise<MovesReport> {
+    return (await this.read(checked("moves", {}, request), "moves")).report;
+  }
+
+  /**
+   * Events as they happen, until the loop is left or `signal` aborts. When its witness is lost it goes on at another
+   * one, and no audit record is lost or repeated. Each connection begins with an event of the kind `started`.
+   */
+  async *watch(options: WatchOptions = {}): AsyncGenerator<WatchMessage, void, undefined> {
+    const { group = null, since = null, signal } = fieldsOf("watch", options);
+    const query = valid(readQuery(watchQuery, watchQuery.encode({ group, since })));
+    yield* watchEvents(this.#settings, query, signal);
+  }
+
+  /** Saves the replicated state as a file that `pointsman restore` reads. */
+  async backup(options: BackupOptions): Promise<Taken> {
+    const { out, force = false, onProgress = () => undefined } = fieldsOf("backup", options);
+    if (typeof out !== "string" || out === "")
+      throw new AdminError("usage", "usage", "out is missing: give the path of the file to write");
+    const taken = await this.withWitness<Taken>((witness, { leftMs }) =>
+      takeBackup(witness, leftMs, { out, force }, onProgress),
+    );
+    return taken.answer;
+  }
+
+  /** What a switchover would do now, and what would refuse it. Changes nothing. */
+  async plan(request: RequestOf<"plan">): Promise<PlanPreview> {
+    return (await this.read(checked("plan", {}, request), "plan")).preview;
+  }
+
+  /** Begins to move a group to another site. Resolves when that is decided; `waitForSwitch` waits for the end. */
+  async switchover(request: RequestOf<"switchover", "reason">): Promise<AcceptedResponse> {
+    return this.#change("switchover", { reason: "" }, request);
+  }
+
+  /** Follows the switch that `switchover` or `approve` has begun to its end, also through the loss of a witness. */
+  async waitForSwitch(
+    group: string,
+    accepted: AcceptedResponse,
+    options: WaitOptions = {},
+  ): Promise<SwitchResult> {
+    return waitForSwitch(this.#settings, group, accepted, options);
+  }
+
+  /** Stops automatic switches of a group. */
+  async hold(request: RequestOf<"hold">): Promise<AcceptedResponse> {
+    return this.#change("hold", {}, request);
+  }
+
+  /** Allows automatic switches again. */
+  async resume(request: RequestOf<"resume">): Promise<AcceptedResponse> {
+    return this.#change("resume", {}, request);
+  }
+
+  /** Begins the switch that waits for approval; with `to`, only if it goes to that site. */
+  async approve(request: RequestOf<"approve", "to" | "reason">): Promise<AcceptedResponse> {
+    return this.#change("approve", { to: null, reason: "" }, request);
+  }
+
+  /** Turns down the switch that waits for approval. */
+  async reject(request: RequestOf<"reject">): Promise<AcceptedResponse> {
+    return this.#change("reject", {}, request);
+  }
+
+  /** Stops the running switch, where there is a way back. */
+  async abort(request: RequestOf<"abort", "reason">): Promise<AcceptedResponse> {
+    return this.#change("abort", { reason: "" }, request);
+  }
+
+  /** Makes another witness the leader. Moves no group. */
+  async transferLeader(request: RequestOf<"transfer">): Promise<AcceptedResponse> {
+    return this.write(checked("transfer", {}, request));
+  }
+
+  /** The witnesses that take part in the log. */
+  async members(): Promise<MembersReport> {
+    return (await this.read({ kind: "members" }, "members")).report;
+  }
+
+  /** Adds a witness as a learner. */
+  async addMember(request: RequestOf<"member_add", "site" | "dns">): Promise<AcceptedResponse> {
+    return this.#change("member_add", { site: null, dns: null }, request);
+  }
+
+  /** Makes a learner that has caught up a voter. */
+  async promoteMember(request: RequestOf<"member_promote">): Promise<AcceptedResponse> {
+    return this.#change("member_promote", {}, request);
+  }
+
+  async removeMember(request: RequestOf<"member_remove", "force">): Promise<AcceptedResponse> {
+    return this.#change("member_remove", { force: false }, request);
+  }
+
+  /** Lets a new member take the place of a voter. What is left out stays as the voter has it. */
+  async replaceMember(
+    request: RequestOf<"member_replace", "successor" | "site" | "peers" | "admin" | "dns" | "force">,
+  ): Promise<AcceptedResponse> {
+    const unchanged = { successor: null, site: null, peers: [], admin: null, dns: null, force: false };
+    return this.#change("member_replace", unchanged, request);
+  }
+
+  /** The tokens, and the revoked certificates. */
+  async listAccess(): Promise<AccessReport> {
+    return (await this.read({ kind: "access" }, "access")).report;
+  }
+
+  /** Makes a token, by default a viewer's for a year. The cluster keeps only its hash, so it cannot be shown again. */
+  async grantAccess(
+    request: Omit<RequestOf<"access_grant", "role" | "expiresWallMs">, "sha256" | "session">,
+  ): Promise<AcceptedResponse & { readonly token: string }> {
+    const { hashToken } = await import("../drivers/tls/logins.js");
+    // Made here, so that a repeated request grants the same token.
+    const token = `pm_${randomBytes(32).toString("base64url")}`;
+    const defaults: Omit<Token, "name"> = {
+      role: "viewer",
+      expiresWallMs: Date.now() + TOKEN_LIFETIME_MS,
+      sha256: hashToken(token),
+    };
+    return { ...(await this.#change("access_grant", defaults, request)), token };
+  }
+
+  /** Refuses a token, or the certificates of `KIND/NAME` that were issued until `untilWallMs` (now). */
+  async revokeAccess(request: RequestOf<"access_revoke", "untilWallMs">): Promise<AcceptedResponse> {
+    return this.#change("access_revoke", { untilWallMs: Date.now() }, request);
+  }
+
+  /**
+   * Writes entries that change nothing, of at most 16 KiB each, to the log: to measure it, or to see that it takes
+   * writes. The leader has to be among the addresses. Gives one answer for each entry, in their order.
+   */
+  async exercise(entries: readonly Uint8Array[]): Promise<readonly ExerciseAnswer[]> {
+    if (!Array.isArray(entries) || !entries.every((entry) => entry instanceof Uint8Array))
+      throw new AdminError("usage", "usage", "exercise takes an array of Uint8Array");
+    return (await this.withWitness((witness, { leftMs }) => witness.exercise(entries, leftMs))).answer;
+  }
+
+  /** Any read, as plain data; `kind` is that of its answer. */
+  async read<K extends AdminResponse["kind"]>(request: AdminRequest, kind: K): Promise<AnswerOf<K>> {
+    const { answer } = await this.withWitness<AdminResponse>((witness, { leftMs }) =>
+      witness.request(request, leftMs),
+    );
+    return expectKind(answer, kind);
+  }
+
+  /** Any write, as plain data. */
+  async write(request: WriteRequest): Promise<AcceptedResponse> {
+    const settings = this.#settings;
+    if (settings.patience === 0) return this.read(request, "accepted");
+    return expectKind((await askPatiently(settings, settings.note, request)).answer, "accepted");
+  }
+
+  /** Several calls to one witness. If `work` gives a refusal after which nothing was done, the next one is tried. */
+  withWitness<T extends object>(
+    work: (witness: AdminConnection, deadline: Deadline) => Promise<T | Refusal>,
+  ): Promise<Answered<T>> {
+    return ask(this.#settings, this.#settings.note, work);
+  }
+
+  #change(kind: WriteRequest["kind"], defaults: object, request: object): Promise<AcceptedResponse> {
+    return this.write(checked(kind, { by: this.#settings.by, ...defaults }, request));
+  }
+}
+
+/** The request, judged as a witness would: what protobuf cannot even encode would look like a lost connection. */
+function checked<K extends Kind>(
+  kind: K,
+  defaults: object,
+  given: object,
+): Extract<AdminRequest, { kind: K }> {
+  const fields = Object.entries(fieldsOf(kind, given)).filter(([, value]) => value !== undefined);
+  const request = { ...defaults, ...Object.fromEntries(fields), kind } as Extract<AdminRequest, { kind: K }>;
+  try {
+    const { method, wire } = writeRequest(request);
+    valid(readRequest(method, wire));
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+    const message = `a field of ${JSON.stringify(given)} is missing or of a wrong type: docs/api.md lists the fields`;
+    throw new AdminError("refused", "invalid", message);
+  }
+  return request;
+}
+
+function fieldsOf<T>(what: string, given: T): T {
+  if (typeof given === "object" && given !== null) return given;
+  const message = `the request of ${what} is ${JSON.stringify(given)}: give an object, such as { group: "web" }`;
+  throw new AdminError("usage", "usage", message);
+}
+
+function valid<T extends object>(read: T | Refusal): T {
+  if (isRefusal(read)) throw errorOfRefusal(read);
+  return read;
+}

@@ -1,0 +1,79 @@
+/**
+ * Puts a request to the first witness that can answer it.
+ *
+ * Any witness answers; what differs is who is reachable (reach.ts). The next one is asked only while nothing can
+ * have been done: no connection, a read without an answer, or a refusal that says so. After an unknown
+ * outcome nobody else is asked, since a second switchover is not the same as one.
+ */
+import type { AdminResponse, Refusal } from "../core/model/admin.js";
+import { isSafeToRetry } from "../core/model/code.js";
+import type { AdminClientError, AdminConnection } from "../drivers/admin/client.js";
+import { isRefusal } from "../drivers/admin/requests.js";
+import { Deadline } from "../drivers/net/deadline.js";
+import { errorOfRefusal } from "./error.js";
+import { Failures } from "./failures.js";
+import { Reach } from "./reach.js";
+import type { Settings } from "./settings.js";
+
+/** An answer, and which address gave it. */
+export interface Answered<T> {
+  readonly answer: T;
+  readonly address: string;
+}
+
+/**
+ * Tries `work` on a connection to one address after the other until one gives something else than "ask another one".
+ * Throws `AdminError` when none does before the timeout; `work` keeps to the deadline that it gets.
+ * `note` is told of each witness that was passed over.
+ */
+export async function ask<T extends object>(
+  options: Settings,
+  note: (text: string) => void,
+  work: (connection: AdminConnection, deadline: Deadline) => Promise<T | Refusal>,
+): Promise<Answered<T>> {
+  const { AdminClientError } = await import("../drivers/admin/client.js");
+  const deadline = Deadline.in(options.timeout);
+  const failures = new Failures(options.address);
+  const reach = new Reach(options.address, deadline, options);
+  const passOver = (address: string, error: AdminClientError): void => {
+    failures.addSilence(address, error);
+    if (reach.hasMore) note(`${error.message}; trying the next one`);
+  };
+  try {
+    for (let next = await reach.next(); next !== null; next = await reach.next()) {
+      const { address, connection } = next;
+      if (connection instanceof AdminClientError) {
+        passOver(address, connection);
+        continue;
+      }
+      try {
+        const answer = await work(connection, deadline);
+        if (!isRefusal(answer)) return { answer, address };
+        const error = failures.add(address, errorOfRefusal(answer));
+        if (!isSafeToRetry(answer.code)) throw error;
+      } catch (error) {
+        if (!(error instanceof AdminClientError)) throw error;
+        passOver(address, error);
+      } finally {
+        connection.close();
+      }
+    }
+  } finally {
+    reach.close();
+  }
+  throw failures.worst();
+}
+
+export type AnswerOf<K extends AdminResponse["kind"]> = Extract<AdminResponse, { readonly kind: K }>;
+
+/** The answer as what was asked for; a witness that gives another kind has a bug. */
+export function expectKind<K extends AdminResponse["kind"]>(answer: AdminResponse, kind: K): AnswerOf<K> {
+  if (answer.kind === kind) return answer as AnswerOf<K>;
+  throw new Error(`the witness answered ${answer.kind} instead of ${kind}`);
+}
+
+/** Stands for the answer of a witness that has no leader, and has not heard of what another one accepted. */
+export function cutOff(witness: string): Refusal {
+  const message = `${witness} has no leader, and has not heard of the change yet`;
+  return { kind: "refused", code: "no_leader", message, leader: null };
+}

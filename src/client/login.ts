@@ -1,0 +1,74 @@
+/** How a client logs in: with a person's certificate, with a token, or not at all. */
+
+import { existsSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { AdminClientError, type AdminConnection, connectAdmin } from "../drivers/admin/client.js";
+import type { Login } from "../drivers/admin/client-tls.js";
+import type { Deadline } from "../drivers/net/deadline.js";
+import { splitHostPort } from "../drivers/net/host-port.js";
+import { parseTrust, readIdentityFile, readTlsFile, TlsFileError } from "../drivers/tls/credentials.js";
+import type { Identity } from "../drivers/tls/verify.js";
+import { expiryWarning, isLoopback } from "../drivers/tls/warnings.js";
+import { AdminError } from "./error.js";
+import type { LoginSettings } from "./settings.js";
+
+/** A program may connect many times, and warns once. */
+const warned = new Set<string>();
+
+/** Connects to one witness. Throws `AdminClientError`, or `AdminError` when a file of the login cannot be used. */
+export async function connectWith(
+  options: LoginSettings,
+  address: string,
+  deadline: Deadline,
+  signal: AbortSignal,
+): Promise<AdminConnection> {
+  if (address.startsWith("unix:")) return connectAdmin(address, deadline.leftMs, signal);
+  try {
+    const connection = await connectAdmin(address, deadline.leftMs, signal, await readLogin(options));
+    const { witness } = connection;
+    if (witness !== undefined && witness.expiresWallMs < Date.now()) warnOfExpiry(witness, options);
+    return connection;
+  } catch (error) {
+    if (error instanceof TlsFileError) throw new AdminError("usage", error.code, error.message);
+    const to = splitHostPort(address);
+    const isNamed = Boolean(options.identity || options.token || options.tokenFile);
+    const isPlain = error instanceof AdminClientError && error.code === "admin_no_tls";
+    if (!isPlain || isNamed || typeof to === "string" || !isLoopback(to.host)) throw error;
+    // The demo works for somebody who has the identity of a real cluster. Over a network this would invite forgery.
+    return connectAdmin(address, deadline.leftMs, signal);
+  }
+}
+
+async function readLogin(login: LoginSettings): Promise<Login | undefined> {
+  const { identity, tokenFile, caFile = "" } = login;
+  const token = login.token?.trim() || (tokenFile ? await readTlsFile(tokenFile) : null);
+  if (token !== null) {
+    if (!/^pm_[\w-]{43}$/.test(token))
+      throw new TlsFileError(
+        `${login.token ? "the option token" : tokenFile} does not hold a token: write only what \`pointsman access grant\` printed, which begins with pm_`,
+      );
+    return { trust: parseTrust(await readTlsFile(caFile), caFile), token };
+  }
+  const path = identity || usualPath();
+  if (identity === "none" || (!identity && !existsSync(path))) return undefined;
+  const trust = await readIdentityFile(path);
+  warnOfExpiry(trust.identity, login);
+  return { trust };
+}
+
+function usualPath(): string {
+  try {
+    return join(homedir(), ".config/pointsman/identity.pem");
+  } catch {
+    // The user of a container may have no home.
+    return "";
+  }
+}
+
+function warnOfExpiry(identity: Identity, { warn }: LoginSettings): void {
+  const warning = expiryWarning([identity]);
+  if (warning === null || warned.has(identity.name)) return;
+  warned.add(identity.name);
+  warn?.(`${warning.message}; \`pointsman tls renew ${identity.name}\` makes a new one [${warning.code}]`);
+}

@@ -1,0 +1,128 @@
+/**
+ * Follows a switch to its end.
+ *
+ * Waiting reads the status again and again rather than a stream: each answer is complete, so it goes on
+ * through the loss of the leader or of the witness that is asked. A plan that was replaced by a later one
+ * between two looks is judged by its own closing record in the history.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Epoch } from "../core/base/ids.js";
+import type { AuditKind, Plan } from "../core/model/state.js";
+import type { AcceptedResponse } from "../drivers/admin/wire.js";
+import { Deadline } from "../drivers/net/deadline.js";
+import { ask, cutOff, expectKind } from "./ask.js";
+import { AdminError } from "./error.js";
+import { duration, type Settings } from "./settings.js";
+import { span } from "./words.js";
+
+export interface WaitOptions {
+  /** After this time the wait ends with the error `still_running`; the switch goes on. Default: 300 000. */
+  readonly timeoutMs?: number;
+  /** Gets the plan with its steps at each look, about three times a second. `nowMs` is cluster time. */
+  readonly onProgress?: (plan: Plan, nowMs: number) => void;
+}
+
+/** How a switch ended. */
+export interface SwitchResult {
+  /** True: all steps are done, and the new site is primary. False: it failed, or was rolled back. */
+  readonly reached: boolean;
+  readonly message: string;
+  /** Null when a later plan stands in its place. */
+  readonly plan: Plan | null;
+  /** The group was on hold when the switch ended. */
+  readonly isHeld: boolean;
+}
+
+const LOOK_EVERY_MS = 300;
+/** Records that close a plan. */
+const CLOSING: ReadonlySet<AuditKind> = new Set<AuditKind>(["plan_done", "plan_failed", "plan_rolled_back"]);
+
+/** What is known of the plan at one look. */
+type Look =
+  | { readonly kind: "waiting"; readonly plan: Plan | null; readonly nowMs: number }
+  | { readonly kind: "ended"; readonly plan: Plan; readonly nowMs: number; readonly isHeld: boolean }
+  /** A later plan stands in its place; `closing` are the records that say how ours ended. */
+  | { readonly kind: "replaced"; readonly reached: boolean; readonly closing: readonly string[] };
+
+/** Throws `AdminError`: `still_running` when the time is over. */
+export async function waitForSwitch(
+  settings: Settings,
+  group: string,
+  { index, epoch }: AcceptedResponse,
+  { timeoutMs = 300_000, onProgress }: WaitOptions,
+): Promise<SwitchResult> {
+  if (typeof epoch !== "number")
+    throw new AdminError("usage", "usage", "no switch was begun: give the answer of switchover or approve");
+  const deadline = Deadline.in(duration("timeoutMs", timeoutMs));
+  let isUnreachable = false;
+  while (deadline.leftMs > 0) {
+    const timeout = Math.min(settings.timeout, deadline.leftMs);
+    const look = await lookAtPlan(group, epoch, index, { ...settings, timeout }).catch((error: unknown) => {
+      if (!(error instanceof AdminError) || error.kind !== "unreachable") throw error;
+      // The plan goes on without us: one note is enough.
+      if (!isUnreachable) settings.note(`${error.message}. The switch goes on meanwhile; asking again`);
+      isUnreachable = true;
+      return null;
+    });
+    if (look !== null) {
+      isUnreachable = false;
+      if (look.kind === "replaced") {
+        const message = look.closing.join("; ") || "a later plan took its place";
+        return { reached: look.reached, message, plan: null, isHeld: false };
+      }
+      if (look.plan !== null) onProgress?.(look.plan, look.nowMs);
+      if (look.kind === "ended") return resultOf(look.plan, look.isHeld);
+    }
+    await sleep(LOOK_EVERY_MS);
+  }
+  const message = `the switch of ${group} (epoch ${epoch}) has not ended after ${span(timeoutMs)}, and goes on`;
+  throw new AdminError("unknown", "still_running", message, { index, epoch });
+}
+
+/** How long it took stands behind a success; behind the reason of a failure it would read as part of it. */
+function resultOf(plan: Plan, isHeld: boolean): SwitchResult {
+  const reached = plan.status === "done";
+  const took = plan.endedAtMs === null ? "" : ` in ${span(plan.endedAtMs - plan.startedAtMs)}`;
+  const message = reached ? `all steps are done${took}` : (plan.endReason ?? `the plan ${plan.status}`);
+  return { reached, message, plan, isHeld };
+}
+
+async function lookAtPlan(group: string, epoch: Epoch, decidedAt: number, options: Settings): Promise<Look> {
+  const { answer } = await ask<Look>(
+    options,
+    () => undefined,
+    async (connection, deadline) => {
+      const response = await connection.request(
+        { kind: "status", linearizable: false, filter: { groups: [group] } },
+        deadline.leftMs,
+      );
+      if (response.kind === "refused") return response;
+      const { status } = expectKind(response, "status");
+      const nowMs = status.clusterTimeMs;
+      if (status.raft.applied < decidedAt && status.raft.leader === null) return cutOff(status.witness);
+      const state = status.groups.find((candidate) => candidate.group.id === group)?.group;
+      // A follower may not have applied the decision yet.
+      if (status.raft.applied < decidedAt || state === undefined || state.lastEpoch < epoch) {
+        return { kind: "waiting", plan: null, nowMs };
+      }
+      const { plan } = state;
+      if (plan !== null && plan.epoch === epoch) {
+        if (plan.status === "running") return { kind: "waiting", plan, nowMs };
+        return { kind: "ended", plan, nowMs, isHeld: state.mode === "hold" };
+      }
+      const page = await connection.history(
+        { group, since: { index: decidedAt - 1, seq: null }, limit: 2000 },
+        deadline.leftMs,
+      );
+      if (!("records" in page)) return page;
+      const closing = page.records.filter((record) => CLOSING.has(record.kind) && record.epoch === epoch);
+      // A grant is not enough: a plan that failed at a later step had one too, and its rollback may not be through yet.
+      return {
+        kind: "replaced",
+        reached: closing.some((record) => record.kind === "plan_done"),
+        closing: closing.map((record) => record.message),
+      };
+    },
+  );
+  return answer;
+}

@@ -1,0 +1,120 @@
+/**
+ * Follows the events of the cluster.
+ *
+ * It survives the loss of the witness that it listens to: the place of the last record is kept, and the watch goes on
+ * after it, at the next address or at the same one. Records keep their place in the log at every witness, so nothing is
+ * lost or given twice; the role of a witness, its warnings and `routed` are about the moment and are not repeated.
+ */
+import { isSafeToRetry } from "../core/model/code.js";
+import type { AdminConnection } from "../drivers/admin/client.js";
+import type { Place, WatchQuery } from "../drivers/admin/requests.js";
+import type { WatchMessage } from "../drivers/admin/wire.js";
+import { AdminError, errorOfRefusal } from "./error.js";
+import { connectAny } from "./reach.js";
+import type { Settings } from "./settings.js";
+
+const RETRY_MIN_MS = 250;
+const RETRY_MAX_MS = 3_000;
+
+export interface WatchOptions {
+  /** Only events of this group. */
+  readonly group?: string | null;
+  /** The audit records after this place come first. Default: only what happens from now on. */
+  readonly since?: Place | null;
+  /** Ends the watch, without an error. */
+  readonly signal?: AbortSignal;
+}
+
+/** Keeps one watch going over all addresses; throws `AdminError` when it is refused, or no address ever answered. */
+export async function* watchEvents(
+  { address: addresses, timeout, note, ...login }: Settings,
+  { group, since }: WatchQuery,
+  stop: AbortSignal = new AbortController().signal,
+): AsyncGenerator<WatchMessage, void, undefined> {
+  const { AdminClientError } = await import("../drivers/admin/client.js");
+  let place = since;
+  let everStarted = false;
+  let failures = 0;
+  let waitMs = RETRY_MIN_MS;
+
+  for (let first = 0; !stop.aborted; ) {
+    const order = [...addresses.slice(first), ...addresses.slice(0, first)];
+    let why: string;
+    // As many have failed if none can be reached.
+    let failed = addresses.length;
+    try {
+      const connection = await connectAny(order, timeout, stop, login);
+      const { address } = connection;
+      failed = 1;
+      first = (addresses.indexOf(address) + 1) % addresses.length;
+      const stream = connection.watch({ group, since: place }, stop);
+      try {
+        if (everStarted) note(`watching ${address} now, after ${placeWords(place)}`);
+        else if (group !== null) await checkGroup(connection, group, timeout);
+        for (;;) {
+          const next = await stream.next();
+          if (next.done === true) {
+            if (stop.aborted) return;
+            if (next.value !== null && !isSafeToRetry(next.value.code)) throw errorOfRefusal(next.value);
+            why = next.value?.message ?? `${address} ended the watch`;
+            break;
+          }
+          everStarted = true;
+          failures = 0;
+          waitMs = RETRY_MIN_MS;
+          yield next.value;
+          place = placeAfter(next.value) ?? place;
+        }
+      } finally {
+        // Whoever leaves the loop leaves the call open, and closing the connection does not end it.
+        await stream.return(null);
+        connection.close();
+      }
+    } catch (error) {
+      if (!(error instanceof AdminClientError)) throw error;
+      if (stop.aborted) return;
+      why = error.message;
+      failures += failed;
+      if (!everStarted && failures >= addresses.length) throw new AdminError("unreachable", error.code, why);
+    }
+    if (stop.aborted) return;
+    // One note for each address: a long outage is not reported every second.
+    if (failures <= addresses.length) note(`${why}; trying again`);
+    if (failures >= addresses.length) {
+      await pause(waitMs, stop);
+      waitMs = Math.min(waitMs * 2, RETRY_MAX_MS);
+    } else if (failures === 0) {
+      await pause(RETRY_MIN_MS, stop);
+    }
+  }
+}
+
+/** Where to go on after this message; null: where it was. */
+function placeAfter(message: WatchMessage): Place | null {
+  if (message.kind === "started") return { index: message.afterIndex, seq: message.afterSeq };
+  if (message.kind === "audit") return { index: message.record.index, seq: message.record.seq };
+  return null;
+}
+
+/** A watch of a group that is not configured would be silent for ever. */
+async function checkGroup(connection: AdminConnection, group: string, timeoutMs: number): Promise<void> {
+  const answer = await connection.request({ kind: "explain", group }, timeoutMs);
+  if (answer.kind === "refused" && answer.code === "unknown_group") throw errorOfRefusal(answer);
+}
+
+function placeWords(place: Place | null): string {
+  if (place === null) return "now";
+  return `#${place.index}${place.seq === null ? "" : `.${place.seq}`}`;
+}
+
+function pause(ms: number, stop: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(done, ms);
+    function done(): void {
+      clearTimeout(timer);
+      stop.removeEventListener("abort", done);
+      resolve();
+    }
+    stop.addEventListener("abort", done);
+  });
+}

@@ -1,0 +1,27 @@
+/** What `import … from "pointsman"` gives. */
+// biome-ignore lint/performance/noBarrelFile: the entry point of the package
+export { AdminClient, type RequestOf } from "./client/admin-client.js";
+export { AdminError, type AdminErrorKind } from "./client/error.js";
+export type { AdminClientOptions } from "./client/settings.js";
+export type { BackupOptions, Taken as Backup } from "./client/take-backup.js";
+export type { SwitchResult, WaitOptions } from "./client/wait-for-switch.js";
+export type { WatchOptions } from "./client/watch.js";
+export type { AccessReport } from "./core/model/access.js";
+export type {
+  Explanation,
+  GroupReport,
+  MembersReport,
+  MovesReport,
+  PlanPreview,
+  StatusFilter,
+  StatusReport,
+} from "./core/model/admin.js";
+export type { RefusalCode } from "./core/model/code.js";
+export type { AuditRecord, GroupState, Plan } from "./core/model/state.js";
+export type { ExerciseAnswer } from "./drivers/admin/client.js";
+export type { Place } from "./drivers/admin/requests.js";
+export type {
+  AcceptedResponse as Accepted,
+  HistoryPage,
+  WatchMessage as WatchEvent,
+} from "./drivers/admin/wire.js";
