@@ -24,6 +24,7 @@ import { Disk } from "./world/disk.js";
 import { DiskWriter } from "./world/disk-writer.js";
 import { Network } from "./world/network.js";
 import { NAMES, Outside } from "./world/outside.js";
+import { preflightFaults } from "./world/preflight.js";
 import { StepExecution } from "./world/step-execution.js";
 
 type Persist = Extract<Effect, { kind: "persist" }>;
@@ -120,6 +121,8 @@ const PROBE_MS = 200;
 const WAITS: ReadonlySet<Input["kind"]> = new Set(["message", "persisted", "agent_report"]);
 /** A look at the names ends after so long. Unit: ms. */
 const LOOK_MS = 1000;
+/** A preflight check takes so long. Unit: ms. */
+const PREFLIGHT_MS = 400;
 const TOO_LATE = { kind: "ambiguous", text: "no answer in time" } as const;
 /** A machine may be up for so long before the world looks at it. */
 const UPTIME_MS_MAX = 1_000_000;
@@ -478,6 +481,8 @@ export class World {
         return this.#probe(process, incarnation, effect);
       case "look":
         return this.#look(process, incarnation, effect.group.id);
+      case "preflight":
+        return this.#preflight(process, incarnation, effect);
       case "actuate":
         process.steps.set(
           keyText(effect.key),
@@ -539,6 +544,15 @@ export class World {
       );
     });
     agenda.in(LOOK_MS, () => tell([], "the name server does not answer"));
+  }
+
+  /** The harmless part of each step. It rolls no dice, so that it changes no other packet's fate. */
+  #preflight(process: Process, incarnation: number, effect: Extract<Effect, { kind: "preflight" }>): void {
+    const { group, epoch, configVersion } = effect;
+    this.agenda.in(PREFLIGHT_MS, () => {
+      const faults = preflightFaults(this, process.id, effect);
+      this.input(process, incarnation, { kind: "preflighted", result: { group: group.id, epoch, configVersion, faults } });
+    });
   }
 
   /** Does what the disk has to do now, or when it goes on. */

@@ -4,6 +4,7 @@
  */
 import type { Envelope } from "../../src/core/model/command.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
+import { isSamePreflight } from "../../src/core/model/readiness.js";
 import type { Effect } from "../../src/core/witness/contract.js";
 import { Violation } from "../violation.js";
 import { leads, type Process, type World } from "../world.js";
@@ -72,6 +73,7 @@ function judgeObserved({ id, witness, seen }: Process, { command }: Envelope): v
       record === undefined ||
       record.stale ||
       record.abstaining !== command.abstaining ||
+      command.preflights?.some((one) => !isSamePreflight(one, record.preflights?.[one.group])) === true ||
       command.observations.some(({ target, opinion }) => record.observations[target]?.opinion !== opinion)
     );
   });

@@ -77,8 +77,9 @@ function watchJudgements(world: World): void {
 function recordsOf({ witnesses, config }: State, group: PolicyInput["group"]): readonly unknown[] {
   return [
     config,
-    ...Object.values(witnesses).flatMap(({ sinceMs, observations }) => [
+    ...Object.values(witnesses).flatMap(({ sinceMs, observations, preflights }) => [
       sinceMs,
+      preflights?.[group.id],
       ...watchedOf(group).map(({ key }) => observations[key]),
     ]),
   ];

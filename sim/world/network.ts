@@ -84,6 +84,11 @@ export class Network {
     return this.#line(one, other).conditions.length + this.#line(other, one).conditions.length === 0;
   }
 
+  /** True while nothing passes on the way there or on the way back. */
+  isBlocked(one: string, other: string): boolean {
+    return [this.#line(one, other), this.#line(other, one)].some(({ isCut, waiting }) => isCut || waiting !== null);
+  }
+
   /** Connections break: what is on its way from `from` to `to` never arrives. */
   reset(from: string, to: string): void {
     this.#line(from, to).resets++;

@@ -69,6 +69,10 @@ export class WitnessWorld implements World {
     return this.#drivers.actuator.look(group);
   }
 
+  preflight({ group, routed }: Of<"preflight">): ReturnType<World["preflight"]> {
+    return this.#drivers.actuator.preflight(group, routed);
+  }
+
   async actuate(effect: Of<"actuate">): ReturnType<World["actuate"]> {
     const outcome = await this.#drivers.actuator.run(effect);
     this.#drivers.tallies.onOutcome(effect.key, outcome);

@@ -13,6 +13,7 @@ import { type Paint, printable } from "../terminal.js";
 import { listed, span } from "./format.js";
 import { evidenceText, shortTarget } from "./matrix.js";
 import { renderPlan } from "./plan.js";
+import { renderOutage, renderReadiness } from "./readiness.js";
 import { renderRecords } from "./record.js";
 import { fenceWords, LEADERLESS, primaryWords, standingWords, withoutHold } from "./status.js";
 import { indent } from "./table.js";
@@ -44,6 +45,11 @@ export function renderExplanation(
       ? `  ${standingWords(report)} ${paint.dim(`[${standing.code}]`)}`
       : `  ${LEADERLESS} ${paint.dim("[no_leader]")}`,
   ];
+  const { readiness } = report;
+  if (isLed && readiness !== undefined) {
+    const outage = readiness.outage === null ? [] : renderOutage(readiness.outage);
+    lines.push("", title("If the primary failed now"), ...indent([...renderReadiness(readiness, paint), ...outage], 2));
+  }
   if (group.plan !== null && nowMs !== null) {
     lines.push("", title(group.plan.status === "running" ? "The plan under way" : "The last plan"));
     lines.push(

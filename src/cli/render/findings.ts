@@ -5,6 +5,7 @@
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
 import { listed, span } from "./format.js";
+import { obstacleWords } from "./readiness.js";
 import { clusterWarnings } from "./warnings.js";
 
 /** `critical`: a group does not serve, or would not fail over although it should. */
@@ -83,6 +84,10 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
     found.push(warning(`no site could take over: ${obstacles.join(", ")}`));
   else if (failedSites.length > 0) found.push(warning(`${listed(failedSites)} failed to take over`));
   if (standing.noteworthy && found.length === 0) found.push(warning(standing.message));
+  const { state, obstacles: [stopper] = [], warnings: [fault] = [] } = report.readiness ?? {};
+  if (state === "not_ready" && stopper !== undefined && (found.length === 0 || stopper.witnesses.length > 0))
+    found.push(warning(`not ready for a failover: ${obstacleWords(stopper)}`));
+  else if (fault !== undefined) found.push(warning(obstacleWords(fault)));
   return found;
 }
 

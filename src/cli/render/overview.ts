@@ -59,6 +59,8 @@ function stateKey(report: GroupReport): string {
     group.mode,
     group.failedSites,
     standing.code,
+    report.readiness?.obstacles[0]?.code,
+    report.readiness?.warnings[0]?.code,
     plan === null || plan.status === "done" ? null : [plan.status, plan.kind, plan.to],
     sites.map(({ site, verdict, targets }) => [site, verdict, targets.some((one) => one.verdict !== "up")]),
   ]);

@@ -4,13 +4,14 @@
 import type { PlanPreview } from "../../core/model/admin.js";
 import { type Paint, printable } from "../terminal.js";
 import { span } from "./format.js";
+import { renderReadiness } from "./readiness.js";
 import { columns, indent } from "./table.js";
 
 type Step = PlanPreview["steps"][number];
 
 /** The lines of a preview. */
 export function renderPreview(preview: PlanPreview, paint: Paint): string {
-  const { group, from, to, steps, refusal, obstacle } = printable(preview);
+  const { group, from, to, steps, refusal, obstacle, readiness } = printable(preview);
   const rows = steps.map(({ step, what, deadlineMs, longestMs, usualMs }) => [
     step,
     usualMs === null ? "-" : span(usualMs),
@@ -28,6 +29,7 @@ export function renderPreview(preview: PlanPreview, paint: Paint): string {
     `switchover of ${group} from ${from ?? "no site"} to ${to}`,
     ...indent(columns([["step", "usually", "per attempt", "with retries", "what it does"], ...rows]), 2),
     `total: ${total.join(", ")}`,
+    ...(readiness === undefined ? [] : ["if the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),
     ...(obstacle === undefined
       ? []
       : [

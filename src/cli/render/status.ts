@@ -11,6 +11,7 @@ import { plural, span } from "./format.js";
 import { renderMatrix } from "./matrix.js";
 import { type Alike, overviewOf } from "./overview.js";
 import { renderPlan } from "./plan.js";
+import { renderReadiness } from "./readiness.js";
 import { renderSummary, someNames } from "./summary.js";
 import { indent } from "./table.js";
 import { tlsLines } from "./tls.js";
@@ -111,6 +112,7 @@ function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): s
   const why = `${isWrong ? "! " : ""}${reason}`;
   const code = isLed ? standing.code : "no_leader";
   lines.push(`  why   ${isWrong ? paint.yellow(why) : why} ${paint.dim(`[${code}]`)}`);
+  if (isLed && report.readiness !== undefined) lines.push(...indent(renderReadiness(report.readiness, paint), 2));
   if (group.plan !== null) {
     const [first, ...rest] = renderPlan(group.plan, nowMs, paint, [...warnings, why].join("\n"));
     lines.push(`  plan  ${first}`, ...indent(rest, 8));

@@ -10,8 +10,9 @@ import { type Paint, printable } from "../terminal.js";
 import { findingsOf, primaryOf, successorOf } from "./findings.js";
 import { plural, span } from "./format.js";
 import { FEW_GROUPS } from "./overview.js";
+import { readinessInBrief } from "./readiness.js";
 
-/** A status does not say how long a site has to be up, nor how long a group stays after a switch: these are usual. */
+/** A witness of an older release tells no readiness, nor the times that it depends on: these are usual. */
 const { stabilityMs: STABILITY_MS, holdDownMs: HOLD_DOWN_MS } = PROFILES.wan;
 /** More groups than these are counted. */
 const NAMED_MAX = 5;
@@ -80,6 +81,7 @@ function more(count: number): string {
 function failoverWords(report: GroupReport, nowMs: number, isMany: boolean): string {
   const { group, fence } = report;
   if (group.plan?.status === "running") return `under way to ${group.plan.to}`;
+  if (report.readiness !== undefined) return readinessInBrief(report.readiness);
   if (group.ticket.site === null) return "impossible, there is no primary yet";
   const { site, obstacles } = successorOf(report);
   if (site === null) return `impossible, ${obstacles.join(", ") || "there is no other site"}`;

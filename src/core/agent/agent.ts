@@ -13,6 +13,7 @@ import { type Epoch, epoch, type LogIndex, logIndex, type SiteId } from "../base
 import type { AgentGroupReply, AgentGroupReport, AgentReply, AgentReport, Order } from "../model/agent.js";
 import { lookup } from "../model/group.js";
 import { LEASE_DEFAULTS, type LeaseTerms } from "../model/lease.js";
+import { cutFaultText, FAULTS_MAX, type HostFault } from "../model/readiness.js";
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
 import { Gate } from "./gate.js";
 import { HolderContext } from "./holder-context.js";
@@ -56,6 +57,8 @@ interface HeldGroup {
   ordered: readonly Order[];
   /** The epoch that was served under and is over: its hook runs when the gate is shut. */
   ended: Epoch | null;
+  /** What the last preflight check found. */
+  faults: readonly HostFault[];
 }
 
 const NONE: Epoch = epoch(0);
@@ -89,7 +92,7 @@ export class Holder {
   private heldGroup(id: string, memory: GroupMemory): HeldGroup {
     const orders = new Orders(id, this.context);
     const gate = new Gate(id, memory.own, this.context);
-    const nothing = { isRefusing: false, isMisplaced: false, ordered: [], ended: null };
+    const nothing = { isRefusing: false, isMisplaced: false, ordered: [], ended: null, faults: [] };
     return { id, gate, orders, memory, durable: memory, ...nothing };
   }
 
@@ -129,6 +132,8 @@ export class Holder {
         for (const { orders } of this.groups)
           if (orders.onHooked(input.run, input.outcome)) this.context.isReportDue = true;
         return;
+      case "checked":
+        return this.onChecked(input.group, input.faults);
       case "stop":
         this.stoppingUntilMonoMs ??= monoMs + STOP_PATIENCE_MS;
         return this.closeAll("the agent was asked to stop");
@@ -151,6 +156,15 @@ export class Holder {
     this.monoMs = monoMs;
     if (napMs <= NAP_MS) return;
     this.closeAll(`the machine slept for ${Math.round(napMs)} ms`);
+  }
+
+  private onChecked(id: string, faults: readonly HostFault[]): void {
+    const group = this.groups.find((one) => one.id === id);
+    if (group === undefined) return;
+    group.faults = faults
+      .toSorted((one, other) => Number(other.blocks) - Number(one.blocks))
+      .slice(0, FAULTS_MAX)
+      .map((fault) => ({ ...fault, message: cutFaultText(fault.message) }));
   }
 
   private closeAll(reason: string): void {
@@ -277,11 +291,12 @@ export class Holder {
     this.context.emit({ kind: "report", report });
   }
 
-  private claim({ id, gate, orders, memory: { seen }, isRefusing }: HeldGroup): AgentGroupReport {
+  private claim({ id, gate, orders, memory: { seen }, isRefusing, faults }: HeldGroup): AgentGroupReport {
     // After its first epoch whatever a former incarnation left was Pointsman's own.
     const found = seen === NONE ? lookup(this.options.found ?? {}, id) : undefined;
     return {
       ...(found === undefined ? {} : { found }),
+      ...(faults.length === 0 ? {} : { faults }),
       group: id,
       seen,
       renew: gate.ask,

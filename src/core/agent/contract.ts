@@ -15,6 +15,7 @@
  */
 import type { Epoch } from "../base/ids.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
+import type { HostFault } from "../model/readiness.js";
 import type { PlanKind, StepOutcome } from "../model/state.js";
 
 /** One of a gate's two. */
@@ -44,6 +45,8 @@ export type AgentInput =
   | { readonly kind: "performed"; readonly op: number; readonly failure: string | null }
   | { readonly kind: "persisted"; readonly write: number }
   | { readonly kind: "hooked"; readonly run: number; readonly outcome: StepOutcome }
+  /** What the host's preflight check of the group finds from now on. */
+  | { readonly kind: "checked"; readonly group: string; readonly faults: readonly HostFault[] }
   /** The process was asked to stop: everything is closed, then `halt`. */
   | { readonly kind: "stop" };
 

@@ -11,7 +11,7 @@
  * Redis Sentinel's TILT, and the self-awareness of Lifeguard, Dadgar et al. 2018.)
  */
 import { assert } from "../base/assert.js";
-import type { WitnessId } from "../base/ids.js";
+import type { SiteId, WitnessId } from "../base/ids.js";
 import { nextFraction, randomState } from "../base/random.js";
 import type { AgentHeard } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
@@ -22,9 +22,11 @@ import {
   type GroupConfig,
   type ProbeSpec,
   type TargetKey,
+  targetKey,
 } from "../model/config.js";
-import { watchedOf } from "../model/lease.js";
+import { agentTarget, watchedOf } from "../model/lease.js";
 import type { GroupView, Look, ProbeResult, UnheardSite, View, ViewHeader } from "../model/observation.js";
+import type { HostFault } from "../model/readiness.js";
 import { AgentWatch } from "./agent-watch.js";
 import { HostRun } from "./host-run.js";
 import { Neighbours } from "./neighbours.js";
@@ -176,6 +178,13 @@ export class Detector {
   /** What the agent found of the group at its host before it ran there for the first time; undefined: nothing. */
   foundByAgent(agent: string, group: string): string | undefined {
     return this.#agents.claimOf(agent, group)?.found;
+  }
+
+  /** What the agent's preflight check found; nothing while it is not up, since its last report may be old. */
+  faultsOfAgent(agent: string, group: string, site: SiteId): readonly HostFault[] {
+    const faults = this.#agents.claimOf(agent, group)?.faults;
+    if (faults === undefined) return [];
+    return this.#agents.observationOf(targetKey(group, site, agentTarget(agent)))?.opinion === "up" ? faults : [];
   }
 
   /** An agent spoke to this witness itself, and not by way of another one. */

@@ -21,8 +21,10 @@ import {
   type TargetKey,
   targetKey,
 } from "../model/config.js";
+import { lookup } from "../model/group.js";
 import { agentsAt, agentTarget } from "../model/lease.js";
 import type { Opinion, SiteVerdict, TargetVerdict } from "../model/observation.js";
+import { stopsFailover } from "../model/readiness.js";
 import type { GroupState, State } from "../model/state.js";
 
 type Records = State["witnesses"];
@@ -106,7 +108,15 @@ export function judgeGroup(
   witnesses: Records,
   current?: GroupState,
 ): readonly SiteVerdict[] {
-  return group.sites.map(({ site }) => judgeSite(config, group, site, witnesses, current));
+  const faults = config.witnesses.flatMap(({ id }) => {
+    const { stale = true, preflights } = witnesses[id] ?? {};
+    return stale || preflights === undefined ? [] : (lookup(preflights, group.id)?.faults ?? []);
+  });
+  return group.sites.map(({ site }) => {
+    const verdict = judgeSite(config, group, site, witnesses, current);
+    const fault = faults.find((one) => one.site === site && one.stops === "any_witness" && stopsFailover(group, one));
+    return fault === undefined ? verdict : { ...verdict, fault: fault.message };
+  });
 }
 
 function sinceOf(targets: readonly TargetVerdict[]): number[] {

@@ -12,6 +12,7 @@ import type { RefusalCode } from "./code.js";
 import type { Member } from "./members.js";
 import type { Move } from "./move.js";
 import type { SiteVerdict } from "./observation.js";
+import type { Readiness } from "./readiness.js";
 import type { AuditRecord, GroupState, SessionKey, StepName, WitnessRecord, WriteOutcome } from "./state.js";
 
 /**
@@ -332,6 +333,8 @@ export interface GroupReport {
   /** How the old primary is kept from serving; `none` is shown as "unfenced". */
   readonly fence: "none" | "exec" | "agent";
   readonly standing: PolicyStatus;
+  /** Absent in the answer of an older release. */
+  readonly readiness?: Readiness;
 }
 
 /** Why a group moves or stays, at this moment. */
@@ -370,6 +373,8 @@ export interface PlanPreview {
   readonly refusal: PlanRefusal | null;
   /** Why the witness that was asked could not carry it out if it led; another one leads, and may be able to. */
   readonly obstacle?: string;
+  /** Of a failover, whatever `to` is. Absent in the answer of an older release. */
+  readonly readiness?: Readiness;
 }
 
 export interface StepPreview {

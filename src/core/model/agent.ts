@@ -8,6 +8,7 @@
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { LeaseTerms } from "./lease.js";
+import type { HostFault } from "./readiness.js";
 import type { PlanKind, StepKey, StepOutcome } from "./state.js";
 
 /** What an agent holds and wants, whole. */
@@ -40,6 +41,8 @@ export interface AgentGroupReport {
   readonly outcomes: readonly OrderOutcome[];
   /** What served the group on this host before an agent ran here for the first time; absent: nothing. */
   readonly found?: string;
+  /** What its last preflight check found; absent: nothing. */
+  readonly faults?: readonly HostFault[];
 }
 
 /** One lease that is asked for. The same ask is repeated until it is answered or given up. */

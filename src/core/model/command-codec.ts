@@ -30,6 +30,7 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   hold: true,
   resume: true,
   note: true,
+  readiness: true,
   noop: true,
   member_add: true,
   member_promote: true,

@@ -29,6 +29,7 @@ import type {
   WitnessConfig,
 } from "./config.js";
 import type { Evidence, Observation } from "./observation.js";
+import { FAULT_SCOPES, type Fault, type Preflight } from "./readiness.js";
 import type { HaproxyRoute, Route53Route, RouteConfig, SecretRef, TsigKeyRef } from "./route.js";
 import {
   amount,
@@ -292,6 +293,13 @@ const outcome = shape<StepOutcome>({
   reached: optional(oneOf("announced", "observed")),
 });
 
+const preflight = shape<Preflight>({
+  group: text,
+  checked: flag,
+  epoch: count,
+  faults: list(shape<Fault>({ step: stepName, site: orNull(text), stops: oneOf(...FAULT_SCOPES), code: text, message: text })),
+});
+
 export const planKind = oneOf("initial", "failover", "failback", "switchover", "rollback");
 
 const command = union<Command>({
@@ -302,6 +310,7 @@ const command = union<Command>({
     observations: list(
       shape<Observation>({ target: text, opinion: oneOf("up", "down", "unknown"), evidence }),
     ),
+    preflights: optional(list(preflight)),
   },
   stale: { witness: text },
   decide: {
@@ -342,6 +351,7 @@ const command = union<Command>({
   hold: { group: text, by: text, reason: text },
   resume: { group: text, by: text },
   note: { group: text, code: orNull(text), message: text, evidence: list(text) },
+  readiness: { group: text, code: orNull(text), message: text },
   noop: { data: text },
   member_add: { witness, replaces: orNull(count), node: count, by: text },
   member_promote: { node: count, by: text },

@@ -10,6 +10,7 @@ import type { RefusalCode } from "./code.js";
 import type { ClusterConfig } from "./config.js";
 import type { MemberCommand } from "./members.js";
 import type { Observation } from "./observation.js";
+import type { Preflight } from "./readiness.js";
 import type { PlanKind, SessionKey, StepKey, StepName, StepOutcome } from "./state.js";
 
 export type Command =
@@ -29,6 +30,8 @@ export type Command =
       readonly witness: WitnessId;
       readonly abstaining: boolean;
       readonly observations: readonly Observation[];
+      /** Absent: none has changed. */
+      readonly preflights?: readonly Preflight[];
     }
   /** A witness has not been heard of for `viewTimeoutMs`. */
   | { readonly kind: "stale"; readonly witness: WitnessId }
@@ -118,6 +121,11 @@ export type Command =
       readonly message: string;
       readonly evidence: readonly string[];
     }
+  /**
+   * The group is not ready for a failover (`code` and `message` of the worst obstacle), or is again (`code` is null).
+   * Its audit record is a `note`, because released clients refuse a kind that they do not know.
+   */
+  | { readonly kind: "readiness"; readonly group: string; readonly code: string | null; readonly message: string }
   /** Replicated like any other and without effect: exercises the log (model/admin.ts, `ExerciseRequest`). */
   | { readonly kind: "noop"; readonly data: string }
   /** All these members can read that log version: the log has it from now on (state-machine/apply-upgrade.ts). */
@@ -156,6 +164,7 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "hold",
   "resume",
   "note",
+  "readiness",
 ]);
 
 /**

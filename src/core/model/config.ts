@@ -9,7 +9,7 @@
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import type { TlsConfig } from "./access.js";
-import type { RouteConfig } from "./route.js";
+import { isZoneRoute, type RouteConfig } from "./route.js";
 import type { RetryConfig, StepsConfig } from "./step.js";
 
 /** Most voting witnesses: above this, Raft's majority costs more than another witness gains. */
@@ -298,4 +298,16 @@ export function allTargets(
       })),
     ),
   );
+}
+
+/** The longest time to live that any route of the group gives. Unit: s. */
+export function cacheSeconds(config: ClusterConfig, group: GroupConfig): number {
+  return Math.max(0, ...group.route.map((route) => routeTtlSeconds(config, route)));
+}
+
+/** The time to live that a route gives its records; 0 for one that moves none. Unit: s. */
+export function routeTtlSeconds(config: ClusterConfig, route: RouteConfig): number {
+  if (!isZoneRoute(route)) return 0;
+  if (route.kind !== "embedded") return route.ttlSeconds;
+  return config.dns?.zones.find((zone) => zone.name === route.zone)?.ttlSeconds ?? 0;
 }

@@ -54,6 +54,18 @@ export function movesOf({ moves = [] }: GroupState): Move[] {
   return moves.flatMap((text) => readMove(text) ?? []);
 }
 
+/**
+ * For how long the switch kept clients from the service: from the decision, or the end of the drain, until the traffic
+ * was moved. Neither the detection of a failure nor DNS caches count. Null: it did not end well. Unit: ms.
+ */
+export function outageOf({ status, startedAtMs, steps }: Move): number | null {
+  if (status !== "done") return null;
+  const endOf = (...names: readonly string[]): number | null =>
+    steps.findLast(({ step }) => names.includes(step))?.finishedAtMs ?? null;
+  const fromMs = endOf("drain") ?? startedAtMs;
+  return Math.max(0, (endOf("precheck", "fence", "promote", "route") ?? fromMs) - fromMs);
+}
+
 /** The words of a step's status, which stands in the text by its place here; so does a step in `STEP_ORDER`. */
 const STEP_STATUSES = ["pending", "begun", "done", "failed", "unknown", "skipped"] as const;
 

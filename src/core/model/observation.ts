@@ -6,6 +6,7 @@
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import type { TargetKey } from "./config.js";
+import type { Preflight } from "./readiness.js";
 
 export type Opinion = "up" | "down" | "unknown";
 
@@ -68,6 +69,8 @@ export interface ViewContent {
   readonly unheard: readonly UnheardSite[];
   /** Of groups that have never had a primary. */
   readonly looks: readonly Look[];
+  /** Absent: none. */
+  readonly preflights?: readonly Preflight[];
 }
 
 /** A whole view as sent to the leader, again and again; a lost one delays and never hides. */
@@ -145,4 +148,6 @@ export interface SiteVerdict {
   readonly verdict: Opinion;
   readonly sinceMs: number | null;
   readonly targets: readonly TargetVerdict[];
+  /** The fault that a switch to this site would meet, by the preflight checks; absent: none. It changes no verdict. */
+  readonly fault?: string;
 }

@@ -11,6 +11,7 @@ import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { Member } from "./members.js";
 import type { Evidence, Opinion } from "./observation.js";
+import type { RecordedPreflight } from "./readiness.js";
 import type { StepName } from "./step.js";
 
 export type { StepName } from "./step.js";
@@ -56,6 +57,8 @@ export interface WitnessRecord {
   /** Since when it is stale, abstaining, or neither. */
   readonly sinceMs: number;
   readonly observations: Readonly<Record<TargetKey, RecordedObservation>>;
+  /** By group, in the order of the document; absent: it never reported one. */
+  readonly preflights?: Readonly<Record<string, RecordedPreflight>>;
 }
 
 export interface RecordedObservation {
@@ -148,6 +151,8 @@ export interface GroupState {
   readonly newChecks?: readonly TargetKey[];
   /** The standing reason for not acting that was last noted, so that it is noted once. */
   readonly notedCode: string | null;
+  /** The code of what keeps it from being ready for a failover, as last written to the log; absent: nothing. */
+  readonly notReady?: string;
   /** Its last plans that have ended, oldest first, each as one text (move.ts); absent: none. */
   readonly moves?: readonly string[];
 }

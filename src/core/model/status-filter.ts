@@ -73,8 +73,8 @@ function isAt({ ticket, plan }: GroupState, site: string): boolean {
   return ticket.site === site || (plan?.status === "running" && (plan.from === site || plan.to === site));
 }
 
-/** False only for a group that is at rest on its primary, with every target up, and that waits for nobody. */
-export function hasProblem({ group, sites, standing }: GroupReport): boolean {
+/** False only for a group that is at rest on its primary, with every target up and nothing in the way of a failover. */
+export function hasProblem({ group, sites, standing, readiness }: GroupReport): boolean {
   const { ticket, plan, proposal, routed } = group;
   return (
     ticket.status !== "held" ||
@@ -85,12 +85,14 @@ export function hasProblem({ group, sites, standing }: GroupReport): boolean {
     group.failedSites.length > 0 ||
     standing.action === "switch" ||
     standing.noteworthy ||
+    readiness?.state === "not_ready" ||
+    (readiness?.warnings.length ?? 0) > 0 ||
     sites.some(({ verdict, targets }) => verdict !== "up" || targets.some((one) => one.verdict !== "up"))
   );
 }
 
 /** Without evidence, steps and the targets that are up: enough to say what is wrong, and how bad it is. */
-function briefReport({ group, sites, fence, standing }: GroupReport): GroupReport {
+function briefReport({ group, sites, fence, standing, readiness }: GroupReport): GroupReport {
   const { plan, proposal } = group;
   return {
     group: {
@@ -106,6 +108,9 @@ function briefReport({ group, sites, fence, standing }: GroupReport): GroupRepor
     })),
     fence,
     standing: { ...standing, evidence: [] },
+    ...(readiness && {
+      readiness: { ...readiness, obstacles: readiness.obstacles.slice(0, 1), warnings: readiness.warnings.slice(0, 1) },
+    }),
   };
 }
 

@@ -96,18 +96,30 @@ export function isHeardSince(input: PolicyInput, site: SiteId, failing: SiteId):
   return required.every(({ up }) => up.filter(hasHeard).length >= majority(config));
 }
 
-/** The first candidate of `sites`, and a line on each one that was passed over. */
+/** What a switch to `site` would fail at, as the end of a sentence that begins with its name; null: nothing known. */
+export function whyUnable(input: PolicyInput, site: SiteId): string | null {
+  const { fault } = verdictOn(input, site);
+  return fault === undefined ? null : `fails a preflight check (${fault})`;
+}
+
+/**
+ * The first candidate of `sites`, and a line on each one that was passed over. One that fails a preflight check is taken
+ * only when there is no other: the check may be wrong, and nothing is lost by trying.
+ */
 export function firstCandidate(
   input: PolicyInput,
   sites: readonly SiteId[],
 ): { readonly site: SiteId | null; readonly passed: readonly string[] } {
   const passed: string[] = [];
+  let lastResort: { readonly site: SiteId; readonly passed: readonly string[] } | null = null;
   for (const site of sites) {
     const why = whyNotCandidate(input, site, input.group.stabilityMs);
-    if (why === null) return { site, passed };
-    passed.push(`site ${site} ${why}`);
+    const unable = whyUnable(input, site);
+    if (why === null && unable === null) return { site, passed };
+    if (why === null) lastResort ??= { site, passed: [...passed] };
+    passed.push(`site ${site} ${why ?? unable}`);
   }
-  return { site: null, passed };
+  return lastResort ?? { site: null, passed };
 }
 
 /** Every site of the group is down in the majority's view. */

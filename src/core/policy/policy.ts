@@ -26,7 +26,7 @@ import type { SiteId } from "../base/ids.js";
 import type { PlanRefusal, PlanRemedy, PolicyStatus } from "../model/admin.js";
 import type { RefusalCode } from "../model/code.js";
 import { majority } from "../model/config.js";
-import { currentStep, isLastPlanFailed, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
+import { currentStep, isLastPlanFailed, rollbackOwed, runningPlan, takenFrom, workingMode } from "../model/group.js";
 import { isUngated } from "../model/lease.js";
 import type { Plan, PlanKind, StepRecord } from "../model/state.js";
 import { type Decision, judgeAnswer, missingApproval, requireApproval, type Wanted } from "./approval.js";
@@ -40,6 +40,7 @@ import {
   verdictOn,
   whyNotCandidate,
   whyNotUp,
+  whyUnable,
   whyUnfit,
 } from "./candidates.js";
 import { duration, names, siteBecause, siteEvidence } from "./evidence-text.js";
@@ -110,6 +111,43 @@ export function isAtRest(input: PolicyInput): boolean {
     return false;
   const isUp = (one: SiteId): boolean => verdictOn(input, one).verdict === "up";
   return isUp(site) && (group.failback.kind === "manual" || !betterSites(input, site).some(isUp));
+}
+
+/** What keeps the policy from a switch. `passes`: time alone ends it. */
+export interface Hindrance {
+  readonly code: PolicyCode;
+  readonly message: string;
+  readonly passes: boolean;
+}
+
+/**
+ * What `decide` would do if `primary`, which holds the ticket, were down now and the group not on hold. `to`: the site
+ * that would take over, at once or when a hindrance has passed.
+ */
+export function ifPrimaryFailed(
+  { config, group, state, verdicts, nowMs }: PolicyInput,
+  primary: SiteId,
+): { readonly to: SiteId | null; readonly hindrance: Hindrance | null } {
+  const now: PolicyInput = {
+    config,
+    group,
+    state: { ...state, mode: workingMode(group), proposal: null },
+    verdicts: verdicts.map((one) => (one.site === primary ? { ...one, verdict: "down", targets: [] } : one)),
+    nowMs,
+  };
+  const decision = decide(now);
+  if (decision.kind === "switch" || decision.kind === "propose") return { to: decision.to, hindrance: null };
+  const later = { ...now, nowMs: Number.POSITIVE_INFINITY };
+  const { site: to, passed } = firstCandidate(later, otherSites(now, primary));
+  const hindered = (code: PolicyCode, message: string, passes: boolean) => ({ to, hindrance: { code, message, passes } });
+  if (to === null) return hindered("no_candidate", passed.join("; ") || "there is no other site", false);
+  const ungated = whyUngated(now);
+  if (ungated !== null) return hindered("agents_missing", ungated, false);
+  // It can last for a day, which nobody should wait for unawares.
+  if (budgetLeftMs(now) > 0) return hindered("budget_spent", describeBudget(now), false);
+  const leftMs = holdDownLeftMs(now);
+  if (leftMs > 0) return hindered("hold_down", `the hold-down after the last switch ends in ${duration(leftMs)}`, true);
+  return hindered("no_candidate", `site ${to} ${whyNotUp(now, to, group.stabilityMs)}`, true);
 }
 
 /** What status shows: why the group moves or stays at this moment. */
@@ -237,7 +275,10 @@ export function judgeSwitchover(
       "despite_checks",
       `site ${to} ${unfit}; repair that, or add --despite-checks if you take responsibility for its data`,
     );
-  return { kind: "ok", from: takenFrom(ticket, to), evidence: allEvidence(input), despite: unfit };
+  const unable = ticket.site === to ? null : whyUnable(input, to);
+  if (unable !== null && !despiteChecks)
+    return refuse("not_eligible", "despite_checks", `site ${to} ${unable}; repair that, or add --despite-checks to try anyway`);
+  return { kind: "ok", from: takenFrom(ticket, to), evidence: allEvidence(input), despite: unfit ?? unable };
 }
 
 /** What a person's word on a proposal would do now: approve it as it stands, or why that is refused. */
@@ -297,8 +338,15 @@ function firstGrant(input: PolicyInput): Wanted {
   const placement = placementOf(input);
   if (placement.kind !== "order") return unplaced(input, placement);
   const passed: string[] = [...placement.because];
-  for (const site of placement.sites) {
+  for (const [at, site] of placement.sites.entries()) {
     const why = whyNotCandidate(input, site, input.group.stabilityMs);
+    const unable = whyUnable(input, site);
+    const isAble = (other: SiteId): boolean =>
+      (whyNotCandidate(input, other, 0) ?? whyUnable(input, other)) === null;
+    if (why === null && unable !== null && placement.sites.slice(at + 1).some(isAble)) {
+      passed.push(`site ${site} ${unable}`);
+      continue;
+    }
     if (why === null) {
       const reason = ["there was no primary yet", ...passed, `site ${site} is up and stable`].join("; ");
       return switchTo(input, "initial", site, reason);
@@ -337,7 +385,7 @@ function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
     return stay(input, "primary_up", `site ${primary} is primary and up`);
   }
   const upForMs = Math.max(failback.afterMs, input.group.stabilityMs);
-  const ready = better.find((site) => whyNotCandidate(input, site, upForMs) === null);
+  const ready = better.find((site) => (whyNotCandidate(input, site, upForMs) ?? whyUnable(input, site)) === null);
   if (ready !== undefined && holdDownLeftMs(input) === 0 && budgetLeftMs(input) === 0) {
     return switchTo(
       input,
@@ -358,7 +406,7 @@ function failbackObstacles(input: PolicyInput, primary: SiteId): string[] {
   const { failback, stabilityMs } = input.group;
   const upForMs = failback.kind === "automatic" ? Math.max(failback.afterMs, stabilityMs) : 0;
   const lines = betterSites(input, primary).flatMap((site) => {
-    const why = whyNotCandidate(input, site, upForMs);
+    const why = whyNotCandidate(input, site, upForMs) ?? whyUnable(input, site);
     return why === null ? [] : [`site ${site} ${why}`];
   });
   const leftMs = holdDownLeftMs(input);

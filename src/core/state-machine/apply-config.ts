@@ -24,6 +24,7 @@ import { logVersionOf } from "../model/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
 import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
 import { documentMembersRefusal, firstMembers, membersAfterDocument } from "./apply-members.js";
+import { preflightsAfter } from "./apply-view.js";
 import { type Change, refused, type Stamp } from "./change.js";
 import { changedChecks, newChecksUnder } from "./new-checks.js";
 
@@ -77,7 +78,7 @@ export function configure(
     witnesses[id] =
       old === undefined
         ? { witness: id, stale: true, abstaining: false, sinceMs: stamp.nowMs, observations: {} }
-        : { ...old, observations: keep(old.observations, known) };
+        : { ...old, observations: keep(old.observations, known), ...(old.preflights && preflightsAfter(old, config, [])) };
   }
   const groups: Record<string, GroupState> = {};
   const retired = { ...state.retired };

@@ -1,5 +1,5 @@
 /**
- * `hold`, `resume` and `note`: what people say about a group, and what the leader notes without acting.
+ * `hold`, `resume`, `note` and `readiness`: what people say about a group, and what the leader notes without acting.
  *
  * A hold stops new automatic decisions and nothing else: a plan that runs goes on to its end, because a half-done
  * switch is worse than either side of it.
@@ -85,6 +85,17 @@ export function note(state: State, command: Of<"note">): Change {
     { ...group, notedCode: command.code },
     groupEvent(group, "note", `${group.id}: ${over}${command.message}`, command.evidence),
   );
+}
+
+/** Records that the group is not ready for a failover, or is again; once. */
+export function readiness(state: State, { group: id, code, message }: Of<"readiness">): Change {
+  const group = lookup(state.groups, id);
+  if (group === undefined) return refused(`no group ${id} is configured`);
+  const { notReady = null, ...rest } = group;
+  if (notReady === code) return refused(`${code ?? "ready"} is noted already`);
+  return code === null
+    ? withGroup(state, rest, groupEvent(group, "note", `${id} is ready for a failover again: ${message}`))
+    : withGroup(state, { ...rest, notReady: code }, groupEvent(group, "note", `${id} is not ready for a failover: ${message} [${code}]`));
 }
 
 function groupEvent(

@@ -7,9 +7,11 @@
  */
 
 import type { Command } from "../model/command.js";
+import type { ClusterConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { allWatched } from "../model/lease.js";
 import type { Observation } from "../model/observation.js";
+import { isSamePreflight, type Preflight } from "../model/readiness.js";
 import type { RecordedObservation, State, WitnessRecord } from "../model/state.js";
 import { type AuditEvent, type Change, refused, type Stamp } from "./change.js";
 import { withoutPassed } from "./new-checks.js";
@@ -45,10 +47,26 @@ export function observe(state: State, stamp: Stamp, command: Extract<Command, { 
     abstaining: command.abstaining,
     sinceMs: before.stale || before.abstaining !== command.abstaining ? stamp.nowMs : before.sinceMs,
     observations,
+    ...preflightsAfter(before, state.config, command.preflights),
   };
   const seenState = withWitness(state, after, [...conditionTold(before, after), ...told]);
   const passed = withoutPassed(seenState.state);
   return { kind: "changed", state: passed.state, events: [...seenState.events, ...passed.events] };
+}
+
+/** The record's preflight reports with the `changed` ones, of the groups that the document has, and in its order. */
+export function preflightsAfter(
+  { preflights }: WitnessRecord,
+  config: ClusterConfig,
+  changed?: readonly Preflight[],
+): Pick<WitnessRecord, "preflights"> {
+  if (changed === undefined) return preflights === undefined ? {} : { preflights };
+  const reports = new Map(changed.map(({ group, ...report }) => [group, report]));
+  const kept = config.groups.flatMap(({ id }) => {
+    const report = reports.get(id) ?? lookup(preflights ?? {}, id);
+    return report === undefined || isSamePreflight(report, undefined) ? [] : [[id, report] as const];
+  });
+  return { preflights: Object.fromEntries(kept) };
 }
 
 /** Marks a witness as not heard of; all its opinions count as unknown from here. */

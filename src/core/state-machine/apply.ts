@@ -16,7 +16,7 @@ import { type AuditRecord, HISTORY_MAX, type State, type WriteOutcome } from "..
 import { abort } from "./abort.js";
 import { changeAccess } from "./apply-access.js";
 import { configure } from "./apply-config.js";
-import { hold, note, resume } from "./apply-group.js";
+import { hold, note, readiness, resume } from "./apply-group.js";
 import { lease } from "./apply-lease.js";
 import { memberAdd, memberBind, memberPromote, memberRemove } from "./apply-members.js";
 import { begin, close, decide, finish, grant } from "./apply-plan.js";
@@ -145,6 +145,8 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return resume(state, command);
     case "note":
       return note(state, command);
+    case "readiness":
+      return readiness(state, command);
     case "noop":
       return { kind: "changed", state, events: [] };
     case "member_add":

@@ -138,9 +138,11 @@ export class Conductor {
     if (this.leadingSince === null) return;
     const group = groupOfCommand(command);
     if (group !== null) this.touch(group);
-    else if (command.kind === "observe" && accepted)
+    else if (command.kind === "observe" && accepted) {
       for (const { target } of command.observations) this.touch(groupOfTarget(target));
-    else if (command.kind === "configure" || isMemberCommand(command)) this.judgedBy = null;
+      for (const report of command.preflights ?? []) this.touch(report.group);
+    } else if (command.kind === "configure" || command.kind === "upgrade" || isMemberCommand(command))
+      this.judgedBy = null;
   }
 
   /** A `begin` was applied; if this leader wrote it in this leadership, the step is its own to run. */

@@ -5,11 +5,12 @@
  * must wait until a write is durable stands in the `release` of its `persist`, so that no driver can send it early by
  * mistake.
  */
-import type { LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
+import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import type { AdminRequest, AdminResponse, ExerciseRequest, WriteRequest } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { GroupConfig, ProbeSpec, TargetKey } from "../model/config.js";
 import type { Look, ProbeResult, View, ViewPart, ViewRequest } from "../model/observation.js";
+import type { PreflightResult } from "../model/readiness.js";
 import type { AuditRecord, Plan, Routed, State, StepKey, StepOutcome } from "../model/state.js";
 import type { Entry, HardState, Message, Snapshot } from "../raft/types.js";
 import type { BootstrapMessage } from "./bootstrap.js";
@@ -123,6 +124,8 @@ export type Input =
       readonly result: ProbeResult;
     }
   | { readonly kind: "looked"; readonly look: Look }
+  /** Also unasked, of a check that somebody else has had made. */
+  | { readonly kind: "preflighted"; readonly result: PreflightResult }
   | { readonly kind: "actuated"; readonly key: StepKey; readonly outcome: StepOutcome }
   | { readonly kind: "request"; readonly id: string; readonly request: AdminRequest | ExerciseRequest }
   /** From an agent that is connected here. Nothing proves its name. */
@@ -170,6 +173,15 @@ export type Effect =
     }
   /** Find out where the group's names point, and change nothing. Answered by `looked`, within seconds. */
   | { readonly kind: "look"; readonly group: GroupConfig }
+  /** Do the harmless part of each step of the group. Answered by `preflighted`, with the same two numbers. */
+  | {
+      readonly kind: "preflight";
+      readonly group: GroupConfig;
+      /** What the group's names should say. */
+      readonly routed: Routed | null;
+      readonly epoch: Epoch;
+      readonly configVersion: number;
+    }
   /** Run a step of a plan; its end comes back as `actuated`. */
   | {
       readonly kind: "actuate";

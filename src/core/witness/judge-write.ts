@@ -23,6 +23,7 @@ import { type HeardView, judgeApproval, judgeSwitchover, type PolicyInput } from
 import { abortRefusal } from "../state-machine/abort.js";
 import { isResumable } from "../state-machine/apply-group.js";
 import { nextEpoch } from "./conductor.js";
+import { readinessOf } from "./readiness.js";
 
 /** Writes that name a group. */
 export type GroupWrite = Exclude<WriteRequest, { kind: "transfer" } | MemberWrite | AccessWrite>;
@@ -53,10 +54,12 @@ export function previewPlan(
   if (config === null || group === undefined || current === undefined) return null;
   const { to } = asked;
   const verdicts = judgeGroup(config, group, witnesses, current);
-  const judged = judgeSwitchover({ config, group, state: current, verdicts, nowMs }, to);
+  const input = { config, group, state: current, verdicts, nowMs };
+  const judged = judgeSwitchover(input, to);
   const refusal =
     judged.kind === "ok" ? null : { code: judged.code, message: judged.message, remedy: judged.remedy };
-  return { group: group.id, to, refusal, ...previewSwitchover(group, current, to, history) };
+  const readiness = readinessOf({ ...state, witnesses }, input);
+  return { group: group.id, to, refusal, readiness, ...previewSwitchover(group, current, to, history) };
 }
 
 /**

@@ -12,6 +12,7 @@ import { type Candidate, filteredStatus } from "../model/status-filter.js";
 import { explainMissing, type HeardView, standing } from "../policy/policy.js";
 import type { LeaderView } from "../state-machine/judge-members.js";
 import type { PeerPace } from "./peer-pace.js";
+import { readinessOf } from "./readiness.js";
 import type { Replica } from "./replica.js";
 
 /** How many audit records an explanation quotes. */
@@ -28,11 +29,13 @@ function groupReport(
 ): GroupReport {
   const verdicts = judgeGroup(config, group, state.witnesses, current);
   const { moves: _, ...withoutMoves } = current;
+  const input = { config, group, state: current, verdicts, nowMs, heard };
   return {
     group: withoutMoves,
     sites: verdicts,
     fence: group.fence.kind,
-    standing: standing({ config, group, state: current, verdicts, nowMs, heard }),
+    standing: standing(input),
+    readiness: readinessOf(state, input),
   };
 }
 
@@ -137,7 +140,7 @@ export function statusReport(input: {
     configVersion: state.config?.version ?? null,
     configDiffers: state.config !== null && state.configHash !== own.hash,
     configRefusal: own.refusal,
-    witnesses: Object.values(state.witnesses),
+    witnesses: Object.values(state.witnesses).map(({ preflights: _, ...record }) => record),
     members: state.members.map((member) => ({
       member,
       progress: input.view?.progress.get(member.node) ?? null,

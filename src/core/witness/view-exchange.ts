@@ -10,9 +10,11 @@ import type { Detector } from "../health/health.js";
 import type { ClusterConfig } from "../model/config.js";
 import { allWatched } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
-import type { ViewRequest } from "../model/observation.js";
+import type { ViewContent, ViewRequest } from "../model/observation.js";
+import type { Preflight } from "../model/readiness.js";
 import type { PeerMessage } from "./contract.js";
 import type { FirstLook } from "./first-look.js";
+import type { Preflights } from "./preflights.js";
 import { ViewSplitter } from "./view-parts.js";
 import type { Views } from "./views.js";
 import type { WitnessContext } from "./witness-context.js";
@@ -33,6 +35,7 @@ export class ViewExchange {
   private readonly detector: Detector;
   private readonly views: Views;
   private readonly firstLook: Pick<FirstLook, "looksAt">;
+  private readonly preflights: Pick<Preflights, "reportsOf">;
   private readonly smallView: number;
   private sentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** When a change was last sent. The clock moves only with a tick. */
@@ -50,11 +53,13 @@ export class ViewExchange {
     detector: Detector,
     views: Views,
     firstLook: Pick<FirstLook, "looksAt">,
+    preflights: Pick<Preflights, "reportsOf">,
   ) {
     this.context = context;
     this.detector = detector;
     this.views = views;
     this.firstLook = firstLook;
+    this.preflights = preflights;
     this.smallView = context.options.smallView ?? SMALL_VIEW;
   }
 
@@ -118,7 +123,8 @@ export class ViewExchange {
     const { detector, firstLook } = this;
     this.splitting = null;
     const looks = detector.config.groups.flatMap(({ id }) => firstLook.looksAt(id));
-    return { kind: "view", view: detector.view(looks) };
+    const preflights = detector.config.groups.flatMap(({ id }) => this.preflights.reportsOf(id));
+    return { kind: "view", view: withPreflights(detector.view(looks), preflights) };
   }
 
   private parts(afterSeq: number | null, isDue: boolean): readonly ViewMessage[] {
@@ -126,7 +132,7 @@ export class ViewExchange {
     const { config } = detector;
     if (this.splitting?.config !== config) {
       const groups = config.groups.map(({ id }) => id);
-      const splitter = new ViewSplitter(groups, (group) => detector.viewOf(group, firstLook.looksAt(group)));
+      const splitter = new ViewSplitter(groups, (group) => withPreflights(detector.viewOf(group, firstLook.looksAt(group)), this.preflights.reportsOf(group)));
       this.splitting = { config, splitter };
     }
     const sizes = { repeat: isDue ? smallView : 0, size: PART_FACTOR * smallView };
@@ -180,4 +186,8 @@ export class ViewExchange {
     const { self, state, options } = this.context;
     return (state.config ?? options.config).witnesses.flatMap(({ id }) => (id === self ? [] : [id]));
   }
+}
+
+function withPreflights<T extends ViewContent>(view: T, preflights: readonly Preflight[]): T {
+  return preflights.length === 0 ? view : { ...view, preflights };
 }

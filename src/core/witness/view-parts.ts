@@ -15,11 +15,12 @@ import type {
   ViewPart,
   ViewRequest,
 } from "../model/observation.js";
+import { isSamePreflight } from "../model/readiness.js";
 
 /** No document names so many groups: whoever sends more does not get them kept. */
 const GROUPS_MAX = 65_536;
 
-/** Whether a leader would conclude the same from both. Evidence changes with every probe, and does not count. */
+/** Whether a leader would conclude the same of one group from both. Evidence changes with every probe, and does not count. */
 export function isSameContent(a: ViewContent, b: ViewContent): boolean {
   const isSameText = (one: readonly object[], other: readonly object[]): boolean =>
     one.length === other.length && (one.length === 0 || JSON.stringify(one) === JSON.stringify(other));
@@ -30,7 +31,8 @@ export function isSameContent(a: ViewContent, b: ViewContent): boolean {
       return other?.opinion === opinion && other.target === target;
     }) &&
     isSameText(a.unheard, b.unheard) &&
-    isSameText(a.looks, b.looks)
+    isSameText(a.looks, b.looks) &&
+    isSamePreflight(a.preflights?.[0], b.preflights?.[0])
   );
 }
 

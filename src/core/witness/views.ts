@@ -11,6 +11,7 @@ import type { Command } from "../model/command.js";
 import { type GroupConfig, groupOfTarget, type TargetKey } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { watchedOf } from "../model/lease.js";
+import { logVersionOf } from "../model/log-version.js";
 import type {
   GroupView,
   Look,
@@ -21,6 +22,7 @@ import type {
   ViewPart,
   ViewRequest,
 } from "../model/observation.js";
+import { isSamePreflight, type Preflight, READINESS_SINCE_VERSION, UNCHECKED } from "../model/readiness.js";
 import type { RecordedObservation, State, WitnessRecord } from "../model/state.js";
 import type { HeardView } from "../policy/policy.js";
 import { isSameContent, type JoinedView, ViewJoiner } from "./view-parts.js";
@@ -54,6 +56,8 @@ export interface CurrentRecords {
 const FORMER_INCARNATIONS_MAX = 8;
 /** A command takes no further group once it has so many observations; the rest follows in the next one. */
 const OBSERVE_MAX = 512;
+/** The same for preflight reports, each of which may have several long texts. */
+const PREFLIGHTS_MAX = 64;
 
 export class Views {
   private readonly senders = new Map<WitnessId, Sender>();
@@ -222,7 +226,7 @@ export class Views {
     if (heard === undefined || at.monoMs - heard.atMonoMs > at.viewTimeoutMs) return null;
     // What was seen under an older document may be the answer to another question. The next view is on its way.
     if ((heard.header.configVersion ?? at.configVersion) < at.configVersion) return null;
-    return changes(record, heard, at.targets);
+    return changes(record, heard, at.targets, state);
   }
 }
 
@@ -232,7 +236,7 @@ function ofAll(groups: Heard["groups"]): Pick<GroupView, "unheard" | "looks"> {
 }
 
 function byGroup(view: View): readonly GroupView[] {
-  type Gathered = { group: string; observations: Observation[]; unheard: UnheardSite[]; looks: Look[] };
+  type Gathered = { group: string; observations: Observation[]; unheard: UnheardSite[]; looks: Look[]; preflights?: Preflight[] };
   const groups = new Map<string, Gathered>();
   const of = (group: string): Gathered => {
     const known = groups.get(group) ?? { group, observations: [], unheard: [], looks: [] };
@@ -242,26 +246,37 @@ function byGroup(view: View): readonly GroupView[] {
   for (const one of view.observations) of(groupOfTarget(one.target)).observations.push(one);
   for (const one of view.unheard) of(one.group).unheard.push(one);
   for (const one of view.looks) of(one.group).looks.push(one);
+  for (const one of view.preflights ?? []) of(one.group).preflights = [one];
   return [...groups.values()];
 }
 
 /** An observe command with what differs between the record and the view, or null. */
-function changes(record: WitnessRecord, heard: Heard, targets: ReadonlySet<TargetKey>): Command | null {
+function changes(record: WitnessRecord, heard: Heard, targets: ReadonlySet<TargetKey>, state: State): Command | null {
   const { header, groups, unwritten } = heard;
   // A witness that is heard again brings fresh evidence of everything, if one command can hold that.
   const whole = record.stale && targets.size <= OBSERVE_MAX;
   const observations: Observation[] = [];
+  const preflights: Preflight[] = [];
+  const keepsPreflights = logVersionOf(state) >= READINESS_SINCE_VERSION;
   for (const group of whole ? groups.keys() : unwritten) {
-    if (observations.length >= OBSERVE_MAX) break;
+    if (observations.length >= OBSERVE_MAX || preflights.length >= PREFLIGHTS_MAX) break;
     const differing = (groups.get(group)?.observations ?? []).filter(
       (seen) =>
         targets.has(seen.target) && (whole || record.observations[seen.target]?.opinion !== seen.opinion),
     );
-    if (differing.length === 0) unwritten.delete(group);
     observations.push(...differing);
+    const report = groups.get(group)?.preflights?.[0];
+    const isNews =
+      keepsPreflights &&
+      Object.hasOwn(state.groups, group) &&
+      !isSamePreflight(report, lookup(record.preflights ?? {}, group));
+    if (isNews) preflights.push({ ...(report ?? UNCHECKED), group });
+    else if (differing.length === 0) unwritten.delete(group);
   }
-  if (!record.stale && record.abstaining === header.abstaining && observations.length === 0) return null;
-  return { kind: "observe", witness: header.witness, abstaining: header.abstaining, observations };
+  const { witness, abstaining } = header;
+  if (preflights.length > 0) return { kind: "observe", witness, abstaining, observations, preflights };
+  if (!record.stale && record.abstaining === abstaining && observations.length === 0) return null;
+  return { kind: "observe", witness, abstaining, observations };
 }
 
 /** The record with each opinion that the view contradicts made unknown. `of`: see `currentRecords`. */

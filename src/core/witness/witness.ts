@@ -24,6 +24,8 @@ import { FirstLook } from "./first-look.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
 import { isOfLeader, Membership, type Sender } from "./membership.js";
 import { PendingRequests } from "./pending-requests.js";
+import { Preflights } from "./preflights.js";
+import { ReadinessNotes } from "./readiness-notes.js";
 import { type AppliedEntry, type Installed, Replica } from "./replica.js";
 import { ROLES, statusReport } from "./report.js";
 import { RequestHandler } from "./request-handler.js";
@@ -46,6 +48,8 @@ export class Witness {
   private readonly conductor: Conductor;
   private readonly detector: Detector;
   private readonly firstLook: FirstLook;
+  private readonly preflights: Preflights;
+  private readonly readinessNotes: ReadinessNotes;
   private readonly tickets: Tickets;
   private readonly bootstrap: BootstrapDriver;
   private readonly leadershipTransfer: LeadershipTransfer;
@@ -99,7 +103,9 @@ export class Witness {
       stallMs: Math.max(4 * timings.tickMs, timings.electionMinMs),
     });
     this.firstLook = new FirstLook(context, this.detector);
-    this.viewExchange = new ViewExchange(context, this.detector, views, this.firstLook);
+    this.preflights = new Preflights(context, this.detector);
+    this.readinessNotes = new ReadinessNotes(context);
+    this.viewExchange = new ViewExchange(context, this.detector, views, this.firstLook, this.preflights);
     this.storageWatch = new StorageWatch(context);
     this.requestHandler = new RequestHandler(context, {
       requests: this.requests,
@@ -180,6 +186,8 @@ export class Witness {
         return;
       case "looked":
         return this.firstLook.onLooked(input.look);
+      case "preflighted":
+        return this.preflights.onResult(input.result);
       case "actuated":
         this.conductDue = true;
         return this.conductor.onActuated(input.key, input.outcome);
@@ -267,6 +275,7 @@ export class Witness {
     const { probes, stalled } = this.detector.tick(monoMs, busy);
     for (const probe of probes) context.emit({ kind: "probe", ...probe });
     this.firstLook.onTick();
+    this.preflights.onTick();
     this.viewExchange.onTick();
     this.tickRaft(gapMs, stalled);
     this.storageWatch.onTick();
@@ -393,6 +402,7 @@ export class Witness {
       if (this.conductDue && context.isReady && this.confirming === null && !context.isStopping) {
         this.conductDue = false;
         const judged = this.conductor.conduct();
+        this.readinessNotes.update(judged);
         this.membership.upgrade.update();
         this.membership.update();
         this.leadershipTransfer.update(judged);
@@ -427,6 +437,7 @@ export class Witness {
     if (led) {
       context.clock.onLeadLost();
       this.conductor.end();
+      this.readinessNotes.end();
       this.tickets.end();
       context.proposals.clear();
       this.confirming = null;

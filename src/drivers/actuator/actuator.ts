@@ -9,10 +9,12 @@
 import { setMaxListeners } from "node:events";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
 import type { Look } from "../../core/model/observation.js";
+import type { Fault } from "../../core/model/readiness.js";
 import type { GroupState, Plan, Routed, StepKey, StepName, StepOutcome } from "../../core/model/state.js";
 import { resolveSecret, type Secrets } from "../config/secret.js";
 import { stepBindings } from "../log/log.js";
 import { Deadline } from "../net/deadline.js";
+import { preflight } from "../readiness/preflight.js";
 import { announceFailure, announceStep } from "./announce-step.js";
 import { CompletedRoutes } from "./completed-routes.js";
 import { routeDns } from "./dns-route.js";
@@ -53,6 +55,8 @@ export interface Actuator {
   announceFailure(group: GroupState): Promise<void>;
   /** Where the group's names point; touches nothing. Never rejects; ends within seconds of its turn. */
   look(group: GroupConfig): Promise<Look>;
+  /** The harmless part of each step of the group; `routed`: what its names should say. Never rejects. */
+  preflight(group: GroupConfig, routed: Routed | null): Promise<readonly Fault[]>;
   /** What would keep these steps of the group from working on this host, found without touching anything. */
   lookAhead(group: string, steps: readonly StepName[]): Promise<readonly Obstacle[]>;
   /** Stops what runs for that key, as far as it can be stopped; its outcome is `unknown`. */
@@ -239,6 +243,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
       }
       looks.delete(telling);
     },
+    preflight: (group) => preflight(group, secrets),
     look(group) {
       // It is asked for again every few seconds, also while it waits for its turn.
       const found = firstLooks.get(group) ?? firstLook(group).finally(() => firstLooks.delete(group));

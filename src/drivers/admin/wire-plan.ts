@@ -20,6 +20,7 @@ import {
   string,
 } from "../protobuf/codec.js";
 import { refusalCode } from "../protobuf/writes.js";
+import { readiness } from "./wire-readiness.js";
 
 /** PlanPreview. */
 export const planPreview: MessageCodec<PlanPreview> = message<PlanPreview>({
@@ -44,4 +45,5 @@ export const planPreview: MessageCodec<PlanPreview> = message<PlanPreview>({
     }),
   ),
   obstacle: optional(string),
+  readiness: optional(readiness),
 });

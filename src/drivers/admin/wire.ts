@@ -56,6 +56,7 @@ import {
 import { accessReport, tlsReport } from "./wire-access.js";
 import { memberReport, membersReport } from "./wire-members.js";
 import { planPreview } from "./wire-plan.js";
+import { readiness } from "./wire-readiness.js";
 
 const site = branded(siteId, string);
 const witness = branded(witnessId, string);
@@ -79,7 +80,7 @@ const recordedObservation = message<RecordedObservation>({
   evidence,
 });
 
-const witnessRecord = message<WitnessRecord>({
+const witnessRecord = message<Omit<WitnessRecord, "preflights">>({
   witness,
   stale: flag,
   abstaining: flag,
@@ -179,7 +180,7 @@ const move = message<Move>({
   ),
 });
 
-const groupState = message<Omit<GroupState, "automaticAtMs" | "newChecks" | "moves">>({
+const groupState = message<Omit<GroupState, "automaticAtMs" | "newChecks" | "moves" | "notReady">>({
   id: string,
   ticket,
   mode: oneOf(["automatic", "approve", "hold"], "MODE"),
@@ -211,6 +212,7 @@ const siteVerdict = message<SiteVerdict>({
   verdict: opinion,
   sinceMs: nullable(millis),
   targets: list(targetVerdict),
+  fault: optional(string),
 });
 
 const standing = message<PolicyStatus>({
@@ -226,6 +228,7 @@ const groupReport = message<GroupReport>({
   sites: list(siteVerdict),
   fence: oneOf(["none", "exec", "agent"], "FENCE"),
   standing,
+  readiness: optional(readiness),
 });
 
 const raftReport = message<StatusReport["raft"]>({

@@ -11,9 +11,9 @@
  */
 import { memoize } from "../../core/base/memoize.js";
 import { silencesNeeded } from "../../core/health/health.js";
-import type { ClusterConfig, ExecHook, GroupConfig, TargetConfig } from "../../core/model/config.js";
+import { type ClusterConfig, cacheSeconds, type ExecHook, type GroupConfig, type TargetConfig } from "../../core/model/config.js";
 import { grantorWaitMs, leaseTerms } from "../../core/model/lease.js";
-import { isZoneRoute, type RouteConfig, routeMs as routeTimeMs } from "../../core/model/route.js";
+import { routeMs as routeTimeMs } from "../../core/model/route.js";
 import { COSTS } from "./cost.js";
 import { queueWaits } from "./server-queues.js";
 
@@ -139,14 +139,4 @@ function hookMs(hook: ExecHook | null): number {
   return hook === null ? 0 : hook.timeoutMs;
 }
 
-/** The longest time to live that any route of the group gives. Unit: s. */
-export function cacheSeconds(config: ClusterConfig, group: GroupConfig): number {
-  return Math.max(0, ...group.route.map((route) => routeTtlSeconds(config, route)));
-}
-
-/** The time to live that a route gives its records; 0 for one that moves none. Unit: s. */
-export function routeTtlSeconds(config: ClusterConfig, route: RouteConfig): number {
-  if (!isZoneRoute(route)) return 0;
-  if (route.kind !== "embedded") return route.ttlSeconds;
-  return config.dns?.zones.find((zone) => zone.name === route.zone)?.ttlSeconds ?? 0;
-}
+export { cacheSeconds, routeTtlSeconds } from "../../core/model/config.js";

@@ -16,6 +16,8 @@ export const FRAME_ENTRIES_MAX = 16_384;
 export const CONTEXT_BYTES_MAX = 1024;
 /** Observations in one view: the targets of the whole cluster. */
 export const OBSERVATIONS_MAX = 16_384;
+/** Faults of one group that a witness reports: a few of its own, and a few for each site. */
+export const GROUP_FAULTS_MAX = 1024;
 /** Addresses of one witness, one for each carrier. */
 export const PEER_ADDRESSES_MAX = 16;
 

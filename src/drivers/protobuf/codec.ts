@@ -218,6 +218,17 @@ export function list<T>(codec: Codec<T>, max: number = Number.MAX_SAFE_INTEGER):
   };
 }
 
+/** A list that is missing where it would be empty. */
+export function missingIfEmpty<T>(codec: Codec<readonly T[]>): Codec<readonly T[] | undefined> {
+  return {
+    encode: (value) => (value === undefined ? undefined : codec.encode(value)),
+    decode: (wire) => {
+      const value = wire === undefined ? undefined : codec.decode(wire);
+      return value?.length === 0 ? undefined : value;
+    },
+  };
+}
+
 /** A record as a list of messages that carry their key in the field `key`; the order is kept. */
 export function keyed<T>(key: string, codec: MessageCodec<T>): Codec<Readonly<Record<string, T>>> {
   const entries = list<readonly [string, T]>({

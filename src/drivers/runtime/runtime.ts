@@ -17,6 +17,7 @@ import {
 } from "../../core/model/admin.js";
 import type { AgentReply } from "../../core/model/agent.js";
 import type { Look, ProbeResult } from "../../core/model/observation.js";
+import type { Fault } from "../../core/model/readiness.js";
 import type { AuditRecord, State, StepOutcome } from "../../core/model/state.js";
 import type { Effect, Input, PublishedEvent } from "../../core/witness/contract.js";
 import type { Witness } from "../../core/witness/witness.js";
@@ -33,6 +34,7 @@ export interface World {
   send(effect: Extract<Effect, { kind: "send" }>): void;
   probe(effect: Extract<Effect, { kind: "probe" }>): Promise<ProbeResult>;
   look(effect: Extract<Effect, { kind: "look" }>): Promise<Look>;
+  preflight(effect: Extract<Effect, { kind: "preflight" }>): Promise<readonly Fault[]>;
   actuate(effect: Extract<Effect, { kind: "actuate" }>): Promise<StepOutcome>;
   cancel(effect: Extract<Effect, { kind: "cancel" }>): void;
   /** Ends the process in good order; called once. `thrown` is what broke, if something did. */
@@ -250,6 +252,13 @@ export class Runtime {
       case "look":
         void this.world.look(effect).then((look) => this.post({ kind: "looked", look }));
         return;
+      case "preflight": {
+        const { group, epoch, configVersion } = effect;
+        void this.world.preflight(effect).then((faults) => {
+          this.postSoon({ kind: "preflighted", result: { group: group.id, epoch, configVersion, faults } });
+        });
+        return;
+      }
       case "actuate":
         void this.world
           .actuate(effect)

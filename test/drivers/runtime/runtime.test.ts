@@ -53,6 +53,7 @@ function stage(voters: readonly string[] = ["w-a", "w-b", "w-c"]): Stage {
       if (message.kind === "raft") log.push(`send ${to} ${message.message.type}`);
     },
     probe: () => new Promise(() => undefined),
+    preflight: () => Promise.resolve([]),
     look: () => new Promise(() => undefined),
     actuate: () => new Promise(() => undefined),
     cancel: () => undefined,

@@ -14,10 +14,12 @@ import type {
   OrderOutcome,
 } from "../../../core/model/agent.js";
 import type { LeaseTerms } from "../../../core/model/lease.js";
+import { FAULTS_MAX, type HostFault } from "../../../core/model/readiness.js";
 import type { StepKey, StepName, StepOutcome } from "../../../core/model/state.js";
 import { AGENT_GROUPS_MAX, GROUP_ORDERS_MAX } from "../../limits/peers.js";
 import {
   type Codec,
+  checked,
   count,
   epochCount,
   flag,
@@ -26,6 +28,7 @@ import {
   list,
   type MessageCodec,
   message,
+  missingIfEmpty,
   nullable,
   oneOf,
   optional,
@@ -65,6 +68,9 @@ const outcome = message<OrderOutcome>({
   ),
 });
 
+/** It stands in the replicated log, and in the labels of metrics. */
+const faultCode = checked(text, (code) => (/^\w{1,64}$/.test(code) ? null : "is not a code"));
+
 const claim = message<AgentGroupReport>({
   group: name,
   seen: epochCount,
@@ -74,6 +80,7 @@ const claim = message<AgentGroupReport>({
   trouble: nullable(text),
   outcomes: list(outcome, GROUP_ORDERS_MAX),
   found: optional(text),
+  faults: missingIfEmpty(list(message<HostFault>({ code: faultCode, message: text, blocks: flag }), FAULTS_MAX)),
 });
 
 /** AgentReport. */

@@ -12,13 +12,17 @@ import type {
   ViewPart,
   ViewRequest,
 } from "../../../core/model/observation.js";
-import { OBSERVATIONS_MAX } from "../../limits/peers.js";
+import { FAULT_SCOPES, type Fault, type Preflight } from "../../../core/model/readiness.js";
+import { STEP_ORDER } from "../../../core/model/step.js";
+import { GROUP_FAULTS_MAX, OBSERVATIONS_MAX } from "../../limits/peers.js";
 import {
   count,
+  epochCount,
   flag,
   list,
   type MessageCodec,
   message,
+  missingIfEmpty,
   nullable,
   oneOf,
   real,
@@ -53,6 +57,16 @@ const look = message<Look>({
   problem: text,
 });
 
+const preflight = message<Preflight>({
+  group: name,
+  checked: flag,
+  epoch: epochCount,
+  faults: list(
+    message<Fault>({ step: oneOf(STEP_ORDER), site: nullable(site), stops: oneOf(FAULT_SCOPES), code: text, message: text }),
+    GROUP_FAULTS_MAX,
+  ),
+});
+
 const header: Table<ViewHeader> = {
   witness,
   incarnation,
@@ -65,6 +79,7 @@ const content: Table<ViewContent> = {
   observations: list(observation, OBSERVATIONS_MAX),
   unheard: list(unheardSite, OBSERVATIONS_MAX),
   looks: list(look, OBSERVATIONS_MAX),
+  preflights: missingIfEmpty(list(preflight, OBSERVATIONS_MAX)),
 };
 
 /** View. */

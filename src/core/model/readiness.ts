@@ -1,0 +1,165 @@
+/**
+ * Readiness: if a group's primary failed now, would it move, where to, how soon, and what would stop it?
+ *
+ * It rests on preflight checks, in which witnesses and agents do the harmless part of a switch and report what fails.
+ * A fault is never "down": it starts no failover.
+ */
+import type { Epoch, SiteId, WitnessId } from "../base/ids.js";
+import type { GroupConfig } from "./config.js";
+import type { StepName } from "./step.js";
+
+/**
+ * Who is stopped by a fault. `this_witness`: another witness may succeed (a key, a program, a line). `any_witness`: the
+ * fault is the same for all (a record that was edited, an agent's interface). `nobody`: the switch works around it.
+ */
+export const FAULT_SCOPES = ["this_witness", "any_witness", "nobody"] as const;
+
+/** What a preflight check found wrong. */
+export interface Fault {
+  /** The step that would meet it. */
+  readonly step: StepName;
+  /** It concerns only a switch to this site; null: any switch. */
+  readonly site: SiteId | null;
+  readonly stops: (typeof FAULT_SCOPES)[number];
+  /** The code with which the step would fail. */
+  readonly code: string;
+  /** Names what is broken, and the remedy; no full stop. The same text for as long as the fault lasts. */
+  readonly message: string;
+}
+
+/** What an agent found wrong with its host; it concerns a switch to the agent's site. */
+export interface HostFault extends Pick<Fault, "code" | "message"> {
+  /** False: the host could serve all the same. */
+  readonly blocks: boolean;
+}
+
+/** A witness or an agent reports so many faults of one group, the worst first. */
+export const FAULTS_MAX = 4;
+/** Longer messages are cut. Unit: UTF-16 units. */
+export const FAULT_TEXT_MAX = 400;
+
+/** The worst of the faults, with their messages cut: what may be reported. */
+export function worstFaults(faults: readonly Fault[]): readonly Fault[] {
+  const rank = ({ stops, step }: Fault): number =>
+    stops === "nobody" || step === "drain" || step === "announce" ? 2 : stops === "this_witness" ? 0 : 1;
+  return faults
+    .toSorted((one, other) => rank(one) - rank(other))
+    .slice(0, FAULTS_MAX)
+    .map((fault) => ({ ...fault, message: cutFaultText(fault.message) }));
+}
+
+/** At most `FAULT_TEXT_MAX` long. */
+export function cutFaultText(text: string): string {
+  if (text.length <= FAULT_TEXT_MAX) return text;
+  return `${text.slice(0, FAULT_TEXT_MAX - 3).replace(/[\ud800-\udbff]$/, "")}...`;
+}
+
+/** Whether a failover that meets the fault fails. It has no drain, and goes on without a step that may be skipped. */
+export function stopsFailover(group: GroupConfig, { step, stops }: Fault): boolean {
+  if (stops === "nobody" || step === "drain") return false;
+  const onFailure = group.steps?.[step]?.onFailure;
+  return step === "announce" ? onFailure === "wait" : !(step === "verify" && onFailure === "skip");
+}
+
+/** The end of one preflight check of a witness, and the state for which it was made. */
+export interface PreflightResult {
+  readonly group: string;
+  /** The group's `lastEpoch` when the check began. */
+  readonly epoch: Epoch;
+  readonly configVersion: number;
+  readonly faults: readonly Fault[];
+}
+
+/** What one witness reports of one group: its own check, and those of the agents that it hears. */
+export interface Preflight {
+  readonly group: string;
+  /** False: its own check has not ended yet. */
+  readonly checked: boolean;
+  /** The group's `lastEpoch` when it found its own faults; 0 without any, so that a switch changes no report. */
+  readonly epoch: Epoch;
+  readonly faults: readonly Fault[];
+}
+
+/** A report as the replicated state keeps it. */
+export type RecordedPreflight = Omit<Preflight, "group">;
+
+/** Stands for a report that is missing. */
+export const UNCHECKED: RecordedPreflight = { checked: false, epoch: 0 as Epoch, faults: [] };
+
+export function isSamePreflight(one = UNCHECKED, other = UNCHECKED): boolean {
+  return (
+    one.checked === other.checked &&
+    one.epoch === other.epoch &&
+    one.faults.length === other.faults.length &&
+    one.faults.every(({ step, site, stops, code, message }, at) => {
+      const twin = other.faults[at];
+      return twin?.step === step && twin.site === site && twin.stops === stops && twin.code === code && twin.message === message;
+    })
+  );
+}
+
+/** The witness has checked the group, and has found no fault, or has checked again since the last switch. */
+export function isChecked(report: RecordedPreflight | undefined, group: { readonly lastEpoch: Epoch }): boolean {
+  return report?.checked === true && (report.epoch === 0 || report.epoch === group.lastEpoch);
+}
+
+/**
+ * The faults that still hold. A witness that has not heard of the last switch yet takes its records for a stranger's,
+ * so what it says of the names counts only for the epoch of its check.
+ */
+export function currentFaults(report: RecordedPreflight | undefined, group: { readonly lastEpoch: Epoch }): readonly Fault[] {
+  const { faults } = report ?? UNCHECKED;
+  return isChecked(report, group) ? faults : faults.filter(({ stops, site }) => stops === "this_witness" || site !== null);
+}
+
+/** `pending`: not now, and every obstacle passes by itself, as a hold-down does. */
+export const READINESS_STATES = ["ready", "pending", "not_ready"] as const;
+
+export interface Readiness {
+  readonly state: (typeof READINESS_STATES)[number];
+  /** The site that would take over; null: none would. */
+  readonly to: SiteId | null;
+  /** The switch would wait for a person's approval. */
+  readonly needsApproval: boolean;
+  /** Null where `to` is. */
+  readonly outage: Outage | null;
+  /** What would stop the failover, the worst first; empty when it is ready. */
+  readonly obstacles: readonly Obstacle[];
+  /** Faults that would not stop it. */
+  readonly warnings: readonly Obstacle[];
+}
+
+export interface Obstacle {
+  /** The code of a fault, of the policy, or one of `READINESS_CODES`. */
+  readonly code: string;
+  /** One sentence without a full stop. */
+  readonly message: string;
+  /** The witnesses that found it; empty: it follows from the replicated state. */
+  readonly witnesses: readonly WitnessId[];
+}
+
+/** For how long clients would be without service. Unit: ms. */
+export interface Outage {
+  /** From the failure of a service until the traffic is moved. */
+  readonly serviceMs: number;
+  /** The same when the whole site falls silent. */
+  readonly siteMs: number;
+  /** The part of both that the steps of the switch take. */
+  readonly switchMs: number;
+  /** From how many of the group's last moves `switchMs` is known; 0: from none, and it counts as 0. */
+  readonly moves: number;
+  /** DNS caches may keep the old answer for so much longer. */
+  readonly cacheMs: number;
+}
+
+/** The codes that only readiness has. Stable: programs branch on them. */
+export const READINESS_CODES = {
+  no_primary: "the group has no settled primary, so there is nothing to fail over from",
+  primary_down: "the primary is down already, and the group has not moved",
+  no_majority: "without the primary's site, too few witnesses would be left to decide",
+  standby_unseen: "without the primary's site, too few witnesses would see the standby up",
+  unchecked: "no witness that would carry out the switch has finished its preflight check",
+} as const satisfies Record<string, string>;
+
+/** The log version from which on preflight checks are replicated. */
+export const READINESS_SINCE_VERSION = 5;

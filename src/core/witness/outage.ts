@@ -1,0 +1,49 @@
+/** How long a failover would leave clients without service: detection by the document, the switch by the last moves. */
+import type { SiteId } from "../base/ids.js";
+import { memoize } from "../base/memoize.js";
+import { silencesNeeded } from "../health/health.js";
+import { type ClusterConfig, cacheSeconds, type GroupConfig } from "../model/config.js";
+import { outageOf, readMove } from "../model/move.js";
+import type { Outage } from "../model/readiness.js";
+import type { GroupState } from "../model/state.js";
+
+/** So many of the last moves count. */
+const MOVES = 3;
+const NO_MOVES: readonly string[] = [];
+
+/** The median of the last moves that ended well. A first placement has no fence, so it counts only while it is alone. */
+const measured = memoize((texts: readonly string[]): Pick<Outage, "switchMs" | "moves"> => {
+  const times: number[] = [];
+  for (let at = texts.length - 1; at >= 0 && times.length < MOVES; at--) {
+    const move = readMove(texts[at] ?? "");
+    const ms = move === null || (move.from === null && times.length > 0) ? null : outageOf(move);
+    if (ms !== null) times.push(ms);
+  }
+  times.sort((a, b) => a - b);
+  return { switchMs: times[Math.floor(times.length / 2)] ?? 0, moves: times.length };
+});
+
+export function expectedOutage(
+  config: ClusterConfig,
+  group: GroupConfig,
+  { moves = NO_MOVES, ticket }: GroupState,
+  primary: SiteId,
+): Outage {
+  const required = group.sites.find(({ site }) => site === primary)?.targets.filter((one) => one.required) ?? [];
+  // A failure falls halfway between two probes, on average. Any one service may fail; of a dead site the first counts.
+  const refusedMs = Math.max(0, ...required.map(({ intervalMs, fall }) => intervalMs * (fall - 0.5)));
+  const silences = required.map(({ intervalMs, timeoutMs, fall, falseAlarm }) => {
+    const count = Math.max(fall, silencesNeeded(falseAlarm));
+    return intervalMs / 2 + (count - 1) * Math.max(intervalMs, timeoutMs) + timeoutMs;
+  });
+  // Silent agents are noticed when their lease is over, and the switch has to wait for that anyway.
+  const silentMs = ticket.lease?.waitMs ?? (silences.length === 0 ? 0 : Math.min(...silences));
+  const last = measured(moves);
+  const afterMs = config.timings.heartbeatMs + last.switchMs;
+  return {
+    serviceMs: Math.round(refusedMs + afterMs),
+    siteMs: Math.round(silentMs + afterMs),
+    ...last,
+    cacheMs: 1000 * cacheSeconds(config, group),
+  };
+}

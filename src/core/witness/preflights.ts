@@ -1,0 +1,153 @@
+/**
+ * When this witness runs the preflight check of each group, and what it reports of it in its view.
+ *
+ * Every witness checks, because any of them may lead tomorrow. A result counts only for the state for which it was
+ * made: during a switch the names differ from what was written last.
+ */
+import { type Epoch, epoch } from "../base/ids.js";
+import type { Detector } from "../health/health.js";
+import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
+import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
+import { agentsAt } from "../model/lease.js";
+import { type Fault, type Preflight, type PreflightResult, worstFaults } from "../model/readiness.js";
+import type { GroupState } from "../model/state.js";
+import { lacksMeans, mayPass } from "../model/step.js";
+import type { WitnessContext } from "./witness-context.js";
+
+/** Time between two checks of a group: without a fault, with one, and to confirm one. Unit: ms. */
+const AGAIN_MS = { sound: 30_000, faulty: 10_000, unconfirmed: 2000 };
+/** The checks of all groups are spread over at least this time. Unit: ms. */
+const SPREAD_MS = 20_000;
+/** Within this time every group is asked whether it is due. Unit: ms. */
+const SCAN_MS = 1000;
+/** A new text for the same faults is reported at most this often, since each one is a write to the log. Unit: ms. */
+const REWORD_MS = 60_000;
+
+interface Schedule {
+  readonly group: GroupConfig;
+  dueMs: number;
+  /** The last check found a fault that one lost packet can cause. */
+  isUnconfirmed: boolean;
+  /** Null before the first result. */
+  found: { readonly faults: readonly Fault[]; readonly epoch: Epoch; readonly atMonoMs: number } | null;
+}
+
+export class Preflights {
+  private readonly context: Pick<WitnessContext, "state" | "monoMs" | "timings" | "emit">;
+  private readonly detector: Pick<Detector, "faultsOfAgent" | "touch">;
+  private config: ClusterConfig | null = null;
+  private schedules = new Map<string, Schedule>();
+  private turn = 0;
+
+  constructor(context: Preflights["context"], detector: Preflights["detector"]) {
+    this.context = context;
+    this.detector = detector;
+  }
+
+  onTick(): void {
+    const config = this.follow();
+    if (config === null) return;
+    const { state, monoMs, timings } = this.context;
+    const { groups } = config;
+    const share = (withinMs: number): number => Math.ceil((groups.length * timings.tickMs) / withinMs);
+    for (let scans = share(SCAN_MS), starts = share(SPREAD_MS); scans > 0 && starts > 0; scans--) {
+      this.turn = (this.turn + 1) % groups.length;
+      const id = groups[this.turn]?.id ?? "";
+      const [schedule, current] = [this.schedules.get(id), lookup(state.groups, id)];
+      if (schedule === undefined || !isSettled(current) || monoMs < schedule.dueMs) continue;
+      schedule.dueMs = monoMs + AGAIN_MS.sound;
+      starts--;
+      const { routed, lastEpoch } = current;
+      const { group } = schedule;
+      this.context.emit({ kind: "preflight", group, routed, epoch: lastEpoch, configVersion: config.version });
+    }
+  }
+
+  onResult(result: PreflightResult): void {
+    const config = this.follow();
+    const { state, monoMs } = this.context;
+    const [schedule, current] = [this.schedules.get(result.group), lookup(state.groups, result.group)];
+    if (schedule === undefined) return;
+    if (!isSettled(current) || current.lastEpoch !== result.epoch || config?.version !== result.configVersion) {
+      schedule.dueMs = monoMs;
+      return;
+    }
+    const faults = worstFaults(result.faults);
+    const { found } = schedule;
+    const isNew = (fault: Fault): boolean => !found?.faults.some((known) => isSameKind(known, fault));
+    schedule.isUnconfirmed = !schedule.isUnconfirmed && faults.some((one) => isNew(one) && mayBeChance(one));
+    if (schedule.isUnconfirmed) {
+      schedule.dueMs = monoMs + AGAIN_MS.unconfirmed;
+      return;
+    }
+    if (faults.length > 0) schedule.dueMs = monoMs + AGAIN_MS.faulty;
+    const isSame = found?.epoch === result.epoch && found.faults.length === faults.length && !faults.some(isNew);
+    if (isSame && monoMs - found.atMonoMs < REWORD_MS) return;
+    schedule.found = { faults, epoch: result.epoch, atMonoMs: monoMs };
+    this.detector.touch(result.group);
+  }
+
+  /** What the view says of the group: one report, or none while there is nothing to say. */
+  reportsOf(id: string): readonly Preflight[] {
+    this.follow();
+    const schedule = this.schedules.get(id);
+    if (schedule === undefined) return [];
+    const { group, found } = schedule;
+    const own = found?.faults ?? [];
+    const faults = [...own, ...this.atHosts(group)];
+    if (found === null && faults.length === 0) return [];
+    const since = found !== null && own.length > 0 ? found.epoch : epoch(0);
+    return [{ group: id, checked: found !== null, epoch: since, faults }];
+  }
+
+  private atHosts(group: GroupConfig): readonly Fault[] {
+    if (group.fence.kind !== "agent") return [];
+    return group.sites.flatMap(({ site }) =>
+      worstFaults(
+        agentsAt(group, site).flatMap((agent) =>
+          this.detector.faultsOfAgent(agent, group.id, site).map(
+            ({ code, message, blocks }): Fault => ({
+              step: "route",
+              site,
+              stops: blocks ? "any_witness" : "nobody",
+              code,
+              message: `agent ${agent}: ${message}`,
+            }),
+          ),
+        ),
+      ),
+    );
+  }
+
+  /** Takes up a new document: a group that it changes is checked anew. Returns the document. */
+  private follow(): ClusterConfig | null {
+    const { config } = this.context.state;
+    if (config === null || config === this.config) return config;
+    const before = this.config;
+    this.config = config;
+    this.schedules = new Map(
+      config.groups.map((group): [string, Schedule] => {
+        const kept = this.schedules.get(group.id);
+        const old = before === null ? undefined : findGroup(before, group.id);
+        if (kept !== undefined && (old === group || JSON.stringify(old) === JSON.stringify(group)))
+          return [group.id, { ...kept, group }];
+        return [group.id, { group, dueMs: Number.NEGATIVE_INFINITY, isUnconfirmed: false, found: null }];
+      }),
+    );
+    return config;
+  }
+}
+
+/** The group has a primary, and nothing of it moves. */
+function isSettled(group: GroupState | undefined): group is GroupState {
+  return group?.ticket.status === "held" && runningPlan(group) === null && rollbackOwed(group) === null;
+}
+
+function isSameKind(one: Fault, other: Fault): boolean {
+  return one.step === other.step && one.site === other.site && one.stops === other.stops && one.code === other.code;
+}
+
+/** A lost packet, or a server that is late for a moment, gives this fault too. */
+function mayBeChance(fault: Fault): boolean {
+  return fault.step === "verify" || (mayPass(fault) && !lacksMeans(fault));
+}

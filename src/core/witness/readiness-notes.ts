@@ -1,0 +1,79 @@
+/**
+ * The leader writes to the log when a group stops being ready for a failover, and when it is ready again.
+ *
+ * A change counts when it is seen twice, some seconds apart: the restart of a witness should wake nobody. Only groups
+ * that something happened to are looked at, and those that wait for a time to pass.
+ */
+import { judgeGroup } from "../health/health.js";
+import { findGroup, type GroupConfig } from "../model/config.js";
+import { lookup } from "../model/group.js";
+import { logVersionOf } from "../model/log-version.js";
+import { READINESS_SINCE_VERSION } from "../model/readiness.js";
+import { readinessOf } from "./readiness.js";
+import type { WitnessContext } from "./witness-context.js";
+
+/** Time between two looks at a group. Unit: ms. */
+const LOOK_MS = 5000;
+const LOOKS_A_TICK = 25;
+
+interface Watch {
+  readonly dueMs: number;
+  /** The code that the last look would have written: null for "ready". Absent: it found no change. */
+  readonly seen?: string | null;
+}
+
+export class ReadinessNotes {
+  private readonly context: Pick<WitnessContext, "state" | "moment" | "propose" | "isProposed">;
+  /** In the order of their times. */
+  private readonly watched = new Map<string, Watch>();
+  private lookedAtMonoMs: number | null = null;
+
+  constructor(context: ReadinessNotes["context"]) {
+    this.context = context;
+  }
+
+  /** This witness leads no longer. */
+  end(): void {
+    this.watched.clear();
+  }
+
+  /** `judged`: the groups that the conductor has just looked at. */
+  update(judged: readonly Pick<GroupConfig, "id">[]): void {
+    const { state, moment } = this.context;
+    if (logVersionOf(state) < READINESS_SINCE_VERSION) return;
+    const dueMs = moment.monoMs + LOOK_MS;
+    for (const { id } of judged) if (!this.watched.has(id)) this.watched.set(id, { dueMs });
+    if (moment.monoMs === this.lookedAtMonoMs) return;
+    this.lookedAtMonoMs = moment.monoMs;
+    let left = LOOKS_A_TICK;
+    for (const [id, watch] of this.watched) {
+      if (watch.dueMs > moment.monoMs || left-- === 0) return;
+      this.watched.delete(id);
+      const next = this.look(id, watch);
+      if (next !== null) this.watched.set(id, { ...next, dueMs });
+    }
+  }
+
+  /** Proposes a change that lasts. Null: the group needs no further look. */
+  private look(id: string, { seen }: Watch): Pick<Watch, "seen"> | null {
+    const { state, moment } = this.context;
+    const { config } = state;
+    const group = config === null ? undefined : findGroup(config, id);
+    const current = lookup(state.groups, id);
+    // A group that never had a primary has notes of its own.
+    if (config === null || group === undefined || current?.ticket.site == null) return null;
+    const verdicts = judgeGroup(config, group, state.witnesses, current);
+    const readiness = readinessOf(state, { config, group, state: current, verdicts, nowMs: moment.nowMs });
+    if (readiness.state === "pending") return {};
+    const [worst] = readiness.obstacles;
+    const code = worst?.code ?? null;
+    if (code === (current.notReady ?? null)) return null;
+    const key = `readiness ${id}`;
+    if (code === seen && !this.context.isProposed(key)) {
+      const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";
+      const message = worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
+      this.context.propose(key, { kind: "readiness", group: id, code, message });
+    }
+    return { seen: code };
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * A group's readiness, from the replicated state alone, so that every witness gives the same answer.
+ *
+ * Three questions: would the policy move the group, would it still if the primary's whole site went dark, and could a
+ * witness that is left then carry out the steps?
+ */
+import type { SiteId, WitnessId } from "../base/ids.js";
+import { majority } from "../model/config.js";
+import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../model/group.js";
+import { logVersionOf } from "../model/log-version.js";
+import type { SiteVerdict } from "../model/observation.js";
+import {
+  currentFaults,
+  type Fault,
+  isChecked,
+  type Obstacle,
+  READINESS_SINCE_VERSION,
+  type Readiness,
+  stopsFailover,
+} from "../model/readiness.js";
+import type { State } from "../model/state.js";
+import { ifPrimaryFailed, type PolicyInput, standing } from "../policy/policy.js";
+import { expectedOutage } from "./outage.js";
+
+/** An obstacle, and whether it passes by itself. */
+interface Found extends Obstacle {
+  readonly passes: boolean;
+}
+
+/** `input.verdicts` must be those of `state.witnesses`. */
+export function readinessOf(state: State, input: PolicyInput): Readiness {
+  const { config, group, state: current } = input;
+  const primary = current.ticket.status === "held" ? current.ticket.site : null;
+  const isSettled = primary !== null && current.plan?.status !== "rolled_back" && !isLastPlanFailed(current);
+  if (!isSettled || runningPlan(current) !== null) return unsettled(input, "no_primary");
+  if (input.verdicts.some(({ site, verdict }) => site === primary && verdict === "down"))
+    return unsettled(input, "primary_down");
+
+  const { to, hindrance } = ifPrimaryFailed(input, primary);
+  const heard = config.witnesses.filter(({ id }) => lookup(state.witnesses, id)?.stale === false);
+  const left = heard.filter(({ site }) => site !== primary).map(({ id }) => id);
+  const preflight = judgePreflights(state, input, to, left.length > 0 ? left : heard.map(({ id }) => id));
+  const found: Found[] = [
+    ...(current.mode === "hold" ? [lasting("hold", `the group is on hold: \`pointsman resume ${group.id}\``)] : []),
+    ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [] }]),
+    ...preflight.obstacles,
+    ...withoutSite(input, primary, to, left),
+  ];
+  const stays = found.filter(({ passes }) => !passes);
+  return {
+    state: stays.length > 0 ? "not_ready" : found.length > 0 ? "pending" : "ready",
+    to,
+    needsApproval: workingMode(group) === "approve",
+    outage: to === null ? null : expectedOutage(config, group, current, primary),
+    obstacles: [...stays, ...found.filter(({ passes }) => passes)].map(({ passes: _, ...one }) => one),
+    warnings: preflight.warnings,
+  };
+}
+
+/** The question has no answer yet, or is overtaken: what the group does now is what counts. */
+function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Readiness {
+  const { action, code: why, message, noteworthy } = standing(input);
+  const plan = runningPlan(input.state);
+  const obstacle =
+    action === "stay"
+      ? { code, message }
+      : { code: "plan_running", message: plan === null ? "a switch is about to begin" : `a switch to ${plan.to} is under way` };
+  return {
+    state: action === "stay" && (noteworthy || why === "hold") ? "not_ready" : "pending",
+    to: null,
+    needsApproval: false,
+    outage: null,
+    obstacles: [{ ...obstacle, witnesses: [] }],
+    warnings: [],
+  };
+}
+
+function lasting(code: string, message: string): Found {
+  return { code, message, witnesses: [], passes: false };
+}
+
+/** What would stop the failover if the witnesses at the primary's site went with it. `left`: those that would not. */
+function withoutSite(input: PolicyInput, primary: SiteId, to: SiteId | null, left: readonly WitnessId[]): Found[] {
+  const { config, verdicts } = input;
+  const needed = majority(config);
+  const ifDark = `if all of site ${primary} failed`;
+  if (left.length < needed) {
+    const silent = config.witnesses.filter(({ id, site }) => site !== primary && !left.includes(id));
+    const remedy =
+      left.length + silent.length >= needed
+        ? `bring back ${silent.map(({ id }) => id).join(", ")}`
+        : "add a witness at another place";
+    const count = `${left.length} of ${config.witnesses.length} witnesses would be left, and ${needed} are needed`;
+    return [lasting("no_majority", `${ifDark}, ${count}: ${remedy}`)];
+  }
+  const unseenAt = ({ targets }: SiteVerdict) =>
+    targets.find(
+      ({ required, forPromotion, up }) =>
+        (required || forPromotion === true) && up.filter((id) => left.includes(id)).length < needed,
+    );
+  const standby = verdicts.find(({ site }) => site === to);
+  const unseen = standby === undefined ? undefined : unseenAt(standby);
+  if (unseen === undefined) return [];
+  const seen = verdicts.map((one) => (unseenAt(one) === undefined ? one : { ...one, verdict: "unknown" as const }));
+  if (ifPrimaryFailed({ ...input, verdicts: seen }, primary).to !== null) return [];
+  const blind = left.filter((id) => !unseen.up.includes(id)).join(", ");
+  return [lasting("standby_unseen", `${ifDark}, no majority would see ${unseen.target} up: it is not up for ${blind}`)];
+}
+
+/** `able`: the witnesses that might lead the switch. One of them is enough, because a leader that fails hands over. */
+function judgePreflights(
+  state: State,
+  { config, group, state: current }: PolicyInput,
+  to: SiteId | null,
+  able: readonly WitnessId[],
+): { readonly obstacles: readonly Found[]; readonly warnings: readonly Obstacle[] } {
+  const reports = config.witnesses.flatMap(({ id }) => {
+    const record = lookup(state.witnesses, id);
+    if (record === undefined || record.stale) return [];
+    const preflight = lookup(record.preflights ?? {}, group.id);
+    return [{ id, isChecked: isChecked(preflight, current), faults: currentFaults(preflight, current) }];
+  });
+  const stops = (fault: Fault): boolean => stopsFailover(group, fault) && (fault.site ?? to) === to;
+  const mayLead = reports.filter(({ id }) => able.includes(id));
+  const unhindered = mayLead.filter(({ faults }) => !faults.some((one) => one.stops === "this_witness" && stops(one)));
+  const obstacles = new Map<string, Obstacle>();
+  const warnings = new Map<string, Obstacle>();
+  for (const { id, faults } of reports)
+    for (const fault of faults) {
+      const { code, message } = fault;
+      const into = stops(fault) && (fault.stops === "any_witness" || unhindered.length === 0) ? obstacles : warnings;
+      into.set(message, { code, message, witnesses: [...(into.get(message)?.witnesses ?? []), id] });
+    }
+  const found = [...obstacles.values()].map((one) => ({ ...one, passes: false }));
+  if (found.length === 0 && !unhindered.some((one) => one.isChecked)) {
+    const message =
+      logVersionOf(state) < READINESS_SINCE_VERSION
+        ? "the preflight checks count only when all witnesses run this release"
+        : "the first preflight check has not ended";
+    found.push({ code: "unchecked", message, witnesses: [], passes: true });
+  }
+  return { obstacles: found, warnings: [...warnings.values()] };
+}
