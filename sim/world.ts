@@ -551,7 +551,10 @@ export class World {
     const { group, epoch, configVersion } = effect;
     this.agenda.in(PREFLIGHT_MS, () => {
       const faults = preflightFaults(this, process.id, effect);
-      this.input(process, incarnation, { kind: "preflighted", result: { group: group.id, epoch, configVersion, faults } });
+      this.input(process, incarnation, {
+        kind: "preflighted",
+        result: { group: group.id, epoch, configVersion, faults },
+      });
     });
   }
 

@@ -28,6 +28,22 @@ groups:
           summary: No site holds the ticket of group {{ $labels.group }}
           action: pointsman status, then pointsman history {{ $labels.group }}
 
+      - alert: PointsmanNotReady
+        expr: max by (group, code) (pointsman_group_not_ready_info) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Group {{ $labels.group }} would not fail over ({{ $labels.code }})
+          action: pointsman explain {{ $labels.group }}
+
+      - alert: PointsmanPreflightWarning
+        expr: max by (group) (pointsman_group_preflight_warnings) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: A failover of group {{ $labels.group }} would have to work around a fault
+          action: pointsman explain {{ $labels.group }}
+
       - alert: PointsmanWitnessDown
         expr: up{job="pointsman"} == 0
         for: 1m

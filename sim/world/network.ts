@@ -86,7 +86,9 @@ export class Network {
 
   /** True while nothing passes on the way there or on the way back. */
   isBlocked(one: string, other: string): boolean {
-    return [this.#line(one, other), this.#line(other, one)].some(({ isCut, waiting }) => isCut || waiting !== null);
+    return [this.#line(one, other), this.#line(other, one)].some(
+      ({ isCut, waiting }) => isCut || waiting !== null,
+    );
   }
 
   /** Connections break: what is on its way from `from` to `to` never arrives. */

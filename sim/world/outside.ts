@@ -211,7 +211,8 @@ export class Outside {
   /** An update arrives that asserts that the record is still `read`. Null: it was changed meanwhile, read again. */
   update(key: StepKey, { to }: Plan, read: NameRecord | undefined): StepOutcome | null {
     if (this.refusesUpdates) return outcome("failed", "dns_refused", "the server refuses updates", true);
-    if (this.edited.has(key.group)) return outcome("failed", "foreign_change", "somebody else has changed the name", false);
+    if (this.edited.has(key.group))
+      return outcome("failed", "foreign_change", "somebody else has changed the name", false);
     if (read !== undefined && read.epoch > key.epoch)
       return outcome("failed", "stale_epoch", `the record carries epoch ${read.epoch}`, false);
     if (this.#names.get(key.group) !== read) return null;

@@ -23,11 +23,19 @@ export function preflightFaults(
     const state = outside.namesState(group.id);
     if (outside.refusesUpdates || state === "refuses")
       return fault("route", "this_witness", "dns_refused", "the name server refuses updates");
-    if (state !== null) return fault("route", "this_witness", "dns_malformed", "the name server's answers are unusable");
+    if (state !== null)
+      return fault("route", "this_witness", "dns_malformed", "the name server's answers are unusable");
     const isForeign = outside.edited.has(group.id) || (outside.name(group.id)?.epoch ?? 0) > epoch;
-    return isForeign ? fault("route", "any_witness", "foreign_change", "somebody else has changed the name") : [];
+    return isForeign
+      ? fault("route", "any_witness", "foreign_change", "somebody else has changed the name")
+      : [];
   };
   // Every hook here has a rehearsal of its own.
-  const hooks = HOOKS.filter((step) => outside.hooks.has(step) && (step !== "fence" || group.fence.kind === "exec"));
-  return [...atNames(), ...hooks.flatMap((step) => fault(step, "this_witness", "hook_failed", `the rehearsal of ${step} fails`))];
+  const hooks = HOOKS.filter(
+    (step) => outside.hooks.has(step) && (step !== "fence" || group.fence.kind === "exec"),
+  );
+  return [
+    ...atNames(),
+    ...hooks.flatMap((step) => fault(step, "this_witness", "hook_failed", `the rehearsal of ${step} fails`)),
+  ];
 }

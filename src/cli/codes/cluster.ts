@@ -3,6 +3,7 @@
  */
 import { status } from "@grpc/grpc-js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
+import { READINESS_CODES } from "../../core/model/readiness.js";
 import { POLICY_CODES } from "../../core/policy/policy.js";
 import { ADMIN_CLIENT_CODES } from "../../drivers/admin/client.js";
 import { GRPC_STATUS } from "../../drivers/admin/grpc-status.js";
@@ -123,5 +124,11 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
     text: "`pointsman status` and `pointsman explain` show these codes.",
     columns: [MEANING],
     rows: rowsOf(POLICY_CODES),
+  },
+  {
+    heading: "Why a group is not ready",
+    text: "[Readiness](readiness.md) also uses the codes above, and those of the step that would fail.",
+    columns: [MEANING],
+    rows: rowsOf(READINESS_CODES),
   },
 ];

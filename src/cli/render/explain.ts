@@ -48,7 +48,11 @@ export function renderExplanation(
   const { readiness } = report;
   if (isLed && readiness !== undefined) {
     const outage = readiness.outage === null ? [] : renderOutage(readiness.outage);
-    lines.push("", title("If the primary failed now"), ...indent([...renderReadiness(readiness, paint), ...outage], 2));
+    lines.push(
+      "",
+      title("If the primary failed now"),
+      ...indent([...renderReadiness(readiness, paint), ...outage], 2),
+    );
   }
   if (group.plan !== null && nowMs !== null) {
     lines.push("", title(group.plan.status === "running" ? "The plan under way" : "The last plan"));

@@ -29,7 +29,9 @@ export function renderPreview(preview: PlanPreview, paint: Paint): string {
     `switchover of ${group} from ${from ?? "no site"} to ${to}`,
     ...indent(columns([["step", "usually", "per attempt", "with retries", "what it does"], ...rows]), 2),
     `total: ${total.join(", ")}`,
-    ...(readiness === undefined ? [] : ["if the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),
+    ...(readiness === undefined
+      ? []
+      : ["if the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),
     ...(obstacle === undefined
       ? []
       : [

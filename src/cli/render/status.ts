@@ -112,7 +112,8 @@ function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): s
   const why = `${isWrong ? "! " : ""}${reason}`;
   const code = isLed ? standing.code : "no_leader";
   lines.push(`  why   ${isWrong ? paint.yellow(why) : why} ${paint.dim(`[${code}]`)}`);
-  if (isLed && report.readiness !== undefined) lines.push(...indent(renderReadiness(report.readiness, paint), 2));
+  if (isLed && report.readiness !== undefined)
+    lines.push(...indent(renderReadiness(report.readiness, paint), 2));
   if (group.plan !== null) {
     const [first, ...rest] = renderPlan(group.plan, nowMs, paint, [...warnings, why].join("\n"));
     lines.push(`  plan  ${first}`, ...indent(rest, 8));

@@ -184,7 +184,9 @@ export class Detector {
   faultsOfAgent(agent: string, group: string, site: SiteId): readonly HostFault[] {
     const faults = this.#agents.claimOf(agent, group)?.faults;
     if (faults === undefined) return [];
-    return this.#agents.observationOf(targetKey(group, site, agentTarget(agent)))?.opinion === "up" ? faults : [];
+    return this.#agents.observationOf(targetKey(group, site, agentTarget(agent)))?.opinion === "up"
+      ? faults
+      : [];
   }
 
   /** An agent spoke to this witness itself, and not by way of another one. */

@@ -114,7 +114,9 @@ export function judgeGroup(
   });
   return group.sites.map(({ site }) => {
     const verdict = judgeSite(config, group, site, witnesses, current);
-    const fault = faults.find((one) => one.site === site && one.stops === "any_witness" && stopsFailover(group, one));
+    const fault = faults.find(
+      (one) => one.site === site && one.stops === "any_witness" && stopsFailover(group, one),
+    );
     return fault === undefined ? verdict : { ...verdict, fault: fault.message };
   });
 }

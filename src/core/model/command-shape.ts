@@ -297,7 +297,15 @@ const preflight = shape<Preflight>({
   group: text,
   checked: flag,
   epoch: count,
-  faults: list(shape<Fault>({ step: stepName, site: orNull(text), stops: oneOf(...FAULT_SCOPES), code: text, message: text })),
+  faults: list(
+    shape<Fault>({
+      step: stepName,
+      site: orNull(text),
+      stops: oneOf(...FAULT_SCOPES),
+      code: text,
+      message: text,
+    }),
+  ),
 });
 
 export const planKind = oneOf("initial", "failover", "failback", "switchover", "rollback");

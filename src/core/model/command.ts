@@ -125,7 +125,12 @@ export type Command =
    * The group is not ready for a failover (`code` and `message` of the worst obstacle), or is again (`code` is null).
    * Its audit record is a `note`, because released clients refuse a kind that they do not know.
    */
-  | { readonly kind: "readiness"; readonly group: string; readonly code: string | null; readonly message: string }
+  | {
+      readonly kind: "readiness";
+      readonly group: string;
+      readonly code: string | null;
+      readonly message: string;
+    }
   /** Replicated like any other and without effect: exercises the log (model/admin.ts, `ExerciseRequest`). */
   | { readonly kind: "noop"; readonly data: string }
   /** All these members can read that log version: the log has it from now on (state-machine/apply-upgrade.ts). */

@@ -53,10 +53,7 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
   // 4: the history names only the first groups and new checks of a large document (state-machine/apply-config.ts).
   [],
   // 5
-  [
-    "observe.preflights",
-    "readiness",
-  ],
+  ["observe.preflights", "readiness"],
 ];
 
 /** The newest log version that this release can read and apply. */

@@ -93,13 +93,22 @@ export function isSamePreflight(one = UNCHECKED, other = UNCHECKED): boolean {
     one.faults.length === other.faults.length &&
     one.faults.every(({ step, site, stops, code, message }, at) => {
       const twin = other.faults[at];
-      return twin?.step === step && twin.site === site && twin.stops === stops && twin.code === code && twin.message === message;
+      return (
+        twin?.step === step &&
+        twin.site === site &&
+        twin.stops === stops &&
+        twin.code === code &&
+        twin.message === message
+      );
     })
   );
 }
 
 /** The witness has checked the group, and has found no fault, or has checked again since the last switch. */
-export function isChecked(report: RecordedPreflight | undefined, group: { readonly lastEpoch: Epoch }): boolean {
+export function isChecked(
+  report: RecordedPreflight | undefined,
+  group: { readonly lastEpoch: Epoch },
+): boolean {
   return report?.checked === true && (report.epoch === 0 || report.epoch === group.lastEpoch);
 }
 
@@ -107,9 +116,14 @@ export function isChecked(report: RecordedPreflight | undefined, group: { readon
  * The faults that still hold. A witness that has not heard of the last switch yet takes its records for a stranger's,
  * so what it says of the names counts only for the epoch of its check.
  */
-export function currentFaults(report: RecordedPreflight | undefined, group: { readonly lastEpoch: Epoch }): readonly Fault[] {
+export function currentFaults(
+  report: RecordedPreflight | undefined,
+  group: { readonly lastEpoch: Epoch },
+): readonly Fault[] {
   const { faults } = report ?? UNCHECKED;
-  return isChecked(report, group) ? faults : faults.filter(({ stops, site }) => stops === "this_witness" || site !== null);
+  return isChecked(report, group)
+    ? faults
+    : faults.filter(({ stops, site }) => stops === "this_witness" || site !== null);
 }
 
 /** `pending`: not now, and every obstacle passes by itself, as a hold-down does. */

@@ -109,7 +109,11 @@ function briefReport({ group, sites, fence, standing, readiness }: GroupReport):
     fence,
     standing: { ...standing, evidence: [] },
     ...(readiness && {
-      readiness: { ...readiness, obstacles: readiness.obstacles.slice(0, 1), warnings: readiness.warnings.slice(0, 1) },
+      readiness: {
+        ...readiness,
+        obstacles: readiness.obstacles.slice(0, 1),
+        warnings: readiness.warnings.slice(0, 1),
+      },
     }),
   };
 }

@@ -103,8 +103,8 @@ export function whyUnable(input: PolicyInput, site: SiteId): string | null {
 }
 
 /**
- * The first candidate of `sites`, and a line on each one that was passed over. One that fails a preflight check is taken
- * only when there is no other: the check may be wrong, and nothing is lost by trying.
+ * The first candidate of `sites`, and a line on each one that was passed over. One that fails a preflight check is
+ * taken only when there is no other: the check may be wrong, and nothing is lost by trying.
  */
 export function firstCandidate(
   input: PolicyInput,

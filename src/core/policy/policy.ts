@@ -26,7 +26,14 @@ import type { SiteId } from "../base/ids.js";
 import type { PlanRefusal, PlanRemedy, PolicyStatus } from "../model/admin.js";
 import type { RefusalCode } from "../model/code.js";
 import { majority } from "../model/config.js";
-import { currentStep, isLastPlanFailed, rollbackOwed, runningPlan, takenFrom, workingMode } from "../model/group.js";
+import {
+  currentStep,
+  isLastPlanFailed,
+  rollbackOwed,
+  runningPlan,
+  takenFrom,
+  workingMode,
+} from "../model/group.js";
 import { isUngated } from "../model/lease.js";
 import type { Plan, PlanKind, StepRecord } from "../model/state.js";
 import { type Decision, judgeAnswer, missingApproval, requireApproval, type Wanted } from "./approval.js";
@@ -139,14 +146,18 @@ export function ifPrimaryFailed(
   if (decision.kind === "switch" || decision.kind === "propose") return { to: decision.to, hindrance: null };
   const later = { ...now, nowMs: Number.POSITIVE_INFINITY };
   const { site: to, passed } = firstCandidate(later, otherSites(now, primary));
-  const hindered = (code: PolicyCode, message: string, passes: boolean) => ({ to, hindrance: { code, message, passes } });
+  const hindered = (code: PolicyCode, message: string, passes: boolean) => ({
+    to,
+    hindrance: { code, message, passes },
+  });
   if (to === null) return hindered("no_candidate", passed.join("; ") || "there is no other site", false);
   const ungated = whyUngated(now);
   if (ungated !== null) return hindered("agents_missing", ungated, false);
   // It can last for a day, which nobody should wait for unawares.
   if (budgetLeftMs(now) > 0) return hindered("budget_spent", describeBudget(now), false);
   const leftMs = holdDownLeftMs(now);
-  if (leftMs > 0) return hindered("hold_down", `the hold-down after the last switch ends in ${duration(leftMs)}`, true);
+  if (leftMs > 0)
+    return hindered("hold_down", `the hold-down after the last switch ends in ${duration(leftMs)}`, true);
   return hindered("no_candidate", `site ${to} ${whyNotUp(now, to, group.stabilityMs)}`, true);
 }
 
@@ -277,7 +288,11 @@ export function judgeSwitchover(
     );
   const unable = ticket.site === to ? null : whyUnable(input, to);
   if (unable !== null && !despiteChecks)
-    return refuse("not_eligible", "despite_checks", `site ${to} ${unable}; repair that, or add --despite-checks to try anyway`);
+    return refuse(
+      "not_eligible",
+      "despite_checks",
+      `site ${to} ${unable}; repair that, or add --despite-checks to try anyway`,
+    );
   return { kind: "ok", from: takenFrom(ticket, to), evidence: allEvidence(input), despite: unfit ?? unable };
 }
 
@@ -385,7 +400,9 @@ function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
     return stay(input, "primary_up", `site ${primary} is primary and up`);
   }
   const upForMs = Math.max(failback.afterMs, input.group.stabilityMs);
-  const ready = better.find((site) => (whyNotCandidate(input, site, upForMs) ?? whyUnable(input, site)) === null);
+  const ready = better.find(
+    (site) => (whyNotCandidate(input, site, upForMs) ?? whyUnable(input, site)) === null,
+  );
   if (ready !== undefined && holdDownLeftMs(input) === 0 && budgetLeftMs(input) === 0) {
     return switchTo(
       input,

@@ -78,7 +78,11 @@ export function configure(
     witnesses[id] =
       old === undefined
         ? { witness: id, stale: true, abstaining: false, sinceMs: stamp.nowMs, observations: {} }
-        : { ...old, observations: keep(old.observations, known), ...(old.preflights && preflightsAfter(old, config, [])) };
+        : {
+            ...old,
+            observations: keep(old.observations, known),
+            ...(old.preflights && preflightsAfter(old, config, [])),
+          };
   }
   const groups: Record<string, GroupState> = {};
   const retired = { ...state.retired };

@@ -95,7 +95,11 @@ export function readiness(state: State, { group: id, code, message }: Of<"readin
   if (notReady === code) return refused(`${code ?? "ready"} is noted already`);
   return code === null
     ? withGroup(state, rest, groupEvent(group, "note", `${id} is ready for a failover again: ${message}`))
-    : withGroup(state, { ...rest, notReady: code }, groupEvent(group, "note", `${id} is not ready for a failover: ${message} [${code}]`));
+    : withGroup(
+        state,
+        { ...rest, notReady: code },
+        groupEvent(group, "note", `${id} is not ready for a failover: ${message} [${code}]`),
+      );
 }
 
 function groupEvent(

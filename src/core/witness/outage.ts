@@ -11,7 +11,7 @@ import type { GroupState } from "../model/state.js";
 const MOVES = 3;
 const NO_MOVES: readonly string[] = [];
 
-/** The median of the last moves that ended well. A first placement has no fence, so it counts only while it is alone. */
+/** The median of the last moves that ended well. A first placement has no fence, so it counts only alone. */
 const measured = memoize((texts: readonly string[]): Pick<Outage, "switchMs" | "moves"> => {
   const times: number[] = [];
   for (let at = texts.length - 1; at >= 0 && times.length < MOVES; at--) {
@@ -29,7 +29,8 @@ export function expectedOutage(
   { moves = NO_MOVES, ticket }: GroupState,
   primary: SiteId,
 ): Outage {
-  const required = group.sites.find(({ site }) => site === primary)?.targets.filter((one) => one.required) ?? [];
+  const required =
+    group.sites.find(({ site }) => site === primary)?.targets.filter((one) => one.required) ?? [];
   // A failure falls halfway between two probes, on average. Any one service may fail; of a dead site the first counts.
   const refusedMs = Math.max(0, ...required.map(({ intervalMs, fall }) => intervalMs * (fall - 0.5)));
   const silences = required.map(({ intervalMs, timeoutMs, fall, falseAlarm }) => {

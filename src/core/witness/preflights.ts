@@ -14,14 +14,18 @@ import type { GroupState } from "../model/state.js";
 import { lacksMeans, mayPass } from "../model/step.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** Time between two checks of a group: without a fault, with one, and to confirm one. Unit: ms. */
-const AGAIN_MS = { sound: 30_000, faulty: 10_000, unconfirmed: 2000 };
-/** The checks of all groups are spread over at least this time. Unit: ms. */
-const SPREAD_MS = 20_000;
-/** Within this time every group is asked whether it is due. Unit: ms. */
-const SCAN_MS = 1000;
-/** A new text for the same faults is reported at most this often, since each one is a write to the log. Unit: ms. */
-const REWORD_MS = 60_000;
+/** Times as shares of `preflightMs`, which is 30 s. */
+const SHARES = {
+  /** Until the next check of a group with a fault, and until one that confirms a fault. */
+  faulty: 1 / 3,
+  unconfirmed: 1 / 15,
+  /** The checks of all groups are spread over at least this time. */
+  spread: 2 / 3,
+  /** Within this time every group is asked whether it is due. */
+  scan: 1 / 30,
+  /** A new text for the same faults is reported at most this often, since each one is a write to the log. */
+  reword: 2,
+};
 
 interface Schedule {
   readonly group: GroupConfig;
@@ -33,7 +37,7 @@ interface Schedule {
 }
 
 export class Preflights {
-  private readonly context: Pick<WitnessContext, "state" | "monoMs" | "timings" | "emit">;
+  private readonly context: Pick<WitnessContext, "state" | "monoMs" | "timings" | "preflightMs" | "emit">;
   private readonly detector: Pick<Detector, "faultsOfAgent" | "touch">;
   private config: ClusterConfig | null = null;
   private schedules = new Map<string, Schedule>();
@@ -47,28 +51,43 @@ export class Preflights {
   onTick(): void {
     const config = this.follow();
     if (config === null) return;
-    const { state, monoMs, timings } = this.context;
+    const { state, monoMs, timings, preflightMs } = this.context;
     const { groups } = config;
-    const share = (withinMs: number): number => Math.ceil((groups.length * timings.tickMs) / withinMs);
-    for (let scans = share(SCAN_MS), starts = share(SPREAD_MS); scans > 0 && starts > 0; scans--) {
+    const perTick = (within: number): number =>
+      Math.ceil((groups.length * timings.tickMs) / (within * preflightMs));
+    for (
+      let scans = perTick(SHARES.scan), starts = perTick(SHARES.spread);
+      scans > 0 && starts > 0;
+      scans--
+    ) {
       this.turn = (this.turn + 1) % groups.length;
       const id = groups[this.turn]?.id ?? "";
       const [schedule, current] = [this.schedules.get(id), lookup(state.groups, id)];
       if (schedule === undefined || !isSettled(current) || monoMs < schedule.dueMs) continue;
-      schedule.dueMs = monoMs + AGAIN_MS.sound;
+      schedule.dueMs = monoMs + preflightMs;
       starts--;
       const { routed, lastEpoch } = current;
       const { group } = schedule;
-      this.context.emit({ kind: "preflight", group, routed, epoch: lastEpoch, configVersion: config.version });
+      this.context.emit({
+        kind: "preflight",
+        group,
+        routed,
+        epoch: lastEpoch,
+        configVersion: config.version,
+      });
     }
   }
 
   onResult(result: PreflightResult): void {
     const config = this.follow();
-    const { state, monoMs } = this.context;
+    const { state, monoMs, preflightMs } = this.context;
     const [schedule, current] = [this.schedules.get(result.group), lookup(state.groups, result.group)];
     if (schedule === undefined) return;
-    if (!isSettled(current) || current.lastEpoch !== result.epoch || config?.version !== result.configVersion) {
+    if (
+      !isSettled(current) ||
+      current.lastEpoch !== result.epoch ||
+      config?.version !== result.configVersion
+    ) {
       schedule.dueMs = monoMs;
       return;
     }
@@ -77,12 +96,13 @@ export class Preflights {
     const isNew = (fault: Fault): boolean => !found?.faults.some((known) => isSameKind(known, fault));
     schedule.isUnconfirmed = !schedule.isUnconfirmed && faults.some((one) => isNew(one) && mayBeChance(one));
     if (schedule.isUnconfirmed) {
-      schedule.dueMs = monoMs + AGAIN_MS.unconfirmed;
+      schedule.dueMs = monoMs + SHARES.unconfirmed * preflightMs;
       return;
     }
-    if (faults.length > 0) schedule.dueMs = monoMs + AGAIN_MS.faulty;
-    const isSame = found?.epoch === result.epoch && found.faults.length === faults.length && !faults.some(isNew);
-    if (isSame && monoMs - found.atMonoMs < REWORD_MS) return;
+    if (faults.length > 0) schedule.dueMs = monoMs + SHARES.faulty * preflightMs;
+    const isSame =
+      found?.epoch === result.epoch && found.faults.length === faults.length && !faults.some(isNew);
+    if (isSame && monoMs - found.atMonoMs < SHARES.reword * preflightMs) return;
     schedule.found = { faults, epoch: result.epoch, atMonoMs: monoMs };
     this.detector.touch(result.group);
   }
@@ -144,7 +164,9 @@ function isSettled(group: GroupState | undefined): group is GroupState {
 }
 
 function isSameKind(one: Fault, other: Fault): boolean {
-  return one.step === other.step && one.site === other.site && one.stops === other.stops && one.code === other.code;
+  return (
+    one.step === other.step && one.site === other.site && one.stops === other.stops && one.code === other.code
+  );
 }
 
 /** A lost packet, or a server that is late for a moment, gives this fault too. */

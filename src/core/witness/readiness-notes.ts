@@ -12,8 +12,8 @@ import { READINESS_SINCE_VERSION } from "../model/readiness.js";
 import { readinessOf } from "./readiness.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** Time between two looks at a group. Unit: ms. */
-const LOOK_MS = 5000;
+/** Time between two looks at a group, as a share of `preflightMs`: 5 s. */
+const LOOK_SHARE = 1 / 6;
 const LOOKS_A_TICK = 25;
 
 interface Watch {
@@ -23,7 +23,10 @@ interface Watch {
 }
 
 export class ReadinessNotes {
-  private readonly context: Pick<WitnessContext, "state" | "moment" | "propose" | "isProposed">;
+  private readonly context: Pick<
+    WitnessContext,
+    "state" | "moment" | "preflightMs" | "propose" | "isProposed"
+  >;
   /** In the order of their times. */
   private readonly watched = new Map<string, Watch>();
   private lookedAtMonoMs: number | null = null;
@@ -41,7 +44,7 @@ export class ReadinessNotes {
   update(judged: readonly Pick<GroupConfig, "id">[]): void {
     const { state, moment } = this.context;
     if (logVersionOf(state) < READINESS_SINCE_VERSION) return;
-    const dueMs = moment.monoMs + LOOK_MS;
+    const dueMs = moment.monoMs + LOOK_SHARE * this.context.preflightMs;
     for (const { id } of judged) if (!this.watched.has(id)) this.watched.set(id, { dueMs });
     if (moment.monoMs === this.lookedAtMonoMs) return;
     this.lookedAtMonoMs = moment.monoMs;
@@ -71,7 +74,8 @@ export class ReadinessNotes {
     const key = `readiness ${id}`;
     if (code === seen && !this.context.isProposed(key)) {
       const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";
-      const message = worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
+      const message =
+        worst === undefined ? `site ${readiness.to} would take over` : `${worst.message}${where}`;
       this.context.propose(key, { kind: "readiness", group: id, code, message });
     }
     return { seen: code };

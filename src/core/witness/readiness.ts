@@ -41,7 +41,9 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
   const left = heard.filter(({ site }) => site !== primary).map(({ id }) => id);
   const preflight = judgePreflights(state, input, to, left.length > 0 ? left : heard.map(({ id }) => id));
   const found: Found[] = [
-    ...(current.mode === "hold" ? [lasting("hold", `the group is on hold: \`pointsman resume ${group.id}\``)] : []),
+    ...(current.mode === "hold"
+      ? [lasting("hold", `the group is on hold: \`pointsman resume ${group.id}\``)]
+      : []),
     ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [] }]),
     ...preflight.obstacles,
     ...withoutSite(input, primary, to, left),
@@ -64,7 +66,10 @@ function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Rea
   const obstacle =
     action === "stay"
       ? { code, message }
-      : { code: "plan_running", message: plan === null ? "a switch is about to begin" : `a switch to ${plan.to} is under way` };
+      : {
+          code: "plan_running",
+          message: plan === null ? "a switch is about to begin" : `a switch to ${plan.to} is under way`,
+        };
   return {
     state: action === "stay" && (noteworthy || why === "hold") ? "not_ready" : "pending",
     to: null,
@@ -80,7 +85,12 @@ function lasting(code: string, message: string): Found {
 }
 
 /** What would stop the failover if the witnesses at the primary's site went with it. `left`: those that would not. */
-function withoutSite(input: PolicyInput, primary: SiteId, to: SiteId | null, left: readonly WitnessId[]): Found[] {
+function withoutSite(
+  input: PolicyInput,
+  primary: SiteId,
+  to: SiteId | null,
+  left: readonly WitnessId[],
+): Found[] {
   const { config, verdicts } = input;
   const needed = majority(config);
   const ifDark = `if all of site ${primary} failed`;
@@ -101,10 +111,17 @@ function withoutSite(input: PolicyInput, primary: SiteId, to: SiteId | null, lef
   const standby = verdicts.find(({ site }) => site === to);
   const unseen = standby === undefined ? undefined : unseenAt(standby);
   if (unseen === undefined) return [];
-  const seen = verdicts.map((one) => (unseenAt(one) === undefined ? one : { ...one, verdict: "unknown" as const }));
+  const seen = verdicts.map((one) =>
+    unseenAt(one) === undefined ? one : { ...one, verdict: "unknown" as const },
+  );
   if (ifPrimaryFailed({ ...input, verdicts: seen }, primary).to !== null) return [];
   const blind = left.filter((id) => !unseen.up.includes(id)).join(", ");
-  return [lasting("standby_unseen", `${ifDark}, no majority would see ${unseen.target} up: it is not up for ${blind}`)];
+  return [
+    lasting(
+      "standby_unseen",
+      `${ifDark}, no majority would see ${unseen.target} up: it is not up for ${blind}`,
+    ),
+  ];
 }
 
 /** `able`: the witnesses that might lead the switch. One of them is enough, because a leader that fails hands over. */
@@ -122,13 +139,16 @@ function judgePreflights(
   });
   const stops = (fault: Fault): boolean => stopsFailover(group, fault) && (fault.site ?? to) === to;
   const mayLead = reports.filter(({ id }) => able.includes(id));
-  const unhindered = mayLead.filter(({ faults }) => !faults.some((one) => one.stops === "this_witness" && stops(one)));
+  const unhindered = mayLead.filter(
+    ({ faults }) => !faults.some((one) => one.stops === "this_witness" && stops(one)),
+  );
   const obstacles = new Map<string, Obstacle>();
   const warnings = new Map<string, Obstacle>();
   for (const { id, faults } of reports)
     for (const fault of faults) {
       const { code, message } = fault;
-      const into = stops(fault) && (fault.stops === "any_witness" || unhindered.length === 0) ? obstacles : warnings;
+      const into =
+        stops(fault) && (fault.stops === "any_witness" || unhindered.length === 0) ? obstacles : warnings;
       into.set(message, { code, message, witnesses: [...(into.get(message)?.witnesses ?? []), id] });
     }
   const found = [...obstacles.values()].map((one) => ({ ...one, passes: false }));

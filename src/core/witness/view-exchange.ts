@@ -132,7 +132,9 @@ export class ViewExchange {
     const { config } = detector;
     if (this.splitting?.config !== config) {
       const groups = config.groups.map(({ id }) => id);
-      const splitter = new ViewSplitter(groups, (group) => withPreflights(detector.viewOf(group, firstLook.looksAt(group)), this.preflights.reportsOf(group)));
+      const splitter = new ViewSplitter(groups, (group) =>
+        withPreflights(detector.viewOf(group, firstLook.looksAt(group)), this.preflights.reportsOf(group)),
+      );
       this.splitting = { config, splitter };
     }
     const sizes = { repeat: isDue ? smallView : 0, size: PART_FACTOR * smallView };

@@ -20,7 +20,7 @@ import { isSamePreflight } from "../model/readiness.js";
 /** No document names so many groups: whoever sends more does not get them kept. */
 const GROUPS_MAX = 65_536;
 
-/** Whether a leader would conclude the same of one group from both. Evidence changes with every probe, and does not count. */
+/** Whether both views of one group lead to the same conclusions. Evidence changes with every probe, and is ignored. */
 export function isSameContent(a: ViewContent, b: ViewContent): boolean {
   const isSameText = (one: readonly object[], other: readonly object[]): boolean =>
     one.length === other.length && (one.length === 0 || JSON.stringify(one) === JSON.stringify(other));

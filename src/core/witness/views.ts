@@ -236,7 +236,13 @@ function ofAll(groups: Heard["groups"]): Pick<GroupView, "unheard" | "looks"> {
 }
 
 function byGroup(view: View): readonly GroupView[] {
-  type Gathered = { group: string; observations: Observation[]; unheard: UnheardSite[]; looks: Look[]; preflights?: Preflight[] };
+  type Gathered = {
+    group: string;
+    observations: Observation[];
+    unheard: UnheardSite[];
+    looks: Look[];
+    preflights?: Preflight[];
+  };
   const groups = new Map<string, Gathered>();
   const of = (group: string): Gathered => {
     const known = groups.get(group) ?? { group, observations: [], unheard: [], looks: [] };
@@ -251,7 +257,12 @@ function byGroup(view: View): readonly GroupView[] {
 }
 
 /** An observe command with what differs between the record and the view, or null. */
-function changes(record: WitnessRecord, heard: Heard, targets: ReadonlySet<TargetKey>, state: State): Command | null {
+function changes(
+  record: WitnessRecord,
+  heard: Heard,
+  targets: ReadonlySet<TargetKey>,
+  state: State,
+): Command | null {
   const { header, groups, unwritten } = heard;
   // A witness that is heard again brings fresh evidence of everything, if one command can hold that.
   const whole = record.stale && targets.size <= OBSERVE_MAX;

@@ -30,6 +30,8 @@ export interface WitnessOptions {
   readonly limits?: { readonly snapshotBytes: number; readonly keepEntries: number };
   /** Up to how many observations a view is sent whole; absent: as the program does it. */
   readonly smallView?: number;
+  /** Time between two preflight checks of a sound group; absent: as the program does it. Unit: ms. */
+  readonly preflightMs?: number;
   /** The release that this witness plays, for tests and the simulator; absent: this one. */
   readonly release?: Release;
   /** Random number of this process: another one after each start. */
@@ -75,6 +77,11 @@ export class WitnessContext {
 
   get timings(): ClusterConfig["timings"] {
     return this.options.config.timings;
+  }
+
+  /** The other times of readiness are shares of this one. Unit: ms. */
+  get preflightMs(): number {
+    return this.options.preflightMs ?? 30_000;
   }
 
   get release(): Release {

@@ -437,12 +437,12 @@ export class Witness {
     if (led) {
       context.clock.onLeadLost();
       this.conductor.end();
-      this.readinessNotes.end();
       this.tickets.end();
       context.proposals.clear();
       this.confirming = null;
       this.leadershipTransfer.end();
       this.requests.onLeadershipLost();
+      this.readinessNotes.end();
     }
     if (state === "StateLeader" && (led || was.state !== "StateLeader")) {
       this.requestHandler.begin();

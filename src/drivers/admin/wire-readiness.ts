@@ -1,16 +1,31 @@
 /** A group's readiness, as messages in proto/pointsman/v1/admin.proto. */
 import { siteId, witnessId } from "../../core/base/ids.js";
 import { type Obstacle, type Outage, READINESS_STATES, type Readiness } from "../../core/model/readiness.js";
-import { branded, count, flag, list, type MessageCodec, message, millis, nullable, oneOf, string } from "../protobuf/codec.js";
+import {
+  branded,
+  count,
+  flag,
+  list,
+  type MessageCodec,
+  message,
+  millis,
+  nullable,
+  oneOf,
+  string,
+} from "../protobuf/codec.js";
 
-const obstacles = list(message<Obstacle>({ code: string, message: string, witnesses: list(branded(witnessId, string)) }));
+const obstacles = list(
+  message<Obstacle>({ code: string, message: string, witnesses: list(branded(witnessId, string)) }),
+);
 
 /** Readiness. */
 export const readiness: MessageCodec<Readiness> = message<Readiness>({
   state: oneOf(READINESS_STATES, "READINESS_STATE"),
   to: nullable(branded(siteId, string)),
   needsApproval: flag,
-  outage: nullable(message<Outage>({ serviceMs: millis, siteMs: millis, switchMs: millis, moves: count, cacheMs: millis })),
+  outage: nullable(
+    message<Outage>({ serviceMs: millis, siteMs: millis, switchMs: millis, moves: count, cacheMs: millis }),
+  ),
   obstacles,
   warnings: obstacles,
 });

@@ -11,7 +11,8 @@
  */
 import { memoize } from "../../core/base/memoize.js";
 import { silencesNeeded } from "../../core/health/health.js";
-import { type ClusterConfig, cacheSeconds, type ExecHook, type GroupConfig, type TargetConfig } from "../../core/model/config.js";
+import type { ClusterConfig, ExecHook, GroupConfig, TargetConfig } from "../../core/model/config.js";
+import * as model from "../../core/model/config.js";
 import { grantorWaitMs, leaseTerms } from "../../core/model/lease.js";
 import { routeMs as routeTimeMs } from "../../core/model/route.js";
 import { COSTS } from "./cost.js";
@@ -139,4 +140,5 @@ function hookMs(hook: ExecHook | null): number {
   return hook === null ? 0 : hook.timeoutMs;
 }
 
-export { cacheSeconds, routeTtlSeconds } from "../../core/model/config.js";
+/** Programs import these from here. */
+export const { cacheSeconds, routeTtlSeconds } = model;

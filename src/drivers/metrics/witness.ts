@@ -8,6 +8,7 @@
 
 import type { Histogram } from "../../core/base/histogram.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
+import { READINESS_STATES } from "../../core/model/readiness.js";
 import { refusedConnections } from "../front/refusals.js";
 import type { DnsServerStats } from "../name-server/server.js";
 import { type Family, oneOf, type Sample, type Tally } from "./text.js";
@@ -219,6 +220,17 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
       ? []
       : [{ labels: { group: id, plan: plan.kind, step: step.step }, value: 1 }];
   });
+  const states = groups.flatMap(({ group: { id }, readiness }) =>
+    oneOf(READINESS_STATES, readiness?.state ?? "pending", "state", { group: id }),
+  );
+  const obstacles = groups.flatMap(({ group: { id }, readiness }) =>
+    readiness?.state === "not_ready"
+      ? [{ labels: { group: id, code: readiness.obstacles[0]?.code ?? "" }, value: 1 }]
+      : [],
+  );
+  const outages = groups.flatMap(({ group: { id }, readiness }) =>
+    readiness?.outage == null ? [] : [{ labels: { group: id }, value: readiness.outage.serviceMs / 1000 }],
+  );
   const heard = agents.map(({ agent, ageMs }) => ({ labels: { agent }, value: ageMs / 1000 }));
   return [
     gauge(
@@ -245,6 +257,26 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
       "group_needs_attention",
       "1 when something is wrong and nothing is done about it; `pointsman explain` says why.",
       each(({ standing }) => standing.noteworthy),
+    ),
+    gauge(
+      "group_readiness",
+      "Whether the group would fail over now; pending: not before a short wait is over.",
+      states,
+    ),
+    gauge(
+      "group_not_ready_info",
+      "The code of the worst obstacle to a failover; absent: there is none that lasts.",
+      obstacles,
+    ),
+    gauge(
+      "group_preflight_warnings",
+      "Faults that would not stop a failover, such as a wrong key at one witness.",
+      each(({ readiness }) => readiness?.warnings.length ?? 0),
+    ),
+    gauge(
+      "group_expected_outage_seconds",
+      "From the failure of a service until traffic is moved, without DNS caches.",
+      outages,
     ),
     gauge("group_plan_step", "The step at which a running plan is; absent: none runs.", steps),
     gauge("agent_report_age_seconds", "Since an agent's newest report came.", heard),

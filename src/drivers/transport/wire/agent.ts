@@ -80,7 +80,9 @@ const claim = message<AgentGroupReport>({
   trouble: nullable(text),
   outcomes: list(outcome, GROUP_ORDERS_MAX),
   found: optional(text),
-  faults: missingIfEmpty(list(message<HostFault>({ code: faultCode, message: text, blocks: flag }), FAULTS_MAX)),
+  faults: missingIfEmpty(
+    list(message<HostFault>({ code: faultCode, message: text, blocks: flag }), FAULTS_MAX),
+  ),
 });
 
 /** AgentReport. */

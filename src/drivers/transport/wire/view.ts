@@ -62,7 +62,13 @@ const preflight = message<Preflight>({
   checked: flag,
   epoch: epochCount,
   faults: list(
-    message<Fault>({ step: oneOf(STEP_ORDER), site: nullable(site), stops: oneOf(FAULT_SCOPES), code: text, message: text }),
+    message<Fault>({
+      step: oneOf(STEP_ORDER),
+      site: nullable(site),
+      stops: oneOf(FAULT_SCOPES),
+      code: text,
+      message: text,
+    }),
     GROUP_FAULTS_MAX,
   ),
 });
