@@ -31,8 +31,8 @@ export const EXIT_MEANING: Readonly<Record<ExitName, string>> = {
   unreachable: "no witness answered, or none is ready; nothing was done, try again",
   unknown: "it may have been done, or is still running: look at `pointsman status` before you try again",
   unfinished:
-    "the switch or change did not succeed: it failed, was rolled back or was cancelled; or a rehearsal had another result than expected",
-  unavailable: "run, agent: a port is in use, or something else that is needed is missing",
+    "the switch or change did not succeed: it failed, was rolled back or was cancelled; or a simulation did not meet its expectations",
+  unavailable: "run, agent: a port is in use, or another requirement is missing",
   internal: "a bug: please report what was printed",
   storage: "the data directory cannot be used",
   config: "the configuration has errors",

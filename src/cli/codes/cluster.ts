@@ -12,33 +12,33 @@ import { RECOVERY_CODES, type RecoveryCode } from "../recovery/recovery-codes.js
 import { type CodeTable, MEANING, REMEDY, rowsOf } from "./table.js";
 
 const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
-  no_leader: "wait for an election; if it lasts, see which witnesses run and reach each other",
-  not_leader: "ask again; any witness passes it on",
+  no_leader: "wait for an election; if it persists, check which witnesses are running and connected",
+  not_leader: "retry; any witness forwards requests to the leader",
   unknown_outcome:
-    "the command repeats the question by itself for `--patience`; if that was not enough: `pointsman status`, then decide",
+    "the command retries for `--patience`; after that, check `pointsman status` before retrying",
   not_ready: "try again in a moment",
   unknown_group: "the message lists the names",
   unknown_site: "the message lists the names",
   unknown_witness: "the message lists the names",
   already_primary: "nothing",
   plan_running: "`pointsman watch GROUP`",
-  not_eligible: "the message says what is missing; `pointsman explain GROUP` says more of the site",
+  not_eligible: "the message says what is missing; `pointsman explain GROUP` has details",
   not_held: "nothing",
-  not_proposed: "`pointsman explain GROUP`; a switchover by hand needs no proposal",
+  not_proposed: "`pointsman explain GROUP`; a manual switchover needs no proposal",
   outdated: "read `pointsman status` again, and answer what it proposes now",
   no_plan: "nothing",
-  too_late: "wait for its end, then `pointsman switchover GROUP --to SITE`",
+  too_late: "wait until it ends, then `pointsman switchover GROUP --to SITE`",
   invalid: "the message names field, value and remedy",
   busy: "try again; a watch that was ended resumes at `pointsman-resume-index`",
-  member_exists: "`pointsman members` lists them; a lost one is replaced, not added",
+  member_exists: "`pointsman members` lists them; use `members replace` for a lost one",
   not_learner: "nothing",
-  not_caught_up: "`pointsman members` shows how far it is; is it running, with an empty directory?",
+  not_caught_up: "`pointsman members` shows its progress; was it started with an empty directory?",
   member_active: "stop it first; `--force` if it only seems alive",
   change_running: "the message says which; wait, or cancel it",
   last_voter: "add another witness first",
-  would_lose_quorum: "bring another one back first, or remove the dead one instead",
+  would_lose_quorum: "bring another witness back first, or remove the dead one instead",
   older_release:
-    "the message names the members: upgrade them, or remove one that is gone for good (`pointsman members remove`)",
+    "the message names the members: upgrade them, or remove one that is permanently lost (`pointsman members remove`)",
   recovering: "ask another witness; check this one's disk",
   stopping: "ask another witness",
   session_expired: "`pointsman status` and `history`, then ask with a new session",
@@ -52,7 +52,7 @@ const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
 
 const RECOVERY_REMEDIES: Readonly<Record<RecoveryCode, string>> = {
   backup_exists: "another `--out`, or `--force`",
-  backup_unwritable: "the message has the system's words",
+  backup_unwritable: "the message includes the system error",
   backup_broken: "try again",
   backup_unreadable: "correct `--from`",
   backup_damaged: "take another backup",
@@ -60,8 +60,8 @@ const RECOVERY_REMEDIES: Readonly<Record<RecoveryCode, string>> = {
   restore_cluster:
     "give `cluster` a new name, so that witnesses of the old one are refused if they come back",
   restore_version: "raise `version`",
-  restore_directory: "the message has the system's words",
-  restore_not_empty: "move it aside; name a new one",
+  restore_directory: "the message includes the system error",
+  restore_not_empty: "move it aside, or choose another directory",
   recover_not_accepted: "read what was printed, then [recovery.md](recovery.md#from-one-surviving-witness)",
   recover_cluster: "is it the right configuration, and the right machine?",
   recover_witnesses: "remove the others; they are added again later",
@@ -70,13 +70,13 @@ const RECOVERY_REMEDIES: Readonly<Record<RecoveryCode, string>> = {
   recover_empty: "[start the cluster over](recovery.md#start-the-cluster-over)",
   recover_unreadable: "use the release that wrote it",
   recover_kept: "move it elsewhere",
-  recover_directory: "the message has the system's words; nothing was changed",
+  recover_directory: "the message includes the system error; nothing was changed",
 };
 
 export const CLUSTER: readonly CodeTable[] = [
   {
     heading: "Refusals of the cluster",
-    text: `In the gRPC API the code is in the trailing metadata as \`pointsman-code\`, and the name of the leading witness, if one is known, as \`pointsman-leader\`.
+    text: `In the gRPC API the code is in the trailing metadata as \`pointsman-code\`, and the leader's name, if known, as \`pointsman-leader\`.
 \`UNAVAILABLE\` and \`RESOURCE_EXHAUSTED\` promise that nothing was done, so generic retry policies are safe.
 Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has the error), \`UNIMPLEMENTED\` (another release), \`RESOURCE_EXHAUSTED\` (a message over 64 KiB), \`DEADLINE_EXCEEDED\` (the client's own deadline: a write may have been decided).`,
     columns: ["gRPC status", "exit", MEANING, REMEDY],
@@ -105,10 +105,10 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       ["usage", String(EXIT.usage), "with `--json`: the command line is wrong; the message says how"],
       ["unknown_code", String(EXIT.refused), "`codes`: this release has no such code"],
       ["unwritable", String(EXIT.usage), "`init`, `tls`, `sim --html`: a file cannot be written"],
-      ["still_running", String(EXIT.unknown), "`--wait` ended first; what it waited for is still running"],
+      ["still_running", String(EXIT.unknown), "`--wait` timed out; the operation is still running"],
       ["plan_failed", String(EXIT.unfinished), "the switch failed or was rolled back"],
       ["called_off", String(EXIT.unfinished), "the change was cancelled"],
-      ["internal", String(EXIT.internal), "a bug of the command; please report what was printed"],
+      ["internal", String(EXIT.internal), "a bug in the command; please report what was printed"],
     ],
   },
   {

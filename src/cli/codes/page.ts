@@ -13,20 +13,20 @@ export const CODE_TABLES: readonly CodeTable[] = [...CLUSTER, ...STEPS, ...WITNE
 
 const OPENING = `# Errors, refusals and exit codes
 
-Every refusal and failure has a stable code: programs can rely on it, people look it up here or with \`pointsman codes CODE\`.
-Messages may change between releases, codes do not.
+Every refusal and failure has a stable code: programs can rely on it, and you can look it up here or with \`pointsman codes CODE\`.
+Messages may change between releases; codes do not.
 This page is generated from the source by \`npm run docs:errors\`.
 
-**Some orders may have been carried out although they ended with an error.**
-They are requests that end as \`unknown_outcome\`, and steps whose outcome is \`unknown\`: check before you repeat them.
-The \`pointsman\` command repeats an order by itself (\`--patience\`, 15 s), and the cluster carries it out only once.
+**Some requests may take effect even though they return an error.**
+These are requests that end as \`unknown_outcome\`, and steps whose outcome is \`unknown\`: check before you repeat them.
+The \`pointsman\` command retries automatically (\`--patience\`, 15 s), and the cluster executes the request only once.
 Programs can do the same with \`session\` in the request ([admin.proto](../proto/pointsman/v1/admin.proto)).
 
 ## Exit codes of \`pointsman\``;
 
-const AFTER_EXITS = `141 means that the program that read the output ended first (\`| head\`), as with any program.
+const AFTER_EXITS = `As with any program, 141 means that the reader of the output exited first (\`| head\`).
 
-With \`--json\` a failure prints one document \`{"error":{"code","message","exit",…}}\` on standard output; the message for people goes to standard error.`;
+With \`--json\` a failure prints one document \`{"error":{"code","message","exit",…}}\` on standard output; the readable message goes to standard error.`;
 
 /** The page docs/errors.md. */
 export function codesPage(): string {

@@ -11,7 +11,7 @@ const DNS: Readonly<Record<DnsErrorCode, readonly [maybe: string, meaning: strin
   dns_closed: ["if it was sent", "the connection was closed too early"],
   dns_aborted: [
     "if it was sent (the message says so)",
-    "the step was interrupted: its deadline passed or the witness lost the leadership",
+    "the step was interrupted: its deadline passed or the witness lost leadership",
   ],
   dns_malformed: ["yes", "the answer is not valid DNS"],
   dns_unsigned_answer: ["yes", "the answer to a signed request is not signed"],
@@ -25,10 +25,10 @@ const DNS: Readonly<Record<DnsErrorCode, readonly [maybe: string, meaning: strin
     "yes: forwarders give this answer when the primary is silent",
     "the server had an internal error: its own log says why",
   ],
-  dns_nxdomain: ["no", "the records are not what was read a moment before; they are read again"],
-  dns_nxrrset: ["no", "the records are not what was read a moment before; they are read again"],
-  dns_yxdomain: ["no", "the records are not what was read a moment before; they are read again"],
-  dns_yxrrset: ["no", "the records are not what was read a moment before; they are read again"],
+  dns_nxdomain: ["no", "the records changed just after they were read; they are read again"],
+  dns_nxrrset: ["no", "the records changed just after they were read; they are read again"],
+  dns_yxdomain: ["no", "the records changed just after they were read; they are read again"],
+  dns_yxrrset: ["no", "the records changed just after they were read; they are read again"],
   dns_notimp: ["no", "the server does not support dynamic updates: name the primary, or enable them"],
   dns_refused: [
     "no",
@@ -36,7 +36,7 @@ const DNS: Readonly<Record<DnsErrorCode, readonly [maybe: string, meaning: strin
   ],
   dns_notauth: ["no", "it is not primary for the zone, or does not let this key change it"],
   dns_notzone: ["no", "a record lies outside the zone"],
-  dns_badsig: ["no", "the key has another secret or algorithm there: compare both sides"],
+  dns_badsig: ["no", "the server has a different secret or algorithm for this key: compare both sides"],
   dns_badkey: ["no", "the server knows no key of that name and algorithm for the zone"],
   dns_badtime: [
     "only if this witness's own clock refused the answer",
@@ -45,25 +45,25 @@ const DNS: Readonly<Record<DnsErrorCode, readonly [maybe: string, meaning: strin
   dns_badmode: ["no", "the key's definition at the server forbids this use"],
   dns_badtrunc: ["no", "the key's definition at the server forbids this use"],
   dns_badvers: ["no", "the server does not speak this version of EDNS"],
-  dns_rcode: ["no", "an answer code that this release does not know: look it up at IANA"],
+  dns_rcode: ["no", "a response code that this release does not know: look it up at IANA"],
 };
 
 export const STEPS: readonly CodeTable[] = [
   {
     heading: "Steps of a plan",
     text: `The outcome of a step is \`done\`, \`failed\` or \`unknown\`; its code is \`ok\` or one of these.
-\`pointsman explain GROUP\` shows the sentence and the output.`,
+\`pointsman explain GROUP\` shows the message and the output.`,
     columns: [MEANING, REMEDY],
     rows: [
       [
         "deadline",
         "no outcome in time; it may have happened",
-        "nothing at first: it is tried again; if that does not help, check what the step waits for",
+        "the step is retried; if that does not help, check what it is waiting for",
       ],
       [
         "leader_lost",
         "the leader was lost in each attempt; it may have happened",
-        "check the new site, then switch over by hand",
+        "check the new site, then switch over manually",
       ],
       [
         ["target_down", "target_unknown"],
@@ -72,8 +72,8 @@ export const STEPS: readonly CodeTable[] = [
       ],
       [
         "target_unfit",
-        "precheck: by now the new site fails a check for promotion",
-        "`pointsman explain GROUP`; `switchover --despite-checks` does it anyway",
+        "precheck: the new site now fails a promotion check",
+        "`pointsman explain GROUP`; `switchover --despite-checks` overrides this",
       ],
       [
         "stale_epoch",
@@ -82,12 +82,12 @@ export const STEPS: readonly CodeTable[] = [
       ],
       [
         "foreign_change",
-        "the records are not what any epoch of this group wrote: somebody else changed them",
+        "the records match none that this group wrote: somebody else changed them",
         "see [When a switch fails](operations.md#when-a-switch-fails)",
       ],
       [
         "cancelled",
-        "the leader that ran it lost the leadership; it may have happened",
+        "the witness running the step lost leadership; it may have happened",
         "nothing: the next leader runs it again",
       ],
     ],
@@ -103,7 +103,7 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
         "hook_missing",
         "failed",
         "a command of this step or a later one cannot be started on the leader; nothing was changed",
-        "the message says what is wrong with it: correct that at every witness",
+        "fix the problem in the message on every witness",
       ],
       [
         "hook_not_started",
@@ -114,20 +114,20 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
       [
         "hook_failed",
         "failed",
-        "it ended with another exit code",
+        "it exited with a code other than 0 or 75",
         "`pointsman history GROUP --details` shows its output",
       ],
       [
         "hook_tempfail",
         "unknown",
         "it asked to be run again",
-        "nothing at first; if it goes on, check what it waits for",
+        "if this persists, check what the hook is waiting for",
       ],
       [
         "hook_timeout",
         "unknown",
         "it did not end in time and was stopped with all its children",
-        "raise its `timeout`, or fix what it hangs on",
+        "raise its `timeout`, or find out why it hangs",
       ],
       ["hook_killed", "unknown", "a signal ended it", "check the kernel log (out of memory?)"],
       [
@@ -161,7 +161,7 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
       [
         "dns_not_applied",
         "in part",
-        "the server accepted the update and applied it in part; a CNAME is ignored if the name has other records",
+        "the server accepted the update but applied only part of it; a CNAME is ignored if the name has other records",
       ],
       [
         "dns_not_visible",
@@ -171,22 +171,22 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
       [
         "dns_contended",
         "see outcome",
-        "the records changed again and again between reading and writing: another program writes to them",
+        "the records kept changing between reading and writing: another program writes to them",
       ],
       [
         "dns_not_converged",
         "(verify)",
-        "some servers do not give the new records yet: zone transfer, or a dead server in the NS records",
+        "some servers do not return the new records yet: a zone transfer is pending, or the NS records list a dead server",
       ],
       [
         "dns_resolver_cached",
         "(verify)",
-        "all authoritative servers agree; a listed resolver still gives the old answer although its time to live is over: which server does it ask?",
+        "all authoritative servers agree; a listed resolver still returns the old records after their TTL: which server does it query?",
       ],
       [
         "address_not_serving",
         "(verify)",
-        "the new site does not answer `verify.probe` through its new address: firewall, certificate, virtual host",
+        "the new site does not answer `verify.probe` through its new address: check firewall, certificate and virtual host",
       ],
     ],
   },
@@ -204,7 +204,7 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
       [
         "haproxy_no_answer",
         "if it was sent",
-        "the connection was lost before the answer, or it is not HAProxy that answers",
+        "the connection was lost before the answer, or the server is not HAProxy",
       ],
       [
         "haproxy_refused",
@@ -249,7 +249,7 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
         "if it was a change and the status is 5xx",
         "too many requests, or an error of the provider",
       ],
-      ["api_changed", "no", "the records are not what was read a moment before; they are read again"],
+      ["api_changed", "no", "the records changed just after they were read; they are read again"],
       ["api_contended", "see outcome", "the records kept changing: another program writes to them"],
       [
         "serial_not_raised",

@@ -19,7 +19,7 @@ const ADMIN_REMEDIES: Readonly<Record<AdminServerCode, string>> = {
   admin_port_in_use: "`ss -ltnp` shows it; stop it or choose another `admin`",
   admin_address_not_here: "correct `admin`, or use `0.0.0.0:port`",
   admin_permission: "a port above 1023, or `CAP_NET_BIND_SERVICE`",
-  admin_listen: "the message has the system's words",
+  admin_listen: "the message includes the system error",
 };
 
 const TRANSPORT: Explained<TransportErrorCode> = {
@@ -29,12 +29,12 @@ const TRANSPORT: Explained<TransportErrorCode> = {
     "`ss -ltnp` shows it; often a second witness on this machine",
   ],
   TRANSPORT_ADDRESS_UNAVAILABLE: [
-    "no interface of this machine has the peer address, or the name has none",
+    "no interface of this machine has the peer address, or the name does not resolve",
     "correct `peer`; is the interface up?",
   ],
   TRANSPORT_LISTEN_FAILED: [
     "listening on the peer address failed for another reason",
-    "the message has the system's words",
+    "the message includes the system error",
   ],
   TRANSPORT_OPTIONS_INVALID: ["a peer is named twice, or the witness is its own peer", "correct `witnesses`"],
 };
@@ -44,12 +44,9 @@ const STORAGE: Explained<StorageCode> = {
     "the data directory is in use by another process",
     "stop the other witness, or give this one its own directory",
   ],
-  STORAGE_OTHER_CLUSTER: [
-    "the directory belongs to another cluster, in which it took part",
-    "correct `--data` or `cluster`",
-  ],
+  STORAGE_OTHER_CLUSTER: ["the directory has been used in another cluster", "correct `--data` or `cluster`"],
   STORAGE_OTHER_WITNESS: [
-    "the directory belongs to another witness, which took part in its cluster",
+    "the directory has been used by another cluster member",
     "correct `--data` or `--witness`",
   ],
   STORAGE_OTHER_AGENT: [
@@ -57,7 +54,7 @@ const STORAGE: Explained<StorageCode> = {
     "give each agent its own `data`, or remove the file if the agent was renamed",
   ],
   STORAGE_NEWER_FORMAT: ["a newer release wrote the directory, or a snapshot in it", "start that release"],
-  STORAGE_NO_PARENT: ["the directory above does not exist", "create it; is the disk mounted?"],
+  STORAGE_NO_PARENT: ["the parent directory does not exist", "create it; is the disk mounted?"],
   STORAGE_NOT_A_DIRECTORY: ["part of the path is not a directory", "correct `--data`"],
   STORAGE_READ_ONLY: [
     "the file system is mounted read-only",
@@ -79,12 +76,12 @@ const STORAGE: Explained<StorageCode> = {
 const SECRETS: Explained<SecretErrorCode> = {
   secret_missing: ["the environment variable or the file is not there", "set it where the witness runs"],
   secret_unreadable: [
-    "the file cannot be read, or by root only",
-    "let it belong to the user that runs the witness, and run `config check --witness` as that user",
+    "the file is unreadable, or readable only by root",
+    "`chown` it to the user that runs the witness, and run `config check --witness` as that user",
   ],
   secret_malformed: [
     "it is not a key of a usual length",
-    "for a name server, write the base64 text alone, or all that `tsig-keygen` prints",
+    "for a name server, save just the base64 text, or the whole output of `tsig-keygen`",
   ],
 };
 
@@ -94,16 +91,16 @@ const HOST_REMEDIES: Readonly<Record<HostCode, string>> = {
   hands_no_tool: "install the package that the message names",
   hands_tool_failed:
     "run the command in the message by hand; until it works, addresses stay as they are until their lifetime ends",
-  hands_gate_refused: "the message has the answer of nft; the gate shuts by itself when the lease expires",
+  hands_gate_refused: "the message includes nft's output; the gate shuts by itself when the lease expires",
   hands_gate_lost:
     "the next renewal opens it again; do not let a restart of the firewall flush all rules, and give each agent its own name",
   hands_gate_weak: "the message says what may happen; a newer kernel has it",
   hands_address_failed: "check that the interface exists and is up",
   hands_address_in_use: "find the host by the hardware address in the message",
   hands_address_doubtful:
-    "proxy ARP or ARP suppression in the network does that; if clients reach the wrong host, clear its ARP tables",
+    "proxy ARP or ARP suppression in the network causes this; if clients reach the wrong host, clear its ARP tables",
   hands_not_announced:
-    "the message has the program's own words; `pointsman agent check` says whether it is the right one",
+    "the message includes the tool's output; `pointsman agent check` verifies that the right tool is installed",
   hands_address_foreign: "remove it from the host's network configuration",
   hands_route_failed: "check that it is running, with the socket that the message names",
   hands_no_watchdog: "load a driver such as softdog, or leave `watchdog` out",
@@ -118,13 +115,13 @@ export const WITNESS: readonly CodeTable[] = [
       [
         "metrics_listen",
         METRICS_CODES.metrics_listen,
-        "the message has the system's words; correct `metrics`",
+        "the message includes the system error; correct `metrics`",
       ],
       ...explained(TRANSPORT),
       [
         "dns_listen_in_use",
         "another program has the address of the name server",
-        "on port 53 often systemd-resolved: name this host's own address",
+        "on port 53 this is often systemd-resolved: listen on this host's own address",
       ],
       [
         "dns_listen_denied",
@@ -132,13 +129,13 @@ export const WITNESS: readonly CodeTable[] = [
         "`AmbientCapabilities=CAP_NET_BIND_SERVICE`, or another port",
       ],
       ["dns_listen_address", "this host does not have the address of the name server", "correct `dns`"],
-      ["dns_listen", "listening for DNS failed for another reason", "the message has the system's words"],
+      ["dns_listen", "listening for DNS failed for another reason", "the message includes the system error"],
     ],
   },
   {
     heading: "The disk (exit 74)",
-    text: `All of them stop the witness: after a failed write it cannot know what is on the disk, and must read everything again.
-What was acknowledged before is safe as long as a majority of witnesses keeps its data.`,
+    text: `All these errors stop the witness: after a failed write it cannot know what is on the disk, and must read everything again.
+Acknowledged writes are safe as long as a majority of witnesses keeps its data.`,
     columns: [MEANING, REMEDY],
     rows: explained(STORAGE),
   },
@@ -149,7 +146,7 @@ What was acknowledged before is safe as long as a majority of witnesses keeps it
       ...explained(SECRETS),
       [
         "tls_files",
-        "a file with a key, a certificate or a token is missing, damaged, readable by everybody, or does not fit the others",
+        "a file with a key, a certificate or a token is missing, damaged, readable by everybody, or does not match the others",
         "the message names file and remedy; a running process keeps its previous certificate, and a witness without one does not start (exit 78)",
       ],
       ["secret_file_open", "a warning: every user of the machine can read the file", "`chmod 600`"],
@@ -161,7 +158,7 @@ What was acknowledged before is safe as long as a majority of witnesses keeps it
     rows: [
       [
         "disk_stalled",
-        "its disk has not finished a write for longer than an election timeout, or writes again; see [recovery.md](recovery.md#messages-about-a-disk)",
+        "its disk has not finished a write for longer than an election timeout, or has recovered; see [recovery.md](recovery.md#messages-about-a-disk)",
       ],
       [
         "node_http2",
@@ -177,22 +174,22 @@ What was acknowledged before is safe as long as a majority of witnesses keeps it
       ],
       [
         "stalled",
-        "the process did not run for a while; it has no opinion until it has fresh results; see [operations.md](operations.md#a-witness-stood-still)",
+        "the process did not run for a while; it abstains until it has fresh probe results; see [operations.md](operations.md#a-witness-stood-still)",
       ],
       ["log_anomaly", "two logs contradict each other: a data directory was removed, restored or copied"],
       ["config_differs", "its configuration file differs from the replicated configuration"],
       [
         "config_refused",
-        "the leader's own configuration is newer than the replicated one and may not replace it; the message says why, and what has to come first",
+        "the leader's own configuration is newer than the replicated one but cannot be applied; the message says why, and what to do first",
       ],
       [
         "admin_socket",
-        "the [local socket](security.md#when-everything-has-expired) could not be made, often because the path of the data directory is too long; the witness runs without it",
+        "the [local socket](security.md#when-everything-has-expired) could not be created, often because the path of the data directory is too long; the witness runs without it",
       ],
       ["agent_twice", "two agents have the same name: give each host its own"],
       [
         "no_voice",
-        "its disk may not vote yet: the cluster has not begun, or began without it; see [deploy.md](deploy.md#the-first-start)",
+        "it cannot vote yet: the cluster has not formed, or formed without its disk; see [deploy.md](deploy.md#the-first-start)",
       ],
     ],
   },
@@ -219,8 +216,8 @@ What was acknowledged before is safe as long as a majority of witnesses keeps it
       ],
       [
         "wrong_site",
-        "the configuration lists this agent at another site than its own file says; its host does not serve",
-        "correct the one that is wrong, and restart the agent if it was its file",
+        "the configuration lists this agent at a different site from the one in its own file; its host does not serve",
+        "correct the wrong file; restart the agent if you changed its file",
       ],
       [
         "stale_epoch",
@@ -242,7 +239,7 @@ What was acknowledged before is safe as long as a majority of witnesses keeps it
       ],
       [
         "no_member",
-        "the witness is no member, or it runs an older release, which can no longer read the log; the message says which",
+        "the witness is not a member, or it runs an older release, which can no longer read the log; the message says which",
       ],
       [
         "older_release",

@@ -17,7 +17,7 @@ export const REFUSAL_CODES = {
     "the site is not up and stable in the majority's view, fails a check for promotion, or the leader cannot run a hook or read a key of the switch",
   not_held: "the group is not on hold",
   not_proposed: "no switch of the group waits for approval",
-  outdated: "what was proposed no longer fits what the witnesses see, or another site is proposed now",
+  outdated: "the proposal no longer matches what the witnesses see, or another site is proposed now",
   no_plan: "no plan of the group is running",
   too_late: "the plan can no longer be stopped safely; it goes on",
   invalid: "a field of the request is out of range",
@@ -28,14 +28,14 @@ export const REFUSAL_CODES = {
   member_active: "the witness to be replaced is still alive",
   change_running: "another change of the members has not finished",
   last_voter: "the last voter cannot be removed",
-  would_lose_quorum: "too few living voters would be left for a majority",
+  would_lose_quorum: "too few running voters would be left for a majority",
   older_release:
     "a member runs an older release, which cannot read what would be written; nothing was done, upgrade it first",
   recovering: "this witness lost a part of its log and is rebuilding it; ask another one",
   stopping: "this witness is stopping; ask another one",
   session_expired:
     "the client's session was forgotten; the request may have been decided when it was first asked",
-  session_stale: "the client's session has gone on to a later write; what became of this one is not kept",
+  session_stale: "the client's session has moved on to a later write; this one's result is no longer stored",
   no_identity:
     "the caller has no certificate or token, or one that is foreign, expired or revoked; nothing was done",
   not_allowed: "the caller's role does not allow it; nothing was done",

@@ -68,7 +68,7 @@ export const POLICY_CODES = {
   failback_waits: "the primary is up; the site to fail back to is not ready yet",
   primary_unknown: "no majority agrees on whether the primary is up or down",
   agents_missing:
-    "an agent that the configuration lists at the primary site has never run: nothing moves before all have",
+    "an agent that the configuration lists at the primary site has never run: nothing moves until all have",
   all_down:
     "a majority sees every site down: each lacks a service, or the witnesses' own network is at fault",
   hold_down: "the primary is down, but the last switch was too recent",
@@ -82,7 +82,7 @@ export const POLICY_CODES = {
     "there is no primary yet; no majority agrees on whether a preferred site is up, or on whether one serves already",
   awaits_approval: "a switch is proposed and waits for a person to approve it",
   rejected: "a person rejected the proposed switch, and its cause is still there",
-  hold: "on hold; without the hold nothing would be done either",
+  hold: "on hold; no action is needed anyway",
   hold_blocks: "on hold, although something is wrong, or a switch would begin without the hold",
 } as const satisfies Record<string, string>;
 

@@ -37,10 +37,10 @@ import {
 export const ADMIN_CLIENT_CODES = {
   admin_unreachable: "no connection to that address in time; nothing was sent",
   admin_no_answer: "the connection broke or the time ran out before a read was answered",
-  admin_failed: "what answers at that address is no witness of this release, or failed",
+  admin_failed: "the server at that address is not a witness of this release, or it failed",
   admin_no_tls: "a login was given, and the witness does not answer with TLS; nothing was sent",
   admin_untrusted:
-    "what answers at that address has no certificate of a witness of this cluster; nothing was sent",
+    "the server at that address has no witness certificate from this cluster; nothing was sent",
 } as const satisfies Record<string, string>;
 
 export type AdminClientCode = keyof typeof ADMIN_CLIENT_CODES;

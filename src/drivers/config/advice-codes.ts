@@ -18,7 +18,7 @@ export const ADVICE_CODES = {
   certificate_hosts:
     "with `--witness`: the certificate lacks a host of this witness, so curl, grpcurl and Prometheus refuse it there",
   election_below_rtt: "the election timeout is short for the measured round trip",
-  view_timeout_tight: "a few lost messages are enough for a healthy witness to lose its say",
+  view_timeout_tight: "a few lost messages are enough to discard a healthy witness's observations",
   lease_below_election: "a site may stop serving for a moment when the leader is lost",
   too_many_probes: "probing takes so much of a core that a witness may fall behind when a site is lost",
   much_memory: "a witness needs more memory than a small machine has",
@@ -26,7 +26,7 @@ export const ADVICE_CODES = {
   exec_probe_fast: "a process is started at a high rate",
   plugin_warning: "a service that only answers slowly counts neither as up nor as down",
   duplicate_probe: "two targets are probed in the same way",
-  false_alarm_extreme: "silence is judged too eagerly or too late",
+  false_alarm_extreme: "a silent target is marked down too early or too late",
   tls_unverified: "the probe accepts any certificate",
   slow_pattern: "on a long page the pattern takes too long, and the probe does not count",
   unfenced: "nothing keeps the old primary from serving",
@@ -37,21 +37,21 @@ export const ADVICE_CODES = {
   enterprise_ttl: "Cloudflare refuses every move unless the zone has an Enterprise plan",
   hold_down_below_ttl: "a second switch may come before caches know of the first",
   verify_below_ttl: "a plan ends before resolvers can agree: announced, not observed",
-  no_resolvers: "nobody checks what users' resolvers answer",
+  no_resolvers: "nothing verifies what clients' resolvers return",
   unsigned_update: "anyone who can send from an allowed address may change the zone",
   cannot_compare: "the target cannot refuse an [outdated order](routes.md#outdated-orders) by itself",
   edit_overwritten:
     "a move at Cloudflare overwrites a manual edit that is made after Pointsman has read the records",
-  key_clear_text: "anybody who listens on the line can read the key and move the traffic",
+  key_clear_text: "anyone who can intercept the connection can read the key and move the traffic",
   local_socket: "only the witness beside the balancer reaches its unix socket, and any witness may lead",
   name_server_without_address: "the zone names a server without an address for it",
   secondaries_late:
-    "with `--probe-rtt`: by its usual settings the primary tells its secondaries late, so they send clients to the old site meanwhile",
+    "with `--probe-rtt`: by default the primary notifies its secondaries late, so they send clients to the old site meanwhile",
   several_writers: "with `--probe-rtt`: PowerDNS servers that share a database do not lock each other out",
   underscore_in_name: "BIND refuses addresses at such a name unless it is told not to check names",
   webhook_clear_text: "the announcement is sent unencrypted",
   command_cannot_start:
-    "with `--witness`, and in the log of a start: this machine cannot start the program, so the step or check fails",
+    "with `--witness`, and in the startup log: this machine cannot start the program, so the step or check fails",
   command_with_secret: "a command line seems to contain a secret",
 } as const satisfies Record<string, string>;
 

@@ -20,7 +20,7 @@ export const HOST_CODES = {
   hands_not_announced: "the neighbours could not be told where an address is now",
   hands_address_foreign:
     "the address was on the interface already, put there by somebody else; it is left alone",
-  hands_route_failed: "the routing daemon did not take an order",
+  hands_route_failed: "the routing daemon rejected a command or did not respond",
   hands_no_watchdog: "the watchdog device cannot be used",
 } as const;
 

@@ -30,7 +30,7 @@ import { type DiskFigures, type Figures, type PeerFigures, witnessFamilies } fro
 
 /** Stable codes; docs/errors.md explains each. */
 export const METRICS_CODES = {
-  metrics_listen: "the metrics address of this witness cannot be listened on",
+  metrics_listen: "the witness cannot listen on its metrics address",
 } as const satisfies Record<string, string>;
 
 /** What happens in a witness and leaves no trace in its status is counted here. */

@@ -69,16 +69,15 @@ export const REFUSAL_REASONS = {
     "the other side runs a newer release that this witness does not understand; upgrade this witness",
   older_protocol: "the other side runs a release that is too old; upgrade it",
   tls_required:
-    "TLS is required here; copy the certificates to the side that lacks them, and give a witness the key `tls`",
+    "TLS is required here; copy the certificates to the side that lacks them, and add `tls` to a witness's configuration",
   wrong_certificate:
     "copy the right folder from `pointsman tls init` to that machine, or renew an expired certificate",
   revoked: "make a new certificate with `pointsman tls renew`, and copy it to that machine",
-  bad_hello: "what connected is neither a witness nor an agent",
+  bad_hello: "the client is neither a witness nor an agent",
   malformed: "a message could not be read; the releases differ, or the other side is broken",
   too_many_streams: "one witness or agent has too many connections open; the oldest is closed",
   too_large: "a message was larger than is allowed",
-  stale:
-    "everything came too late; the sender stood still, or the line is too slow for its traffic. It connects again",
+  stale: "all messages arrived too late: the sender stalled, or the link is too slow. The sender reconnects",
 } as const satisfies Record<string, string>;
 
 export type RefusalReason = keyof typeof REFUSAL_REASONS;
@@ -91,7 +90,7 @@ export function refusalReason(details: string): RefusalReason | null {
 
 /** Why a snapshot did not reach a peer. Stable: it stands in the log. */
 export const SNAPSHOT_FAILURES = {
-  snapshot_checksum: "a snapshot was damaged on its way; it is sent again",
+  snapshot_checksum: "a snapshot was damaged in transit; it is sent again",
   snapshot_too_large: "a snapshot is larger than the receiver accepts",
   snapshot_undecodable: "the receiver's release cannot read the snapshot; upgrade the receiver",
   snapshot_stuck:
