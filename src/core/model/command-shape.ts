@@ -53,7 +53,7 @@ import type { SessionKey, StepKey, StepOutcome } from "./state.js";
 import type { RetryConfig, StepConfig, StepsConfig } from "./step.js";
 import { STEP_ORDER } from "./step.js";
 
-const hook = shape<ExecHook>({ command: list(text), timeoutMs: amount });
+const hook = shape<ExecHook>({ command: list(text), rehearse: optional(list(text)), timeoutMs: amount });
 
 const recordSet = shape<DnsRecordSet>({
   name: text,
@@ -154,7 +154,7 @@ const route = union<RouteConfig>({
     concurrency,
   },
   webhook: { url: text, secret: orNull(secret), caFile: optional(text), timeoutMs: amount, concurrency },
-  exec: { command: list(text), timeoutMs: amount, concurrency },
+  exec: { command: list(text), rehearse: optional(list(text)), timeoutMs: amount, concurrency },
 });
 
 const retry = shape<RetryConfig>({ limit: count, backoffMs: amount, backoffMaxMs: amount });

@@ -228,6 +228,8 @@ export interface ExecProbe {
 /** A command of the operator's, run by the leader for one step. */
 export interface ExecHook {
   readonly command: readonly string[];
+  /** A command that changes nothing and fails if `command` would; every witness runs it in its preflight checks. */
+  readonly rehearse?: readonly string[];
   readonly timeoutMs: number;
 }
 

@@ -53,7 +53,15 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
   // 4: the history names only the first groups and new checks of a large document (state-machine/apply-config.ts).
   [],
   // 5
-  ["observe.preflights", "readiness"],
+  [
+    "observe.preflights",
+    "readiness",
+    "configure.config.groups[].fence:exec.hook.rehearse",
+    "configure.config.groups[].drain.rehearse",
+    "configure.config.groups[].promote.rehearse",
+    "configure.config.groups[].route[]:exec.rehearse",
+    "configure.config.groups[].announce[]:exec.hook.rehearse",
+  ],
 ];
 
 /** The newest log version that this release can read and apply. */

@@ -102,6 +102,8 @@ export interface WebhookRoute extends LimitedRoute {
 export interface ExecRoute extends LimitedRoute {
   readonly kind: "exec";
   readonly command: readonly string[];
+  /** As with a hook. */
+  readonly rehearse?: readonly string[];
   readonly timeoutMs: number;
 }
 

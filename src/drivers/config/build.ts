@@ -124,8 +124,8 @@ export function buildGroup(
 function buildFence(fence: GroupSection["fence"]): FenceConfig {
   if (fence === undefined || fence === "none") return { kind: "none" };
   if (fence === "agent") return { kind: "agent", drainMs: null, promoteMs: null };
-  const { exec, timeout, agent } = fence;
-  if (exec !== undefined) return { kind: "exec", hook: buildHook({ exec, timeout }) };
+  const { exec, rehearse, timeout, agent } = fence;
+  if (exec !== undefined) return { kind: "exec", hook: buildHook({ exec, rehearse, timeout }) };
   return { kind: "agent", drainMs: agent?.drain ?? null, promoteMs: agent?.promote ?? null };
 }
 
@@ -153,8 +153,12 @@ function buildSteps(section: NonNullable<GroupSection["steps"]>, usual: RetryCon
   return Object.fromEntries(steps);
 }
 
-function buildHook(hook: HookSection): ExecHook {
-  return { command: hook.exec, timeoutMs: hook.timeout ?? DEFAULTS.hookTimeoutMs };
+function buildHook({ exec, rehearse, timeout }: HookSection): ExecHook {
+  return {
+    command: exec,
+    ...(rehearse === undefined ? {} : { rehearse }),
+    timeoutMs: timeout ?? DEFAULTS.hookTimeoutMs,
+  };
 }
 
 function buildTarget(id: string, target: TargetSection, { profile, probes }: GroupDefaults): TargetConfig {
@@ -215,7 +219,14 @@ function buildBody(body: HttpBody | undefined): Extract<ProbeSpec, { kind: "http
   return { kind: "json", path: body.json ?? "", equals: body.equals ?? null };
 }
 
-function buildAnnounce({ webhook, caFile, exec, timeout, ...rest }: AnnounceSection): AnnounceConfig[] {
+function buildAnnounce({
+  webhook,
+  caFile,
+  exec,
+  rehearse,
+  timeout,
+  ...rest
+}: AnnounceSection): AnnounceConfig[] {
   const failures = rest.failures === true ? ({ failures: true } as const) : {};
   if (webhook !== undefined) {
     const trust = caFile === undefined ? {} : { caFile };
@@ -229,7 +240,9 @@ function buildAnnounce({ webhook, caFile, exec, timeout, ...rest }: AnnounceSect
       },
     ];
   }
-  return exec === undefined ? [] : [{ kind: "exec", hook: buildHook({ exec, timeout }), ...failures }];
+  return exec === undefined
+    ? []
+    : [{ kind: "exec", hook: buildHook({ exec, rehearse, timeout }), ...failures }];
 }
 
 /** The embedded name server; wrong record values go to `findings`. */

@@ -1,7 +1,7 @@
 /**
  * The commands that a configuration names, in one list: whatever judges a command judges them all.
  */
-import type { GroupConfig } from "../../core/model/config.js";
+import type { ExecHook, GroupConfig } from "../../core/model/config.js";
 import type { StepName } from "../../core/model/step.js";
 import { commandAsList } from "../exec/command-as-list.js";
 import { startFault } from "../exec/start-fault.js";
@@ -22,6 +22,17 @@ export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
   const { id, announce, sites } = group;
   return [
     ...commandsOfSwitch(group),
+    ...hooksOf(group).flatMap(({ step, at, hook: { rehearse } }) =>
+      rehearse === undefined
+        ? []
+        : [
+            {
+              path: ["groups", id, ...at, ...(step === "route" ? ["exec"] : []), "rehearse"],
+              command: rehearse,
+              step,
+            },
+          ],
+    ),
     ...announce.flatMap((one, at) =>
       one.kind === "exec" ? [commandAt(id, "announce", ["announce", at], one.hook.command)] : [],
     ),
@@ -33,22 +44,31 @@ export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
   ];
 }
 
+/** A hook of a group, and where it stands in the group's part of the document. */
+interface StepHook {
+  readonly step: StepName;
+  readonly at: Path;
+  readonly hook: ExecHook;
+}
+
+/** Every command that a witness runs in a switch of the group. */
+function hooksOf({ fence, drain, promote, route, announce }: GroupConfig): StepHook[] {
+  const found: StepHook[] = [];
+  if (fence.kind === "exec") found.push({ step: "fence", at: ["fence"], hook: fence.hook });
+  if (drain !== null) found.push({ step: "drain", at: ["drain"], hook: drain });
+  if (promote !== null) found.push({ step: "promote", at: ["promote"], hook: promote });
+  for (const [at, one] of route.entries())
+    if (one.kind === "exec") found.push({ step: "route", at: ["route", at], hook: one });
+  for (const [at, one] of announce.entries())
+    if (one.kind === "exec") found.push({ step: "announce", at: ["announce", at], hook: one.hook });
+  return found;
+}
+
 /** Those of the steps that a switch cannot do without, in their order. */
-export function commandsOfSwitch({
-  id,
-  fence,
-  drain,
-  promote,
-  route,
-}: GroupConfig): (ConfiguredCommand & { readonly step: StepName })[] {
-  return [
-    ...(fence.kind === "exec" ? [commandAt(id, "fence", ["fence"], fence.hook.command)] : []),
-    ...(drain === null ? [] : [commandAt(id, "drain", ["drain"], drain.command)]),
-    ...(promote === null ? [] : [commandAt(id, "promote", ["promote"], promote.command)]),
-    ...route.flatMap((one, at) =>
-      one.kind === "exec" ? [commandAt(id, "route", ["route", at], one.command)] : [],
-    ),
-  ];
+export function commandsOfSwitch(group: GroupConfig): (ConfiguredCommand & { readonly step: StepName })[] {
+  return hooksOf(group)
+    .filter(({ step }) => step !== "announce")
+    .map(({ step, at, hook }) => commandAt(group.id, step, at, hook.command));
 }
 
 function commandAt<Step extends StepName | null>(

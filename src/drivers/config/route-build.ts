@@ -42,10 +42,11 @@ export function buildRoute(section: RouteSection, profile: Profile): RouteConfig
     });
   }
   if (exec !== undefined) {
-    const { command, timeout, ...rest }: LongExec = exec;
+    const { command, rehearse, timeout, ...rest }: LongExec = exec;
     routes.push({
       kind: "exec",
       command,
+      ...(rehearse === undefined ? {} : { rehearse }),
       timeoutMs: timeout ?? DEFAULTS.hookTimeoutMs,
       ...buildConcurrency(rest),
     });

@@ -149,7 +149,7 @@ const webhook = shortOr(
 
 const exec = shortOr(
   command.transform((parts) => ({ command: parts })),
-  z.strictObject({ command, timeout, concurrency }),
+  z.strictObject({ command, rehearse: command.optional(), timeout, concurrency }),
 );
 
 const ways = {

@@ -240,7 +240,19 @@ const targetSchema = z
   });
 
 const hookTimeout = duration({ minMs: 100, maxMs: 3_600_000 }).optional();
-const hookSchema = z.strictObject({ exec: command, timeout: hookTimeout });
+const hookSchema = z.strictObject({ exec: command, rehearse: command.optional(), timeout: hookTimeout });
+
+/** Only a command can be rehearsed. */
+function rehearseNeedsExec(
+  { exec, rehearse }: { readonly exec?: unknown; readonly rehearse?: unknown },
+  context: z.RefinementCtx,
+): void {
+  if (exec !== undefined || rehearse === undefined) return;
+  const refused = new Refused("belongs to exec", "Remove it: only a command can be rehearsed.", {
+    code: "contradiction",
+  });
+  report(context, rehearse, refused, ["rehearse"]);
+}
 
 /** What keeps the old site from serving: nothing, the site's agents, or a command that the leader runs. */
 const fenceSchema = shortOr(
@@ -248,10 +260,12 @@ const fenceSchema = shortOr(
   z
     .strictObject({
       exec: command.optional(),
+      rehearse: command.optional(),
       timeout: hookTimeout,
       agent: z.strictObject({ drain: hookTimeout, promote: hookTimeout }).optional(),
     })
     .superRefine(exactlyOne(["exec", "agent"]), always)
+    .superRefine(rehearseNeedsExec)
     .superRefine(({ agent, timeout }, context) => {
       if (agent === undefined || timeout === undefined) return;
       const remedy = "Write the time of each hook: { agent: { drain: 10s, promote: 30s } }.";
@@ -266,10 +280,12 @@ const announceSchema = z
     webhook: httpUrl.optional(),
     caFile: filePath.optional(),
     exec: command.optional(),
+    rehearse: command.optional(),
     timeout: hookTimeout,
     failures: flag.optional(),
   })
   .superRefine(exactlyOne(["webhook", "exec"]), always)
+  .superRefine(rehearseNeedsExec)
   .superRefine(({ exec, caFile }, context) => {
     if (exec === undefined || caFile === undefined) return;
     const refused = new Refused("belongs to webhook", "Remove it: a command trusts whom it likes.", {
