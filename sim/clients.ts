@@ -9,6 +9,8 @@ import { siteId, witnessId } from "../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse } from "../src/core/model/admin.js";
 import { isSafeToRetry } from "../src/core/model/code.js";
 import type { WitnessConfig } from "../src/core/model/config.js";
+import { logVersionOf } from "../src/core/model/log-version.js";
+import { type ConfigEdit, configWriteOf } from "./config-edits.js";
 import { Dice } from "./dice.js";
 import type { Process, World } from "./world.js";
 
@@ -27,7 +29,10 @@ export interface ClientRequest {
     | "promote"
     | "remove"
     | "grant"
-    | "revoke";
+    | "revoke"
+    | "apply";
+  /** What is changed in the configuration. */
+  readonly edit?: ConfigEdit;
   readonly group: string;
   /** The site, or the witness that shall lead, that is lost, that is new; the token or certificate. */
   readonly to?: string;
@@ -80,10 +85,13 @@ export class Clients {
     if ((wish.wish === "grant" || wish.wish === "revoke") && process.release.logVersion === 0) return;
     const name = `client-${String(this.asked.length).padStart(5, "0")}`;
     const session = wish.patient ? { session: { id: `session-of-${name}`, sequence: 1 } } : {};
+    const request =
+      wish.wish === "apply" ? this.#changeOf(wish, process, name, session) : requestOf(wish, name, session);
+    if (request === null) return;
     const asked: AskedRequest = {
       name,
       wish,
-      request: requestOf(wish, name, session),
+      request,
       askedAtMs: this.#world.agenda.nowMs,
       process,
       incarnation: process.incarnation,
@@ -103,6 +111,25 @@ export class Clients {
     const dice = new Dice(this.#world.options.seed, `patience of ${name}`);
     if (wish.patient) this.#insist(asked, process, dice);
     else this.#once(asked, process);
+  }
+
+  /** Null: that witness cannot show the configuration, or the cluster cannot take changes yet. */
+  #changeOf(
+    { edit = "ttl", group, to: site = "" }: ClientRequest,
+    { witness }: Process,
+    by: string,
+    named: object,
+  ): AdminRequest | null {
+    const state = witness?.state;
+    // Somebody who insists would wait for ever for a member that is never upgraded.
+    if (state?.config == null || logVersionOf(state) < 5) return null;
+    const write = configWriteOf(
+      { ...state, config: state.config },
+      { edit, group, site },
+      by,
+      this.asked.length,
+    );
+    return { ...write, ...named };
   }
 
   #once(asked: AskedRequest, process: Process): void {
@@ -146,8 +173,11 @@ function requestOf(
   { wish, group, to = "", wallMs = 0 }: ClientRequest,
   by: string,
   named: { readonly session?: { readonly id: string; readonly sequence: number } },
-): AdminRequest {
+): AdminRequest | null {
   switch (wish) {
+    // It depends on what the witness shows.
+    case "apply":
+      return null;
     case "status":
       return { kind: "status", linearizable: true };
     case "hold":

@@ -59,7 +59,8 @@ export class FaultPlayer {
   }
 }
 
-/** The witnesses that a fault names. */
+/** The witnesses that a fault names. Who applies a change only asks one. */
 function witnessesOf(fault: Fault): string[] {
+  if (fault.kind === "apply") return [];
   return Object.values(fault).filter((value) => typeof value === "string" && /^w-/.test(value)) as string[];
 }

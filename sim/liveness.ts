@@ -18,6 +18,7 @@ import type { Hosts } from "./hosts/hosts.js";
 import type { Ending } from "./plan.js";
 import { isFirstRelease } from "./releases.js";
 import { Violation } from "./violation.js";
+import { contentOf, NAMES } from "./world/outside.js";
 import { leads, type Process, type World } from "./world.js";
 
 /** Longer than a witness takes to stop. */
@@ -134,6 +135,9 @@ function heal(
     clients.ask({ wish: "resume", group, at: names[0] ?? "", patient: true });
     demand(world, "S6 EveryPlanEnds", SETTLED_WITHIN_MS, `${group} has a settled primary`, () =>
       isSettled(world, core, group),
+    );
+    demand(world, "S2 RecordsFollow", SETTLED_WITHIN_MS, `the names of ${group} say what is configured`, () =>
+      areRecordsCurrent(world, core, group),
     );
     if (sharedCause === true) checkSharedCause(world, core, group);
     const failed = siteOf(core, group);
@@ -382,7 +386,21 @@ function isSettled(world: World, core: readonly Process[], id: string): boolean 
   const name = world.outside.name(id);
   const group = groupOf(core, id);
   if (group?.ticket.status !== "held" || group.plan?.status !== "done") return false;
-  return group.ticket.site === name?.site && group.ticket.epoch === name.epoch;
+  return (
+    group.ticket.site === name?.site && (group.routed?.recordsEpoch ?? group.ticket.epoch) === name.epoch
+  );
+}
+
+/** An outsider that leads may lack the key or the line for good, and only a switch would make it hand over. */
+function areRecordsCurrent(world: World, core: readonly Process[], id: string): boolean {
+  const leader = world.processes.find(leads);
+  const state = leader?.witness?.state;
+  const group = state?.config?.groups.find((one) => one.id === id);
+  const site = world.outside.name(id)?.site;
+  if (leader === undefined || group === undefined || site === undefined) return false;
+  const hasMeans = !world.outside.lacks.has(leader.id) && world.network.isSound(leader.id, NAMES);
+  if (!core.includes(leader) && !hasMeans) return true;
+  return JSON.stringify(world.outside.content(id)) === JSON.stringify(contentOf(group, site));
 }
 
 function starve({ world, clients, play }: Scene, { alive }: Extract<Ending, { kind: "starve" }>): void {

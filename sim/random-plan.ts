@@ -14,7 +14,21 @@ export function drawPlan(seed: number): Plan {
   const dice = new Dice(seed, "hostile");
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
   const plan = withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed)))));
-  return withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan);
+  return withChanges(withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan));
+}
+
+/** In some clusters people change the configuration again and again, while primaries fail and are switched over. */
+function withChanges(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "config changes");
+  if (plan.cluster.groups >= 100 || !dice.chance(0.15)) return plan;
+  const targets = faultTargetsOf(plan.cluster, dice);
+  const more = [
+    ...Array.from({ length: dice.spread(8, 60) }, () => drawFault(dice, targets, ["apply"], plan.stormMs)),
+    ...Array.from({ length: dice.between(2, 8) }, () =>
+      drawFault(dice, targets, ["service", "ask"], plan.stormMs),
+    ),
+  ];
+  return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
 /** Of so many seeds one has a document of that many groups; a run costs what it has groups. */

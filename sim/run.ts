@@ -10,6 +10,7 @@ import { Audit } from "./checks/audit.js";
 import { watchBounds } from "./checks/bounds.js";
 import { checkBudget } from "./checks/budget.js";
 import { watchClusterTime } from "./checks/cluster-time.js";
+import { watchConfig } from "./checks/config.js";
 import { watchCost } from "./checks/cost.js";
 import { watchDecisions } from "./checks/decisions.js";
 import { watchDurability } from "./checks/durability.js";
@@ -150,6 +151,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   const clients = new Clients(world);
   const checkReads = watchReads(world, clients);
   const checkAccess = watchAccess(world, clients);
+  watchConfig(world, clients);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
   const endOutsiders = hasOnlyOutsiderFaults(plan) ? watchHostileOutsiders(world, hosts) : null;
   storm.storm();

@@ -484,6 +484,7 @@ export class World {
       case "preflight":
         return this.#preflight(process, incarnation, effect);
       case "actuate":
+      case "update_records":
         process.steps.set(
           keyText(effect.key),
           new StepExecution(effect, process.id, this, (outcome) => {

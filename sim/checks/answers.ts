@@ -18,6 +18,7 @@ const CAUSE: Readonly<Partial<Record<AuditKind, RegExp>>> = {
   proposal: / is rejected by (client-\d{5})/,
   abort: / is stopped by (client-\d{5})/,
   note: / (?:granted|revoked) by (client-\d{5})/,
+  config: /, asked for by (client-\d{5})/,
   member: /(client-\d{5})/,
 };
 

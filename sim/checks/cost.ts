@@ -6,7 +6,8 @@
  * - Of a large view only what has changed travels, and a few other groups in turn.
  * - A tick starts no more probes than the pace allows.
  */
-import { allTargets, groupOfTarget } from "../../src/core/model/config.js";
+import { memoize } from "../../src/core/base/memoize.js";
+import { allTargets, type ClusterConfig, groupOfTarget } from "../../src/core/model/config.js";
 import { watchedOf } from "../../src/core/model/lease.js";
 import { logVersionOf } from "../../src/core/model/log-version.js";
 import type { ViewPart } from "../../src/core/model/observation.js";
@@ -87,12 +88,15 @@ function recordsOf({ witnesses, config }: State, group: PolicyInput["group"]): r
 
 function watchViews(world: World): void {
   const { smallView = SMALL_VIEW, config } = world.options;
-  const groupSize = Math.max(...config.groups.map((group) => watchedOf(group).length));
+  const sizesOf = memoize(({ groups }: ClusterConfig) => groups.map((group) => watchedOf(group).length));
+  /** The largest group of any version so far. */
+  let groupSize = Math.max(...sizesOf(config));
   /** By witness: its sendings of this tick, each with the observations that it repeated. */
   const sendings = new Map<Process, Map<number, Set<string>>>();
   const asked = new Set<Process>();
 
   const judgePart = (process: Process, { groups, seq }: ViewPart, repeated: Set<string>): void => {
+    groupSize = Math.max(groupSize, ...sizesOf(process.witness?.state.config ?? config));
     const count = groups.reduce((sum, { observations }) => sum + observations.length, 0);
     if (count >= PART_FACTOR * smallView + groupSize)
       throw new Violation(NAME, `${process.id} sends a part of ${count} observations`);

@@ -1,6 +1,7 @@
 /** Every kind of fault with what it does. */
 
 import { CLIENTS } from "./clients.js";
+import { CONFIG } from "./config.js";
 import { DISKS } from "./disks.js";
 import type { Family, Fault, FaultContext, FaultKind, FaultOf, FaultTargets } from "./faults.js";
 import { HOSTILE } from "./hostile.js";
@@ -19,6 +20,7 @@ export const FAULTS: Family<FaultKind> = {
   ...HOSTS,
   ...HOSTILE,
   ...RELEASES,
+  ...CONFIG,
 };
 
 export const FAULT_KINDS = Object.keys(FAULTS) as readonly FaultKind[];
@@ -33,7 +35,8 @@ export const OUTSIDER_KINDS: readonly FaultKind[] = [...HOSTILE_KINDS, "service"
 export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
   const isHosts = (kind: FaultKind): boolean => Object.hasOwn(HOSTS, kind);
   // A witness's clock that is wrong beyond the limit would end a lease before its time: then nothing is promised.
-  const isDrawnApart = (kind: FaultKind): boolean => kind === "release" || kind === "means";
+  const isDrawnApart = (kind: FaultKind): boolean =>
+    kind === "release" || kind === "means" || kind === "apply";
   const kinds = FAULT_KINDS.filter((kind) => !HOSTILE_KINDS.includes(kind) && !isDrawnApart(kind));
   return kinds.filter((kind) => (agents.length === 0 ? !isHosts(kind) : kind !== "clock_rate"));
 }

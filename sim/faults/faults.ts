@@ -7,6 +7,7 @@
  */
 import type { StepName } from "../../src/core/model/state.js";
 import type { ClientRequest, Clients } from "../clients.js";
+import type { ConfigEdit } from "../config-edits.js";
 import type { Dice } from "../dice.js";
 import type { Hosts } from "../hosts/hosts.js";
 import type { Damage } from "../world/disk.js";
@@ -115,6 +116,19 @@ export interface FaultParams {
   readonly host_tools: { readonly agent: string; readonly state: "fail" | "crawl" | "too slow" };
 
   readonly ask: ClientRequest;
+  /**
+   * Somebody changes the configuration as witness `at` has it. `rivalAt`: a second person does so in the same moment.
+   * `killMs`: so much later the leader dies, and starts again at the end.
+   */
+  readonly apply: {
+    readonly at: string;
+    readonly patient: boolean;
+    readonly edit: ConfigEdit;
+    readonly group: string;
+    readonly site: string;
+    readonly rivalAt?: string;
+    readonly killMs?: number;
+  };
   /** A program that asks one witness again and again for the status, confirmed by a majority. */
   readonly dashboard: { readonly at: string; readonly everyMs: number };
   /**

@@ -131,21 +131,13 @@ export const MACHINES: Family<
       ...(dice.chance(0.5) ? { mistyped: dice.pick(sites) } : {}),
     }),
     begin: (context, { everyMs, mistyped, ...change }) => {
-      const { processes, outside } = context.world;
+      const { processes } = context.world;
       const version = Math.max(...processes.map(({ config }) => config.version)) + 1;
       for (const process of processes)
         process.config = reworded(process.config, { ...change, version, mistyped: mistyped ?? null });
       const endRestarts = restartInTurn(context, everyMs);
       if (mistyped === undefined) return endRestarts;
-      const endSilence = context.overlap(
-        "wrong port",
-        () => {
-          outside.isWrongPortOpen = false;
-        },
-        () => {
-          outside.isWrongPortOpen = true;
-        },
-      );
+      const endSilence = closeWrongPort(context);
       return () => {
         endRestarts();
         endSilence();
@@ -176,6 +168,19 @@ export const MACHINES: Family<
     },
   },
 };
+
+/** Nobody answers a mistyped check until the last reason for it is over. */
+export function closeWrongPort({ world: { outside }, overlap }: FaultContext): () => void {
+  return overlap(
+    "wrong port",
+    () => {
+      outside.isWrongPortOpen = false;
+    },
+    () => {
+      outside.isWrongPortOpen = true;
+    },
+  );
+}
 
 function reworded(
   config: ClusterConfig,

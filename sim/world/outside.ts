@@ -7,7 +7,7 @@
  * as everything else, so that they can be late, doubled, out of order, and carried out although the answer is lost.
  */
 import type { SiteId } from "../../src/core/base/ids.js";
-import type { TargetKey } from "../../src/core/model/config.js";
+import type { GroupConfig, TargetKey } from "../../src/core/model/config.js";
 import type { ProbeResult } from "../../src/core/model/observation.js";
 import type { Plan, StepKey, StepName, StepOutcome } from "../../src/core/model/state.js";
 
@@ -53,6 +53,27 @@ export interface NameRecord {
   readonly epoch: number;
 }
 
+/** What an update says of records that an earlier update wrote, and that it does not know. */
+export const UNKNOWN_RECORDS = "the records are those of no configuration that is known";
+
+/** What is written beside the epoch. */
+export interface Content {
+  /** As JSON. */
+  readonly records: string;
+  readonly ttlSeconds: number;
+}
+
+/** What an update writes, and whether it takes what stands there for its own. */
+export interface Contents extends Content {
+  isKnown(found: NameRecord & Content): boolean;
+}
+
+/** What the group's names should say while that site is primary. */
+export function contentOf({ sites, route: [route] }: GroupConfig, site: string): Content {
+  const records = JSON.stringify(sites.find((at) => at.site === site)?.records ?? []);
+  return { records, ttlSeconds: route !== undefined && "ttlSeconds" in route ? route.ttlSeconds : 0 };
+}
+
 const EVERYBODY = "*";
 
 /** The place of the name server on the network. */
@@ -77,6 +98,7 @@ export class Outside {
   /** Hostile services, by who sees them so, or `EVERYBODY`, and target. */
   readonly #scripts = new Map<string, Script>();
   readonly #names = new Map<string, NameRecord>();
+  readonly #contents = new Map<string, Content>();
   readonly #spoilt = new Map<string, NamesState>();
   /** The groups whose names somebody has edited by hand. */
   readonly edited = new Set<string>();
@@ -171,6 +193,11 @@ export class Outside {
     return this.#names.get(group);
   }
 
+  /** Undefined: no update has written the group's names. */
+  content(group: string): Content | undefined {
+    return this.#contents.get(group);
+  }
+
   /** The witness alone lacks that from now on, until the returned function is called. */
   take(witness: string, means: Means): () => void {
     const lacked = LACKED[means];
@@ -209,14 +236,20 @@ export class Outside {
   }
 
   /** An update arrives that asserts that the record is still `read`. Null: it was changed meanwhile, read again. */
-  update(key: StepKey, { to }: Plan, read: NameRecord | undefined): StepOutcome | null {
+  update(key: StepKey, { to }: Plan, read: NameRecord | undefined, contents?: Contents): StepOutcome | null {
     if (this.refusesUpdates) return outcome("failed", "dns_refused", "the server refuses updates", true);
     if (this.edited.has(key.group))
       return outcome("failed", "foreign_change", "somebody else has changed the name", false);
     if (read !== undefined && read.epoch > key.epoch)
       return outcome("failed", "stale_epoch", `the record carries epoch ${read.epoch}`, false);
     if (this.#names.get(key.group) !== read) return null;
-    if (read?.epoch === key.epoch && read.site === to) return DONE;
+    const found = this.#contents.get(key.group);
+    if (read !== undefined && found !== undefined && contents?.isKnown({ ...read, ...found }) === false)
+      return outcome("failed", "foreign_change", UNKNOWN_RECORDS, false);
+    // As at a real server, the TTL is not compared.
+    if (read?.epoch === key.epoch && read.site === to && found?.records === contents?.records) return DONE;
+    if (contents !== undefined)
+      this.#contents.set(key.group, { records: contents.records, ttlSeconds: contents.ttlSeconds });
     const record = { site: to, epoch: key.epoch };
     this.#names.set(key.group, record);
     this.changes.push({ group: key.group, record });

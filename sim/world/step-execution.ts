@@ -7,9 +7,9 @@ import type { StepOutcome } from "../../src/core/model/state.js";
 import type { Effect } from "../../src/core/witness/contract.js";
 import type { Agenda } from "./agenda.js";
 import type { Network } from "./network.js";
-import { NAMES, type Outside, outcome } from "./outside.js";
+import { type Contents, contentOf, NAMES, type Outside, outcome } from "./outside.js";
 
-type Order = Extract<Effect, { kind: "actuate" }>;
+type Order = Extract<Effect, { kind: "actuate" | "update_records" }>;
 
 /** An order without an answer is sent again after so long. */
 const AGAIN_MS = 300;
@@ -21,6 +21,17 @@ const JUST_BEFORE_MS = 100;
 
 /** A step that is stopped ends after so long. */
 const STOP_MS = 10;
+
+/** What the order writes, and what it takes for its own where the names point at a site. */
+function contentsOf({ group, plan, routed, formerRecords = [] }: Order): Contents {
+  return {
+    ...contentOf(group, plan.to),
+    isKnown: ({ site, records }) =>
+      [...group.sites, ...formerRecords, ...(routed === null ? [] : [routed])].some(
+        (at) => at.site === site && JSON.stringify(at.records) === records,
+      ),
+  };
+}
 
 /** `done` gets the outcome once, unless the step is abandoned. */
 export class StepExecution {
@@ -80,7 +91,7 @@ export class StepExecution {
       network.send(NAMES, this.#from, () => {
         if (this.#done === null) return;
         network.send(this.#from, NAMES, () => {
-          const result = outside.update(key, plan, read);
+          const result = outside.update(key, plan, read, contentsOf(this.#order));
           if (result !== null) answer(result);
         });
       });

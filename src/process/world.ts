@@ -73,7 +73,7 @@ export class WitnessWorld implements World {
     return this.#drivers.actuator.preflight(group, routed);
   }
 
-  async actuate(effect: Of<"actuate">): ReturnType<World["actuate"]> {
+  async actuate(effect: Of<"actuate" | "update_records">): ReturnType<World["actuate"]> {
     const outcome = await this.#drivers.actuator.run(effect);
     this.#drivers.tallies.onOutcome(effect.key, outcome);
     return outcome;

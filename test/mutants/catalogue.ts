@@ -1,6 +1,7 @@
 /** All mutants, in the order of the table. */
 
 import { ACCESS } from "./catalogue/access.js";
+import { CONFIG } from "./catalogue/config.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
@@ -31,4 +32,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...UPGRADES,
   ...MANY_GROUPS,
   ...ACCESS,
+  ...CONFIG,
 ];

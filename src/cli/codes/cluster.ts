@@ -48,6 +48,9 @@ const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
   tls_required: "give `--identity`; revoke a token that was sent without TLS",
   token_exists: "revoke it first, or choose another name",
   unknown_token: "`pointsman access list`",
+  config_changed: "read `pointsman config history` and `config diff FILE`, then apply again",
+  config_conflict: "the message says what has to be done first",
+  config_in_files: "change the files, or run `pointsman config adopt`",
 };
 
 const RECOVERY_REMEDIES: Readonly<Record<RecoveryCode, string>> = {

@@ -108,6 +108,12 @@ export function groupWarnings(report: GroupReport): string[] {
       `the names were last pointed to ${routed.site} (epoch ${routed.epoch}), not to the primary ${ticket.site}`,
     );
   }
+  const problem = group.outdated?.problem;
+  if (problem !== undefined) {
+    warnings.push(
+      `the changed records are not written yet, and the leader keeps trying [${problem.code}]: ${problem.message}`,
+    );
+  }
   const failingNew = report.sites.flatMap(({ targets }) =>
     targets.filter(({ isNew, verdict }) => isNew === true && verdict === "down"),
   );

@@ -9,6 +9,7 @@ import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/i
 import { shortened } from "../base/shortened.js";
 import type { AccessCommand, AccessReport, TlsReport } from "./access.js";
 import type { RefusalCode } from "./code.js";
+import type { ConfigAdopt, ConfigApply } from "./config-change.js";
 import type { Member } from "./members.js";
 import type { Move } from "./move.js";
 import type { SiteVerdict } from "./observation.js";
@@ -73,6 +74,7 @@ export type AdminRequest =
   | { readonly kind: "plan"; readonly group: string; readonly to: SiteId }
   | { readonly kind: "access" }
   | AccessWrite
+  | ConfigWrite
   | MemberWrite;
 
 /** Which groups a status tells of (status-filter.ts). A group has to pass all that is given. */
@@ -101,6 +103,9 @@ export interface StatusSelection {
 
 /** Requests that change who may use the cluster. */
 export type AccessWrite = AccessCommand & WithSession;
+
+/** Requests that change the configuration, or where it comes from. The witness that is asked has read and tried it. */
+export type ConfigWrite = (ConfigApply | ConfigAdopt) & WithSession;
 
 /** Requests that change who takes part in the log. */
 export type MemberWrite = WithSession &
@@ -179,6 +184,8 @@ export function isMemberWrite(write: WriteRequest): write is MemberWrite {
     case "transfer":
     case "access_grant":
     case "access_revoke":
+    case "config_apply":
+    case "config_adopt":
       return false;
   }
 }
@@ -186,6 +193,11 @@ export function isMemberWrite(write: WriteRequest): write is MemberWrite {
 /** Whether the write grants or revokes access. */
 export function isAccessWrite(write: WriteRequest): write is AccessWrite {
   return write.kind === "access_grant" || write.kind === "access_revoke";
+}
+
+/** Whether the write changes the configuration, or where it comes from. */
+export function isConfigWrite(write: WriteRequest): write is ConfigWrite {
+  return write.kind === "config_apply" || write.kind === "config_adopt";
 }
 
 export type AdminResponse =

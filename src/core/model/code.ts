@@ -42,6 +42,9 @@ export const REFUSAL_CODES = {
   tls_required: "the request came without TLS; nothing was done",
   token_exists: "there is a token of that name already",
   unknown_token: "there is no token of that name",
+  config_changed: "somebody else has changed the configuration meanwhile; nothing was done",
+  config_conflict: "the new configuration does not fit the cluster as it is now; nothing was done",
+  config_in_files: "the cluster takes its configuration from the witnesses' files; nothing was done",
 } as const satisfies Record<string, string>;
 
 export type RefusalCode = keyof typeof REFUSAL_CODES;

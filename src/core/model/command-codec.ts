@@ -15,6 +15,9 @@ const FORMAT = { one: 1, many: 2 } as const;
 /** All that this release can apply; what is new stands in log-version.ts too. */
 const KINDS: { readonly [K in Command["kind"]]: true } = {
   configure: true,
+  config_adopt: true,
+  records_begin: true,
+  records_finish: true,
   observe: true,
   stale: true,
   decide: true,

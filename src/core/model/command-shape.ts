@@ -28,6 +28,7 @@ import type {
   VerifyProbe,
   WitnessConfig,
 } from "./config.js";
+import type { ConfigChange } from "./config-change.js";
 import type { Evidence, Observation } from "./observation.js";
 import { FAULT_SCOPES, type Fault, type Preflight } from "./readiness.js";
 import type { HaproxyRoute, Route53Route, RouteConfig, SecretRef, TsigKeyRef } from "./route.js";
@@ -191,6 +192,7 @@ const group = shape<GroupConfig>({
   drain: orNull(hook),
   promote: orNull(hook),
   route: list(route),
+  adoptRecords: optional(flag),
   verify: shape<VerifyConfig>({
     servers: list(text),
     resolvers: list(text),
@@ -311,7 +313,12 @@ const preflight = shape<Preflight>({
 export const planKind = oneOf("initial", "failover", "failback", "switchover", "rollback");
 
 const command = union<Command>({
-  configure: { config, hash: text, disks: optional(list(text)) },
+  configure: {
+    config,
+    hash: text,
+    disks: optional(list(text)),
+    change: optional(shape<ConfigChange>({ by: text, reason: text, text, summary: list(text) })),
+  },
   observe: {
     witness: text,
     abstaining: flag,
@@ -321,6 +328,9 @@ const command = union<Command>({
     preflights: optional(list(preflight)),
   },
   stale: { witness: text },
+  config_adopt: { source: oneOf("files", "cluster"), version: count, text, by: text, reason: text },
+  records_begin: { group: text, epoch: count },
+  records_finish: { group: text, epoch: count, outcome },
   decide: {
     group: text,
     epoch: count,
@@ -374,6 +384,11 @@ const command = union<Command>({
 /** All that the log may hold in its commands, as log-version.ts writes it. */
 export function commandPaths(): readonly string[] {
   return (command.words?.("") ?? []).map((word) => word.slice(1));
+}
+
+/** Null when the value is a well-formed configuration, else one line that names the first wrong field. */
+export function configFlaw(value: unknown): string | null {
+  return config(value, "config");
 }
 
 const ordinal: Check = (value, path) =>

@@ -8,6 +8,7 @@ import type { Epoch, LogIndex, NodeId, SiteId, WitnessId } from "../base/ids.js"
 import type { AccessCommand } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig } from "./config.js";
+import type { ConfigAdopt, ConfigChange } from "./config-change.js";
 import type { MemberCommand } from "./members.js";
 import type { Observation } from "./observation.js";
 import type { Preflight } from "./readiness.js";
@@ -16,13 +17,24 @@ import type { PlanKind, SessionKey, StepKey, StepName, StepOutcome } from "./sta
 export type Command =
   | MemberCommand
   | AccessCommand
-  /** The leader's document replaces an older version. */
+  | ConfigAdopt
+  /** The leader's document, or one that a person applied, replaces an older version. */
   | {
       readonly kind: "configure";
       readonly config: ClusterConfig;
       readonly hash: string;
       /** First document only: the disks that its witnesses began on, in its order; absent or empty: not known. */
       readonly disks?: readonly string[];
+      /** Absent: it is the leader's file. */
+      readonly change?: ConfigChange;
+    }
+  /** The update of a group's changed records takes the next epoch, and ends (state-machine/apply-records.ts). */
+  | { readonly kind: "records_begin"; readonly group: string; readonly epoch: Epoch }
+  | {
+      readonly kind: "records_finish";
+      readonly group: string;
+      readonly epoch: Epoch;
+      readonly outcome: StepOutcome;
     }
   /** What changed in one witness's view. */
   | {
@@ -170,6 +182,8 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "resume",
   "note",
   "readiness",
+  "records_begin",
+  "records_finish",
 ]);
 
 /**

@@ -131,6 +131,8 @@ export interface GroupConfig {
   readonly drain: ExecHook | null;
   readonly promote: ExecHook | null;
   readonly route: readonly RouteConfig[];
+  /** Records that stood at the group's names before Pointsman wrote there are replaced. Absent: they stop a switch. */
+  readonly adoptRecords?: true;
   readonly verify: VerifyConfig;
   readonly announce: readonly AnnounceConfig[];
   readonly retry: RetryConfig;

@@ -52,7 +52,7 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
   ],
   // 4: the history names only the first groups and new checks of a large document (state-machine/apply-config.ts).
   [],
-  // 5
+  // 5: also former configurations are kept, and changed records are written at once (state-machine/apply-config.ts).
   [
     "observe.preflights",
     "readiness",
@@ -61,6 +61,14 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "configure.config.groups[].promote.rehearse",
     "configure.config.groups[].route[]:exec.rehearse",
     "configure.config.groups[].announce[]:exec.hook.rehearse",
+    "config_adopt",
+    "configure.change",
+    "configure.config.groups[].adoptRecords",
+    "records_begin",
+    "records_finish",
+    "refuse.code=config_changed",
+    "refuse.code=config_conflict",
+    "refuse.code=config_in_files",
   ],
 ];
 

@@ -9,9 +9,11 @@ import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/i
 import type { Access } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
+import type { ConfigVersion } from "./config-change.js";
 import type { Member } from "./members.js";
 import type { Evidence, Opinion } from "./observation.js";
 import type { RecordedPreflight } from "./readiness.js";
+import type { OutdatedRecords } from "./records.js";
 import type { StepName } from "./step.js";
 
 export type { StepName } from "./step.js";
@@ -28,6 +30,10 @@ export interface State {
   readonly config: ClusterConfig | null;
   /** Hash of the file that it came from; another text when members changed since, and no file says the same. */
   readonly configHash: string;
+  /** Absent: the configuration comes from the witnesses' files (config-change.ts). */
+  readonly configSource?: "cluster";
+  /** The last versions of the configuration, oldest first; absent before log version 5. */
+  readonly configVersions?: readonly ConfigVersion[];
   /** Who takes part in the log, sorted by node id; empty until a document is replicated. */
   readonly members: readonly Member[];
   /** The node id that the next member gets. */
@@ -119,6 +125,8 @@ export interface Routed {
   readonly epoch: Epoch;
   /** The records that they were given, where a newer document has others for that site; absent: it has the same. */
   readonly records?: readonly DnsRecordSet[];
+  /** The epoch under which changed records were written since (records.ts); absent: none were. */
+  readonly recordsEpoch?: Epoch;
 }
 
 export interface GroupState {
@@ -132,10 +140,13 @@ export interface GroupState {
   readonly proposal: Proposal | null;
   /** Where the group's names point, by the last finished route step. */
   readonly routed: Routed | null;
-  /** Highest epoch that any plan of the group has used; the next plan takes the next one. */
+  /** Absent: the name servers have the records that the configuration has. */
+  readonly outdated?: OutdatedRecords;
+  /** Highest epoch that any plan or update of the records has used; the next one takes the next. */
   readonly lastEpoch: Epoch;
   /**
-   * The plan under way, or the last one. Invariant: its epoch is `lastEpoch`; lower after state-machine/restore.ts.
+   * The plan under way, or the last one. Invariant: its epoch is `lastEpoch`; lower after an update of the
+   * records, and after state-machine/restore.ts.
    */
   readonly plan: Plan | null;
   /** Cluster time at which the last switch ended; null before any. Hold-down counts from it. */

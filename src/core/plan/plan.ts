@@ -68,6 +68,11 @@ const TAKES_OVER_MS = 2_000;
 /** A look at hooks and keys takes no longer, unless a file system does not answer. Unit: ms. */
 const LOOK_MS = 2_000;
 
+/** The longest that one attempt of the group's route step may take. Unit: ms. */
+export function routeDeadlineMs(group: GroupConfig): number {
+  return deadlineMs(group, "route");
+}
+
 /** The steps of a plan for the group, in order; `from` is the site that gives the `ticket` up, or null. */
 export function planSteps(
   group: GroupConfig,

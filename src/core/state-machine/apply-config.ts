@@ -18,14 +18,17 @@ import {
   findGroup,
   type GroupConfig,
 } from "../model/config.js";
+import { configSourceOf } from "../model/config-change.js";
 import { lookup, rollbackOwed, runningPlan, workingMode } from "../model/group.js";
 import { allWatched, newAgentsAt } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
 import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
 import { documentMembersRefusal, firstMembers, membersAfterDocument } from "./apply-members.js";
+import { withChangedRecords } from "./apply-records.js";
 import { preflightsAfter } from "./apply-view.js";
 import { type Change, refused, type Stamp } from "./change.js";
+import { authorText, changeRefusal, withVersion } from "./config-versions.js";
 import { changedChecks, newChecksUnder } from "./new-checks.js";
 
 /** So many groups, and so many new checks, are named in the history. */
@@ -66,8 +69,8 @@ export function configure(
   stamp: Stamp,
   command: Extract<Command, { kind: "configure" }>,
 ): Change {
-  const { config } = command;
-  const refusal = configureRefusal(state, config);
+  const { config, change } = command;
+  const refusal = sourceRefusal(state, command) ?? configureRefusal(state, config);
   if (refusal !== null) return refused(refusal);
   const changed = changedChecks(state, config);
   // What was seen of a check that asks something else now says nothing of it.
@@ -101,6 +104,10 @@ export function configure(
           };
     const { newChecks: _, ...rest } = groups[group.id] as GroupState;
     groups[group.id] = { ...rest, ...newChecksUnder(config, group.id, old, changed) };
+    if (keepsVersions(state)) {
+      const before = state.config === null ? undefined : findGroup(state.config, group.id);
+      groups[group.id] = withChangedRecords(groups[group.id] as GroupState, before, group);
+    }
   }
   // Log version 0 took a group named like a property of every object, such as "constructor", for one that stays.
   const isGone = (id: string): boolean =>
@@ -114,10 +121,13 @@ export function configure(
     state.config === null
       ? firstMembers(config.witnesses, command.disks ?? [], stamp.nowMs)
       : { members: membersAfterDocument(state, config) };
+  const author = change === undefined ? `by ${stamp.leader}` : authorText(change);
+  const fromFile = { by: `the file at ${stamp.leader}`, reason: "", text: null, summary: [] };
+  const version = { version: config.version, wallMs: stamp.wallMs, ...(change ?? fromFile) };
   const message =
     state.config === null
       ? `configuration: first document, version ${config.version}, by ${stamp.leader}`
-      : `configuration: version ${config.version} replaces ${state.config.version}, by ${stamp.leader}`;
+      : `configuration: version ${config.version} replaces ${state.config.version}, ${author}`;
   const named = (names: readonly string[]): string =>
     shortened(names, logVersionOf(state) >= 4 ? NAMED_MAX : names.length);
   return {
@@ -126,6 +136,7 @@ export function configure(
       ...state,
       config,
       configHash: command.hash,
+      ...(keepsVersions(state) ? withVersion(state, version) : {}),
       ...membership,
       witnesses,
       groups,
@@ -139,6 +150,7 @@ export function configure(
         step: null,
         message,
         detail: [
+          ...(change?.summary ?? []),
           `hash ${command.hash}`,
           `witnesses ${config.witnesses.map(({ id }) => id).join(", ")}`,
           `groups ${named(config.groups.map(({ id }) => id))}`,
@@ -147,6 +159,20 @@ export function configure(
       },
     ],
   };
+}
+
+/** From this log version on the state keeps former configurations, and knows which records are outdated. */
+function keepsVersions(state: State): boolean {
+  return logVersionOf(state) >= 5;
+}
+
+/** A file counts only while the cluster runs by files, and a person's change only for the version before it. */
+function sourceRefusal(
+  state: State,
+  { config, change }: Extract<Command, { kind: "configure" }>,
+): string | null {
+  if (change !== undefined) return changeRefusal(state, config.version - 1)?.message ?? null;
+  return configSourceOf(state) === "files" ? null : "the configuration no longer comes from files";
 }
 
 function duplicate(names: readonly string[]): string | null {

@@ -40,6 +40,7 @@ import type {
   Ticket,
 } from "../model/state.js";
 import { isSkippable, needsTicket, STEP_ORDER } from "../model/step.js";
+import { withRecordsWritten } from "./apply-records.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withMove } from "./moves.js";
 
@@ -216,12 +217,13 @@ export function finish(state: State, stamp: Stamp, command: Of<"finish">): Chang
   };
   const routed =
     step === "route" && outcome.kind === "done" ? { site: plan.to, epoch: plan.epoch } : group.routed;
+  const written = routed === group.routed ? group : withRecordsWritten(group, plan.epoch);
   const words = `${outcome.kind}${outcome.kind === "done" ? "" : ` [${outcome.code}]`}: ${outcome.message}`;
   const { unpromoted: _, ...promoted } = group.ticket;
   const ticket = step === "promote" && next ? promoted : group.ticket;
   return withGroup(
     state,
-    { ...group, ticket, routed, plan: withStep(plan, finished, plan.cursor + (next ? 1 : 0)) },
+    { ...written, ticket, routed, plan: withStep(plan, finished, plan.cursor + (next ? 1 : 0)) },
     planEvent(
       plan,
       "step_finished",

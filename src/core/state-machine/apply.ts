@@ -21,9 +21,11 @@ import { lease } from "./apply-lease.js";
 import { memberAdd, memberBind, memberPromote, memberRemove } from "./apply-members.js";
 import { begin, close, decide, finish, grant } from "./apply-plan.js";
 import { propose, reject, withdraw } from "./apply-proposal.js";
+import { recordsBegin, recordsFinish } from "./apply-records.js";
 import { upgrade } from "./apply-upgrade.js";
 import { observe, stale } from "./apply-view.js";
 import { type Change, refused, type Stamp } from "./change.js";
+import { configAdopt } from "./config-versions.js";
 import { freshSessions, outcomeOf, recall, refusedOutcome, remember } from "./sessions.js";
 
 /** What applying one entry did. */
@@ -115,6 +117,12 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
   switch (command.kind) {
     case "configure":
       return configure(state, stamp, command);
+    case "config_adopt":
+      return configAdopt(state, stamp, command);
+    case "records_begin":
+      return recordsBegin(state, command);
+    case "records_finish":
+      return recordsFinish(state, command);
     case "observe":
       return observe(state, stamp, command);
     case "stale":

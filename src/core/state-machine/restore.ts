@@ -121,8 +121,10 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
       ...record,
     }),
   );
+  // The new cluster begins with a file, so that is where its configuration comes from.
+  const { configSource: _, ...inFiles } = state;
   return {
-    ...state,
+    ...inFiles,
     appliedIndex: index,
     appliedTerm: term,
     config: state.config === null ? null : { ...state.config, cluster, witnesses },

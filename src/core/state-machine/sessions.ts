@@ -78,6 +78,9 @@ function raceCode(command: Command): RefusalCode {
       return "token_exists";
     case "access_revoke":
       return "unknown_token";
+    case "configure":
+    case "config_adopt":
+      return "config_conflict";
     case "reject":
       return "outdated";
     case "decide":

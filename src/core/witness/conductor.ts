@@ -15,6 +15,7 @@ import { memoize } from "../base/memoize.js";
 import { judgeGroup } from "../health/health.js";
 import { type Command, groupOfCommand, isMemberCommand } from "../model/command.js";
 import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "../model/config.js";
+import { configSourceOf } from "../model/config-change.js";
 import { currentStep } from "../model/group.js";
 import { allWatched, isUngated } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
@@ -276,6 +277,7 @@ export class Conductor {
   private newerConfig(): OwnConfig | null {
     const { state, options } = this.context;
     const { config, configHash: hash } = options;
+    if (configSourceOf(state) === "cluster") return null;
     if (state.config !== null && state.config.version >= config.version) return null;
     const founders = state.config === null ? this.parts.bootstrap.founders : [];
     return {
@@ -440,7 +442,8 @@ export class Conductor {
       () => `${text} runs, and the log has ${step?.step}, attempt ${step?.attempt}, ${step?.status}`,
     );
     this.running.set(text, key);
-    this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, deadlineMs });
+    const former = state.outdated?.former === undefined ? {} : { formerRecords: state.outdated.former };
+    this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });
   }
 
   /** Cancels what runs, once; its outcome comes as any other. What never began to run is over at once. */

@@ -9,8 +9,10 @@ import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/i
 import type { AdminRequest, AdminResponse, ExerciseRequest, WriteRequest } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { GroupConfig, ProbeSpec, TargetKey } from "../model/config.js";
+import type { TrialAnswer, TrialRequest } from "../model/config-change.js";
 import type { Look, ProbeResult, View, ViewPart, ViewRequest } from "../model/observation.js";
 import type { PreflightResult } from "../model/readiness.js";
+import type { FormerRecords } from "../model/records.js";
 import type { AuditRecord, Plan, Routed, State, StepKey, StepOutcome } from "../model/state.js";
 import type { Entry, HardState, Message, Snapshot } from "../raft/types.js";
 import type { BootstrapMessage } from "./bootstrap.js";
@@ -68,6 +70,9 @@ export type PeerMessage =
    * disk. `no_member`: no member has its id.
    */
   | { readonly kind: "refused"; readonly code: "other_disk" | "no_member"; readonly message: string }
+  /** The trial of a new configuration. It decides nothing, so the process sends and answers these by itself. */
+  | TrialRequest
+  | TrialAnswer
   /** A report of an agent, passed on to the leader. */
   | { readonly kind: "agent_report"; readonly report: AgentReport }
   /** The leader's reply to an agent, for the witness to pass on. */
@@ -135,6 +140,19 @@ export type Input =
   /** The process was asked to stop: a leader hands over first. Answered by `halt`. */
   | { readonly kind: "stop" };
 
+/** A step to carry out. */
+interface StepEffect {
+  readonly key: StepKey;
+  readonly plan: Plan;
+  readonly group: GroupConfig;
+  /** What the group's names say until now. */
+  readonly routed: Routed | null;
+  /** What else they may say, from earlier configurations; absent: nothing. */
+  readonly formerRecords?: readonly FormerRecords[];
+  /** The longest that it may take, retries inside included. */
+  readonly deadlineMs: number;
+}
+
 export type Effect =
   /**
    * Write durably, in order; then send what waited for it (`release`) and hand in `persisted`. A `snapshot` was
@@ -179,20 +197,15 @@ export type Effect =
       readonly group: GroupConfig;
       /** What the group's names should say. */
       readonly routed: Routed | null;
+      /** What else they may say, from earlier configurations. */
+      readonly formerRecords?: readonly FormerRecords[];
       readonly epoch: Epoch;
       readonly configVersion: number;
     }
   /** Run a step of a plan; its end comes back as `actuated`. */
-  | {
-      readonly kind: "actuate";
-      readonly key: StepKey;
-      readonly plan: Plan;
-      readonly group: GroupConfig;
-      /** What the group's names say until now. */
-      readonly routed: Routed | null;
-      /** The longest that it may take, retries inside included. */
-      readonly deadlineMs: number;
-    }
+  | ({ readonly kind: "actuate" } & StepEffect)
+  /** Write changed records as a route step would, outside of any switch; its end comes back as `actuated`. */
+  | ({ readonly kind: "update_records" } & StepEffect)
   /** This witness leads no longer: stop what still runs for that key, as far as it can be stopped. */
   | { readonly kind: "cancel"; readonly key: StepKey }
   | { readonly kind: "reply"; readonly id: string; readonly response: AdminResponse }

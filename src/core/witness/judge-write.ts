@@ -8,6 +8,7 @@ import type { SiteId } from "../base/ids.js";
 import { judgeGroup } from "../health/health.js";
 import {
   type AccessWrite,
+  type ConfigWrite,
   type MemberWrite,
   type PlanPreview,
   type Refusal,
@@ -21,12 +22,17 @@ import type { State } from "../model/state.js";
 import { planSteps, previewSwitchover } from "../plan/plan.js";
 import { type HeardView, judgeApproval, judgeSwitchover, type PolicyInput } from "../policy/policy.js";
 import { abortRefusal } from "../state-machine/abort.js";
+import { configureRefusal } from "../state-machine/apply-config.js";
 import { isResumable } from "../state-machine/apply-group.js";
+import { adoptRefusal, changeRefusal } from "../state-machine/config-versions.js";
 import { nextEpoch } from "./conductor.js";
 import { readinessOf } from "./readiness.js";
 
 /** Writes that name a group. */
-export type GroupWrite = Exclude<WriteRequest, { kind: "transfer" } | MemberWrite | AccessWrite>;
+export type GroupWrite = Exclude<
+  WriteRequest,
+  { kind: "transfer" } | MemberWrite | AccessWrite | ConfigWrite
+>;
 
 /** The refusal for a group that is not configured. */
 export function unknownGroup(config: ClusterConfig | null, group: string): Refusal {
@@ -39,6 +45,20 @@ export function unknownGroup(config: ClusterConfig | null, group: string): Refus
           config.groups.map(({ id }) => id),
         ),
       );
+}
+
+/** The command that carries a change of the configuration. */
+export function commandOfConfigWrite({ session: _, ...write }: ConfigWrite): Command {
+  return write.kind === "config_adopt" ? write : { ...write, kind: "configure" };
+}
+
+/** Why the cluster would refuse the write now; null: it would not. Any witness can tell. */
+export function configWriteRefusal(state: State, write: ConfigWrite): Refusal | null {
+  if (write.kind === "config_adopt") return adoptRefusal(state, write);
+  const refusal = changeRefusal(state, write.config.version - 1);
+  if (refusal !== null) return refusal;
+  const conflict = configureRefusal(state, write.config);
+  return conflict === null ? null : refuse("config_conflict", conflict);
 }
 
 /** What a switchover to that site would do now, or null when there is no such group. Nothing is written for it. */

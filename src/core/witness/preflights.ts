@@ -72,6 +72,7 @@ export class Preflights {
         kind: "preflight",
         group,
         routed,
+        formerRecords: current.outdated?.former ?? [],
         epoch: lastEpoch,
         configVersion: config.version,
       });

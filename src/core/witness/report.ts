@@ -5,6 +5,7 @@ import type { NodeId, WitnessId } from "../base/ids.js";
 import { judgeGroup } from "../health/health.js";
 import type { Explanation, GroupReport, MovesReport, StatusFilter, StatusReport } from "../model/admin.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
+import { configSourceOf } from "../model/config-change.js";
 import { lookup } from "../model/group.js";
 import { keepsMoves, movesOf } from "../model/move.js";
 import type { GroupState, State } from "../model/state.js";
@@ -138,7 +139,8 @@ export function statusReport(input: {
     leaderContactAgeMs: input.leaderContactAgeMs,
     clusterTimeMs: input.nowMs,
     configVersion: state.config?.version ?? null,
-    configDiffers: state.config !== null && state.configHash !== own.hash,
+    configDiffers:
+      state.config !== null && configSourceOf(state) === "files" && state.configHash !== own.hash,
     configRefusal: own.refusal,
     witnesses: Object.values(state.witnesses).map(({ preflights: _, ...record }) => record),
     members: state.members.map((member) => ({

@@ -9,6 +9,7 @@ import {
   type AdminResponse,
   type ExerciseRequest,
   isAccessWrite,
+  isConfigWrite,
   isMemberWrite,
   type Refusal,
   refuse,
@@ -23,7 +24,13 @@ import { accessRefusal } from "../state-machine/apply-access.js";
 import { judgeMemberWrite, membersReport } from "../state-machine/judge-members.js";
 import { recall } from "../state-machine/sessions.js";
 import type { PeerMessage } from "./contract.js";
-import { judgeGroupWrite, previewPlan, unknownGroup } from "./judge-write.js";
+import {
+  commandOfConfigWrite,
+  configWriteRefusal,
+  judgeGroupWrite,
+  previewPlan,
+  unknownGroup,
+} from "./judge-write.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
 import type { Membership } from "./membership.js";
 import { entryOf, type Origin, type PendingRequests, responseOf } from "./pending-requests.js";
@@ -140,7 +147,12 @@ export class RequestHandler {
             refuse("no_leader", `no leader is known${whoIsNeeded(state)}; nothing was done`),
           );
         // A leader of an older release would drop what it cannot read, and the outcome would stay unknown.
-        const tooNew = isAccessWrite(request) ? this.membership.upgrade.refusalOf(request) : null;
+        const command = isConfigWrite(request)
+          ? commandOfConfigWrite(request)
+          : isAccessWrite(request)
+            ? request
+            : null;
+        const tooNew = command === null ? null : this.membership.upgrade.refusalOf(command);
         if (tooNew !== null) return this.context.reply(id, tooNew);
         return this.requests.forward(id, request, role.leader);
       }
@@ -230,7 +242,9 @@ export class RequestHandler {
     const tooNew = this.membership.upgrade.refusalOf(command);
     // A refusal whose code not every member can read is answered without the log.
     if (tooNew !== null) return answer(judged.kind === "refused" ? judged : tooNew);
-    const proposed = this.context.propose(`request ${id}`, command, id, write.session);
+    // Under this key the conductor decides nothing on a configuration that is about to be replaced.
+    const key = command.kind === "configure" ? "configure" : `request ${id}`;
+    const proposed = this.context.propose(key, command, id, write.session);
     if (proposed) this.requests.onProposed(id, origin, write.session);
     else answer(refuse("busy", "the leader cannot take proposals now; nothing was done, try again"));
   }
@@ -243,6 +257,10 @@ export class RequestHandler {
       const { session: _, ...command } = write;
       return accessRefusal(state, command) ?? command;
     }
+    if (isConfigWrite(write))
+      return this.context.isProposed("configure")
+        ? refuse("busy", "another change of the configuration is being decided; nothing was done, try again")
+        : (configWriteRefusal(state, write) ?? commandOfConfigWrite(write));
     const known = { witnesses: this.knowledge.currentRecords(), heard: this.knowledge.heard() };
     return judgeGroupWrite(state, known, moment.nowMs, write);
   }

@@ -14,6 +14,7 @@ import { Detector } from "../health/health.js";
 import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { ClusterConfig } from "../model/config.js";
+import { configSourceOf } from "../model/config-change.js";
 import { lookup, runningPlan } from "../model/group.js";
 import type { State } from "../model/state.js";
 import type { Message, ReadState } from "../raft/types.js";
@@ -26,6 +27,7 @@ import { isOfLeader, Membership, type Sender } from "./membership.js";
 import { PendingRequests } from "./pending-requests.js";
 import { Preflights } from "./preflights.js";
 import { ReadinessNotes } from "./readiness-notes.js";
+import { RecordUpdates } from "./record-updates.js";
 import { type AppliedEntry, type Installed, Replica } from "./replica.js";
 import { ROLES, statusReport } from "./report.js";
 import { RequestHandler } from "./request-handler.js";
@@ -46,6 +48,7 @@ export class Witness {
   private readonly viewExchange: ViewExchange;
   private readonly requests: PendingRequests;
   private readonly conductor: Conductor;
+  private readonly recordUpdates: RecordUpdates;
   private readonly detector: Detector;
   private readonly firstLook: FirstLook;
   private readonly preflights: Preflights;
@@ -94,6 +97,7 @@ export class Witness {
       upgrade: this.membership.upgrade,
       leadershipTransfer: this.leadershipTransfer,
     });
+    this.recordUpdates = new RecordUpdates(context);
     this.detector = new Detector({
       config: options.config,
       witness: options.self,
@@ -129,6 +133,11 @@ export class Witness {
   leaderContactAgeMs(monoMs: number): number | null {
     if (this.context.isLeader) return 0;
     return this.leaderHeardAtMonoMs === null ? null : Math.max(0, monoMs - this.leaderHeardAtMonoMs);
+  }
+
+  /** The version of the configuration by which that witness was last heard to work; null: it was not heard. */
+  configVersionOf(witness: WitnessId): number | null {
+    return witness === this.context.self ? this.detector.config.version : this.views.configVersionOf(witness);
   }
 
   /**
@@ -190,6 +199,7 @@ export class Witness {
         return this.preflights.onResult(input.result);
       case "actuated":
         this.conductDue = true;
+        this.recordUpdates.onActuated(input.key, input.outcome);
         return this.conductor.onActuated(input.key, input.outcome);
       case "request":
         return this.requestHandler.onRequest(input.id, input.request);
@@ -330,6 +340,9 @@ export class Witness {
         return this.onAgentReport(from, message.report);
       case "agent_reply":
         return context.emit({ kind: "agent_reply", reply: message.reply });
+      case "trial":
+      case "trial_answer":
+        return;
       default:
         assertNever(message, "peer message");
     }
@@ -375,6 +388,7 @@ export class Witness {
 
   private halt(reason: string): void {
     this.conductor.end();
+    this.recordUpdates.end();
     this.leadershipTransfer.halt();
     this.requestHandler.halt();
     this.halted = true;
@@ -402,6 +416,7 @@ export class Witness {
       if (this.conductDue && context.isReady && this.confirming === null && !context.isStopping) {
         this.conductDue = false;
         const judged = this.conductor.conduct();
+        this.recordUpdates.update();
         this.readinessNotes.update(judged);
         this.membership.upgrade.update();
         this.membership.update();
@@ -438,6 +453,7 @@ export class Witness {
       context.clock.onLeadLost();
       this.conductor.end();
       this.tickets.end();
+      this.recordUpdates.end();
       context.proposals.clear();
       this.confirming = null;
       this.leadershipTransfer.end();
@@ -482,7 +498,7 @@ export class Witness {
   private onConfigured(config: ClusterConfig, hash: string): void {
     this.detector.reconfigure(config, this.context.monoMs);
     const { config: own, configHash } = this.context.options;
-    if (hash === configHash) return;
+    if (hash === configHash || configSourceOf(this.state) === "cluster") return;
     const remedy =
       own.version === config.version
         ? "two files share one version: raise `version` in the one that is right"

@@ -10,6 +10,7 @@ import { setMaxListeners } from "node:events";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
 import type { Look } from "../../core/model/observation.js";
 import type { Fault } from "../../core/model/readiness.js";
+import type { FormerRecords } from "../../core/model/records.js";
 import type { GroupState, Plan, Routed, StepKey, StepName, StepOutcome } from "../../core/model/state.js";
 import { resolveSecret, type Secrets } from "../config/secret.js";
 import { stepBindings } from "../log/log.js";
@@ -38,6 +39,8 @@ export interface StepOrder {
   readonly group: GroupConfig;
   /** What the group's names say until now. */
   readonly routed: Routed | null;
+  /** What else they may say, from earlier configurations. */
+  readonly formerRecords?: readonly FormerRecords[];
   /** The longest that it may take, retries inside included. */
   readonly deadlineMs: number;
 }

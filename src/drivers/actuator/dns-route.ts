@@ -58,6 +58,8 @@ export interface DnsRouteRequest {
   readonly records: readonly DnsRecordSet[];
   /** What stands for each site of the group, to tell own records from a stranger's. A site may come twice. */
   readonly knownValues: readonly SiteRecords[];
+  /** As in `Switch`; absent: false. */
+  readonly adopts?: boolean;
   /** Budget for all of it: every server, every retry. */
   readonly timeoutMs: number;
 }
@@ -294,7 +296,7 @@ export async function routeDns(
   try {
     const mark = { epoch: request.epoch, site: request.site, group: request.group };
     const { zone, ttlSeconds, records, knownValues } = request;
-    order = planSwitch({ zone, ttlSeconds, mark, records, known: knownValues });
+    order = planSwitch({ zone, ttlSeconds, mark, records, known: knownValues, adopts: request.adopts });
     servers = request.servers.map(parseEndpoint);
     if (servers.length === 0) throw new DnsFormatError("no name server is configured");
   } catch (error) {

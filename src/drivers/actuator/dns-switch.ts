@@ -44,6 +44,8 @@ export interface Switch {
   readonly wanted: ReadonlyMap<string, Sets>;
   /** Sites may appear more than once: old and new values of a site whose addresses were changed. */
   readonly known: readonly { readonly site: string; readonly sets: ReadonlyMap<string, Sets> }[];
+  /** Whatever stands at a name without an epoch record may be replaced. */
+  readonly adopts?: boolean;
 }
 
 /** What stands at one name: the epoch record's data, and the owned sets. */
@@ -97,6 +99,7 @@ export function planSwitch(order: {
   readonly mark: EpochMark;
   readonly records: readonly DnsRecordSet[];
   readonly known: readonly SiteRecords[];
+  readonly adopts?: boolean | undefined;
 }): Switch {
   const { mark } = order;
   assert(
@@ -121,7 +124,7 @@ export function planSwitch(order: {
     nameToWire(epochRecordName(name));
   }
   const names = [...owned].map(([name, types]) => ({ name, types: [...types].sort((a, b) => a - b) }));
-  return { zone, ttlSeconds: order.ttlSeconds, mark, names, wanted, known };
+  return { zone, ttlSeconds: order.ttlSeconds, mark, names, wanted, known, adopts: order.adopts === true };
 }
 
 function keysOf(type: number, set: readonly Buffer[] | undefined): string {
@@ -189,8 +192,14 @@ function judgeName(order: Switch, owned: OwnedName, state: NameState): Judgement
       return (state.sets.get(type) ?? []).every((rdata) => ours.has(rdataKey(type, rdata)));
     });
     if (isOurs) return { kind: "update" };
+    if (order.adopts === true) return { kind: "update" };
     const shown = order.known.map(({ site, sets }) => `${showSets(sets.get(owned.name))} (site ${site})`);
-    return foreign(order, state, `nothing, or ${shown.join(", or ")}`);
+    return {
+      kind: "foreign",
+      message:
+        `${state.name} has ${showFound(state.sets)}, expected nothing, or ${shown.join(", or ")}. Pointsman has not written ` +
+        "this name yet, so nothing was overwritten. To have these records replaced, set `adoptRecords: true` in the group",
+    };
   }
   const [only] = state.epochData;
   const found = only === undefined || state.epochData.length > 1 ? null : parseEpochMark(only);

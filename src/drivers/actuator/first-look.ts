@@ -75,7 +75,7 @@ async function readRoute(
   const known = group.sites.map((at) => ({ site: at.site, records: recordsOf(at, route, group.route) }));
   const { zone, ttlSeconds } = route;
   const mark = { epoch: 0, site: "", group: group.id };
-  const order = planSwitch({ zone, ttlSeconds, mark, records: [], known });
+  const order = planSwitch({ zone, ttlSeconds, mark, records: [], known, adopts: group.adoptRecords });
   if (route.kind === "rfc2136") {
     const key = await tsigKeyOf(route, secrets);
     const states = await readNames(order, { servers: route.servers, key, timeoutMs: LOOK_MS }, signal);

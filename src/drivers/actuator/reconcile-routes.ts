@@ -10,7 +10,7 @@
  */
 import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
 import { grantEpoch, runningPlan } from "../../core/model/group.js";
-import { canForget } from "../../core/model/route.js";
+import { canForget, isZoneRoute } from "../../core/model/route.js";
 import type { GroupState } from "../../core/model/state.js";
 import { reconcileBalancer } from "./haproxy-step.js";
 import type { Pacer } from "./pacer.js";
@@ -43,8 +43,9 @@ export async function reconcileRoutes(
   const looks = groups.flatMap((state) => {
     const context = contextOf(state, configured.get(state.id), config, witness, signal);
     if (context === null) return [];
+    // Records that have changed are written under an epoch of their own.
     return context.group.route
-      .filter(canForget)
+      .filter((route) => canForget(route) && (state.outdated === undefined || !isZoneRoute(route)))
       .map((route) =>
         reads.runAt(route, async () =>
           signal.aborted || !isCurrent(state) ? [] : remind(route, context, tools),
@@ -93,7 +94,8 @@ async function remind(
     }
     const target = targetSite(context);
     if (route.kind !== "powerdns" || target === undefined) return [];
-    const outcome = await routeProvider(route, target, context, tools);
+    const key = { ...context.key, epoch: context.routed?.recordsEpoch ?? context.key.epoch };
+    const outcome = await routeProvider(route, target, { ...context, key }, tools);
     // The story of a change has an arrow; a look that found all in order has none.
     if (outcome.kind !== "done" || !outcome.detail.includes(" -> ")) return [];
     return [

@@ -140,7 +140,7 @@ export async function routeProvider(
   const known = knownRecords(route, context);
   let order: Switch;
   try {
-    order = planSwitch({ zone, ttlSeconds, mark, records, known });
+    order = planSwitch({ zone, ttlSeconds, mark, records, known, adopts: group.adoptRecords });
   } catch (error) {
     if (!(error instanceof DnsFormatError)) throw error;
     return failed("dns_invalid_request", `group ${group.id}, ${nameOf(route)}: ${error.message}`, false);
@@ -224,6 +224,7 @@ async function routeZone(
     ttlSeconds: route.ttlSeconds,
     records: recordsOf(target, route, group.route),
     knownValues: knownRecords(route, context),
+    ...(group.adoptRecords === true ? { adopts: true } : {}),
     timeoutMs: Math.min(context.deadlineMs, route.timeoutMs * route.servers.length),
   };
   return routeDns(request, context.signal);
@@ -237,8 +238,14 @@ export async function tsigKeyOf({ key }: Rfc2136Route, secrets: Secrets): Promis
 }
 
 /** What may stand at the names and be ours: any site's records, and what a former configuration had for one. */
-function knownRecords(route: ZoneRoute, { group, routed }: StepContext): readonly SiteRecords[] {
-  const known = group.sites.map((at) => ({ site: at.site, records: recordsOf(at, route, group.route) }));
+function knownRecords(
+  route: ZoneRoute,
+  { group, routed, formerRecords = [] }: Pick<StepContext, "group" | "routed" | "formerRecords">,
+): readonly SiteRecords[] {
+  const known = [...group.sites, ...formerRecords].map((at) => ({
+    site: at.site,
+    records: recordsOf(at, route, group.route),
+  }));
   if (routed?.records === undefined) return known;
   return [...known, { site: routed.site, records: recordsOf(routed, route, group.route) }];
 }

@@ -4,6 +4,7 @@
  * `describeStep` is what hooks and webhooks are told. Names are stable; new ones may be added.
  */
 import type { ClusterConfig, GroupConfig, GroupSite } from "../../core/model/config.js";
+import type { FormerRecords } from "../../core/model/records.js";
 import type { Plan, Routed, StepKey, StepOutcome } from "../../core/model/state.js";
 import { failed } from "./outcome.js";
 
@@ -13,6 +14,8 @@ export interface StepContext {
   readonly group: GroupConfig;
   /** What the group's names say until now. */
   readonly routed: Routed | null;
+  /** What else they may say, from earlier configurations. */
+  readonly formerRecords?: readonly FormerRecords[];
   /** The configuration of this witness now: cluster name, embedded zones, witnesses. */
   readonly config: ClusterConfig;
   /** The witness that runs the step. */

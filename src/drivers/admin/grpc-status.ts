@@ -46,6 +46,9 @@ export const GRPC_STATUS: Readonly<Record<RefusalCode, status>> = {
   tls_required: status.UNAUTHENTICATED,
   token_exists: status.ALREADY_EXISTS,
   unknown_token: status.NOT_FOUND,
+  config_changed: status.FAILED_PRECONDITION,
+  config_conflict: status.FAILED_PRECONDITION,
+  config_in_files: status.FAILED_PRECONDITION,
 };
 
 /** Trailing metadata: the stable code. */

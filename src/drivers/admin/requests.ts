@@ -6,9 +6,11 @@
  * What passes here goes into the replicated log and onto the screens of all operators. So it is checked when it is
  * read, and refused with the code `invalid`. A client writes what it was given and leaves the judgement to the witness.
  */
+
+import { assert } from "../../core/base/assert.js";
 import { siteId } from "../../core/base/ids.js";
 import { IDENTITY_KINDS } from "../../core/model/access.js";
-import type { AdminRequest, Refusal, StatusFilter } from "../../core/model/admin.js";
+import type { AdminRequest, ConfigWrite, Refusal, StatusFilter } from "../../core/model/admin.js";
 import type { SessionKey } from "../../core/model/state.js";
 import { STATUS_PATTERNS_MAX } from "../limits/tcp-ports.js";
 import { formatHostPort, readHostPort } from "../net/host-port.js";
@@ -172,7 +174,8 @@ const statusFilter = message<StatusFilter>({
   briefAbove: optional(count),
 });
 
-type Kind = AdminRequest["kind"];
+/** A client sends a configuration as text, in calls of its own. */
+type Kind = Exclude<AdminRequest, ConfigWrite>["kind"];
 type Fields<K extends Kind> = Omit<Extract<AdminRequest, { kind: K }>, "kind">;
 /** The calls of the service that carry an `AdminRequest`. */
 export type RequestMethod = Exclude<AdminMethodName, "History" | "Watch" | "Backup" | "Exercise">;
@@ -210,6 +213,10 @@ export function writeRequest(request: AdminRequest): {
   readonly method: RequestMethod;
   readonly wire: WireObject;
 } {
+  assert(
+    request.kind !== "config_apply" && request.kind !== "config_adopt",
+    "only witnesses make this request",
+  );
   const [method, codec] = requests[request.kind];
   return { method, wire: (codec as unknown as MessageCodec<AdminRequest>).encode(request) };
 }

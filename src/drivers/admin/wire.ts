@@ -17,6 +17,7 @@ import type {
 } from "../../core/model/admin.js";
 import type { Move, MoveStep } from "../../core/model/move.js";
 import type { Evidence, SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
+import type { OutdatedRecords } from "../../core/model/records.js";
 import type {
   AuditRecord,
   GroupState,
@@ -180,13 +181,22 @@ const move = message<Move>({
   ),
 });
 
+const outdatedRecords = message<Omit<OutdatedRecords, "former">>({
+  after: epochCount,
+  epoch: optional(epochCount),
+  problem: optional(message<NonNullable<OutdatedRecords["problem"]>>({ code: string, message: string })),
+});
+
 const groupState = message<Omit<GroupState, "automaticAtMs" | "newChecks" | "moves" | "notReady">>({
   id: string,
   ticket,
   mode: oneOf(["automatic", "approve", "hold"], "MODE"),
   holdReason: nullable(string),
   proposal: nullable(proposal),
-  routed: nullable(message<Omit<Routed, "records">>({ site, epoch: epochCount })),
+  routed: nullable(
+    message<Omit<Routed, "records">>({ site, epoch: epochCount, recordsEpoch: optional(epochCount) }),
+  ),
+  outdated: optional(outdatedRecords),
   lastEpoch: epochCount,
   plan: nullable(plan),
   lastSwitchAtMs: nullable(millis),

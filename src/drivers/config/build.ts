@@ -108,6 +108,7 @@ export function buildGroup(
     drain: section.drain === undefined ? null : buildHook(section.drain),
     promote: section.promote === undefined ? null : buildHook(section.promote),
     route: (section.route ?? []).flatMap((route) => buildRoute(route, profile)),
+    ...(section.adoptRecords === true ? { adoptRecords: true } : {}),
     verify: {
       servers: verify?.servers ?? [],
       resolvers: verify?.resolvers ?? [],

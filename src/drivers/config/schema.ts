@@ -333,6 +333,7 @@ export const groupSchema = z.strictObject({
   drain: hookSchema.optional(),
   promote: hookSchema.optional(),
   route: z.array(routeSchema).optional(),
+  adoptRecords: flag.optional(),
   verify: z
     .strictObject({
       servers: oneOrMore(hostPort(53)).optional(),

@@ -32,3 +32,6 @@ export const SNAPSHOT_HEAD_BYTES_MAX = 16 * 1024;
 export const AGENT_GROUPS_MAX = 1024;
 /** Orders, or outcomes, of one group: a plan waits for one at a time. */
 export const GROUP_ORDERS_MAX = 16;
+
+/** Most findings of one witness in the trial of a configuration. */
+export const TRIAL_FINDINGS_MAX = 2000;

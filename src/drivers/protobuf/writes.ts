@@ -4,7 +4,7 @@
  */
 import { siteId, witnessId } from "../../core/base/ids.js";
 import type { Token } from "../../core/model/access.js";
-import type { WriteRequest } from "../../core/model/admin.js";
+import type { ConfigWrite, WriteRequest } from "../../core/model/admin.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
 import { branded, type Codec, choice, counted, flag, nullable, type Table } from "./codec.js";
 
@@ -37,7 +37,8 @@ export interface WriteFields {
   readonly anyAddresses: Codec<readonly string[]>;
 }
 
-type WriteKind = WriteRequest["kind"];
+/** A configuration comes from a client as text, and goes to the leader as data. */
+type WriteKind = Exclude<WriteRequest, ConfigWrite>["kind"];
 
 /** By kind of write, a row for each field but the session, which does not stand in the same place in both. */
 export type WriteTables = {

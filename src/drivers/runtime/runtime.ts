@@ -35,7 +35,7 @@ export interface World {
   probe(effect: Extract<Effect, { kind: "probe" }>): Promise<ProbeResult>;
   look(effect: Extract<Effect, { kind: "look" }>): Promise<Look>;
   preflight(effect: Extract<Effect, { kind: "preflight" }>): Promise<readonly Fault[]>;
-  actuate(effect: Extract<Effect, { kind: "actuate" }>): Promise<StepOutcome>;
+  actuate(effect: Extract<Effect, { kind: "actuate" | "update_records" }>): Promise<StepOutcome>;
   cancel(effect: Extract<Effect, { kind: "cancel" }>): void;
   /** Ends the process in good order; called once. `thrown` is what broke, if something did. */
   halt(code: number, reason: string, thrown: unknown): void;
@@ -260,6 +260,7 @@ export class Runtime {
         return;
       }
       case "actuate":
+      case "update_records":
         void this.world
           .actuate(effect)
           .then((outcome) => this.post({ kind: "actuated", key: effect.key, outcome }));

@@ -336,8 +336,8 @@ export const PLANS: readonly Mutant[] = [
     edits: [
       witness(
         "conductor",
-        'this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, deadlineMs });',
-        'const stale = plan.kind === "rollback" ? { ...key, epoch: key.epoch - 1 } : key;\n        this.context.emit({ kind: "actuate", key: stale, plan, group, routed: state.routed, deadlineMs });',
+        'this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });',
+        'const stale = plan.kind === "rollback" ? { ...key, epoch: key.epoch - 1 } : key;\n        this.context.emit({ kind: "actuate", key: stale, plan, group, routed: state.routed, ...former, deadlineMs });',
       ),
     ],
   },

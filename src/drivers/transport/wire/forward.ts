@@ -22,6 +22,7 @@ import {
   zeroIfMissing,
 } from "../../protobuf/codec.js";
 import { refusalCode, writeTables } from "../../protobuf/writes.js";
+import { configAdopt, configApply } from "./config.js";
 import { name, text, witness } from "./text.js";
 
 const addresses = list(
@@ -56,6 +57,8 @@ const unnamedWrite = union<WriteRequest>("write", {
   member_promote: message(tables.member_promote),
   member_remove: message(tables.member_remove),
   member_replace: message(tables.member_replace),
+  config_apply: configApply,
+  config_adopt: configAdopt,
 });
 
 const session = optional(message<SessionKey>({ id: name, sequence: count }));

@@ -27,6 +27,7 @@ import {
 } from "../../protobuf/codec.js";
 import { hasTooManyFields } from "../field-count.js";
 import { agentReply, agentReport } from "./agent.js";
+import { trialAnswer, trialRequest } from "./config.js";
 import { forward, forwarded } from "./forward.js";
 import { raftMessage } from "./raft.js";
 import {
@@ -124,6 +125,8 @@ const peerMessage = union<PeerMessage>(
     view_request: only("request", viewRequest),
     forward,
     forwarded,
+    trial: trialRequest,
+    trial_answer: trialAnswer,
     refused: message<Of<"refused">>({ code: oneOf(["other_disk", "no_member"]), message: text }),
     agent_report: only("report", agentReport),
     agent_reply: only("reply", agentReply),

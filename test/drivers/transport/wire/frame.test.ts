@@ -434,6 +434,9 @@ function checkFrame({ seq, sentMs: at, body }: Frame): void {
     case "refused":
       assert.ok(["other_disk", "no_member"].includes(body.message.code));
       return checkStrings(body.message);
+    case "trial":
+    case "trial_answer":
+      return assert.ok(body.message.id.length > 0);
     case "muster":
       return assert.ok(
         body.message.disks.every(({ witness, disk }) => witness.length > 0 && disk.length > 0),

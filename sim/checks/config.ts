@@ -1,0 +1,106 @@
+/**
+ * No change of the configuration is lost (S2). A version is the same at every witness, and each works by the one that
+ * it has applied. A person's change follows the version that it was made for, and no file replaces it while the cluster
+ * keeps the configuration. The list of versions is bounded (S8), and ends with the one in force.
+ *
+ * Changed records are written for the primary only, under an epoch of their own, and nothing that Pointsman wrote is
+ * ever taken for a stranger's (S3). That they are written in the end is demanded in liveness.ts.
+ */
+import type { ClusterConfig } from "../../src/core/model/config.js";
+import type { State } from "../../src/core/model/state.js";
+import type { Effect } from "../../src/core/witness/contract.js";
+import type { Clients } from "../clients.js";
+import { Violation } from "../violation.js";
+import { UNKNOWN_RECORDS } from "../world/outside.js";
+import type { Process, World } from "../world.js";
+
+const LOST = "S2 NoLostChange";
+const RECORDS = "S3 OwnRecords";
+/** As in core/model/config-change.ts. */
+const VERSIONS_MAX = 20;
+const TEXTS_MAX = 2 * 1024 * 1024;
+
+export function watchConfig(world: World, clients: Clients): void {
+  /** By version: its groups and timings. The witnesses change without a new version. */
+  const texts = new Map<number, string>();
+  const judged = new WeakSet<ClusterConfig>();
+  let latest: State | null = null;
+
+  const judgeVersion = (id: string, config: ClusterConfig): void => {
+    if (judged.has(config)) return;
+    judged.add(config);
+    const text = textOf(config);
+    if ((texts.get(config.version) ?? text) !== text)
+      throw new Violation(LOST, `${id} has another version ${config.version} than others`);
+    texts.set(config.version, text);
+  };
+
+  const judgeAuthor = ({ config, configHash, configSource }: State, before: State | null): void => {
+    if (config === null || before?.config == null || before.config.version === config.version) return;
+    const request = clients.asked.find(({ name }) => name === configHash)?.request;
+    const isApplied = request?.kind === "config_apply";
+    if (isApplied && (request.config.version !== config.version || textOf(request.config) !== textOf(config)))
+      throw new Violation(LOST, `version ${config.version} is not what ${configHash} has applied`);
+    const wasAdopted = (source: string): boolean =>
+      clients.asked.some(({ request }) => request.kind === "config_adopt" && request.source === source);
+    if (isApplied && !wasAdopted("cluster"))
+      throw new Violation(LOST, `${configHash} changes a cluster that runs by files`);
+    if (!isApplied && configSource === "cluster" && before.configSource === "cluster" && !wasAdopted("files"))
+      throw new Violation(LOST, `a file replaces version ${before.config.version}, which the cluster keeps`);
+  };
+
+  world.watch({
+    onState: ({ id, witness }) => {
+      const state = witness?.state;
+      if (witness === null || state?.config == null) return;
+      judgeVersion(id, state.config);
+      const { version } = witness["detector"].config;
+      if (version !== state.config.version)
+        throw new Violation(
+          LOST,
+          `${id} has applied version ${state.config.version}, and probes by ${version}`,
+        );
+      if (state.appliedIndex <= (latest?.appliedIndex ?? 0)) return;
+      judgeAuthor(state, latest);
+      if (state.configVersions !== latest?.configVersions) judgeList(state);
+      latest = state;
+    },
+    onEffect: (process, effect) => {
+      if (effect.kind === "update_records") judgeUpdate(process, effect);
+      // Only what is in the log: a former leader may well find records that it has never heard of.
+      const record = effect.kind === "publish" && effect.event.kind === "audit" ? effect.event.record : null;
+      if (record?.message.includes(UNKNOWN_RECORDS) === true) throw new Violation(RECORDS, record.message);
+    },
+  });
+}
+
+function textOf({ groups, timings }: ClusterConfig): string {
+  return JSON.stringify([groups, timings]);
+}
+
+function judgeList({ config, configVersions = [] }: State): void {
+  const size = configVersions.reduce((sum, { text }) => sum + (text?.length ?? 0), 0);
+  if (configVersions.length > VERSIONS_MAX || size > TEXTS_MAX)
+    throw new Violation("S8 Bounds", `${configVersions.length} versions of ${size} characters are kept`);
+  const last = configVersions.at(-1)?.version;
+  if (last !== undefined && last !== config?.version)
+    throw new Violation(LOST, `version ${config?.version} is in force, and the list ends with ${last}`);
+}
+
+function judgeUpdate(
+  { id, witness }: Process,
+  { key, plan }: Extract<Effect, { kind: "update_records" }>,
+): void {
+  const group = witness?.state.groups[key.group];
+  const isPrimary = group?.ticket.status === "held" && group.ticket.site === plan.to;
+  if (
+    !isPrimary ||
+    group.plan?.status !== "done" ||
+    key.epoch <= group.plan.epoch ||
+    key.epoch > group.lastEpoch
+  )
+    throw new Violation(
+      RECORDS,
+      `${id} writes the records of ${plan.to} under epoch ${key.epoch}: ${JSON.stringify(group)}`,
+    );
+}

@@ -1,0 +1,94 @@
+/** What simulated people change in the configuration. Each change is told apart from all others by its number. */
+import type { ConfigWrite } from "../src/core/model/admin.js";
+import type { ClusterConfig, GroupConfig, GroupSite } from "../src/core/model/config.js";
+import { CONFIG_TEXTS_MAX, configSourceOf } from "../src/core/model/config-change.js";
+import type { State } from "../src/core/model/state.js";
+import { WRONG_PORT } from "./document.js";
+
+/** Some stand twice, because they are drawn from this list. */
+export const CONFIG_EDITS = [
+  "ttl",
+  "ttl",
+  "records",
+  "records",
+  "records",
+  "records",
+  "mistyped check",
+  "mistyped check",
+  "one check less",
+  "lease",
+  "long text",
+  "back to files",
+] as const;
+
+export type ConfigEdit = (typeof CONFIG_EDITS)[number];
+
+/** The check that people add. */
+const ADDED = "extra";
+const LONG_TEXT = "x".repeat(CONFIG_TEXTS_MAX / 20);
+
+/**
+ * The request of somebody who has read `state`. Where the cluster runs by files, most adopt the configuration first,
+ * and some try without.
+ */
+export function configWriteOf(
+  state: State & { readonly config: ClusterConfig },
+  asked: { readonly edit: ConfigEdit; readonly group: string; readonly site: string },
+  by: string,
+  number: number,
+): ConfigWrite {
+  const { edit } = asked;
+  const { version } = state.config;
+  const isInFiles = configSourceOf(state) === "files";
+  if (isInFiles ? edit !== "lease" : edit === "back to files")
+    return {
+      kind: "config_adopt",
+      source: isInFiles ? "cluster" : "files",
+      version,
+      text: "",
+      by,
+      reason: "",
+    };
+  const groups = state.config.groups.map((group) =>
+    group.id === asked.group ? editedGroup(group, edit, asked.site, number) : group,
+  );
+  const { timings } = state.config;
+  const leaseMs = [700, 1000, 1600, 2500][number % 4] ?? 1000;
+  const config = {
+    ...state.config,
+    version: version + 1,
+    groups,
+    timings: edit === "lease" ? { ...timings, leaseMs } : timings,
+  };
+  const text = edit === "long text" ? LONG_TEXT : by;
+  return { kind: "config_apply", config, hash: by, change: { by, reason: "", text, summary: [edit] } };
+}
+
+function editedGroup(group: GroupConfig, edit: ConfigEdit, site: string, number: number): GroupConfig {
+  if (edit === "ttl")
+    return { ...group, route: group.route.map((route) => ({ ...route, ttlSeconds: 100 + number })) };
+  return { ...group, sites: group.sites.map((at) => (at.site === site ? editedSite(at, edit, number) : at)) };
+}
+
+function editedSite(at: GroupSite, edit: ConfigEdit, number: number): GroupSite {
+  const others = at.targets.filter(({ id }) => id !== ADDED);
+  switch (edit) {
+    case "records":
+      return {
+        ...at,
+        records: at.records.map((set) => ({ ...set, values: [`198.51.100.${number % 256}`] })),
+      };
+    case "mistyped check":
+      return {
+        ...at,
+        targets: [
+          ...others,
+          ...others.slice(0, 1).map((first) => ({ ...first, id: ADDED, probe: WRONG_PORT })),
+        ],
+      };
+    case "one check less":
+      return { ...at, targets: others };
+    default:
+      return at;
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * Changes of the configuration that people make through the cluster (`config apply`), and what is kept of them.
+ *
+ * A cluster takes its configuration either from the witnesses' files or from `config apply`, never from both: otherwise
+ * a forgotten file would undo a change.
+ */
+import type { ClusterConfig } from "./config.js";
+import type { State } from "./state.js";
+
+/** `files`: a leader replicates its own file when that is newer. `cluster`: only `config apply` changes it. */
+export type ConfigSource = "files" | "cluster";
+
+/** What a person adds to a document when applying it. */
+export interface ConfigChange {
+  readonly by: string;
+  readonly reason: string;
+  /** The document as it was written, compressed by the drivers; the core does not read it. */
+  readonly text: string;
+  /** The first differences from the version before, one line each. */
+  readonly summary: readonly string[];
+}
+
+/** One version of the configuration, as `config history` lists it. */
+export interface ConfigVersion extends Omit<ConfigChange, "text"> {
+  readonly version: number;
+  readonly wallMs: number;
+  /** Null: it came from a file. */
+  readonly text: string | null;
+}
+
+/** Replaces the version before `config.version`, and no other. */
+export interface ConfigApply {
+  readonly kind: "config_apply";
+  readonly config: ClusterConfig;
+  readonly hash: string;
+  readonly change: ConfigChange;
+}
+
+/** Changes where the configuration comes from, while `version` is in force. */
+export interface ConfigAdopt {
+  readonly kind: "config_adopt";
+  readonly source: ConfigSource;
+  readonly version: number;
+  /** Of that version, as in `ConfigChange`; empty on the way back to files. */
+  readonly text: string;
+  readonly by: string;
+  readonly reason: string;
+}
+
+/** How many versions the state keeps. */
+export const CONFIG_VERSIONS_MAX = 20;
+/** Fewer are kept when their texts together are longer. Unit: characters. */
+export const CONFIG_TEXTS_MAX = 2 * 1024 * 1024;
+/** The most lines of a summary. */
+export const SUMMARY_LINES_MAX = 12;
+
+export function configSourceOf({ configSource }: Pick<State, "configSource">): ConfigSource {
+  return configSource ?? "files";
+}
+
+/** A witness asks another one to try what is new in a configuration. Sent again until the answer is complete. */
+export interface TrialRequest {
+  readonly kind: "trial";
+  readonly id: string;
+  /** Null: it was sent before, and the other witness has said that it is at work. */
+  readonly config: ClusterConfig | null;
+}
+
+export interface TrialAnswer {
+  readonly kind: "trial_answer";
+  readonly id: string;
+  /** Null: it is still at work. */
+  readonly findings: readonly TrialFinding[] | null;
+}
+
+/** `forbidden`: the witness's local file does not allow it, so it was not tried. */
+export const TRIAL_OUTCOMES = ["passed", "failed", "forbidden"] as const;
+
+/** What one witness found when it tried one thing. */
+export interface TrialFinding {
+  /** Such as `check shop/a/web`; the same at every witness. */
+  readonly subject: string;
+  readonly outcome: (typeof TRIAL_OUTCOMES)[number];
+  readonly text: string;
+}
