@@ -3,14 +3,30 @@
  * concerns any other stays broken for good.
  */
 import { begin } from "./faults/all.js";
-import type { Fault, FaultContext } from "./faults/faults.js";
+import type { Fault, FaultContext, FaultKind } from "./faults/faults.js";
 import type { Plan } from "./plan.js";
+
+/** Faults that do nothing more once they have begun, so that a preflight check can know them. */
+const STANDING: ReadonlySet<FaultKind> = new Set([
+  "means",
+  "hook",
+  "names_refuse",
+  "names_edited",
+  "host_unable",
+]);
+/** What happens on any day. */
+const EVERYDAY: ReadonlySet<FaultKind> = new Set(["service", "ask"]);
+/** Slower disks cost a leader its leadership now and then. Unit: ms. */
+const CALM_DISK_MS = 80;
 
 export class FaultPlayer {
   readonly #plan: Plan;
   readonly #context: FaultContext;
   readonly #lasting = new Map<Fault, () => void>();
   readonly #overlaps = new Map<string, number>();
+  /** How many faults last that are neither standing nor everyday ones; and when any but those last began or ended. */
+  #restless = 0;
+  #changedAtMs = 0;
 
   constructor(plan: Plan, context: Omit<FaultContext, "overlap">) {
     this.#plan = plan;
@@ -34,11 +50,45 @@ export class FaultPlayer {
     }
   }
 
+  /** Begins a fault now; returns what ends it. */
+  inflict(fault: Fault): () => void {
+    this.#context.world.note(fault.kind);
+    return this.#counted(fault) ?? (() => undefined);
+  }
+
+  /** Nothing has gone wrong since then but services, and what was broken before has stayed as it was. */
+  isCalmSince(atMs: number): boolean {
+    const { network, diskMs } = this.#context.world;
+    return (
+      this.#restless === 0 && this.#changedAtMs < atMs && network.loss === 0 && diskMs[1] <= CALM_DISK_MS
+    );
+  }
+
+  /** From now on things go wrong that the plan does not list. */
+  disturb(): void {
+    this.#restless++;
+  }
+
+  #counted(fault: Fault): (() => void) | undefined {
+    const end = begin(this.#context, fault);
+    if (EVERYDAY.has(fault.kind)) return end;
+    const change = (by: number): void => {
+      this.#changedAtMs = this.#context.world.agenda.nowMs;
+      if (end !== undefined && !STANDING.has(fault.kind)) this.#restless += by;
+    };
+    change(1);
+    if (end === undefined) return undefined;
+    return () => {
+      change(-1);
+      end();
+    };
+  }
+
   /** Each line of a plan is a fault of its own, also one that stands there twice. */
   #begin({ ...fault }: Fault): void {
     const { world } = this.#context;
     world.note(fault.kind);
-    const end = begin(this.#context, fault);
+    const end = this.#counted(fault);
     if (end === undefined) return;
     this.#lasting.set(fault, end);
     if (fault.forMs === undefined) return;

@@ -46,7 +46,7 @@ const ALL_TOLD_MS = 8000;
 const GRACE_MS = 3000;
 const STARVED_MS = 15_000;
 
-interface Scene {
+export interface Scene {
   readonly world: World;
   readonly clients: Clients;
   readonly play: FaultPlayer;
@@ -92,6 +92,8 @@ function heal(
   const joined = world.processes.filter(({ id }) => !order.includes(id));
   const version = configVersionOf(core);
   play.heal(new Set(names));
+  // These break things without the player.
+  if (slowGates === true || lostLeader === true || lacks !== undefined) play.disturb();
   world.network.loss = Math.min(world.network.loss, 0.02);
   for (const process of [...core, ...joined]) world.start(process);
   // Who was asked to stop while it stood still does so now.
@@ -338,7 +340,13 @@ function answerer(world: World, core: readonly Process[], clients: Clients): (pr
   };
 }
 
-function demand(world: World, promise: string, withinMs: number, what: string, holds: () => boolean): void {
+export function demand(
+  world: World,
+  promise: string,
+  withinMs: number,
+  what: string,
+  holds: () => boolean,
+): void {
   const fromMs = world.agenda.nowMs;
   while (!holds()) {
     if (world.agenda.nowMs - fromMs > withinMs) {

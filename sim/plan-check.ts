@@ -72,6 +72,7 @@ const ENDINGS: Readonly<Record<string, Shape>> = {
     lacks: optional(oneOf("key", "programs", "line")),
   },
   starve: { alive: isList },
+  readiness: { rounds: isList },
   none: {},
 };
 

@@ -56,8 +56,17 @@ export type Ending =
     }
   /** A minority is healed and all others are gone: nothing may be decided any more. */
   | { readonly kind: "starve"; readonly alive: readonly string[] }
+  /** Everything is healed, and readiness is put to the test (readiness-rounds.ts). */
+  | { readonly kind: "readiness"; readonly rounds: readonly ReadinessRound[] }
   /** It ends with the storm. */
   | { readonly kind: "none" };
+
+export interface ReadinessRound {
+  /** They last for the whole round; their times do not count. */
+  readonly faults: readonly Fault[];
+  /** What fails at the primary, if the group is ready all the same. */
+  readonly fails: "service" | "site";
+}
 
 /** As a file: one fault a line. */
 export function planText(plan: Plan): string {

@@ -8,11 +8,12 @@ import { Dice } from "./dice.js";
 import { type ClusterShape, documentOf } from "./document.js";
 import { FAULTS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
-import type { Ending, Plan } from "./plan.js";
+import type { Ending, Plan, ReadinessRound } from "./plan.js";
 
 export function drawPlan(seed: number): Plan {
   const dice = new Dice(seed, "hostile");
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
+  if (new Dice(seed, "readiness").chance(1 / 8)) return drawReadinessPlan(seed);
   const plan = withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed)))));
   return withChanges(withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan));
 }
@@ -29,6 +30,56 @@ function withChanges(plan: Plan): Plan {
     ),
   ];
   return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
+}
+
+/** After these no healing brings back the cluster that the storm began with. */
+const LASTING_KINDS: readonly FaultKind[] = [
+  "disk_lost",
+  "disk_old",
+  "disk_rot",
+  "replace",
+  "join",
+  "document",
+];
+
+/** A short storm, with the faults that preflight checks look for; then rounds that put readiness to the test. */
+function drawReadinessPlan(seed: number): Plan {
+  const dice = new Dice(seed, "readiness plan");
+  const plan = drawMixedPlan(seed);
+  // A failback would move the group in the middle of a round.
+  const cluster = { ...plan.cluster, groups: 1, failbackMs: null };
+  const targets = faultTargetsOf(cluster, dice);
+  const stormMs = Math.min(plan.stormMs, 8000);
+  const standing: FaultKind[] = [
+    "means",
+    "hook",
+    "names_refuse",
+    "names_edited",
+    ...(targets.agents.length > 0 ? ["host_unable" as const] : []),
+  ];
+  const isKept = (fault: Fault): boolean =>
+    fault.atMs <= stormMs && !LASTING_KINDS.includes(fault.kind) && !JSON.stringify(fault).includes('"mail');
+  const more = Array.from({ length: dice.between(0, 3) }, () => drawFault(dice, targets, standing, stormMs));
+  const faults = [...plan.faults.filter(isKept), ...more].sort((a, b) => a.atMs - b.atMs);
+  const rounds = Array.from({ length: 4 }, (): ReadinessRound => {
+    const count = dice.pick([0, 1, 1, 2, 2, 3]);
+    return {
+      faults: Array.from({ length: count }, () => drawBreak(dice, targets, standing)),
+      fails: dice.pick(["service", "site"]),
+    };
+  });
+  return { ...plan, cluster, stormMs, faults, ending: { kind: "readiness", rounds } };
+}
+
+/** One thing that is broken for a whole round, and leaves a majority of the witnesses running. */
+function drawBreak(dice: Dice, targets: FaultTargets, standing: readonly FaultKind[]): Fault {
+  const kind = dice.pick([...standing, "means", "means", "service", "service", "crash", "ask"] as const);
+  const [witness = "", group = ""] = [dice.pick(targets.witnesses), targets.groups[0]];
+  if (kind === "crash") return { atMs: 0, kind, witness: dice.pick(targets.expendable) };
+  if (kind === "ask") return { atMs: 0, kind, wish: "hold", group, at: witness, patient: true };
+  if (kind !== "service") return drawFault(dice, targets, [kind], 0);
+  const seenBy = dice.chance(0.6) ? { seenBy: witness } : {};
+  return { atMs: 0, kind, target: dice.pick(targets.targets), state: "refused", ...seenBy };
 }
 
 /** Of so many seeds one has a document of that many groups; a run costs what it has groups. */

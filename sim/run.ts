@@ -26,6 +26,7 @@ import { watchNameServer } from "./checks/name-server.js";
 import { watchOnePrimary } from "./checks/one-primary.js";
 import { Orders } from "./checks/orders.js";
 import { watchPlans } from "./checks/plans.js";
+import { watchReadiness } from "./checks/readiness.js";
 import { watchReads } from "./checks/reads.js";
 import { watchReasons } from "./checks/reasons.js";
 import { watchReleases } from "./checks/releases.js";
@@ -41,6 +42,7 @@ import { Hosts } from "./hosts/hosts.js";
 import { checkLiveness } from "./liveness.js";
 import type { Plan } from "./plan.js";
 import { drawPlan } from "./random-plan.js";
+import { playReadiness } from "./readiness-rounds.js";
 import { FIRST_RELEASE } from "./releases.js";
 import { inSandbox } from "./sandbox.js";
 import { Violation } from "./violation.js";
@@ -154,8 +156,11 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   watchConfig(world, clients);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
   const endOutsiders = hasOnlyOutsiderFaults(plan) ? watchHostileOutsiders(world, hosts) : null;
+  if (plan.firstRelease !== true) watchReadiness(world, storm);
   storm.storm();
   endOutsiders?.();
+  if (plan.ending.kind === "readiness")
+    playReadiness({ world, clients, hosts, play: storm }, plan.ending.rounds);
   const isOver = checkLiveness({ world, clients, hosts, play: storm }, plan.ending);
   audit.finish();
   checkReads();

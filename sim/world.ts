@@ -121,6 +121,8 @@ const PROBE_MS = 200;
 const WAITS: ReadonlySet<Input["kind"]> = new Set(["message", "persisted", "agent_report"]);
 /** A look at the names ends after so long. Unit: ms. */
 const LOOK_MS = 1000;
+/** A tenth of the time in production, so that a run sees several rounds. Unit: ms. */
+export const PREFLIGHT_EVERY_MS = 3000;
 /** A preflight check takes so long. Unit: ms. */
 const PREFLIGHT_MS = 400;
 const TOO_LATE = { kind: "ambiguous", text: "no answer in time" } as const;
@@ -269,6 +271,7 @@ export class World {
       incarnation: process.incarnation,
       ...(limits === undefined ? {} : { limits }),
       ...(smallView === undefined ? {} : { smallView }),
+      preflightMs: PREFLIGHT_EVERY_MS,
       release: process.release,
     });
     this.note("start", process);

@@ -82,6 +82,8 @@ export interface FaultParams {
   readonly service: { readonly target: string; readonly state: ServiceState; readonly seenBy?: string };
   readonly hook: { readonly step: StepName; readonly state: HookState };
   readonly names_refuse: object;
+  /** Somebody changes the group's names by hand, and puts them back at the end. */
+  readonly names_edited: { readonly group: string };
   /** One witness lacks what a switch takes, and all others have it. */
   readonly means: { readonly witness: string; readonly lacks: Means };
 
@@ -114,6 +116,9 @@ export interface FaultParams {
   readonly host_rate: { readonly agent: string; readonly rate: number };
   /** Orders to the kernel fail, or take long. */
   readonly host_tools: { readonly agent: string; readonly state: "fail" | "crawl" | "too slow" };
+
+  /** The interface is gone: the agent runs on, and could not open its gate. */
+  readonly host_unable: { readonly agent: string };
 
   readonly ask: ClientRequest;
   /**

@@ -9,7 +9,14 @@ function once(context: FaultContext, name: string, host: Host, on: () => void, o
 }
 
 export const HOSTS: Family<
-  "agent_crash" | "agent_stop" | "agent_pause" | "host_sleep" | "host_wall_clock" | "host_rate" | "host_tools"
+  | "agent_crash"
+  | "agent_stop"
+  | "agent_pause"
+  | "host_sleep"
+  | "host_wall_clock"
+  | "host_rate"
+  | "host_tools"
+  | "host_unable"
 > = {
   agent_crash: {
     weight: 2,
@@ -94,6 +101,21 @@ export const HOSTS: Family<
       const before = clock.rate;
       clock.setRate(world.agenda.nowMs, rate);
       return () => clock.setRate(world.agenda.nowMs, before);
+    },
+  },
+  host_unable: {
+    weight: 2,
+    lastsMs: LASTS,
+    draw: (dice, { agents }) => ({ agent: dice.pick(agents) }),
+    begin: (context, { agent }) => {
+      const host = context.hosts.host(agent);
+      return once(
+        context,
+        "unable",
+        host,
+        () => host.setUnable(true),
+        () => host.setUnable(false),
+      );
     },
   },
   host_tools: {

@@ -1,7 +1,7 @@
 /** What is watched and what is ordered: services, hooks, the name server; and requests at bad moments. */
 import type { Family } from "./faults.js";
 
-export const OUTSIDE: Family<"service" | "hook" | "names_refuse" | "means" | "ask"> = {
+export const OUTSIDE: Family<"service" | "hook" | "names_refuse" | "names_edited" | "means" | "ask"> = {
   service: {
     weight: 6,
     lastsMs: [200, 20_000],
@@ -41,6 +41,19 @@ export const OUTSIDE: Family<"service" | "hook" | "names_refuse" | "means" | "as
         () => {
           outside.refusesUpdates = false;
         },
+      );
+    },
+  },
+  names_edited: {
+    weight: 1,
+    lastsMs: [2000, 30_000],
+    draw: (dice, { groups }) => ({ group: dice.pick(groups) }),
+    begin: (context, { group }) => {
+      const { edited } = context.world.outside;
+      return context.overlap(
+        `edited ${group}`,
+        () => edited.add(group),
+        () => edited.delete(group),
       );
     },
   },

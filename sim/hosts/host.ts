@@ -42,6 +42,7 @@ export class Host {
   tools: "work" | "fail" | "crawl" | "too slow" = "work";
   /** When an order to the kernel last failed. Unit: ms, virtual. */
   failedAtMs = Number.NEGATIVE_INFINITY;
+  #isUnable = false;
   readonly #around: Surroundings;
   readonly #dice: Dice;
   #holder: Holder | null = null;
@@ -83,7 +84,27 @@ export class Host {
 
   /** Nothing keeps the agent from its work. */
   get isSound(): boolean {
-    return this.#holder !== null && !this.#isStopped && !this.#isAsleep && this.tools === "work";
+    return (
+      this.#holder !== null && !this.#isStopped && !this.#isAsleep && this.tools === "work" && !this.#isUnable
+    );
+  }
+
+  /** It could not open a gate, which its agent's preflight check finds. */
+  get isUnable(): boolean {
+    return this.#isUnable;
+  }
+
+  setUnable(isUnable: boolean): void {
+    this.#isUnable = isUnable;
+    this.#check(this.#incarnation);
+  }
+
+  #check(incarnation: number): void {
+    const faults = this.#isUnable
+      ? [{ code: "no_interface", message: "there is no eth1", blocks: true }]
+      : [];
+    for (const group of this.gates.keys())
+      this.#when(() => this.#input(incarnation, { kind: "checked", group, faults }));
   }
 
   /** Traffic of the group passes now. */
@@ -107,6 +128,7 @@ export class Host {
     });
     this.#tickedAtMs = this.#around.agenda.nowMs;
     this.#input(incarnation, { kind: "restored", monoMs: this.#monoMs, memory: this.memory });
+    if (this.#isUnable) this.#check(incarnation);
     this.#tick(incarnation);
   }
 
@@ -264,7 +286,8 @@ export class Host {
         if (this.#incarnation !== incarnation) return;
         const order = this.#orders[0];
         if (order === undefined) return;
-        const failure = this.tools === "fail" ? "nft: no such file" : null;
+        const lacks = this.#isUnable && order.kind === "open" ? "there is no eth1" : null;
+        const failure = this.tools === "fail" ? "nft: no such file" : lacks;
         if (failure === null) this.#do(order);
         else this.failedAtMs = agenda.nowMs;
         agenda.in(this.#dice.between(0, 4) * slow, () =>

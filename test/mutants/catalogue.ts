@@ -8,6 +8,7 @@ import { MANY_GROUPS } from "./catalogue/many-groups.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
 import { MOVES } from "./catalogue/moves.js";
 import { OUTSIDERS } from "./catalogue/outsiders.js";
+import { READINESS } from "./catalogue/readiness.js";
 import { READS } from "./catalogue/reads.js";
 import { REPLICATION } from "./catalogue/replication.js";
 import { SNAPSHOTS } from "./catalogue/snapshots.js";
@@ -27,6 +28,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DECISIONS,
   ...PLANS,
   ...MOVES,
+  ...READINESS,
   ...TICKETS,
   ...OUTSIDERS,
   ...UPGRADES,

@@ -35,6 +35,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   E: "Reads and leases",
   F: "Storage and process",
   P: "Detection, decisions and plans",
+  Y: "Readiness",
   T: "Tickets and agents",
   H: "Hostile services, name servers, strangers and clients",
   U: "Upgrades, and members of two releases",

@@ -36,7 +36,7 @@ export interface HostFault extends Pick<Fault, "code" | "message"> {
 /** A witness or an agent reports so many faults of one group, the worst first. */
 export const FAULTS_MAX = 4;
 /** Longer messages are cut. Unit: UTF-16 units. */
-export const FAULT_TEXT_MAX = 400;
+const FAULT_TEXT_MAX = 400;
 
 /** The worst of the faults, with their messages cut: what may be reported. */
 export function worstFaults(faults: readonly Fault[]): readonly Fault[] {

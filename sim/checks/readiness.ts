@@ -1,0 +1,161 @@
+/**
+ * What was said of a group's readiness is true. A failover does not fail after "ready" unless something has gone wrong
+ * since, and no obstacle is named that does not hold.
+ *
+ * Whether an obstacle holds is judged from the world, by rules written down here a second time.
+ */
+import { judgeGroup } from "../../src/core/health/health.js";
+import { type ClusterConfig, findGroup, type GroupConfig } from "../../src/core/model/config.js";
+import { agentsAt } from "../../src/core/model/lease.js";
+import type { Obstacle, Readiness } from "../../src/core/model/readiness.js";
+import type { State } from "../../src/core/model/state.js";
+import { readinessOf } from "../../src/core/witness/readiness.js";
+import { FIRST_GROUPS } from "../document.js";
+import type { FaultPlayer } from "../fault-player.js";
+import type { Hosts } from "../hosts/hosts.js";
+import { Violation } from "../violation.js";
+import { preflightFaults } from "../world/preflight.js";
+import { PREFLIGHT_EVERY_MS, type World } from "../world.js";
+
+export const READY_IS_TRUE = "S4 ReadyIsTrue";
+export const OBSTACLES_HOLD = "S7 ObstaclesHold";
+/** By then every witness has checked and confirmed, a lost one counts as stale, and the log has it. Unit: ms. */
+export const NOTICED_MS = 2 * PREFLIGHT_EVERY_MS + 2000;
+
+/** Compares each failover that fails with what status would have said last before the primary went down. */
+export function watchReadiness(world: World, play: FaultPlayer): void {
+  const said = new Map<
+    string,
+    { readonly readiness: Readiness; readonly atMs: number; readonly epoch: number }
+  >();
+  let before: State | null = null;
+  const compare = (former: State, state: State, id: string): void => {
+    const [was, current] = [former.groups[id], state.groups[id]];
+    const group = former.config === null ? undefined : findGroup(former.config, id);
+    if (former.config === null || group === undefined || was === undefined) return;
+    const last = said.get(id);
+    const { plan } = current ?? {};
+    if (plan?.kind === "failover" && plan.status === "failed" && last?.epoch === plan.epoch - 1) {
+      said.delete(id);
+      const isNewFault =
+        !play.isCalmSince(last.atMs - NOTICED_MS) || /\[(target_\w+|aborted)\]/.test(plan.endReason ?? "");
+      if (
+        last.readiness.state === "ready" &&
+        last.readiness.to === plan.to &&
+        plan.aborted === null &&
+        !isNewFault
+      )
+        throw new Violation(
+          READY_IS_TRUE,
+          `${id} was ready, nothing has gone wrong since, and ${plan.endReason}`,
+        );
+    }
+    // What stood in the log until now is what was said until now.
+    if (was.plan?.status !== "done" || !play.isCalmSince(world.agenda.nowMs - NOTICED_MS)) return;
+    const verdicts = judgeGroup(former.config, group, former.witnesses, was);
+    if (verdicts.some(({ site, verdict }) => site === was.ticket.site && verdict === "down")) return;
+    const input = { config: former.config, group, state: was, verdicts, nowMs: state.clusterTimeMs };
+    said.set(id, { readiness: readinessOf(former, input), atMs: world.agenda.nowMs, epoch: was.lastEpoch });
+  };
+  world.watch({
+    onState: ({ witness }) => {
+      const state = witness?.state;
+      if (state === undefined || state.appliedIndex <= (before?.appliedIndex ?? 0)) return;
+      if (before !== null) for (const id of FIRST_GROUPS) compare(before, state, id);
+      before = state;
+    },
+  });
+}
+
+/** A group with a primary that is up, in a world in which nothing has changed for `NOTICED_MS`. */
+export interface Steady {
+  readonly world: World;
+  readonly hosts: Hosts;
+  readonly state: State;
+  readonly config: ClusterConfig;
+  readonly group: GroupConfig;
+}
+
+/** Throws unless each obstacle holds, each fault of the world is named, and the log has heard of it. */
+export function checkSaid(steady: Steady, readiness: Readiness): void {
+  const { world, hosts, state, group } = steady;
+  const wrong = (what: string): Violation =>
+    new Violation(OBSTACLES_HOLD, `${group.id}: ${what}: ${JSON.stringify(readiness)}`);
+  for (const obstacle of readiness.obstacles)
+    if (!holds(steady, readiness, obstacle)) throw wrong(`${obstacle.code} does not hold`);
+  const named = [...readiness.obstacles, ...readiness.warnings];
+  for (const id of running(steady)) {
+    const expected = [
+      ...faultsAt(steady, id).map(({ code }) => code),
+      ...(hosts.all.some(({ isUnable }) => isUnable) ? ["no_interface"] : []),
+    ];
+    const told = named.filter(({ witnesses }) => witnesses.includes(id)).map(({ code }) => code);
+    const lost = expected.find((code) => !told.includes(code));
+    if (lost !== undefined) throw wrong(`${lost} at ${id} is not named`);
+    const gone = told.find((code) => !expected.includes(code));
+    if (gone !== undefined) throw wrong(`${gone} is named of ${id}, which has no such fault`);
+  }
+  const down = world.processes.find(
+    ({ id, witness }) => witness === null && named.some(({ witnesses }) => witnesses.includes(id)),
+  );
+  if (down !== undefined) throw wrong(`what ${down.id} found still counts, although it is down`);
+  const noted = state.groups[group.id]?.notReady;
+  if (noted !== readiness.obstacles[0]?.code) throw wrong(`the log has ${noted ?? "ready"}`);
+}
+
+function running({ world }: Steady) {
+  return world.processes.flatMap(({ id, witness }) => (witness === null ? [] : [id]));
+}
+
+function faultsAt({ world, state, group }: Steady, witness: string) {
+  const current = state.groups[group.id];
+  return current === undefined ? [] : preflightFaults(world, witness, { group, epoch: current.lastEpoch });
+}
+
+function holds(steady: Steady, { to }: Readiness, { code }: Obstacle): boolean {
+  const { world, hosts, state, config, group } = steady;
+  const current = state.groups[group.id];
+  const primary = current?.ticket.site;
+  const alive = running(steady);
+  const left = alive.filter((id) => config.witnesses.find((one) => one.id === id)?.site !== primary);
+  const isMajority = (ids: readonly string[]): boolean => ids.length * 2 > config.witnesses.length;
+  const candidatesFor = (ids: readonly string[]) =>
+    group.sites.filter(
+      ({ site, targets }) =>
+        site !== primary &&
+        current?.failedSites.includes(site) !== true &&
+        targets
+          .filter(({ required, forPromotion }) => required || forPromotion === true)
+          .every(({ id }) =>
+            isMajority(ids.filter((witness) => world.outside.isUp(`${group.id}/${site}/${id}`, witness))),
+          ),
+    );
+  switch (code) {
+    case "hold":
+      return current?.mode === "hold";
+    case "budget_spent":
+      return (current?.automaticAtMs?.length ?? 0) >= (group.budget?.switches ?? Number.POSITIVE_INFINITY);
+    case "no_candidate":
+      return candidatesFor(alive).length === 0;
+    case "no_majority":
+      return !isMajority(left);
+    case "standby_unseen":
+      return candidatesFor(left).length === 0;
+    case "no_interface": {
+      const unable = candidatesFor(alive).filter(({ site }) =>
+        agentsAt(group, site).some((agent) => hosts.host(agent).isUnable),
+      );
+      return unable.length === candidatesFor(alive).length && unable.some(({ site }) => site === to);
+    }
+    case "foreign_change":
+      return world.outside.edited.has(group.id);
+    default:
+      // Of one witness: it stops the failover only where none is left that could lead it.
+      return (
+        alive.some((id) => faultsAt(steady, id).some((fault) => fault.code === code)) &&
+        left.every((id) =>
+          faultsAt(steady, id).some(({ step, stops }) => step !== "drain" && stops === "this_witness"),
+        )
+      );
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * The ending that puts readiness to the test. After the storm everything is repaired. Then, round after round, a few
+ * things are broken and stay so, status is asked, and where it says "ready" the primary fails.
+ */
+import { findGroup } from "../src/core/model/config.js";
+import type { Readiness } from "../src/core/model/readiness.js";
+import type { GroupState, State } from "../src/core/model/state.js";
+import { checkSaid, NOTICED_MS, OBSTACLES_HOLD, READY_IS_TRUE } from "./checks/readiness.js";
+import type { Fault } from "./faults/faults.js";
+import { demand, type Scene } from "./liveness.js";
+import type { ReadinessRound } from "./plan.js";
+import { Violation } from "./violation.js";
+import { leads, type World } from "./world.js";
+
+const GROUP = "shop";
+/** Plans that the storm left running, hold-downs, and a round of preflight checks. Unit: ms. */
+const READY_WITHIN_MS = 90_000;
+const MOVED_WITHIN_MS = 60_000;
+/** A refused service is seen and the failover decided; a hold-down lasts longer. Unit: ms. */
+const DECIDED_WITHIN_MS = 2400;
+/** Longer than a witness takes to stop, and a client of the storm to give up. Unit: ms. */
+const QUIET_MS = 3000;
+
+export function playReadiness(scene: Scene, rounds: readonly ReadinessRound[]): void {
+  const { world, clients, hosts, play } = scene;
+  play.heal(new Set(world.processes.map(({ id }) => id)));
+  world.network.loss = 0;
+  world.diskMs = [0, 5];
+  for (let turn = 0; turn < 2; turn++) {
+    for (const process of world.processes) world.start(process);
+    for (const host of hosts.all) host.start();
+    world.run(QUIET_MS);
+  }
+  const isOver = (): boolean =>
+    clients.regretsAhead === 0 &&
+    clients.asked.every(({ wish, answeredAtMs }) => !wish.patient || answeredAtMs !== null);
+  demand(world, "S2 AllAreTold", READY_WITHIN_MS, "everybody who insists was told", isOver);
+  for (const round of rounds) playRound(scene, round);
+}
+
+function playRound(scene: Scene, { faults, fails }: ReadinessRound): void {
+  const { world, hosts, play } = scene;
+  const person = personAt(scene);
+  demand(world, OBSTACLES_HOLD, READY_WITHIN_MS, `${GROUP} is ready, since nothing is broken`, () => {
+    person.resumes();
+    person.approves();
+    return askStatus(world)?.state === "ready";
+  });
+  const { ticket, lastEpoch } = groupOf(world) ?? {};
+  const primary = ticket?.site ?? "";
+  const isPrimarys = (fault: Fault): boolean =>
+    (fault.kind === "service" && fault.target.startsWith(`${GROUP}/${primary}/`)) ||
+    (fault.kind === "host_unable" &&
+      hosts.all.some(({ agent, site }) => agent === fault.agent && site === primary));
+  const repairs = faults.filter((fault) => !isPrimarys(fault)).map((fault) => play.inflict(fault));
+  // Without new faults the primary fails at once: "ready" holds from the moment in which it is said.
+  if (repairs.length > 0) world.run(NOTICED_MS);
+  const said = askStatus(world);
+  const state = newestState(world);
+  const group = state?.config == null ? undefined : findGroup(state.config, GROUP);
+  const isSteady = said !== null && groupOf(world)?.lastEpoch === lastEpoch && world.processes.some(leads);
+  if (isSteady && repairs.length > 0 && state?.config != null && group !== undefined)
+    checkSaid({ world, hosts, state, config: state.config, group }, said);
+  if (isSteady && said.state === "ready") {
+    const isDark = fails === "site";
+    repairs.push(...failPrimary(scene, primary, isDark));
+    expectMove(scene, said, lastEpoch ?? 0, isDark ? MOVED_WITHIN_MS : DECIDED_WITHIN_MS);
+  }
+  for (const repair of repairs) repair();
+  world.run(QUIET_MS);
+}
+
+/** Returns what repairs it. */
+function failPrimary({ world, play }: Scene, site: string, isDark: boolean): (() => void)[] {
+  if (!isDark)
+    return [play.inflict({ kind: "service", atMs: 0, target: `${GROUP}/${site}/web`, state: "refused" })];
+  const witnesses = world.options.config.witnesses.filter((one) => one.site === site);
+  return [
+    play.inflict({ kind: "isolate", atMs: 0, place: `site ${site}` }),
+    ...witnesses.map(({ id }) => play.inflict({ kind: "crash", atMs: 0, witness: id })),
+  ];
+}
+
+function expectMove(scene: Scene, said: Readiness, epoch: number, decidedMs: number): void {
+  const { world } = scene;
+  const person = personAt(scene);
+  const isDark = decidedMs === MOVED_WITHIN_MS;
+  const what = `${GROUP} was ready (${JSON.stringify(said)})`;
+  demand(world, READY_IS_TRUE, decidedMs, `${what}, and a failover is decided`, () => {
+    const group = groupOf(world);
+    return group?.lastEpoch !== epoch || (said.needsApproval && group.proposal !== null);
+  });
+  demand(world, READY_IS_TRUE, MOVED_WITHIN_MS, `${what}, and the failover ends`, () => {
+    person.approves();
+    const group = groupOf(world);
+    return group?.lastEpoch !== epoch && group?.plan?.status !== "running";
+  });
+  const { plan } = groupOf(world) ?? {};
+  // With the witness of a dark site, a majority for the preferred standby may be gone.
+  if (plan?.epoch !== epoch + 1 || plan.status !== "done" || (plan.to !== said.to && !isDark))
+    throw new Violation(READY_IS_TRUE, `${what}, and then: ${JSON.stringify(plan)}`);
+}
+
+/** Does what only a person can, each time that it is needed. */
+function personAt({ world, clients }: Scene): { resumes(): void; approves(): void } {
+  const done = new Set<string>();
+  const ask = (wish: "resume" | "approve", cause: string): void => {
+    const leader = world.processes.find(leads);
+    if (leader === undefined || done.has(cause)) return;
+    done.add(cause);
+    clients.ask({ wish, group: GROUP, at: leader.id, patient: true });
+  };
+  return {
+    resumes: () => {
+      const group = groupOf(world);
+      if (group === undefined || group.plan?.status === "running") return;
+      const { mode, failedSites, automaticAtMs, proposal, lastEpoch } = group;
+      if (
+        mode === "hold" ||
+        failedSites.length > 0 ||
+        automaticAtMs !== undefined ||
+        proposal?.rejected != null
+      )
+        ask("resume", `resume ${lastEpoch} ${Math.floor(world.agenda.nowMs / QUIET_MS)}`);
+    },
+    approves: () => {
+      const { proposal } = groupOf(world) ?? {};
+      if (proposal != null) ask("approve", `approve ${proposal.index}`);
+    },
+  };
+}
+
+/** What the leader answers; null: nobody leads. */
+function askStatus(world: World): Readiness | null {
+  const leader = world.processes.find(leads);
+  let answer: Readiness | null = null;
+  if (leader !== undefined)
+    world.request(
+      leader,
+      { kind: "status", linearizable: false, filter: { groups: [GROUP] } },
+      (response) => {
+        if (response.kind === "status") answer = response.status.groups[0]?.readiness ?? null;
+      },
+    );
+  return answer;
+}
+
+function newestState({ processes }: World): State | undefined {
+  const states = processes.flatMap(({ witness }) => (witness === null ? [] : [witness.state]));
+  return states.sort((a, b) => b.appliedIndex - a.appliedIndex)[0];
+}
+
+function groupOf(world: World): GroupState | undefined {
+  return newestState(world)?.groups[GROUP];
+}

@@ -1,0 +1,106 @@
+/** Family Y: readiness that says "ready" of a failover that fails, or names an obstacle that does not hold. */
+import { agent, type Edit, health, type Mutant, model, policy, stateMachine, witness } from "../mutant.js";
+
+const READY = "S4 ReadyIsTrue";
+const HOLDS = "S7 ObstaclesHold";
+
+const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit])[] = [
+  [
+    "the witness at the primary's site is counted on, although it would go with the site",
+    READY,
+    witness("readiness", "heard.filter(({ site }) => site !== primary).map", "heard.map"),
+  ],
+  [
+    "a witness that is down is counted on",
+    READY,
+    witness("readiness", "lookup(state.witnesses, id)?.stale === false", "true"),
+  ],
+  [
+    "a standby counts that a majority sees up only with the primary's witness",
+    READY,
+    witness("readiness", "up.filter((id) => left.includes(id)).length < needed", "up.length < needed"),
+  ],
+  ["a hold is no obstacle", READY, witness("readiness", 'current.mode === "hold"', "false")],
+  [
+    "a hold-down is no obstacle",
+    READY,
+    witness("readiness", "hindrance === null ? []", "hindrance === null || hindrance.passes ? []"),
+  ],
+  [
+    "a fault that stops every witness is only a warning",
+    READY,
+    witness("readiness", 'fault.stops === "any_witness" || unhindered', "unhindered"),
+  ],
+  [
+    "a fault of one witness makes the group not ready, although another one could lead",
+    HOLDS,
+    witness("readiness", "unhindered.length === 0", "unhindered.length < mayLead.length"),
+  ],
+  [
+    "a witness at the primary's site is trusted to lead the failover",
+    READY,
+    witness("readiness", "reports.filter(({ id }) => able.includes(id))", "reports"),
+  ],
+  [
+    "what a witness found before it went down still counts",
+    HOLDS,
+    witness("readiness", "record === undefined || record.stale", "record === undefined"),
+  ],
+  [
+    "a fault of the drain, which a failover does not have, makes the group not ready",
+    HOLDS,
+    model("readiness", 'stops === "nobody" || step === "drain")', 'stops === "nobody")'),
+  ],
+  [
+    "a group that was sound is never checked again",
+    READY,
+    witness("preflights", "schedule.dueMs = monoMs + preflightMs;", "schedule.dueMs = Infinity;"),
+  ],
+  [
+    "a fault that is repaired is reported for ever",
+    HOLDS,
+    witness(
+      "preflights",
+      "const { found } = schedule;",
+      "const { found } = schedule; if (found !== null && faults.length === 0) return;",
+    ),
+  ],
+  [
+    "a new preflight report is not sent unless an opinion changes with it",
+    READY,
+    witness("view-parts", "isSamePreflight(a.preflights?.[0], b.preflights?.[0])", "true"),
+  ],
+  [
+    "an observation wipes out the witness's preflight reports",
+    HOLDS,
+    stateMachine("apply-view", "return preflights === undefined ? {} : { preflights };", "return {};"),
+  ],
+  [
+    "an agent keeps its faults to itself",
+    READY,
+    agent("agent", "faults.length === 0 ? {} : { faults }", "{}"),
+  ],
+  [
+    "a site that could not hold the address takes over, although another one could",
+    HOLDS,
+    policy("candidates", "why === null && unable === null", "why === null"),
+  ],
+  [
+    "a fault of one site's host is held against every site",
+    HOLDS,
+    health("verdict", "one.site === site &&", "one.site !== null &&"),
+  ],
+  [
+    "the log never hears that a group is ready again",
+    HOLDS,
+    witness("readiness-notes", "code === seen &&", "code !== null && code === seen &&"),
+  ],
+];
+
+export const READINESS: readonly Mutant[] = BUGS.map(([what, breaks, edit], at) => ({
+  id: `Y${at + 1}`,
+  what,
+  from: "own",
+  breaks,
+  edits: [edit],
+}));
