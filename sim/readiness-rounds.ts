@@ -2,6 +2,7 @@
  * The ending that puts readiness to the test. After the storm everything is repaired. Then, round after round, a few
  * things are broken and stay so, status is asked, and where it says "ready" the primary fails.
  */
+import type { StatusReport } from "../src/core/model/admin.js";
 import { findGroup } from "../src/core/model/config.js";
 import type { Readiness } from "../src/core/model/readiness.js";
 import type { GroupState, State } from "../src/core/model/state.js";
@@ -18,6 +19,8 @@ const READY_WITHIN_MS = 90_000;
 const MOVED_WITHIN_MS = 60_000;
 /** A refused service is seen and the failover decided; a hold-down lasts longer. Unit: ms. */
 const DECIDED_WITHIN_MS = 2400;
+/** Until the probes that were under way have ended; shorter than a hold-down. Unit: ms. */
+const REPAIRED_MS = 1000;
 /** Longer than a witness takes to stop, and a client of the storm to give up. Unit: ms. */
 const QUIET_MS = 3000;
 
@@ -46,7 +49,11 @@ function playRound(scene: Scene, { faults, fails }: ReadinessRound): void {
     person.approves();
     return askStatus(world)?.state === "ready";
   });
-  const { ticket, lastEpoch } = groupOf(world) ?? {};
+  const { ticket, lastEpoch, lastSwitchAtMs } = groupOf(world) ?? {};
+  const { holdDownMs = 0 } = findGroup(world.options.config, GROUP) ?? {};
+  const sinceMs = (statusOf(world)?.clusterTimeMs ?? 0) - (lastSwitchAtMs ?? Number.NEGATIVE_INFINITY);
+  if (sinceMs < holdDownMs)
+    throw new Violation(READY_IS_TRUE, `${GROUP} is ready ${sinceMs} ms after a switch`);
   const primary = ticket?.site ?? "";
   const isPrimarys = (fault: Fault): boolean =>
     (fault.kind === "service" && fault.target.startsWith(`${GROUP}/${primary}/`)) ||
@@ -67,7 +74,7 @@ function playRound(scene: Scene, { faults, fails }: ReadinessRound): void {
     expectMove(scene, said, lastEpoch ?? 0, isDark ? MOVED_WITHIN_MS : DECIDED_WITHIN_MS);
   }
   for (const repair of repairs) repair();
-  world.run(QUIET_MS);
+  world.run(REPAIRED_MS);
 }
 
 /** Returns what repairs it. */
@@ -130,16 +137,20 @@ function personAt({ world, clients }: Scene): { resumes(): void; approves(): voi
   };
 }
 
-/** What the leader answers; null: nobody leads. */
 function askStatus(world: World): Readiness | null {
+  return statusOf(world)?.groups[0]?.readiness ?? null;
+}
+
+/** What the leader answers; null: nobody leads. */
+function statusOf(world: World): StatusReport | null {
   const leader = world.processes.find(leads);
-  let answer: Readiness | null = null;
+  let answer: StatusReport | null = null;
   if (leader !== undefined)
     world.request(
       leader,
       { kind: "status", linearizable: false, filter: { groups: [GROUP] } },
       (response) => {
-        if (response.kind === "status") answer = response.status.groups[0]?.readiness ?? null;
+        if (response.kind === "status") answer = response.status;
       },
     );
   return answer;

@@ -7,7 +7,7 @@
 import { judgeGroup } from "../../src/core/health/health.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../src/core/model/config.js";
 import { agentsAt } from "../../src/core/model/lease.js";
-import type { Obstacle, Readiness } from "../../src/core/model/readiness.js";
+import type { Readiness } from "../../src/core/model/readiness.js";
 import type { State } from "../../src/core/model/state.js";
 import { readinessOf } from "../../src/core/witness/readiness.js";
 import { FIRST_GROUPS } from "../document.js";
@@ -21,6 +21,21 @@ export const READY_IS_TRUE = "S4 ReadyIsTrue";
 export const OBSTACLES_HOLD = "S7 ObstaclesHold";
 /** By then every witness has checked and confirmed, a lost one counts as stale, and the log has it. Unit: ms. */
 export const NOTICED_MS = 2 * PREFLIGHT_EVERY_MS + 2000;
+
+/** The obstacles that the rounds can bring about. */
+const KNOWN = [
+  "hold",
+  "no_candidate",
+  "no_majority",
+  "standby_unseen",
+  "no_interface",
+  "foreign_change",
+  "dns_badsig",
+  "dns_refused",
+  "dns_unreachable",
+  "hook_missing",
+  "hook_failed",
+];
 
 /** Compares each failover that fails with what status would have said last before the primary went down. */
 export function watchReadiness(world: World, play: FaultPlayer): void {
@@ -82,7 +97,11 @@ export function checkSaid(steady: Steady, readiness: Readiness): void {
   const wrong = (what: string): Violation =>
     new Violation(OBSTACLES_HOLD, `${group.id}: ${what}: ${JSON.stringify(readiness)}`);
   for (const obstacle of readiness.obstacles)
-    if (!holds(steady, readiness, obstacle)) throw wrong(`${obstacle.code} does not hold`);
+    if (!holds(steady, readiness, obstacle.code)) throw wrong(`${obstacle.code} does not hold`);
+  const missed =
+    readiness.state === "not_ready" ? undefined : KNOWN.find((code) => holds(steady, readiness, code));
+  if (missed !== undefined)
+    throw new Violation(READY_IS_TRUE, `${group.id} is ${readiness.state}, and ${missed} holds`);
   const named = [...readiness.obstacles, ...readiness.warnings];
   for (const id of running(steady)) {
     const expected = [
@@ -112,7 +131,7 @@ function faultsAt({ world, state, group }: Steady, witness: string) {
   return current === undefined ? [] : preflightFaults(world, witness, { group, epoch: current.lastEpoch });
 }
 
-function holds(steady: Steady, { to }: Readiness, { code }: Obstacle): boolean {
+function holds(steady: Steady, { to }: Readiness, code: string): boolean {
   const { world, hosts, state, config, group } = steady;
   const current = state.groups[group.id];
   const primary = current?.ticket.site;

@@ -115,7 +115,8 @@ async function measure(
     at = to;
     await cluster.calm("w-c");
     // Past the hold-down of one second, so that the next round measures detection and not policy.
-    await sleep(2500);
+    // The rest spreads the kills over the probe interval: a fixed pause would hit the same moment of it each time.
+    await sleep(2500 + ((round * 61.8) % 100));
   }
   return { times, parts, at };
 }

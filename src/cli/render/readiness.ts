@@ -4,7 +4,7 @@ import type { Paint } from "../terminal.js";
 import { plural, span } from "./format.js";
 
 /** "ready: b in about 4 s", or the worst that stops it. */
-export function readinessWords({ state, to, needsApproval, outage, obstacles: [worst] }: Readiness): string {
+function readinessWords({ state, to, needsApproval, outage, obstacles: [worst] }: Readiness): string {
   if (worst !== undefined)
     return `${state === "pending" ? "not ready yet" : "NOT READY"}: ${obstacleWords(worst)}`;
   if (needsApproval || outage === null) return `ready: ${to}, after your approval`;

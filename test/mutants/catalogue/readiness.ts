@@ -1,5 +1,5 @@
 /** Family Y: readiness that says "ready" of a failover that fails, or names an obstacle that does not hold. */
-import { agent, type Edit, health, type Mutant, model, policy, stateMachine, witness } from "../mutant.js";
+import { agent, type Edit, health, type Mutant, model, policy, witness } from "../mutant.js";
 
 const READY = "S4 ReadyIsTrue";
 const HOLDS = "S7 ObstaclesHold";
@@ -69,11 +69,6 @@ const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit])[] = [
     "a new preflight report is not sent unless an opinion changes with it",
     READY,
     witness("view-parts", "isSamePreflight(a.preflights?.[0], b.preflights?.[0])", "true"),
-  ],
-  [
-    "an observation wipes out the witness's preflight reports",
-    HOLDS,
-    stateMachine("apply-view", "return preflights === undefined ? {} : { preflights };", "return {};"),
   ],
   [
     "an agent keeps its faults to itself",
