@@ -1,11 +1,11 @@
-/** What `import … from "pointsman"` gives. */
+/** What `import … from "pointsman"` gives; docs/api.md shows how it is used. */
 // biome-ignore lint/performance/noBarrelFile: the entry point of the package
-export { AdminClient, type RequestOf } from "./client/admin-client.js";
+export { AdminClient, type HistoryOptions, type RequestOf } from "./client/admin-client.js";
 export { AdminError, type AdminErrorKind } from "./client/error.js";
 export type { AdminClientOptions } from "./client/settings.js";
 export type { BackupOptions, Taken as Backup } from "./client/take-backup.js";
 export type { SwitchResult, WaitOptions } from "./client/wait-for-switch.js";
-export type { WatchOptions } from "./client/watch.js";
+export type { Since, WatchOptions } from "./client/watch.js";
 export type { AccessReport } from "./core/model/access.js";
 export type {
   Explanation,
@@ -19,7 +19,6 @@ export type {
 export type { RefusalCode } from "./core/model/code.js";
 export type { AuditRecord, GroupState, Plan } from "./core/model/state.js";
 export type { ExerciseAnswer } from "./drivers/admin/client.js";
-export type { Place } from "./drivers/admin/requests.js";
 export type {
   AcceptedResponse as Accepted,
   HistoryPage,

@@ -57,8 +57,7 @@ function failureOf(error: unknown): CliError {
 // Set to nothing is not set.
 if (process.env["POINTSMAN_ADDRESS"] === "") delete process.env["POINTSMAN_ADDRESS"];
 process.exitCode = await run(terminal(), process.argv.slice(2));
-// Whatever was left open must not keep the prompt: gRPC leaves a connection to a dead site to the system, which tries
-// for two minutes. What is printed is waited for.
+// Whatever was left open must not keep the prompt. What is printed is waited for.
 setInterval(() => {
   if (process.stdout.writableLength + process.stderr.writableLength === 0) process.exit();
 }, END_PATIENCE_MS).unref();

@@ -20,9 +20,9 @@ import type {
 } from "../core/model/admin.js";
 import type { AdminConnection, ExerciseAnswer } from "../drivers/admin/client.js";
 import {
-  type HistoryQuery,
   historyQuery,
   isRefusal,
+  type Place,
   readQuery,
   readRequest,
   watchQuery,
@@ -36,7 +36,7 @@ import { AdminError, errorOfRefusal } from "./error.js";
 import { type AdminClientOptions, type Settings, settingsOf } from "./settings.js";
 import { type BackupOptions, type Taken, takeBackup } from "./take-backup.js";
 import { type SwitchResult, type WaitOptions, waitForSwitch } from "./wait-for-switch.js";
-import { type WatchOptions, watchEvents } from "./watch.js";
+import { type Since, type WatchOptions, watchEvents } from "./watch.js";
 
 type Kind = AdminRequest["kind"];
 type Fields<K extends Kind> = Omit<Extract<AdminRequest, { readonly kind: K }>, "kind">;
@@ -51,6 +51,12 @@ type Plain<T> = T extends { readonly length: number } & string
 export type RequestOf<K extends Kind, Optional extends keyof Fields<K> = never> = {
   readonly [F in keyof Fields<K> as F extends Optional | "by" ? never : F]: Plain<Fields<K>[F]>;
 } & { readonly [F in keyof Fields<K> as F extends Optional | "by" ? F : never]?: Plain<Fields<K>[F]> };
+
+export interface HistoryOptions {
+  readonly group?: string | null;
+  readonly since?: Since | null;
+  readonly limit?: number;
+}
 
 const TOKEN_LIFETIME_MS = 365 * 24 * 3_600_000;
 
@@ -73,9 +79,11 @@ export class AdminClient {
   }
 
   /** Audit records, oldest first: at most `limit` (100) of them, those after `since` or else the latest. */
-  async history(request: Partial<HistoryQuery> = {}): Promise<HistoryPage> {
+  async history(request: HistoryOptions = {}): Promise<HistoryPage> {
     const { group = null, since = null, limit = 100 } = fieldsOf("history", request);
-    const query = valid(readQuery(historyQuery, historyQuery.encode({ group, since, limit })));
+    const query = valid(
+      readQuery(historyQuery, historyQuery.encode({ group, since: placeOf(since), limit })),
+    );
     return (await this.withWitness((witness, { leftMs }) => witness.history(query, leftMs))).answer;
   }
 
@@ -90,7 +98,7 @@ export class AdminClient {
    */
   async *watch(options: WatchOptions = {}): AsyncGenerator<WatchMessage, void, undefined> {
     const { group = null, since = null, signal } = fieldsOf("watch", options);
-    const query = valid(readQuery(watchQuery, watchQuery.encode({ group, since })));
+    const query = valid(readQuery(watchQuery, watchQuery.encode({ group, since: placeOf(since) })));
     yield* watchEvents(this.#settings, query, signal);
   }
 
@@ -260,6 +268,16 @@ function checked<K extends Kind>(
     throw new AdminError("refused", "invalid", message);
   }
   return request;
+}
+
+function placeOf(since: Since | null): Place | null {
+  if (since === null) return null;
+  if (typeof since.index === "number") return { index: since.index, seq: since.seq ?? null };
+  throw new AdminError(
+    "usage",
+    "usage",
+    `since is ${JSON.stringify(since)}: give a place, such as { index: 4711 }`,
+  );
 }
 
 function fieldsOf<T>(what: string, given: T): T {

@@ -16,11 +16,17 @@ import type { Settings } from "./settings.js";
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 3_000;
 
+/** A place in the history: after the record `seq` of that log index, or after all of its records. */
+export interface Since {
+  readonly index: number;
+  readonly seq?: number | null;
+}
+
 export interface WatchOptions {
   /** Only events of this group. */
   readonly group?: string | null;
   /** The audit records after this place come first. Default: only what happens from now on. */
-  readonly since?: Place | null;
+  readonly since?: Since | null;
   /** Ends the watch, without an error. */
   readonly signal?: AbortSignal;
 }

@@ -8,7 +8,7 @@ import { drawPlan } from "../../sim/random-plan.js";
 import { isFirstRelease, useReleased } from "../../sim/releases.js";
 import { runSimulation } from "../../sim/run.js";
 import { LOG_VERSION } from "../../src/core/model/log-version.js";
-import { buildReleased, skipWithoutHistory } from "../upgrade/released.js";
+import { installReleased, skipWithoutHistory } from "../upgrade/released.js";
 
 /** Runs that begin with the first release. */
 const RUNS = 8;
@@ -71,7 +71,7 @@ test("a witness that is down while the others are upgraded comes back with the f
 test("so do clusters in which the first release itself runs beside this one", {
   skip: skipWithoutHistory(),
 }, async () => {
-  const released = buildReleased();
+  const released = installReleased();
   try {
     await useReleased(released.root);
     playDrawn(RUNS);

@@ -17,9 +17,10 @@ import { GROUP, ZONE } from "../e2e/document.js";
 import { builtIn, LOOPBACK } from "../e2e/machine.js";
 import { agentContents, backupContents, directoryContents } from "./contents.js";
 import { moduleOf } from "./contract.js";
-import { buildReleased, RELEASED, THIS } from "./released.js";
+import { THIS } from "./packages.js";
+import { installReleased, RELEASED } from "./released.js";
 
-const released = buildReleased();
+const released = installReleased();
 const directory = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
 const copy = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
 const at = (name: string): string => join(directory, name);

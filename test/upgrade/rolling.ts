@@ -21,19 +21,19 @@ export type Turn = "leader" | "follower";
 export class Rolling {
   /** What is started from now on. */
   build: Build = "released";
-  private readonly released: string;
+  private readonly roots: Readonly<Record<Build, string>>;
   readonly builds = new Map<string, Build>(WITNESSES.map((id) => [id, "released"]));
 
   private readonly tell: (line: string) => void;
 
-  /** `tell` hears how long each restart took. */
-  constructor(released: string, tell: (line: string) => void) {
-    this.released = released;
+  /** `roots`: where each is installed. `tell` hears how long each restart took. */
+  constructor(roots: Readonly<Record<Build, string>>, tell: (line: string) => void) {
+    this.roots = roots;
     this.tell = tell;
   }
 
   /** For `builtIn`. */
-  readonly root = (): string | null => (this.build === "released" ? this.released : null);
+  readonly root = (): string => this.roots[this.build];
 
   /**
    * Restarts as many witnesses as there are turns on the other build. Each one is in the role of its turn: where nobody

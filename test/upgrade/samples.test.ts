@@ -9,7 +9,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { agentContents, backupContents, directoryContents } from "./contents.js";
-import { RELEASED, THIS } from "./released.js";
+import { THIS } from "./packages.js";
+import { RELEASED } from "./released.js";
 
 const SAMPLES = join(THIS, "test/upgrade/samples");
 const archives = readdirSync(SAMPLES).filter((name) => name.endsWith(".tgz"));

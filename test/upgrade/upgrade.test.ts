@@ -1,6 +1,6 @@
 /**
- * The released build and this one side by side, as real processes: a cluster that is upgraded, and goes back, one
- * witness after the other while clients write.
+ * The released package and this one, installed side by side, as real processes: a cluster that is upgraded, and goes
+ * back, one witness after the other while clients write.
  */
 import assert from "node:assert/strict";
 import { cpSync, existsSync, readdirSync } from "node:fs";
@@ -21,8 +21,9 @@ import { Writers } from "../e2e/writers.js";
 import { directoryContents } from "./contents.js";
 import { codes, commandLine, protocols } from "./contract.js";
 import { compareDocuments } from "./documents.js";
+import { type Installed, installThis } from "./packages.js";
 import { answersTo, everyVerb, expectAll } from "./programs.js";
-import { buildReleased, type Released, skipWithoutHistory, THIS } from "./released.js";
+import { installReleased, skipWithoutHistory } from "./released.js";
 import {
   expectNoErrors,
   expectNothingLost,
@@ -36,11 +37,17 @@ import { changeOverAndBack, expectNoGrant } from "./tls.js";
 // Builds are compared here, and not what else uses the disk. Every directory of this process is made below it.
 if (existsSync("/dev/shm")) process.env["TMPDIR"] = "/dev/shm";
 
-let released: Released;
+let released: Installed;
+let current: Installed;
 before(() => {
-  if (skipWithoutHistory() === false) released = buildReleased();
+  if (skipWithoutHistory() !== false) return;
+  released = installReleased();
+  current = installThis();
 });
-after(() => released?.remove());
+after(() => {
+  released?.remove();
+  current?.remove();
+});
 
 /** The group that clients write to; its decisions wait for them. The others are free to move. */
 const WRITTEN = "notes";
@@ -89,7 +96,9 @@ for (const order of ORDERS) {
     skip: skipWithoutHistory(),
     timeout: 600_000,
   }, async (t) => {
-    const rolling = new Rolling(released.root, (line) => t.diagnostic(line));
+    const rolling = new Rolling({ released: released.root, this: current.root }, (line) =>
+      t.diagnostic(line),
+    );
     const options = {
       ...onLoopback(rolling),
       groups: { [GROUP]: MOVABLE, [WRITTEN]: MOVABLE },
@@ -166,7 +175,7 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
   skip: skipWithoutHistory() || skipTickets(),
   timeout: 600_000,
 }, async (t) => {
-  const rolling = new Rolling(released.root, (line) => t.diagnostic(line));
+  const rolling = new Rolling({ released: released.root, this: current.root }, (line) => t.diagnostic(line));
   // Long enough for one election that nobody wins, and for a busy machine: neither is a fault of an upgrade.
   const timings = { ...TEST_OPTIONS.timings, lease: "6s" };
   const scene = await TicketsScene.create({
@@ -222,7 +231,7 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
       await scene.calm();
     });
     await act(t, "scripts see the agents as before", async () => {
-      for (const root of [released.root, THIS])
+      for (const root of [released.root, current.root])
         expectAll(shown, await answersTo(root, cluster, OF_AGENTS), `the command in ${root}`);
     });
     await act(t, "a failover back, of all that it concerns", async () => {
@@ -245,7 +254,7 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
 test("every verb, flag, exit code, error code, call, message, field and module of the release is still there", {
   skip: skipWithoutHistory(),
 }, async () => {
-  const [before, now] = [await commandLine(released.root), await commandLine(THIS)];
+  const [before, now] = [await commandLine(released.root), await commandLine(current.root)];
   const lacking = (old: readonly string[], all: readonly string[]): string[] =>
     old.filter((line) => !all.includes(line));
   assert.ok(before.offered.length > 300, "the command line was read");
@@ -257,17 +266,17 @@ test("every verb, flag, exit code, error code, call, message, field and module o
   assert.deepEqual(asked, [], "what an old script does not give");
   const calls = protocols(released.root);
   assert.ok(calls.length > 300, "the protocols were read");
-  assert.deepEqual(lacking(calls, protocols(THIS)), []);
+  assert.deepEqual(lacking(calls, protocols(current.root)), []);
   const known = codes(released.root);
   assert.ok(known.length > 100, "the codes were read");
-  assert.deepEqual(lacking(known, codes(THIS)), []);
-  assert.deepEqual(lacking(modules(released.root), [...modules(THIS), ...DELETED]), []);
+  assert.deepEqual(lacking(known, codes(current.root)), []);
+  assert.deepEqual(lacking(modules(released.root), [...modules(current.root), ...DELETED]), []);
 });
 
 test("a witness and an agent start with every document that the release started with", {
   skip: skipWithoutHistory(),
 }, async () => {
-  const { taken, refused } = await compareDocuments(released.root, THIS);
+  const { taken, refused } = await compareDocuments(released.root, current.root);
   assert.ok(taken > 100, `${taken} documents were taken by the release`);
   assert.deepEqual(refused, []);
 });
@@ -276,12 +285,12 @@ test("scripts get from either command, asked of either build, what they got from
   skip: skipWithoutHistory(),
   timeout: 600_000,
 }, async (t) => {
-  const rolling = new Rolling(released.root, (line) => t.diagnostic(line));
+  const rolling = new Rolling({ released: released.root, this: current.root }, (line) => t.diagnostic(line));
   const options = { ...onLoopback(rolling), groups: { [GROUP]: MOVABLE } };
   await withCluster(options, async (cluster) => {
     await cluster.settled(await cluster.leader(), "a");
     const before = await everyVerb(released.root, cluster);
-    expectAll(before, await everyVerb(THIS, cluster), "the new command, old witnesses");
+    expectAll(before, await everyVerb(current.root, cluster), "the new command, old witnesses");
     for (const id of WITNESSES) await cluster.stop(id);
     for (const id of WITNESSES) {
       const [one, other] = ["read-by-released", "read-by-this"].map((name) =>
@@ -289,12 +298,15 @@ test("scripts get from either command, asked of either build, what they got from
       );
       assert.ok(one !== undefined && other !== undefined);
       for (const copy of [one, other]) cpSync(cluster.place(id).data, copy, { recursive: true });
-      assert.deepEqual(await directoryContents(THIS, other), await directoryContents(released.root, one));
+      assert.deepEqual(
+        await directoryContents(current.root, other),
+        await directoryContents(released.root, one),
+      );
     }
     rolling.build = "this";
     for (const id of WITNESSES) await cluster.startWitness(id);
     expectAll(before, await everyVerb(released.root, cluster), "the old command, new witnesses");
-    expectAll(before, await everyVerb(THIS, cluster), "the new command, new witnesses");
+    expectAll(before, await everyVerb(current.root, cluster), "the new command, new witnesses");
   });
 });
 

@@ -71,7 +71,7 @@ function outcomeOf(plan: Plan, paint: Paint): string {
 }
 
 /** What many runs of one scenario have in common. */
-export function renderSweep(runs: readonly Rehearsal[], paint: Paint): string[] {
+export function renderSweep(runs: readonly Omit<Rehearsal, "recording">[], paint: Paint): string[] {
   const lines = ["", `${plural(runs.length, "run")}, each with other random losses and delays:`];
   for (const [at, { text }] of (runs[0]?.verdicts ?? []).entries()) {
     const verdicts = runs.flatMap((run) => run.verdicts[at] ?? []);

@@ -1,23 +1,24 @@
 /**
  * `pointsman sim`: what an operator's own configuration does in a disaster of their choice, in virtual time.
  *
- * Asks no witness and touches nothing but the file that it is told to write. The simulator is loaded when it is used.
+ * Asks no witness and touches nothing but the files that it is told to write. The simulator is loaded when it is used.
  */
-import { createReadStream } from "node:fs";
-import { writeFile } from "node:fs/promises";
+import { mkdir, writeFile } from "node:fs/promises";
+import { dirname, join, parse } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
-import { SCENARIO_BYTES_MAX } from "../../drivers/limits/files.js";
+import type { Unplayed } from "../../rehearse/junit.js";
+import type { RehearsalResult } from "../../rehearse/rehearse.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { loadConfigOrEnd } from "../load-config.js";
-import type { Cli } from "../terminal.js";
+import { type Cli, printable } from "../terminal.js";
 
 interface SimOptions {
   readonly config?: string;
-  readonly scenario?: string;
+  readonly scenario?: readonly string[];
   readonly replay?: string;
   readonly seed: number;
   readonly seeds?: number;
   readonly html?: string;
+  readonly junit?: string;
   readonly json: boolean;
 }
 
@@ -34,7 +35,10 @@ export function registerSim(program: Command, cli: Cli): void {
     .command("sim")
     .description("rehearse a disaster with your configuration, in virtual time; touches nothing")
     .option("--config <file>", "your configuration")
-    .option("--scenario <file>", "what happens, one event a line; --verbs lists the events")
+    .option(
+      "--scenario <file...>",
+      "what happens, one event a line (--verbs lists them); one file or several",
+    )
     .option("--replay <file>", "instead of these two: replay a fault plan of the developers' simulator")
     .option("--seed <n>", "another number gives other random losses and delays", wholeNumber, 1)
     .option(
@@ -42,11 +46,14 @@ export function registerSim(program: Command, cli: Cli): void {
       "run it this many times, each with other random losses and delays, and count the successes",
       wholeNumber,
     )
-    .option("--html <file>", "also write the run as a web page; it needs no network")
+    .option("--html <file>", "also write the run as a web page; FOLDER/ gets one for each scenario")
+    .option("--junit <file>", "also write a report for CI systems (JUnit XML)")
     .option("--verbs", "list the events that a scenario can have")
-    .option("--json", "print one JSON document", false)
+    .option("--json", "print one JSON document for each scenario", false)
     .action(async (options: SimOptions & { readonly verbs?: true }) => {
       if (options.verbs === true) return await printVerbs(cli);
+      if (options.replay !== undefined && options.junit !== undefined)
+        throw new CliError(EXIT.usage, "usage", "--junit reports on scenarios: leave it out with --replay");
       if (options.replay !== undefined) return await replay(options.replay, options, cli);
       if (options.config === undefined || options.scenario === undefined)
         throw new CliError(
@@ -65,69 +72,76 @@ async function printVerbs(cli: Cli): Promise<void> {
   for (const { form, help } of VERBS) cli.out(`  ${form.padEnd(width)}  ${help}`);
 }
 
-/** The text of a file, or of a pipe (`--scenario <(…)`), which might never end. */
-async function readText(file: string): Promise<string> {
-  const chunks: Buffer[] = [];
-  let length = 0;
-  try {
-    for await (const chunk of createReadStream(file) as AsyncIterable<Buffer>) {
-      length += chunk.length;
-      if (length > SCENARIO_BYTES_MAX) throw new Error(`it is longer than ${SCENARIO_BYTES_MAX} bytes`);
-      chunks.push(chunk);
-    }
-  } catch (thrown) {
-    const why = thrown instanceof Error ? thrown.message : String(thrown);
-    throw new CliError(EXIT.config, "unreadable", `cannot read ${file}: ${why}`);
-  }
-  return Buffer.concat(chunks).toString("utf8");
+/** The library's errors end the command. */
+async function orEnd<T>(work: Promise<T>): Promise<T> {
+  const { RehearsalError } = await import("../../rehearse/rehearse.js");
+  return work.catch((error: unknown) => {
+    if (!(error instanceof RehearsalError)) throw error;
+    throw new CliError(error.code === "usage" ? EXIT.usage : EXIT.config, error.code, error.message);
+  });
 }
 
-async function play(configFile: string, scenarioFile: string, options: SimOptions, cli: Cli): Promise<void> {
-  const config = await loadConfigOrEnd(configFile);
-  const text = await readText(scenarioFile);
-  const { parseScenario, ScenarioError } = await import("../../../sim/rehearsal/scenario.js");
-  const { rehearse } = await import("../../../sim/rehearsal/rehearsal.js");
-  const { rehearsalJson, renderRehearsal, renderSweep } = await import("../render/rehearsal.js");
-  const lines = (() => {
-    try {
-      return parseScenario(text, config);
-    } catch (thrown) {
-      if (!(thrown instanceof ScenarioError)) throw thrown;
-      throw new CliError(EXIT.config, "invalid_scenario", `${scenarioFile}: ${thrown.message}`);
+async function play(
+  config: string,
+  scenarios: readonly string[],
+  options: SimOptions,
+  cli: Cli,
+): Promise<void> {
+  const { rehearse } = await import("../../rehearse/rehearse.js");
+  const { junitReport } = await import("../../rehearse/junit.js");
+  const { seed, seeds = 1, html, junit } = options;
+  const pages = html === undefined ? [] : pageFiles(html, scenarios);
+  const results: (RehearsalResult | Unplayed)[] = [];
+  const onRun = (number: number): void => {
+    if (seeds > 1) cli.progress(`run ${number} of ${seeds}`);
+  };
+  try {
+    for (const [at, scenario] of scenarios.entries()) {
+      const signal = cli.interrupted;
+      const result = await orEnd(rehearse({ config, scenario, seed, seeds, signal, onRun })).catch(
+        (error: Error) => {
+          // Otherwise the report would say that all went well.
+          results.push({ name: scenario, error });
+          throw error;
+        },
+      );
+      results.push(result);
+      if (options.json) cli.json(result.toJSON());
+      else {
+        if (scenarios.length > 1) cli.out(`${at > 0 ? "\n" : ""}${cli.paint.bold(printable(scenario))}`);
+        cli.out(result.text(cli.paint));
+      }
+      const page = pages[at];
+      if (page !== undefined) await writePage(page, result.page(), cli);
+      if (!result.ok) cli.finish(EXIT.unfinished);
+      if (signal.aborted && at + 1 < scenarios.length) return cli.finish(EXIT.unfinished);
     }
-  })();
-  const count = options.seeds ?? 1;
-  const runs = [];
-  for (let seed = options.seed; seed < options.seed + count && !cli.interrupted.aborted; seed++) {
-    if (count > 1) cli.progress(`run ${seed - options.seed + 1} of ${count}`);
-    runs.push(rehearse(config, lines, seed));
-    // Ctrl-C is heard between two runs.
-    await new Promise((resolve) => setImmediate(resolve));
+  } finally {
+    if (junit !== undefined) await write(junit, junitReport(results), "report");
   }
-  const [first] = runs;
-  if (first === undefined) return cli.finish(EXIT.unfinished);
-  // Of many runs, one that went wrong is the interesting one.
-  const shown = runs.find(({ ok }) => !ok) ?? first;
-  if (options.json)
-    cli.json({ ...rehearsalJson(shown), runs: runs.length, failed: runs.filter(({ ok }) => !ok).length });
-  else {
-    cli.out(renderRehearsal(shown, lines, cli.paint).join("\n"));
-    if (count > 1) cli.out(renderSweep(runs, cli.paint).join("\n"));
+}
+
+/** Where the page of each scenario goes. */
+function pageFiles(html: string, scenarios: readonly string[]): string[] {
+  const files = scenarios.map((one) => (html.endsWith("/") ? join(html, `${parse(one).name}.html`) : html));
+  const twice = files.find((file, at) => files.indexOf(file) !== at);
+  if (twice === undefined) return files;
+  const remedy = html.endsWith("/") ? "give them different names" : "give --html a folder, such as report/";
+  throw new CliError(EXIT.usage, "usage", `several scenarios would be written to ${twice}: ${remedy}`);
+}
+
+async function write(file: string, text: string, what: string): Promise<void> {
+  try {
+    await mkdir(dirname(file), { recursive: true });
+    await writeFile(file, text);
+  } catch (thrown) {
+    const why = thrown instanceof Error ? thrown.message : String(thrown);
+    throw new CliError(EXIT.usage, "unwritable", `cannot write the ${what}: ${why}`);
   }
-  if (options.html !== undefined) {
-    const { rehearsalPage } = await import("../../../sim/page/page.js");
-    await writePage(options.html, rehearsalPage(shown, lines, `${config.cluster}: ${scenarioFile}`), cli);
-  }
-  if (runs.some(({ ok }) => !ok)) cli.finish(EXIT.unfinished);
 }
 
 async function writePage(file: string, page: string, cli: Cli): Promise<void> {
-  try {
-    await writeFile(file, page);
-  } catch (thrown) {
-    const why = thrown instanceof Error ? thrown.message : String(thrown);
-    throw new CliError(EXIT.usage, "unwritable", `cannot write the page: ${why}`);
-  }
+  await write(file, page, "page");
   cli.note(`wrote the run as a web page: ${file}`);
 }
 
@@ -135,7 +149,8 @@ async function replay(file: string, options: SimOptions, cli: Cli): Promise<void
   const { parsePlan } = await import("../../../sim/plan.js");
   const { runSimulation } = await import("../../../sim/run.js");
   const { Recorder } = await import("../../../sim/rehearsal/recorder.js");
-  const text = await readText(file);
+  const { readText } = await import("../../rehearse/rehearse.js");
+  const text = await orEnd(readText(file));
   const plan = (() => {
     try {
       return parsePlan(text);
@@ -160,7 +175,8 @@ async function replay(file: string, options: SimOptions, cli: Cli): Promise<void
   else cli.out(`the check ${violation.checker} failed after ${violation.atMs / 1000} s: ${violation.what}`);
   if (options.html !== undefined && recorder !== null) {
     const { replayPage } = await import("../../../sim/page/page.js");
-    await writePage(options.html, replayPage(result, recorder, file), cli);
+    for (const page of pageFiles(options.html, [file]))
+      await writePage(page, replayPage(result, recorder, file), cli);
   }
   if (violation !== null) cli.finish(EXIT.unfinished);
 }

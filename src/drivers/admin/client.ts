@@ -19,6 +19,7 @@ import { Deadline } from "../net/deadline.js";
 import { dial } from "../net/dial.js";
 import type { Codec, WireObject } from "../protobuf/codec.js";
 import type { Identity } from "../tls/verify.js";
+import { abortableTarget } from "./abortable-target.js";
 import { type Login, WitnessCredentials } from "./client-tls.js";
 import { fromGrpcStatus } from "./grpc-status.js";
 import { type AdminMethodName, adminMethod } from "./proto.js";
@@ -112,9 +113,11 @@ export async function connectAdmin(
   const tls = login === undefined || address.startsWith("unix:") ? null : new WitnessCredentials(login.trust);
   const metadata = new Metadata();
   if (tls !== null && login?.token !== undefined) metadata.set("authorization", `Bearer ${login.token}`);
+  const failed = new AbortController();
+  const { target, options } = abortableTarget(address, failed.signal);
   let client: Client;
   try {
-    client = new Client(address, tls ?? credentials.createInsecure(), CHANNEL_OPTIONS);
+    client = new Client(target, tls ?? credentials.createInsecure(), { ...CHANNEL_OPTIONS, ...options });
   } catch (thrown) {
     throw new AdminClientError("admin_unreachable", `${address} is no address: give host:port`, thrown);
   }
@@ -126,6 +129,7 @@ export async function connectAdmin(
       witness: handshake?.kind === "verified" ? handshake.identity : undefined,
     };
   client.close();
+  if (said !== "refused") failed.abort();
   if (handshake?.kind === "invalid")
     throw new AdminClientError(
       "admin_untrusted",
@@ -282,9 +286,9 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
         if (refusal !== null) return refusal;
         throw noWord(error, address);
       }
-      const [first] = answers;
-      const isTurnedAway = answers.every((one) => one.kind === "refused" && isSafeToRetry(one.code));
-      return isTurnedAway && first?.kind === "refused" ? first : answers;
+      const refusals = answers.filter((one) => one.kind === "refused");
+      if (refusals.length < answers.length) return answers;
+      return refusals.find(({ code }) => isSafeToRetry(code)) ?? answers;
     },
 
     async *backup(silenceMs) {

@@ -1,0 +1,48 @@
+/** Packages as users get them: made by `npm pack`, and installed away from the repository. */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+/** The root of this checkout. */
+export const THIS = fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "");
+
+/** Read before a test moves it: a native module cannot be loaded from memory that is mounted `noexec`. */
+const TEMPORARY = tmpdir();
+
+/** A package that a project of its own depends on. */
+export interface Installed {
+  /** The folder of that project: a program in it can import "pointsman". */
+  readonly project: string;
+  /** Of the package: below it lies `dist/src/cli/main.js`. */
+  readonly root: string;
+  /** Removes both. */
+  remove(): void;
+}
+
+/** Packs a built checkout into `folder`; gives the path of the file. */
+export function pack(checkout: string, folder: string): string {
+  // Without scripts: `prepare` would compile again, under the feet of the tests that run meanwhile.
+  const printed = npm(checkout, ["pack", "--ignore-scripts", "--silent", "--pack-destination", folder]);
+  return join(folder, printed.trim().split("\n").at(-1) ?? "");
+}
+
+/** Installs what `make` packs into a temporary project, which goes with this process at the latest. */
+export function install(make: (folder: string) => string): Installed {
+  const project = mkdtempSync(join(TEMPORARY, "pointsman-package-"));
+  const remove = (): void => rmSync(project, { recursive: true, force: true });
+  process.once("exit", remove);
+  writeFileSync(join(project, "package.json"), '{ "type": "module" }');
+  npm(project, ["install", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund", make(project)]);
+  return { project, root: join(project, "node_modules/pointsman"), remove };
+}
+
+/** Installs the package of this checkout. */
+export function installThis(): Installed {
+  return install((folder) => pack(THIS, folder));
+}
+
+function npm(cwd: string, words: readonly string[]): string {
+  return execFileSync("npm", words, { cwd, encoding: "utf8", stdio: "pipe" });
+}
