@@ -4,20 +4,25 @@
 #     pointsman run --config /etc/pointsman/pointsman.yaml --witness w-a --data /var/lib/pointsman
 # Three witnesses and two sites to play with: docker-compose.yml and examples/docker/README.md.
 
-FROM node:24-bookworm-slim AS build
+ARG NODE_IMAGE=node:24-bookworm-slim
+
+FROM $NODE_IMAGE AS build
 WORKDIR /build
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
-COPY tsconfig.base.json ./
+COPY tsconfig.base.json LICENSE ./
+COPY proto ./proto
 COPY src ./src
 COPY sim ./sim
-# What runs, and the simulator that it rehearses with; not the tests.
+# What runs, and the simulator that it rehearses with; not the tests. `files` of package.json says what the image gets.
 RUN ./node_modules/.bin/tsc -b src \
  && node dist/src/former-paths.js \
  && chmod 755 dist/src/cli/main.js \
+ && npm pack --ignore-scripts \
+ && tar -xzf pointsman-*.tgz \
  && npm prune --omit=dev --ignore-scripts
 
-FROM node:24-bookworm-slim
+FROM $NODE_IMAGE
 # Syncing a write happens in libuv's pool of threads; with its default of 4 a few slow name look-ups hold up the log.
 ENV NODE_ENV=production \
     MALLOC_ARENA_MAX=2 \
@@ -26,11 +31,7 @@ ENV NODE_ENV=production \
     UV_THREADPOOL_SIZE=16
 WORKDIR /opt/pointsman
 COPY --from=build /build/node_modules ./node_modules
-COPY --from=build /build/dist/src ./dist/src
-COPY --from=build /build/dist/sim ./dist/sim
-COPY sim/page/page.html ./sim/page/page.html
-COPY package.json LICENSE ./
-COPY proto ./proto
+COPY --from=build /build/package ./
 # The directory belongs to the user in the image, because a new named volume takes its owner from there.
 RUN ln -s /opt/pointsman/dist/src/cli/main.js /usr/local/bin/pointsman \
  && install -d -o node -g node -m 700 /var/lib/pointsman
