@@ -9,6 +9,7 @@
  * A scenario is read together with a configuration, so that whatever it names exists, and each mistake is reported with
  * its line and the remedy. What each verb does stands in scenario-player.ts.
  */
+import { readDuration } from "../../src/core/base/duration.js";
 import type { ClusterConfig, GroupConfig } from "../../src/core/model/config.js";
 import { allAgents } from "../../src/core/model/lease.js";
 import type { StepName } from "../../src/core/model/state.js";
@@ -121,24 +122,44 @@ export const VERBS: readonly { readonly form: string; readonly help: string }[] 
 /** Longer than any hold-down or failback that is rehearsed; a day of it takes minutes to play. Unit: ms. */
 export const SCENARIO_MS_MAX = 7 * 86_400_000;
 
-const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+/** What comes along from web pages and chats: soft hyphens, spaces without width, marks of direction. */
+const INVISIBLE = /[\u00ad\u200b\u200e\u200f\u2060]/g;
+
+/** What is wrong with a line that was copied or saved by another program. */
+const COPIED: readonly (readonly [RegExp, string])[] = [
+  [/^```/, "``` belongs to a chat or a README; delete the lines with ```"],
+  [/^>/, "the line begins with >, as quoted in a mail; delete it"],
+  [
+    /["“”]|[,;]$/,
+    "the line has quotes or separators, as a spreadsheet saves it; write words with spaces between them",
+  ],
+  [/[\u2010-\u2015]/, "the line has the dash of a word processor; type a hyphen (-)"],
+];
 
 /** Reads a scenario; throws `ScenarioError`. */
 export function parseScenario(text: string, config: ClusterConfig): readonly Line[] {
   const lines: Line[] = [];
   let atMs = 0;
-  for (const [at, raw] of text.split(/\r?\n/).entries()) {
+  for (const [at, raw] of text.split(/\r\n|[\r\n\u2028\u2029]/).entries()) {
     const words = raw
       .replace(/#.*$/, "")
+      .replace(INVISIBLE, "")
       .trim()
       .split(/\s+/)
       .filter((word) => word !== "");
     if (words.length === 0) continue;
     const reader = new Reader(at + 1, words, config);
-    if (words[0] === "at") {
+    const copied = COPIED.find(([pattern]) => pattern.test(words.join(" ")));
+    if (copied !== undefined) reader.fail(copied[1]);
+    if (/^[\d.]/.test(words[0] ?? ""))
+      reader.fail(`a time needs "at" before it; write: at ${reader.rest().slice(0, 200)}`);
+    if (words[0]?.toLowerCase() === "at") {
       reader.word("at");
       const next = reader.duration("a time");
-      if (next < atMs) reader.fail(`${words[1]} is before the line above; put the lines in order of time`);
+      if (next < atMs)
+        reader.fail(
+          `${words.slice(1, reader.taken).join(" ")} is before the line above; put the lines in order of time`,
+        );
       atMs = next;
     }
     if (lines.at(-1)?.happening.verb === "end") reader.fail("the run has ended in the line above");
@@ -165,7 +186,7 @@ export function servingSite(lines: readonly Line[], group: string): string | und
 }
 
 function happeningOf(line: Reader): ScenarioEvent {
-  const verb = line.word("a verb");
+  const verb = line.word("a verb").toLowerCase();
   const happening = readVerb(line, verb);
   line.end();
   return happening;
@@ -217,7 +238,7 @@ function readVerb(line: Reader, verb: string): ScenarioEvent {
       return { verb, what: readExpectation(line) };
     default:
       return line.fail(
-        `there is no verb ${verb}; there are ${VERBS.map(({ form }) => form.split(" ")[0]).join(", ")}`,
+        `there is no verb ${verb}; there are ${[...new Set(VERBS.map(({ form }) => form.split(" ")[0]))].join(", ")}`,
       );
   }
 }
@@ -275,6 +296,11 @@ class Reader {
     this.#config = config;
   }
 
+  /** How many words have been read. */
+  get taken(): number {
+    return this.#at;
+  }
+
   get isAtEnd(): boolean {
     return this.#at === this.#words.length;
   }
@@ -308,16 +334,20 @@ class Reader {
   }
 
   duration(what: string): number {
-    const word = this.word(what);
-    const [, digits, unit = ""] = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(word) ?? [];
-    if (digits === undefined) return this.fail(`${word} is not ${what}; write 500ms, 10s, 2m or 1h`);
-    const ms = Math.round(Number(digits) * (UNITS[unit] ?? 1));
+    // The longest run of words that is a duration: `10 s`, `1 min 30 s`.
+    const texts = [4, 3, 2].map((count) => this.#words.slice(this.#at, this.#at + count));
+    const words = texts.find((some) => readDuration(some.join(" ")) !== null) ?? [];
+    this.#at += words.length;
+    const word = words.length > 0 ? words.join(" ") : this.word(what);
+    const exactMs = readDuration(word);
+    if (exactMs === null) return this.fail(`${word} is not ${what}; write 500ms, 10s, 2m or 1h`);
+    const ms = Math.round(exactMs);
     const most = `${SCENARIO_MS_MAX / 3_600_000}h`;
     return ms <= SCENARIO_MS_MAX ? ms : this.fail(`${word} is too long; a scenario takes ${most} at most`);
   }
 
   share(): number {
-    const word = this.word("a share");
+    const word = this.word("a share") + (this.#words[this.#at] === "%" ? this.word("%") : "");
     const [, digits] = /^(\d+(?:\.\d+)?)%$/.exec(word) ?? [];
     if (digits === undefined || Number(digits) > 100) return this.fail(`${word} is not a share; write 30%`);
     return Number(digits) / 100;

@@ -15,6 +15,7 @@ import { registerApprove } from "./verbs/approve.js";
 import { registerBackup } from "./verbs/backup.js";
 import { registerCodes } from "./verbs/codes.js";
 import { registerConfigCheck } from "./verbs/config-check.js";
+import { registerConfigSchema } from "./verbs/config-schema.js";
 import { registerDemo } from "./verbs/demo.js";
 import { registerExplain } from "./verbs/explain.js";
 import { registerHistory } from "./verbs/history.js";
@@ -82,7 +83,9 @@ export function buildProgram(cli: Cli): Command {
 
   program.commandsGroup("Prepare and try out:");
   registerInit(program, cli, user);
-  registerConfigCheck(program.command("config").description("check configuration files"), cli);
+  const config = program.command("config").description("check configuration files");
+  registerConfigCheck(config, cli);
+  registerConfigSchema(config, cli);
   registerSim(program, cli);
   registerDemo(program, cli);
   return program;

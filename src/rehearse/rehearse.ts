@@ -3,7 +3,7 @@
  *
  * It opens no port, runs no hook and reads no key: all but the configuration and the scenario is simulated.
  */
-import { createReadStream } from "node:fs";
+import { isUtf8 } from "node:buffer";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { rehearsalPage } from "../../sim/page/page.js";
 import { rehearse as play, type Rehearsal } from "../../sim/rehearsal/rehearsal.js";
@@ -12,8 +12,10 @@ import { rehearsalJson, renderRehearsal, renderSweep } from "../cli/render/rehea
 import { type Paint, PLAIN } from "../cli/terminal.js";
 import type { ClusterConfig } from "../core/model/config.js";
 import { loadConfig, parseConfig } from "../drivers/config/config.js";
-import { formatProblem } from "../drivers/config/problem.js";
+import { formatProblem, withoutSecrets } from "../drivers/config/problem.js";
+import { readUpTo } from "../drivers/config/read-file.js";
 import { SCENARIO_BYTES_MAX } from "../drivers/limits/files.js";
+import { printableLine } from "../drivers/log/printable.js";
 
 /** Give one of `config` and `configText`, and one of `scenario` and `scenarioText`. */
 export interface RehearseOptions {
@@ -148,23 +150,22 @@ function readScenario(text: string, name: string, config: ClusterConfig): readon
     return parseScenario(text, config);
   } catch (thrown) {
     if (!(thrown instanceof ScenarioError)) throw thrown;
-    throw new RehearsalError("invalid_scenario", `${name}: ${thrown.message}`);
+    throw new RehearsalError("invalid_scenario", `${name}: ${printableLine(withoutSecrets(thrown.message))}`);
   }
 }
 
-/** The text of a file, or of a pipe (`--scenario <(…)`), which might never end. Rejects with `RehearsalError`. */
+/** The text of a file, of a pipe (`--scenario <(…)`), or of standard input (`-`). Rejects with `RehearsalError`. */
 export async function readText(file: string): Promise<string> {
-  const chunks: Buffer[] = [];
-  let length = 0;
   try {
-    for await (const chunk of createReadStream(file) as AsyncIterable<Buffer>) {
-      length += chunk.length;
-      if (length > SCENARIO_BYTES_MAX) throw new Error(`it is longer than ${SCENARIO_BYTES_MAX} bytes`);
-      chunks.push(chunk);
-    }
+    const bytes = await readUpTo(file, SCENARIO_BYTES_MAX);
+    if (bytes === null) throw new Error(`it is longer than ${SCENARIO_BYTES_MAX} bytes`);
+    // Another encoding in a comment does no harm; zero bytes are UTF-16.
+    const text = bytes.toString("utf8");
+    if (bytes.includes(0) || (!isUtf8(bytes) && text.replace(/#.*/g, "").includes("\ufffd")))
+      throw new Error("it is not UTF-8. Save it as UTF-8");
+    return text;
   } catch (thrown) {
     const why = thrown instanceof Error ? thrown.message : String(thrown);
     throw new RehearsalError("unreadable", `cannot read ${file}: ${why}`);
   }
-  return Buffer.concat(chunks).toString("utf8");
 }

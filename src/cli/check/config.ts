@@ -21,6 +21,8 @@ import { checkTlsFiles, type TlsFinding } from "./tls.js";
 export interface CheckOptions {
   /** The witness that runs on this machine: its keys and programs are tried, and round trips are measured from it. */
   readonly witness?: string;
+  /** The witness's user, where root runs the check. Left out: that of the systemd unit. */
+  readonly user?: string;
   readonly probeRtt: boolean;
 }
 
@@ -58,7 +60,12 @@ export interface ConfigCheck {
     readonly message: string;
     readonly remedy: string;
   }[];
-  readonly groups: readonly { readonly group: string; readonly bound: FailoverBound }[];
+  readonly groups: readonly {
+    readonly group: string;
+    /** In the order of priority. */
+    readonly sites: readonly string[];
+    readonly bound: FailoverBound;
+  }[];
   /** Null when there are errors. */
   readonly totals: Totals | null;
   /** Measured with --probe-rtt, one an address. */
@@ -94,7 +101,9 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
     return { ...nothing, ok: false, errors: [unknownWitness(file, self, config)] };
   }
   const secrets =
-    self === null ? [] : [...(await checkSecretFiles(config)), ...(await checkTlsFiles(config, self))];
+    self === null
+      ? []
+      : [...(await checkSecretFiles(config, options.user)), ...(await checkTlsFiles(config, self))];
   const unusable = secrets.filter(({ isError }) => isError);
   if (unusable.length > 0) {
     const errors = unusable.map(({ code, path, message, remedy }) => {
@@ -116,7 +125,11 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
     const document = typeof text === "string" ? readDocument(text, file) : { problems: [text] };
     if ("lineOf" in document) for (const { path } of here) lines.set(formatPath(path), document.lineOf(path));
   }
-  const groups = config.groups.map((group) => ({ group: group.id, bound: failoverBound(config, group) }));
+  const groups = config.groups.map((group) => ({
+    group: group.id,
+    sites: group.sites.map(({ site }) => site),
+    bound: failoverBound(config, group),
+  }));
   return {
     ok: true,
     file,

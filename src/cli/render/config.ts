@@ -30,7 +30,7 @@ export function renderConfigCheck(result: ConfigCheck, paint: Paint): string {
       trip.rttMs === null ? paint.red(trip.problem ?? "no answer") : `${trip.rttMs.toFixed(1)} ms`;
     lines.push(`round trip to ${trip.to} at ${trip.address}: ${found}`);
   }
-  lines.push(...groupLines(check.groups));
+  lines.push(...groupLines(check.groups), ...orderLines(check.groups));
   if (check.totals !== null) lines.push(...totalLines(check.totals));
   const errorCount = check.errors.reduce((sum, { moreGroups = 0 }) => sum + 1 + moreGroups, 0);
   const counts = `${plural(errorCount, "error")}, ${plural(check.warnings.length, "warning")}`;
@@ -53,6 +53,22 @@ function groupLines(groups: ConfigCheck["groups"]): string[] {
         boundLines(same.length === 0 ? group : `${group} and ${same.length} more`, bound),
       ),
     ...(hidden === 0 ? [] : [`${plural(hidden, "more group")}: no slower than these; --json has each`]),
+  ];
+}
+
+/** Tools that sort the keys of a mapping change the order, and nothing else would show it. */
+function orderLines(groups: ConfigCheck["groups"]): string[] {
+  const sets = alike(
+    groups.filter(({ sites }) => sites.length > 1),
+    ({ sites }) => sites.join(),
+  );
+  const hidden = sets.slice(SHOWN_MAX).flat().length;
+  return [
+    ...sets.slice(0, SHOWN_MAX).map(([{ group, sites }, ...same]) => {
+      const more = same.length === 0 ? "" : ` and ${same.length} more`;
+      return `order of sites for ${group}${more}: ${sites.join(", then ")}`;
+    }),
+    ...(hidden === 0 ? [] : [`order of sites for ${plural(hidden, "more group")}: see --json`]),
   ];
 }
 

@@ -12,6 +12,7 @@ import {
   splitAddresses,
   TIMEOUT_MS,
 } from "../../client/settings.js";
+import { readDuration } from "../../core/base/duration.js";
 import { NAME_MAX, NAME_PATTERN, type Place, TEXT_MAX } from "../../drivers/admin/requests.js";
 import { splitHostPort } from "../../drivers/net/host-port.js";
 
@@ -140,9 +141,7 @@ function parsePatience(text: string): number {
 
 /** A duration with its unit, in ms. */
 export function parseDuration(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(text);
-  const unit = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }[match?.[2] ?? ""];
-  const ms = Math.round(Number(match?.[1]) * (unit ?? Number.NaN));
+  const ms = Math.round(readDuration(text) ?? Number.NaN);
   if (!Number.isSafeInteger(ms) || ms < 1 || ms > 24 * 3_600_000) {
     throw new InvalidArgumentError("Give a number with its unit from 1ms to 24h, such as 500ms, 10s or 2m.");
   }

@@ -16,8 +16,12 @@ export function registerConfigCheck(config: Command, cli: Cli): void {
   config
     .command("check")
     .description("check a configuration: errors, warnings, and how long a failover may take")
-    .addArgument(new Argument("<file>", "the configuration file"))
+    .addArgument(new Argument("<file>", "the configuration file, or - for standard input"))
     .addOption(new Option("--witness <id>", "the witness that runs on this machine").argParser(parseName))
+    .option(
+      "--user <name>",
+      "run as root with --witness: the user who must be able to read the keys (default: pointsman)",
+    )
     .option(
       "--probe-rtt",
       "measure the round trips to the other witnesses, and ask name servers what they are (needs --witness)",

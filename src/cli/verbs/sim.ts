@@ -156,7 +156,9 @@ async function replay(file: string, options: SimOptions, cli: Cli): Promise<void
       return parsePlan(text);
     } catch (thrown) {
       const why = thrown instanceof Error ? thrown.message : String(thrown);
-      throw new CliError(EXIT.config, "invalid_plan", `${file}: ${why}`);
+      // The parser of JSON quotes the text, which may be a key that was given by mistake.
+      const shown = why.replace(/, (\.{3})?".* is not valid JSON$/s, ": not valid JSON");
+      throw new CliError(EXIT.config, "invalid_plan", `${file}: ${printable(shown)}`);
     }
   })();
   let recorder: InstanceType<typeof Recorder> | null = null;

@@ -60,6 +60,8 @@ const recordSet = shape<DnsRecordSet>({
   name: text,
   type: oneOf("A", "AAAA", "CNAME", "TXT"),
   values: list(text),
+  isWildcard: optional(flag),
+  isAbsent: optional(flag),
 });
 
 const netProbe = {

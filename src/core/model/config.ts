@@ -104,6 +104,10 @@ export interface DnsRecordSet {
   readonly name: string;
   readonly type: DnsRecordType;
   readonly values: readonly string[];
+  /** The name begins with `*.`, and answers for the names below that do not exist (RFC 4592). */
+  readonly isWildcard?: true;
+  /** Only other sites have this type at the name: there are no values, and no such record may exist. */
+  readonly isAbsent?: true;
 }
 
 /** A set of sites of which one is primary, and what points at it. */

@@ -69,6 +69,10 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "refuse.code=config_changed",
     "refuse.code=config_conflict",
     "refuse.code=config_in_files",
+    "configure.config.groups[].sites[].records[].isWildcard",
+    "configure.config.groups[].sites[].records[].isAbsent",
+    "configure.config.dns.zones[].records[].isWildcard",
+    "configure.config.dns.zones[].records[].isAbsent",
   ],
 ];
 

@@ -7,6 +7,7 @@
 import { isIPv6 } from "node:net";
 import type { GroupSite, HttpProbe, VerifyProbe } from "../../core/model/config.js";
 import type { StepOutcome } from "../../core/model/state.js";
+import { wildcardsOver } from "../config/zone-names.js";
 import { createProber } from "../probe/probe.js";
 import { done, failed } from "./outcome.js";
 import { pause } from "./pause.js";
@@ -57,6 +58,8 @@ export function atNewAddress(probe: VerifyProbe, target: GroupSite): VerifyProbe
 }
 
 function addressOf(name: string, target: GroupSite): string | null {
-  const own = target.records.filter((set) => set.name === name.toLowerCase() && set.type !== "TXT");
-  return own[0]?.values[0] ?? null;
+  const host = name.toLowerCase();
+  const owner = [host, ...wildcardsOver(host)].find((one) => target.records.some((set) => set.name === one));
+  const own = target.records.find((set) => set.name === owner && set.type !== "TXT" && !set.isAbsent);
+  return own?.values[0] ?? null;
 }

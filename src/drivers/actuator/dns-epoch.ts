@@ -19,6 +19,8 @@ export interface EpochMark {
 
 /** The owner of the epoch record of `name`. */
 export function epochRecordName(name: string): string {
+  // PowerDNS accepts no name with a star in the middle.
+  if (name.startsWith("*.")) return `_pointsman-wildcard.${name.slice(2)}`;
   return name === "." ? "_pointsman" : `_pointsman.${name}`;
 }
 

@@ -111,10 +111,13 @@ async function readState(order: Switch, context: AskContext): Promise<NameState[
   };
   // Side by side: over TCP this costs one round trip, however many sets there are.
   return mapInBatches(order.names, async ({ name, types }) => {
-    const [epochData, ...sets] = await Promise.all([
+    const [marks, wildcardTexts, ...sets] = await Promise.all([
       read(epochRecordName(name), TYPE.TXT),
+      name.startsWith("*.") ? read(name, TYPE.TXT) : [],
       ...types.map((type) => read(name, type)),
     ]);
+    // Until a wildcard has its epoch record, it answers for that name itself.
+    const epochData = marks.filter((mark) => !wildcardTexts.some((text) => text.equals(mark)));
     return { name, epochData, sets: new Map(types.map((type, at) => [type, sets[at] ?? []])) };
   });
 }

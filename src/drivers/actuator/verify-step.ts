@@ -87,7 +87,10 @@ export async function verifyStep(
     const asked: Omit<DnsVerifyRequest, "keys"> = {
       zone,
       isPrivate: hidden.has(zone),
-      records: first?.kind === "cloudflare" ? records.map((set) => withMark(set, mark)) : records,
+      records:
+        first?.kind === "cloudflare"
+          ? records.filter((set) => !isBesideCname(set, records)).map((set) => withMark(set, mark))
+          : records,
       ...whomToAsk(zone, routes, { ...context, deadlineMs: leftMs }),
     };
     const isStrict = isPlannedMove(context) && !routes.some((one) => one.kind === "embedded");
@@ -138,6 +141,13 @@ async function keysOf(routes: readonly ZoneRoute[], { secrets }: RouteTools): Pr
 /** Where a provider answers with addresses of its own, the records cannot be seen from outside. */
 function isAnswered(route: ZoneRoute): boolean {
   return !(route.kind === "cloudflare" && route.proxied);
+}
+
+/** For a type that must not exist, Cloudflare may show what the name's CNAME leads to. */
+function isBesideCname({ name, isAbsent }: DnsRecordSet, records: readonly DnsRecordSet[]): boolean {
+  return (
+    isAbsent === true && records.some((set) => set.name === name && set.type === "CNAME" && !set.isAbsent)
+  );
 }
 
 /** Cloudflare may show the addresses behind a CNAME in its place; the epoch record beside it is moved with it. */

@@ -9,6 +9,7 @@ export const ADVICE_CODES = {
   even_witnesses: "the last witness adds no safety",
   site_holds_majority: "the loss of one site stops every decision, just when one is needed",
   single_peer_address: "the other witnesses have only one path to this one",
+  peer_not_reachable: "the other witnesses would connect to their own machine instead of this one",
   no_tls: "whoever reaches a port of a witness can vote and move production: [switch TLS on](tls.md)",
   tls_prefer: "connections without TLS are still accepted, so roles protect nothing",
   expired_refused:
@@ -49,6 +50,8 @@ export const ADVICE_CODES = {
     "with `--probe-rtt`: by default the primary notifies its secondaries late, so they send clients to the old site meanwhile",
   several_writers: "with `--probe-rtt`: PowerDNS servers that share a database do not lock each other out",
   underscore_in_name: "BIND refuses addresses at such a name unless it is told not to check names",
+  type_at_some_sites: "a name has a type of record, such as AAAA, only while some of its sites are primary",
+  below_wildcard: "a wildcard answers for a name that does not exist yet, so its first dynamic update fails",
   webhook_clear_text: "the announcement is sent unencrypted",
   command_cannot_start:
     "with `--witness`, and in the startup log: this machine cannot start the program, so the step or check fails",

@@ -21,8 +21,9 @@ import type { Advice, Warn } from "./advice-codes.js";
 import { commandsOfGroup } from "./commands.js";
 import { CORES_SENSIBLE, MEMORY_SENSIBLE, witnessCost } from "./cost.js";
 import { isSecretName, type Path } from "./problem.js";
+import { adviseRecords } from "./record-advise.js";
 import { adviseRoutes } from "./route-advise.js";
-import { formatDuration } from "./values.js";
+import { formatDuration, plainHost } from "./values.js";
 import { isInside } from "./zone-names.js";
 
 /** A measured round trip between two witnesses. */
@@ -50,6 +51,8 @@ export function adviseConfig(config: ClusterConfig, measured: readonly MeasuredR
     advice.push({ code, path, message, remedy });
   };
   adviseWitnesses(config, warn);
+  advisePeers(config, warn);
+  adviseRecords(config, warn);
   adviseTimings(config, measured, warn);
   adviseCost(config, warn);
   adviseTls(config, warn);
@@ -112,6 +115,24 @@ function adviseWitnesses(config: ClusterConfig, warn: Warn): void {
       message,
       "List one address for each carrier.",
     );
+  }
+}
+
+const ANY_ADDRESS = /^(0\.0\.0\.0|\[::\])(:|$)/;
+const LOOPBACK = /^(127\.[\d.]+|\[::1\]|localhost)(:|$)/;
+
+/** Such addresses are right only where all witnesses run on one machine. */
+function advisePeers({ witnesses }: ClusterConfig, warn: Warn): void {
+  const isLocal = (peer: string): boolean =>
+    [ANY_ADDRESS, LOOPBACK].some((form) => form.test(plainHost(peer)));
+  for (const { id, peers } of witnesses) {
+    if (witnesses.every((other) => other.id === id || other.peers.every(isLocal))) continue;
+    peers.forEach((peer, at) => {
+      if (!isLocal(peer)) return;
+      const message = `witnesses on other machines cannot reach ${peer}`;
+      const remedy = "Write the address at which the others reach this witness.";
+      warn("peer_not_reachable", ["witnesses", id, "peer", at], message, remedy);
+    });
   }
 }
 

@@ -13,15 +13,16 @@ import type { ExecHook } from "../../core/model/config.js";
 import type { PeerAddress } from "../../core/witness/contract.js";
 import type { GroupResources, HostConfig, PortFence, RouteAnnouncement } from "../host/contract.js";
 import { checkAgentGroups, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
-import { always, exactlyOne, named, oneOrMore } from "./combine.js";
+import { always, exactlyOne, named, oneOrMore, section } from "./combine.js";
 import { DEFAULTS } from "./defaults.js";
 import { readDocument } from "./document.js";
-import { parseSection } from "./finding.js";
+import { parseSection, withPlacesOfKeys } from "./finding.js";
 import { type ConfigProblem, type ConfigUse, type Finding, inOrder, isError } from "./problem.js";
 import { readConfigText } from "./read-file.js";
 import { machineTlsSchema } from "./schema.js";
 import {
   command,
+  Doubted,
   duration,
   filePath,
   hostPort,
@@ -30,9 +31,11 @@ import {
   Refused,
   scalarText,
   siteName,
+  TEXT,
   witnessName,
   word,
 } from "./values.js";
+import { isMapping } from "./written-path.js";
 
 /** An agent's file, as the program uses it. */
 export interface AgentConfig extends HostConfig {
@@ -69,10 +72,22 @@ const addressWithPrefix = leaf("an address with its prefix, such as 192.0.2.10/2
 });
 
 /** The name of a network interface (Linux: 15 bytes, no slash, no blank). */
-const interfaceName = leaf("a network interface such as eth0", (value) =>
-  typeof value === "string" && /^[^\s/:\0]{1,15}$/.test(value) && value !== "." && value !== ".."
-    ? value
-    : new Refused("is not the name of an interface", "Write it as `ip link` shows it, such as eth0."),
+const interfaceName = leaf(
+  "a network interface such as eth0",
+  (value) => {
+    const name = scalarText(value);
+    const isName =
+      typeof value === "string" && /^[^\s/:\0]{1,15}$/.test(name) && name !== "." && name !== "..";
+    // `ip link` shows a VLAN as eth1.100@eth1.
+    const own = /^([\w.-]{1,15})@[\w.-]+$/.exec(name)?.[1];
+    if (own === undefined)
+      return isName
+        ? name
+        : new Refused("is not the name of an interface", "Write it as `ip link` shows it, such as eth0.");
+    const words = ["has the parent interface after its @", `Write ${own}.`] as const;
+    return isName ? new Doubted(name, ...words) : new Refused(...words);
+  },
+  TEXT,
 );
 
 const portRange = leaf("a port such as 443 or 8000-8099", (value) => {
@@ -140,7 +155,8 @@ const groupSchema = z.strictObject({
   demote: hook.optional(),
 });
 
-const rootSchema = z.strictObject({
+/** The top level; each group is judged on its own. */
+export const agentFileSchema = z.strictObject({
   cluster: id,
   agent: id.optional(),
   site: siteName,
@@ -148,15 +164,11 @@ const rootSchema = z.strictObject({
   witnesses: named("witness", oneOrMore(hostPort()), witnessName),
   watchdog: filePath.optional(),
   tls: machineTlsSchema.optional(),
-  groups: z.unknown(),
+  groups: section(() => named("group", groupSchema)),
 });
 const groupsSchema = named("group", z.unknown());
 
 type GroupSection = z.output<typeof groupSchema>;
-
-function isMapping({ value }: { value: unknown }): boolean {
-  return typeof value === "object" && value !== null;
-}
 
 /** Reads and judges the file. Never rejects. */
 export async function loadAgentConfig(path: string, use: ConfigUse = "check"): Promise<AgentConfigResult> {
@@ -166,39 +178,42 @@ export async function loadAgentConfig(path: string, use: ConfigUse = "check"): P
 
 /** Judges the text of a file; `file` is only a name for messages. Never throws. */
 export function parseAgentConfig(text: string, file: string, use: ConfigUse = "check"): AgentConfigResult {
-  const document = readDocument(text, file);
+  const document = readDocument(text, file, (value) => readAgentConfig(value, []));
   if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };
-  const findings: Finding[] = [];
-  const root = parseSection(rootSchema, document.value, [], findings);
-  const raw = isMapping(document)
-    ? (document.value as Record<string, unknown> | null)?.["groups"]
-    : undefined;
+  const findings = [...document.doubts];
+  const config = readAgentConfig(document.value, findings);
+  const problems = inOrder(withPlacesOfKeys(findings, agentFileSchema).map(document.locate));
+  if (config === null || findings.some((finding) => isError(finding, use)))
+    return { kind: "refused", errors: problems };
+  return { kind: "accepted", config: problems.length === 0 ? config : { ...config, warnings: problems } };
+}
+
+/** Null when there are errors at a start. */
+function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null {
+  const root = parseSection(agentFileSchema, file, [], findings);
+  if (!isMapping(file)) return null;
   const groups: GroupResources[] = [];
-  for (const [name, value] of Object.entries(parseSection(groupsSchema, raw, ["groups"], findings) ?? {})) {
-    const section = parseSection(groupSchema, value, ["groups", name], findings);
-    if (section !== null) groups.push(buildGroup(name, section));
+  for (const [name, value] of Object.entries(
+    parseSection(groupsSchema, file["groups"], ["groups"], findings) ?? {},
+  )) {
+    const written = parseSection(groupSchema, value, ["groups", name], findings);
+    if (written !== null) groups.push(buildGroup(name, written));
   }
   for (const finding of checkAgentGroups(groups)) findings.push(finding);
-  const problems = inOrder(findings.map(document.locate));
-  if (root === null || findings.some((finding) => isError(finding, use)))
-    return { kind: "refused", errors: problems };
+  if (root === null || findings.some((finding) => isError(finding, "start"))) return null;
   const witnesses = Object.entries(root.witnesses).map(([name, addresses]) => ({
     witness: witnessId(name),
     addresses,
   }));
   return {
-    kind: "accepted",
-    config: {
-      cluster: root.cluster,
-      agent: root.agent ?? root.site,
-      site: siteId(root.site),
-      dataDir: root.data ?? DATA_DIR,
-      witnesses,
-      ...(root.tls === undefined ? {} : { tls: root.tls }),
-      watchdog: root.watchdog ?? null,
-      groups: groups.filter(isWritable).map(withoutZones),
-      ...(problems.length === 0 ? {} : { warnings: problems }),
-    },
+    cluster: root.cluster,
+    agent: root.agent ?? root.site,
+    site: siteId(root.site),
+    dataDir: root.data ?? DATA_DIR,
+    witnesses,
+    ...(root.tls === undefined ? {} : { tls: root.tls }),
+    watchdog: root.watchdog ?? null,
+    groups: groups.filter(isWritable).map(withoutZones),
   };
 }
 

@@ -14,6 +14,7 @@ import type {
   ExecHook,
   FenceConfig,
   GroupConfig,
+  GroupSite,
   ProbeSpec,
   TargetConfig,
   Timings,
@@ -21,7 +22,7 @@ import type {
   WitnessConfig,
 } from "../../core/model/config.js";
 import type { RetryConfig, StepConfig, StepsConfig } from "../../core/model/step.js";
-import { readHostPort } from "../net/host-port.js";
+import { normalHostName, readHostPort } from "../net/host-port.js";
 import { DEFAULTS, PROFILES, type Profile } from "./defaults.js";
 import { type Finding, type Path, showValue } from "./problem.js";
 import { buildRoute } from "./route-build.js";
@@ -91,12 +92,14 @@ export function buildGroup(
     mode: section.mode ?? "automatic",
     approveWithinMs: section.approveWithin ?? DEFAULTS.approveWithinMs,
     ...(section.priority === undefined ? {} : { priority: section.priority }),
-    sites: Object.entries(section.sites).map(([site, at]) => ({
-      site: siteId(site),
-      ...(at.agents === undefined ? {} : { agents: at.agents }),
-      targets: Object.entries(at.targets).map(([name, target]) => buildTarget(name, target, defaults)),
-      records: buildRecords(at.records ?? {}, [...path, "sites", site, "records"], findings),
-    })),
+    sites: withAbsentTypes(
+      Object.entries(section.sites).map(([site, at]) => ({
+        site: siteId(site),
+        ...(at.agents === undefined ? {} : { agents: at.agents }),
+        targets: Object.entries(at.targets).map(([name, target]) => buildTarget(name, target, defaults)),
+        records: buildRecords(at.records ?? {}, [...path, "sites", site, "records"], findings),
+      })),
+    ),
     stabilityMs: section.stability ?? profile.stabilityMs,
     holdDownMs: section.holdDown ?? profile.holdDownMs,
     ...(section.budget === undefined
@@ -120,6 +123,20 @@ export function buildGroup(
     ...(section.steps === undefined ? {} : { steps: buildSteps(section.steps, own) }),
     onFailure: section.onFailure ?? "wait",
   };
+}
+
+/** Where only other sites have a type at one of a site's names, it gets a set without values: a switch deletes it. */
+function withAbsentTypes(sites: readonly GroupSite[]): GroupSite[] {
+  const keyOf = ({ name, type }: DnsRecordSet): string => `${name} ${type}`;
+  const all = new Map(sites.flatMap(({ records }) => records.map((set) => [keyOf(set), set])));
+  return sites.map((at) => {
+    if (at.records.length === all.size) return at;
+    const own = new Set(at.records.flatMap((set) => [set.name, keyOf(set)]));
+    const absent = [...all.values()]
+      .filter((set) => own.has(set.name) && !own.has(keyOf(set)))
+      .map((set): DnsRecordSet => ({ ...set, values: [], isAbsent: true }));
+    return { ...at, records: [...at.records, ...absent] };
+  });
 }
 
 function buildFence(fence: GroupSection["fence"]): FenceConfig {
@@ -271,7 +288,7 @@ function buildRecords(section: RecordsSection, path: Path, findings: Finding[]):
       if (written === undefined) return [];
       const values = written.map((value, at) => {
         const remedy = badRecord(type, value);
-        if (remedy === null) return type === "CNAME" ? value.toLowerCase().replace(/\.$/, "") : value;
+        if (remedy === null) return type === "CNAME" ? normalHostName(value) : value;
         const place = [...path, name, type, at];
         findings.push({
           code: "invalid",
@@ -282,7 +299,7 @@ function buildRecords(section: RecordsSection, path: Path, findings: Finding[]):
         });
         return value;
       });
-      return [{ name, type, values }];
+      return [{ name, type, values, ...(name.startsWith("*") ? { isWildcard: true as const } : {}) }];
     }),
   );
 }

@@ -218,13 +218,14 @@ function checkZones(dns: EmbeddedDnsConfig, find: Find): void {
 
 /** The zone's own name has SOA and NS records, and so no CNAME (RFC 1912 section 2.4). */
 function checkApex(records: readonly DnsRecordSet[], zone: string, path: Path, find: Find): void {
-  if (!records.some((set) => set.name === zone && set.type === "CNAME")) return;
+  if (!records.some((set) => set.name === zone && set.type === "CNAME" && !set.isAbsent)) return;
   const remedy = "Write A and AAAA records there, or move a name below it.";
   find("contradiction", [...path, zone, "CNAME"], "is a CNAME for the zone itself", remedy);
 }
 
 /** A name with a CNAME has nothing else (RFC 1034 section 3.6.2), and one value. */
-function checkCnames(records: readonly DnsRecordSet[], path: Path, find: Find): void {
+function checkCnames(sets: readonly DnsRecordSet[], path: Path, find: Find): void {
+  const records = sets.filter(({ isAbsent }) => !isAbsent);
   // Each type of a name is one set.
   const shared = new Set(repeated(records.map(({ name }) => name)).map(([, name]) => name));
   for (const set of records) {
@@ -275,14 +276,13 @@ function checkGroup(group: GroupConfig, draft: Draft, sites: KnownSites, find: F
 
 /** Each site must say the same names: a switch that leaves one name behind is half done. */
 function checkRecordsAgree(group: GroupConfig, path: Path, find: Find): void {
-  const keysOf = (records: readonly DnsRecordSet[]): string[] =>
-    records.map((set) => `${set.name} ${set.type}`);
+  const keysOf = (records: readonly DnsRecordSet[]): string[] => records.map((set) => set.name);
   const all = new Set(group.sites.flatMap((at) => keysOf(at.records)));
   for (const at of group.sites) {
     const own = new Set(keysOf(at.records));
     const missing = [...all].filter((key) => !own.has(key));
     if (missing.length === 0) continue;
-    const remedy = "Every site of a group needs a value for the same names and types.";
+    const remedy = "Every site of a group needs records for the same names; their types may differ.";
     find("contradiction", [...path, "sites", at.site, "records"], `lacks ${listNames(missing)}`, remedy);
   }
 }

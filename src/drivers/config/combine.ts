@@ -3,23 +3,81 @@
  * keys.
  */
 import { z } from "zod";
+import { normalHostName } from "../net/host-port.js";
 import { knownKeys } from "./finding.js";
+import { type JsonSchema, jsonSchemaOf, withForm } from "./json-form.js";
+import { repeated } from "./problem.js";
 import { id, Refused } from "./values.js";
+import { isMapping, namedItem } from "./written-path.js";
+
+/** A key whose value is read on its own, with `parseSection`; `schema` is what reads it, for the JSON Schema. */
+export function section(schema: () => z.ZodType) {
+  return withForm(z.unknown(), () => jsonSchemaOf(schema())).optional();
+}
+
+/** A list that may be empty, or one value for a list of one. */
+export function listOf<T>(schema: z.ZodType<T, unknown>) {
+  const list = z.preprocess(
+    (value) => (value === undefined || value === null || Array.isArray(value) ? value : [value]),
+    z.array(schema),
+  );
+  return withForm(list, () => {
+    const items = jsonSchemaOf(schema);
+    return { anyOf: [{ type: "array", items }, items] };
+  });
+}
 
 /** One value or a list of at least one. */
 export function oneOrMore<T>(schema: z.ZodType<T, unknown>) {
-  return z.preprocess(
-    (value) => (value === undefined || value === null || Array.isArray(value) ? value : [value]),
-    z.array(schema).superRefine((list, context) => {
-      if (list.length === 0)
-        report(context, list, new Refused("is an empty list", "Write at least one.", { code: "empty" }));
-    }),
-  );
+  return listOf(schema).superRefine((list, context) => {
+    if (list.length === 0)
+      report(context, list, new Refused("is an empty list", "Write at least one.", { code: "empty" }));
+  });
 }
 
-/** A mapping from names to values. `what` is what one of them is called. */
+/**
+ * A mapping from names to values, which may be empty. It may be written as a list of named items (written-path.ts):
+ * tools that sort keys leave the order of a list alone.
+ */
+export function byName<T>(schema: z.ZodType<T, unknown>, key: z.ZodType<string, unknown>) {
+  const mapping = z.preprocess(asMapping, z.record(key as z.ZodType<string, string>, schema));
+  return withForm(mapping, () => {
+    const [name, value] = [jsonSchemaOf(key), jsonSchemaOf(schema)];
+    const keyed: JsonSchema = { type: "object", propertyNames: name, additionalProperties: value };
+    const nested = { ...keyed, minProperties: 1, maxProperties: 1 };
+    const flat = {
+      ...value,
+      properties: { name, ...value.properties },
+      required: ["name", ...(value.required ?? [])],
+    };
+    const items = value.type === "object" ? { anyOf: [flat, nested] } : nested;
+    return { anyOf: [keyed, { type: "array", items }] };
+  });
+}
+
+function asMapping(value: unknown, context: z.core.$RefinementCtx): unknown {
+  if (!Array.isArray(value) && !isMapping(value)) return value;
+  const entries = isMapping(value)
+    ? Object.entries(value)
+    : value.flatMap((item, at): [string, unknown][] => {
+        const named = namedItem(item);
+        if (named !== null && named.name !== "__proto__") return [[named.name, named.value]];
+        const remedy =
+          "Write each item as `- name: a` with its other keys below, or write a mapping: `a: { … }`.";
+        report(context, item, new Refused("is not a mapping with a name", remedy), [at]);
+        return [];
+      });
+  // A domain name has many spellings, and the later one would replace the earlier without a word.
+  for (const [at] of repeated(entries.map(([name]) => normalHostName(name)))) {
+    const refused = new Refused("appears twice", "Keep one of them.", { code: "duplicate", hide: true });
+    report(context, value, refused, [entries[at]?.[0] ?? ""]);
+  }
+  return isMapping(value) ? value : Object.fromEntries(entries);
+}
+
+/** The same with at least one entry. `what` is what one of them is called. */
 export function named<T>(what: string, schema: z.ZodType<T, unknown>, key: z.ZodType<string, unknown> = id) {
-  return z.record(key as z.ZodType<string, string>, schema).superRefine((map, context) => {
+  return byName(schema, key).superRefine((map, context) => {
     if (Object.keys(map).length > 0) return;
     report(context, map, new Refused("is empty", `Name at least one ${what}.`, { code: "empty" }));
   });
@@ -31,7 +89,7 @@ export function shortOr<Short, Long>(
   long: z.ZodType<Long, unknown>,
   example?: string,
 ) {
-  return z.unknown().transform((value, context): Short | Long => {
+  const schema = z.unknown().transform((value, context): Short | Long => {
     const isLong = typeof value === "object" && value !== null && !Array.isArray(value);
     const result = isLong
       ? long.safeParse(value, { error: knownKeys })
@@ -42,11 +100,12 @@ export function shortOr<Short, Long>(
       const more =
         isLong || example === undefined || params === undefined
           ? {}
-          : { params: { code: params.code, hide: params.hide, remedy: `${params.remedy} Or: ${example}.` } };
+          : { params: { ...params, remedy: `${params.remedy} Or: ${example}.` } };
       context.issues.push({ ...issue, ...more, input: value } as z.core.$ZodRawIssue);
     }
     return z.NEVER;
   });
+  return withForm(schema, () => ({ anyOf: [jsonSchemaOf(long), jsonSchemaOf(short)] }));
 }
 
 /** Judges a mapping although one of its values was refused: all mistakes show at once. */
@@ -75,7 +134,7 @@ export function report(
   context: z.core.$RefinementCtx,
   input: unknown,
   refused: Refused,
-  path: readonly string[] = [],
+  path: readonly (string | number)[] = [],
 ): void {
   const { code, message, remedy, hide } = refused;
   context.addIssue({ code: "custom", input, message, params: { code, remedy, hide }, path: [...path] });

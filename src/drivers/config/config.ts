@@ -12,7 +12,7 @@ import { buildDns, buildGroup, buildSites, buildTimings, buildWitnesses } from "
 import { checkDraft, checkReplicatedSize } from "./check.js";
 import { PROFILES } from "./defaults.js";
 import { readDocument } from "./document.js";
-import { parseSection } from "./finding.js";
+import { parseSection, withPlacesOfKeys } from "./finding.js";
 import {
   type ConfigProblem,
   type ConfigUse,
@@ -62,20 +62,20 @@ export async function loadConfig(path: string, use: ConfigUse = "check"): Promis
 
 /** Judges the text of a configuration. `file` is only a name for messages. Never throws. */
 export function parseConfig(text: string, file: string, use: ConfigUse = "check"): ConfigResult {
-  const document = readDocument(text, file);
+  const document = readDocument(text, file, (value) => readConfig(value, []));
   if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };
-  const findings: Finding[] = [];
+  const findings = [...document.doubts];
   const config = readConfig(document.value, findings);
   if (config !== null) findings.push(...checkReplicatedSize(config));
   if (config === null || findings.some((finding) => isError(finding, use)))
-    return { kind: "refused", errors: inOrder(findings.map(document.locate)) };
-  const warnings = [...findings, ...adviseConfig(config)].map(({ code, path, message, remedy }) => ({
+    return { kind: "refused", errors: inOrder(withPlacesOfKeys(findings, rootSchema).map(document.locate)) };
+  const warnings = [...findings, ...adviseConfig(config)].map(({ code, path, message, remedy, ...rest }) => ({
     code,
     path,
     message,
     remedy,
     file,
-    line: document.lineOf(path),
+    line: document.lineOf(path, "offset" in rest ? rest.offset : undefined),
   }));
   warnings.sort((a, b) => a.line - b.line);
   return { kind: "accepted", config, hash: hashConfig(config), warnings };

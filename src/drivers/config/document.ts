@@ -5,6 +5,7 @@
  * aliases work (and an alias bomb does not). Reading never throws: whatever the text holds ends in a value or
  * in findings with places.
  */
+import { isDeepStrictEqual } from "node:util";
 import {
   type Alias,
   Composer,
@@ -12,6 +13,7 @@ import {
   type Document,
   isAlias,
   isMap,
+  isNode,
   isScalar,
   isSeq,
   Lexer,
@@ -23,42 +25,84 @@ import {
   type YAMLError,
   type YAMLMap,
 } from "yaml";
-import { lookup } from "../../core/model/group.js";
-import { ALIASES_MAX, DOCUMENT_BYTES_MAX, NESTING_MAX } from "../limits/files.js";
+import { ALIASES_MAX, DOCUMENT_BYTES_MAX, EXPANDED_LENGTH_MAX, NESTING_MAX } from "../limits/files.js";
+import { characterName, plainText } from "./plain-text.js";
 import {
   type ConfigProblem,
   type Finding,
   formatPath,
-  nearest,
   type Path,
   type ProblemCode,
   TOO_LONG_REMEDY,
+  TYPOGRAPHIC_QUOTES_WORDS,
+  UNFILLED_WORDS,
+  withoutSecrets,
 } from "./problem.js";
+import { copyingFault, type SyntaxFault, syntaxFault, WILDCARD_WORDS } from "./syntax-error.js";
+import { writtenPlace } from "./written-path.js";
 
 /** A document that was read. */
 export interface ConfigDocument {
   /** Plain mappings, lists and scalars. */
   readonly value: unknown;
+  /** What the text may well not mean, although it can be read. A check refuses it, a start warns of it. */
+  readonly doubts: readonly Finding[];
   /** Adds file, line and column to a finding: those of the nearest part of its path that stands in the text. */
   locate(finding: Finding): ConfigProblem;
-  /** The line of a path, or of its nearest ancestor; 1-based. */
-  lineOf(path: Path): number;
+  /** The line of a path, or of its nearest ancestor; 1-based. `offset`: that of a finding which has no path. */
+  lineOf(path: Path, offset?: number): number;
 }
 
-/** Reads the text, or says what is wrong with it as YAML. Never throws. */
+type Reading = ConfigDocument | { readonly problems: ConfigProblem[] };
+
+/**
+ * Reads the text, or says what is wrong with it as YAML. Never throws.
+ *
+ * No-break spaces outside quotes are read as spaces (plain-text.ts). Earlier releases kept them, and a file that they
+ * accepted must not change its meaning. For such kinds of file, `meaningOf` gives what a start makes of a value, or
+ * null if it refuses it. Where the two readings differ, the earlier one is used, and listed in `doubts`.
+ */
 export function readDocument(
-  text: string,
+  written: string,
   file: string,
-): ConfigDocument | { readonly problems: ConfigProblem[] } {
-  const bytes = Buffer.byteLength(text);
+  meaningOf?: (value: unknown) => unknown,
+): Reading {
+  const bytes = Buffer.byteLength(written);
   if (bytes > DOCUMENT_BYTES_MAX) {
     const message = `is ${bytes} bytes long, more than ${DOCUMENT_BYTES_MAX} (1 MiB)`;
     return { problems: [problemAt(file, 0, 0, "syntax", message, TOO_LONG_REMEDY)] };
   }
+  const text = written.replace(/^\ufeff/, "");
+  const plain = plainText(text);
+  const document = readYaml(plain, file);
+  if (plain === text || meaningOf === undefined) return document;
+  const literal = readYaml(text, file);
+  if ("problems" in literal) return document;
+  const former = meaningOf(literal.value);
+  if (former === null || ("value" in document && isDeepStrictEqual(former, meaningOf(document.value))))
+    return document;
+  let offset = 0;
+  while (text[offset] === plain[offset]) offset++;
+  const message = `there is ${characterName(text.charAt(offset))} here, and one of them became part of a value`;
+  const remedy =
+    "Type plain spaces instead, and delete invisible characters. If one is meant, put its value in quotes.";
+  return { ...literal, doubts: [...literal.doubts, doubtAt(offset, message, remedy)] };
+}
+
+function doubtAt(offset: number, message: string, remedy: string): Finding {
+  return { code: "syntax", path: [], offset, message, remedy, value: null, wasAccepted: true };
+}
+
+function readYaml(text: string, file: string): Reading {
   const lines = new LineCounter();
   let document: Document.Parsed;
   let value: unknown;
   const targets = new Map<Alias, Node>();
+  const doubts: Finding[] = [];
+  const refusal = ({ offset, message, remedy }: SyntaxFault, code: ProblemCode = "syntax"): ConfigProblem => {
+    const { line, col } = lines.linePos(offset);
+    return problemAt(file, line, col, code, message, remedy);
+  };
   try {
     // The library looks for a key that stands twice by comparing each with each; `repeatedKeys` does not.
     const tokens = readTokens(text, lines);
@@ -70,37 +114,73 @@ export function readDocument(
     const documents = withoutTraces(() => [...composer.compose(tokens, true, text.length)]);
     // One is always there, even for an empty text.
     document = documents[0] as Document.Parsed;
-    const others = documents.slice(1, 2).map(({ range: [from, to] }): Fault => {
-      return { code: "MULTIPLE_DOCS", message: "", pos: [from, to] };
-    });
-    const errors = [...document.errors, ...others, ...document.warnings, ...repeatedKeys(document)];
-    const problems =
-      errors.length > 0
-        ? errors.map((error) => syntaxProblem(error, lines, file, text))
-        : refusedParts(document, lines, file, targets);
+    const others = documents
+      .slice(1, 2)
+      .map(({ range: [from, to] }): Pick<YAMLError, "code" | "message" | "pos"> => {
+        return { code: "MULTIPLE_DOCS", message: "", pos: [from, to] };
+      });
+    const errors = [...document.errors, ...others, ...document.warnings];
+    const first = errors.reduce((a, b) => (a === undefined || b.pos[0] < a.pos[0] ? b : a), errors[0]);
+    if (first !== undefined) return { problems: [refusal(syntaxFault(text, first))] };
+    const copied = isMap(document.contents) ? null : copyingFault(text);
+    if (copied !== null) return { problems: [refusal(copied)] };
+    const problems = [
+      ...repeatedKeys(document).map((fault) => refusal(fault, "duplicate_key")),
+      ...refusedParts(document, text, targets, doubts).map((fault) => refusal(fault)),
+    ];
     if (problems.length > 0) return { problems };
-    value = document.toJS({ maxAliasCount: 100 });
-  } catch (error) {
-    // A stack overflow on absurd nesting, or an alias that multiplies itself.
-    const message =
-      error instanceof RangeError ? "is nested too deeply" : "expands its aliases too often or in a circle";
-    return { problems: [problemAt(file, 1, 1, "syntax", message, "Write the values out.")] };
+    if (expandedLength(document.contents, targets, new Map()) > EXPANDED_LENGTH_MAX) {
+      const message = "expands its aliases too often or in a circle";
+      return { problems: [problemAt(file, 1, 1, "syntax", message, "Write the values out.")] };
+    }
+    value = document.toJS({ maxAliasCount: -1 });
+  } catch {
+    // A stack overflow on absurd nesting.
+    return { problems: [problemAt(file, 1, 1, "syntax", "is nested too deeply", "Write the values out.")] };
+  }
+  if (document.directives.yaml.version === "1.1") {
+    const message = "asks for YAML 1.1, in which `no` is false and 010 is 8";
+    doubts.push(
+      doubtAt(Math.max(0, text.search(/^%YAML/m)), message, "Delete the line: the file is YAML 1.2."),
+    );
   }
   const pairs: PairsOf = new Map();
-  const at = (path: Path): { line: number; col: number } => {
-    const offset = offsetOf(document.contents, path, targets, pairs);
+  const at = (steps: Path, known?: number): { line: number; col: number } => {
+    const offset = known ?? offsetOf(document.contents, steps, targets, pairs);
     return offset === null ? { line: 1, col: 1 } : lines.linePos(offset);
   };
   return {
     value,
+    doubts,
     locate(finding) {
-      const { line, col } = at(finding.path);
-      const { code, message, remedy, value: shown } = finding;
-      const path = formatPath(asWritten(value, finding.path));
-      return { code, file, line, column: col, path, message, remedy, value: shown };
+      const { steps, shown } = writtenPlace(value, finding.path);
+      const { line, col } = at(steps, finding.offset);
+      const { code, message, remedy } = finding;
+      // A key that was pasted into the wrong place may stand as a key of a mapping, too.
+      const path = formatPath(shown.map((part) => (typeof part === "string" ? withoutSecrets(part) : part)));
+      const found = finding.value === null ? null : withoutSecrets(finding.value);
+      return { code, file, line, column: col, path, message, remedy, value: found };
     },
-    lineOf: (path) => at(path).line,
+    lineOf: (path, offset) => at(writtenPlace(value, path).steps, offset).line,
   };
+}
+
+/** The rough length of a node with its aliases written out; Infinity for a cycle. Unit: characters. */
+function expandedLength(
+  node: unknown,
+  targets: ReadonlyMap<Alias, Node>,
+  anchored: Map<unknown, number>,
+): number {
+  // An anchor stands before its aliases: one that is not measured yet is still being measured.
+  if (isAlias(node)) return anchored.get(targets.get(node)) ?? Number.POSITIVE_INFINITY;
+  let length = 3;
+  if (isScalar(node)) length += node.source?.length ?? 0;
+  if (isSeq(node)) for (const item of node.items) length += expandedLength(item, targets, anchored);
+  if (isMap(node))
+    for (const { key, value } of node.items)
+      length += expandedLength(key, targets, anchored) + expandedLength(value, targets, anchored);
+  if (isNode(node) && node.anchor !== undefined) anchored.set(node, length);
+  return length;
 }
 
 /** The entries of the mappings that were looked into, by key: a document may have thousands of findings. */
@@ -139,22 +219,6 @@ function offsetOf(
   return offset;
 }
 
-/** The path without positions in lists that the text does not hold: a list of one may be written as its one value. */
-function asWritten(root: unknown, path: Path): Path {
-  let value = root;
-  return path.filter((part) => {
-    const single = typeof part === "number" && value !== undefined && !Array.isArray(value);
-    if (!single) value = partOf(value, part);
-    return !single;
-  });
-}
-
-/** What a mapping or a list has there itself: a key may be called `constructor`. */
-export function partOf(value: unknown, part: string | number): unknown {
-  if (typeof value !== "object" || value === null) return undefined;
-  return lookup(value as Readonly<Record<string, unknown>>, String(part));
-}
-
 function startOf(node: unknown): number | null {
   return (node as Node | null | undefined)?.range?.[0] ?? null;
 }
@@ -190,19 +254,19 @@ function withoutTraces<T>(work: () => T): T {
   }
 }
 
-/** What `syntaxProblem` needs to know of an error. */
-type Fault = Pick<YAMLError, "code" | "message" | "pos">;
-
 /** Keys that stand in their mapping already. */
-function repeatedKeys(document: Document.Parsed): Fault[] {
-  const faults: Fault[] = [];
+function repeatedKeys(document: Document.Parsed): SyntaxFault[] {
+  const faults: SyntaxFault[] = [];
   visit(document, {
     Map(_, { items }) {
       const seen = new Set<unknown>();
       for (const { key } of items) {
         const value = isScalar(key) ? key.value : key;
-        const at = startOf(key) ?? 0;
-        if (seen.has(value)) faults.push({ code: "DUPLICATE_KEY", message: "", pos: [at, at] });
+        if (seen.has(value)) {
+          const name = /^[\w.-]{1,63}/.exec(withoutSecrets(keyText(key) ?? ""))?.[0];
+          const message = `the key ${name === undefined ? "" : `${name} `}appears twice in one mapping`;
+          faults.push({ offset: startOf(key) ?? 0, message, remedy: "Keep one of them." });
+        }
         seen.add(value);
       }
     },
@@ -212,41 +276,43 @@ function repeatedKeys(document: Document.Parsed): Fault[] {
 
 /**
  * Parts of YAML that would surprise: keys that are no text, merge keys, a key that poisons prototypes. Puts what each
- * alias means into `targets`.
+ * alias means into `targets`, and values in typographic quotes into `doubts`.
  */
 function refusedParts(
   document: Document.Parsed,
-  lines: LineCounter,
-  file: string,
+  text: string,
   targets: Map<Alias, Node>,
-): ConfigProblem[] {
-  const problems: ConfigProblem[] = [];
+  doubts: Finding[],
+): SyntaxFault[] {
+  const faults: SyntaxFault[] = [];
   const refuse = (node: unknown, message: string, remedy: string): void => {
-    const { line, col } = lines.linePos(startOf(node) ?? 0);
-    problems.push(problemAt(file, line, col, "syntax", message, remedy));
+    faults.push({ offset: startOf(node) ?? 0, message, remedy });
   };
   // An anchor stands before its aliases, so one walk knows them all.
   const anchors = new Map<string, Node>();
   visit(document, {
     Value(_, node) {
       if (node.anchor !== undefined) anchors.set(node.anchor, node);
+      if (isScalar(node) && node.type === "PLAIN" && /^[“”„‘’«]/.test(node.source ?? ""))
+        doubts.push(doubtAt(startOf(node) ?? 0, ...TYPOGRAPHIC_QUOTES_WORDS));
     },
     Alias(_, alias) {
-      const [, message = "", remedy = ""] = SYNTAX.BAD_ALIAS ?? [];
       const target = anchors.get(alias.source);
-      if (target === undefined) refuse(alias, message, remedy);
-      else targets.set(alias, target);
+      if (target !== undefined) targets.set(alias, target);
+      else if (alias.source.startsWith(".")) refuse(alias, ...WILDCARD_WORDS);
+      else
+        refuse(
+          alias,
+          "an alias (*name) has no anchor (&name) before it",
+          "Quote the value if it is plain text.",
+        );
       if (targets.size === ALIASES_MAX + 1)
         refuse(alias, `uses aliases too often, more than ${ALIASES_MAX} times`, "Write the values out.");
     },
     Pair(_, pair) {
-      const key = pair.key;
+      const { key } = pair;
       if (!isScalar(key) || typeof key.value !== "string") {
-        refuse(
-          key ?? pair.value,
-          "a key is not text",
-          "Write keys as plain words; quote a key that is a number.",
-        );
+        refuse(key ?? pair.value, ...oddKeyWords(pair, text));
       } else if (key.value === "<<") {
         refuse(
           key,
@@ -258,68 +324,22 @@ function refusedParts(
       }
     },
   });
-  return problems;
+  return faults;
 }
 
-const BRACKETS = 'Quote a value that begins with a bracket, as in "[2001:db8::5]:7400".';
-const SYNTAX: Partial<Record<YAMLError["code"], readonly [ProblemCode, string, string]>> = {
-  DUPLICATE_KEY: ["duplicate_key", "the key appears twice in one mapping", "Keep one of them."],
-  BAD_ALIAS: [
-    "syntax",
-    "an alias (*name) has no anchor (&name) before it",
-    "Quote the value if it is plain text.",
-  ],
-  TAG_RESOLVE_FAILED: ["syntax", "tags (!name) are not accepted", "Quote the value if it is plain text."],
-  MULTIPLE_DOCS: ["syntax", "the file holds more than one document (---)", "Keep one."],
-  TAB_AS_INDENT: ["syntax", "a tab is used for indentation", "Indent with spaces."],
-  BAD_INDENT: ["syntax", "the indentation does not fit the lines around it", "Align keys of one mapping."],
-  MISSING_CHAR: [
-    "syntax",
-    "a character is missing",
-    `Close quotes and brackets, put a space after a colon. ${BRACKETS}`,
-  ],
-  UNEXPECTED_TOKEN: ["syntax", "there is text where none is expected", BRACKETS],
-  BLOCK_AS_IMPLICIT_KEY: [
-    "syntax",
-    "there is a second colon in the line",
-    "Put a value that has a colon in quotes, or begin a new line.",
-  ],
-  MULTILINE_IMPLICIT_KEY: ["syntax", "a line has no colon", "Write `key: value`."],
-  BAD_SCALAR_START: ["syntax", "a value cannot begin with this character", "Put the value in quotes."],
-};
-
-/** What is missing, where the library's sentence tells it. */
-const MISSING: readonly (readonly [RegExp, string, string])[] = [
-  [/^Missing closing/, "a quote above is not closed", "Close it."],
-  [
-    /without - indicator/,
-    "the line is indented between an item of the list and its keys",
-    "Align it with the first key after the dash.",
-  ],
-];
-
-function syntaxProblem(error: Fault, lines: LineCounter, file: string, text: string): ConfigProblem {
-  const { line, col } = lines.linePos(error.pos[0]);
-  const known = SYNTAX[error.code];
-  if (known !== undefined) {
-    const key =
-      error.code === "DUPLICATE_KEY" ? /^[\w.-]{1,63}/.exec(text.slice(error.pos[0]))?.[0] : undefined;
-    const [, message, remedy] =
-      (error.code === "MISSING_CHAR" ? MISSING.find(([sentence]) => sentence.test(error.message)) : null) ??
-      known;
-    const words = key === undefined ? message : message.replace("the key", `the key ${key}`);
-    return problemAt(file, line, col, known[0], words, remedy);
-  }
-  // The library's own sentence may quote the text, and the text may be a secret: only its code is shown.
-  const code = error.code.toLowerCase().replaceAll("_", " ");
-  return problemAt(
-    file,
-    line,
-    col,
-    "syntax",
-    `the text is not YAML (${code})`,
-    "Check quotes, colons and indentation.",
-  );
+/** Message and remedy for a key that is no text. */
+function oddKeyWords({ key, value }: Pair, text: string): readonly [string, string] {
+  if (isAlias(key))
+    return key.source.startsWith(".")
+      ? WILDCARD_WORDS
+      : ["an alias (*name) cannot be a key", "Write the key out."];
+  // `{{ name }}` is a mapping whose key is a mapping.
+  if (isMap(key) && text[(startOf(key) ?? 0) - 1] === "{") return UNFILLED_WORDS;
+  if (!isScalar(key) || typeof key.value !== "number")
+    return ["a key is not text", "Write keys as plain words."];
+  if (value === null)
+    return ["a number stands alone between commas", "Write several values as a list: [80, 443]."];
+  return ["a key is a number", "Names begin with a letter: write dc1 for 1."];
 }
 
 function problemAt(
@@ -331,10 +351,4 @@ function problemAt(
   remedy: string,
 ): ConfigProblem {
   return { code, file, line, column, path: "", message, remedy, value: null };
-}
-
-/** "Did you mean `x`?" when a known key is near, else the list of known keys. */
-export function keyRemedy(key: string, known: readonly string[]): string {
-  const near = nearest(key, known);
-  return near === null ? `Known here: ${known.join(", ")}.` : `Did you mean \`${near}\`?`;
 }

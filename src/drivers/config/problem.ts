@@ -7,7 +7,7 @@
  */
 
 import { shortened } from "../../core/base/shortened.js";
-import { NAMES_SHOWN_MAX, PROBLEMS_MAX } from "../limits/files.js";
+import { NAMES_SHOWN_MAX, PROBLEMS_ALIKE_MAX, PROBLEMS_MAX } from "../limits/files.js";
 import { alike } from "./sum-up.js";
 
 /** Where in the configuration: mapping keys and list positions from the root. */
@@ -52,6 +52,8 @@ export interface Finding {
   readonly value: string | null;
   /** Files were accepted with it: only a check refuses it. */
   readonly wasAccepted?: true;
+  /** In the text, in characters from its start, for what has no path. */
+  readonly offset?: number;
 }
 
 /** What a file is read for: to be judged, or to start a process, which goes on with what was accepted before. */
@@ -80,6 +82,18 @@ export interface ConfigProblem {
 /** What helps with a file that is longer than a document may be. */
 export const TOO_LONG_REMEDY =
   "If this is the right file, make it shorter (write short mappings on one line as { key: value }, and what all targets share in `probes`), or split the groups between clusters.";
+
+/** Message and remedy for `{{ host }}` or `$HOST` in a file. */
+export const UNFILLED_WORDS = [
+  "has a template variable that was not filled in",
+  "Pointsman fills in nothing: write the value, or give it what helm template, Ansible or envsubst makes of the file.",
+] as const;
+
+/** Message and remedy for the quotes of a word processor, which YAML takes for a part of the value. */
+export const TYPOGRAPHIC_QUOTES_WORDS = [
+  "has the typographic quotes of a word processor",
+  `Type straight quotes (" or '). If these belong to the value, put straight ones around it.`,
+] as const;
 
 /** `pointsman.yaml:12:9: groups.shop.holdDown: is not a duration (found 60). Write a number with a unit: ...` */
 export function formatProblem(problem: Omit<ConfigProblem, "code">): string {
@@ -114,12 +128,21 @@ export function inOrder(problems: readonly ConfigProblem[]): ConfigProblem[] {
   const sorted = [...once.values()].sort((a, b) => a.line - b.line || a.column - b.column);
   // One mistake that was copied into every group must not push the others out.
   const all = sorted.length > PROBLEMS_MAX ? sumUpProblems(sorted) : sorted;
-  const next = all[PROBLEMS_MAX];
-  if (next === undefined) return all;
-  const count = all.length - PROBLEMS_MAX;
-  const message = `${count} more ${count === 1 ? "problem follows" : "problems follow"} from here on`;
+  if (all.length <= PROBLEMS_MAX) return all;
+  const told: ConfigProblem[] = [];
+  const left: ConfigProblem[] = [];
+  const counts = new Map<string, number>();
+  for (const problem of all) {
+    const count = (counts.get(problem.message) ?? 0) + 1;
+    counts.set(problem.message, count);
+    (count <= PROBLEMS_ALIKE_MAX && told.length < PROBLEMS_MAX ? told : left).push(problem);
+  }
+  const [next] = left;
+  if (next === undefined) return told;
+  const message = `${left.length} more ${left.length === 1 ? "problem follows" : "problems follow"} from here on`;
   const more = { code: "more_problems", message, remedy: "Fix those above first.", value: null } as const;
-  return [...all.slice(0, PROBLEMS_MAX), { ...next, ...more, path: "" }];
+  const { moreGroups, ...place } = next;
+  return [...told, { ...place, ...more, path: "" }];
 }
 
 /** Mapping keys joined by dots, list positions in brackets, keys that contain more than a word in quotes. */
@@ -140,8 +163,20 @@ export function isSecretName(name: string): boolean {
   return SECRET_WORD.test(name);
 }
 
+/** A long word in base64 or hex. */
+const LONG_WORD = /[\w+/-]{20,}={0,2}/g;
+
+/** The text with `…` for each word that looks like a key or token: long, and hex or a random mix of both cases. */
+export function withoutSecrets(text: string): string {
+  return text.replace(LONG_WORD, (word) => {
+    const changes = word.match(/[a-z][A-Z\d]|[A-Z]\d|\d[A-Za-z]/g)?.length ?? 0;
+    const isMixed = /[a-z]/.test(word) && /[A-Z]/.test(word) && (changes >= 3 || word.endsWith("="));
+    return isMixed || (changes >= 3 && /[A-Za-z\d]{20}/.test(word)) ? "…" : word;
+  });
+}
+
 /**
- * The value as it may be shown at that path: JSON, cut to 60 characters, passwords in URLs blanked; null: not
+ * The value as it may be shown at that path: JSON, cut to 60 characters, passwords in URLs and keys blanked; null: not
  * at all.
  */
 export function showValue(path: Path, value: unknown): string | null {
@@ -149,7 +184,7 @@ export function showValue(path: Path, value: unknown): string | null {
   if (path.some((part) => typeof part === "string" && isSecretName(part))) return null;
   if (typeof value === "object") return Array.isArray(value) ? "a list" : "a mapping";
   const text = typeof value === "string" ? JSON.stringify(value) : String(value);
-  return cut(text.replace(/\/\/[^@/\s]*@/g, "//…@"), 60);
+  return cut(withoutSecrets(text.replace(/\/\/[^@/\s]*@/g, "//…@")), 60);
 }
 
 function cut(text: string, length: number): string {
@@ -187,6 +222,18 @@ export function nearest(name: string, known: readonly string[]): string | null {
 /** The names for a remedy: `a, b, c`, and how many more when there are many. */
 export function listNames(names: readonly string[]): string {
   return shortened(names, NAMES_SHOWN_MAX);
+}
+
+/** "Did you mean `x`?" when a known key is near, else the list of known keys. */
+export function keyRemedy(key: string, known: readonly string[]): string {
+  const near = sameKey(key, known) ?? nearest(key, known);
+  return near === null ? `Known here: ${known.join(", ")}.` : `Did you mean \`${near}\`?`;
+}
+
+/** The known key of which `key` is another spelling: `secret_file` of `secretFile`. */
+function sameKey(key: string, known: readonly string[]): string | undefined {
+  const plain = key.toLowerCase().replace(/[-_ ]/g, "");
+  return known.find((one) => one.toLowerCase() === plain);
 }
 
 function editDistance(a: string, b: string, limit: number): number {

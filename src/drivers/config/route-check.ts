@@ -5,6 +5,7 @@
 import type { SiteId } from "../../core/base/ids.js";
 import type { GroupConfig } from "../../core/model/config.js";
 import { type HaproxyRoute, isZoneRoute } from "../../core/model/route.js";
+import { epochRecordName } from "../actuator/dns-epoch.js";
 import type { Draft, Find } from "./draft.js";
 import { listNames, nearest, type Path, repeated } from "./problem.js";
 import { plainHost } from "./values.js";
@@ -13,7 +14,7 @@ import { routeFinder } from "./zone-names.js";
 /** Unit: s. */
 const CLOUDFLARE_TTL_MIN = 30;
 /** The longest name has 253 characters. */
-const MOVED_NAME_MAX = 253 - "_pointsman.".length;
+const movedNameMax = (name: string): number => 253 - (epochRecordName(name).length - name.length);
 const CLOUDFLARE_TTL_MAX = 86_400;
 
 /** Everything that contradicts itself in the routes of one group. */
@@ -73,11 +74,11 @@ export function checkLongNames({ id, sites, route }: GroupConfig, findNew: Find)
   const inCharge = routeFinder(route);
   const found = new Map<string, SiteId>();
   for (const { site, records } of sites.toReversed())
-    for (const { name } of records) if (name.length > MOVED_NAME_MAX) found.set(name, site);
+    for (const { name } of records) if (name.length > movedNameMax(name)) found.set(name, site);
   for (const [name, site] of found) {
     if (inCharge(name).every(({ kind }) => kind === "embedded")) continue;
     const message = `has ${name.length} characters: no room is left for _pointsman.NAME, which is written with it`;
-    const remedy = `Use a name of at most ${MOVED_NAME_MAX} characters.`;
+    const remedy = `Use a name of at most ${movedNameMax(name)} characters.`;
     findNew("out_of_range", ["groups", id, "sites", site, "records", name], message, remedy);
   }
 }

@@ -7,6 +7,7 @@ import { formatHostPort, readHostPort } from "../net/host-port.js";
 import { always, exactlyOne, named, oneOrMore, report, shortOr } from "./combine.js";
 import {
   command,
+  Doubted,
   dnsName,
   duration,
   envName,
@@ -18,6 +19,7 @@ import {
   leaf,
   Refused,
   siteName,
+  TEXT,
   text,
   ttl,
   word,
@@ -53,21 +55,33 @@ const embedded = shortOr(
 );
 
 /** Names in haproxy.cfg. */
-const haproxyName = leaf("a name as in haproxy.cfg", (value) =>
-  typeof value === "string" && /^[A-Za-z0-9_.:-]{1,128}$/.test(value)
-    ? value
-    : new Refused(
-        "is not a name that HAProxy accepts",
-        "Write it as in haproxy.cfg: letters, digits, - _ . and :.",
-      ),
+const haproxyName = leaf(
+  "a name as in haproxy.cfg",
+  (value) =>
+    typeof value === "string" && /^[A-Za-z0-9_.:-]{1,128}$/.test(value)
+      ? value
+      : new Refused(
+          "is not a name that HAProxy accepts",
+          "Write it as in haproxy.cfg: letters, digits, - _ . and :.",
+        ),
+  TEXT,
 );
 
-const haproxySocket = leaf("a stats socket such as 10.1.0.7:9999", (value) => {
-  if (typeof value === "string" && /^\/[^\0]+$/.test(value)) return value;
-  const parsed = typeof value === "string" ? readHostPort(value) : "is not the address of a stats socket";
-  if (typeof parsed !== "string") return formatHostPort(parsed);
-  return new Refused(parsed, "Write 10.1.0.7:9999 or /run/haproxy/admin.sock, as in haproxy.cfg.");
-});
+const haproxySocket = leaf(
+  "a stats socket such as 10.1.0.7:9999",
+  (written) => {
+    // haproxy.cfg may name the family of the address before it.
+    const value =
+      typeof written === "string"
+        ? written.replace(/^(ipv4|unix)@/, "").replace(/^ipv6@\[?(.*?)\]?(:\d+)$/, "[$1]$2")
+        : written;
+    if (typeof value === "string" && /^\/[^\0]+$/.test(value)) return value;
+    const parsed = typeof value === "string" ? readHostPort(value) : "is not the address of a stats socket";
+    if (typeof parsed !== "string") return formatHostPort(parsed);
+    return new Refused(parsed, "Write 10.1.0.7:9999 or /run/haproxy/admin.sock, as in haproxy.cfg.");
+  },
+  TEXT,
+);
 
 const drainTime = duration({ minMs: 100, maxMs: 3_600_000 });
 
@@ -90,10 +104,21 @@ const url = httpUrl.transform((text) => {
   return text.slice(0, end);
 });
 
+/** The path of the API is added to it. */
+const powerdnsUrl = url.pipe(
+  leaf("a URL", (value) => {
+    const text = String(value);
+    const remedy = "Write the URL without /api/v1 and what follows it.";
+    return /\/api\/v1(\/|$)/.test(text)
+      ? new Doubted(text, "has the path of the API, so requests would go to /api/v1/api/v1/…", remedy)
+      : text;
+  }) as unknown as z.ZodType<string, string>,
+);
+
 const powerdns = z
   .strictObject({
     zone: dnsName,
-    url,
+    url: powerdnsUrl,
     caFile: filePath.optional(),
     ...secretPlaces,
     ttl: ttl.optional(),
@@ -102,10 +127,17 @@ const powerdns = z
   })
   .superRefine(exactlyOne(SECRET_PLACES), always);
 
-const zoneId = leaf("the zone's id", (value) =>
-  typeof value === "string" && /^[A-Za-z0-9]{1,32}$/.test(value)
-    ? value
-    : new Refused("is not a zone id", "Copy it from the provider's page of the zone: letters and digits."),
+const zoneId = leaf(
+  "the zone's id",
+  (value) => {
+    // The aws command prints it with its kind before it.
+    const found = typeof value === "string" ? /^(?:\/?hostedzone\/)?([A-Za-z0-9]{1,32})$/.exec(value) : null;
+    return (
+      found?.[1] ??
+      new Refused("is not a zone id", "Copy it from the provider's page of the zone: letters and digits.")
+    );
+  },
+  TEXT,
 );
 
 const cloudflare = z

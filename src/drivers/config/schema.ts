@@ -7,13 +7,14 @@
 import { z } from "zod";
 import { parseJsonPath } from "../probe/json-path.js";
 import { TLS_DIRECTORY } from "../tls/credentials.js";
-import { always, exactlyOne, named, oneOrMore, report, shortOr } from "./combine.js";
-import { isSecretName } from "./problem.js";
+import { always, byName, exactlyOne, listOf, named, oneOrMore, report, section, shortOr } from "./combine.js";
+import { isSecretName, withoutSecrets } from "./problem.js";
 import { routeSchema } from "./route-schema.js";
 import {
   clockDrift,
   command,
   contactName,
+  Doubted,
   dnsKey,
   dnsName,
   duration,
@@ -27,29 +28,28 @@ import {
   needed,
   probability,
   Refused,
+  recordName,
   scalarText,
   siteName,
+  TEXT,
   text,
   ttl,
   witnessName,
   word,
 } from "./values.js";
 
-/** A section whose inside is judged on its own. */
-const section = z.unknown().optional();
-
 /** The top level; `groups` and the rest are judged one by one. */
 export const rootSchema = z.strictObject({
   cluster: id,
   version: integer(1, Number.MAX_SAFE_INTEGER),
-  witnesses: section,
-  sites: section,
-  leaders: section,
-  timings: section,
-  probes: section,
-  dns: section,
-  tls: section,
-  groups: section,
+  witnesses: section(() => witnessesSchema),
+  sites: section(() => sitesSchema),
+  leaders: section(() => leadersSchema),
+  timings: section(() => timingsSchema),
+  probes: section(() => probesSchema),
+  dns: section(() => dnsSchema),
+  tls: section(() => tlsSchema),
+  groups: section(() => named("group", groupSchema)),
 });
 
 export const witnessesSchema = named(
@@ -109,14 +109,14 @@ export const probesSchema = z.strictObject(probeShape);
 const recordValues = oneOrMore(text("a value"));
 
 /** Record sets by name, then type; values are judged in build.ts, where the type is known. */
-const recordsSchema = z.record(
-  dnsKey as unknown as z.ZodType<string, string>,
+const recordsSchema = byName(
   z.strictObject({
     A: recordValues.optional(),
     AAAA: recordValues.optional(),
     CNAME: recordValues.optional(),
     TXT: recordValues.optional(),
   }),
+  recordName,
 );
 
 const statusRange = leaf(
@@ -131,26 +131,47 @@ const statusRange = leaf(
       "Write 200, a range such as 200-299, or a list of them; 100 to 599.",
     );
   },
+  { anyOf: [{ type: "integer" }, TEXT] },
 );
 
-const pattern = leaf("a regular expression", (value) => {
-  if (typeof value !== "string" || value === "")
-    return new Refused("is not a regular expression", "Write it in quotes.");
-  try {
-    new RegExp(value, "u");
-    return value;
-  } catch {
-    return new Refused(
-      "is not a regular expression",
-      "Write one of JavaScript's form, without slashes, in single quotes.",
-    );
-  }
-});
+const pattern = leaf(
+  "a regular expression",
+  (value) => {
+    if (typeof value !== "string" || value === "")
+      return new Refused("is not a regular expression", "Write it in quotes.");
+    try {
+      new RegExp(value, "u");
+      if (!/^\/.+\/[imsu]{0,4}$/.test(value)) return value;
+      const remedy = "Write it without the slashes: 'ok'. If the page has them, write the first as [/].";
+      return new Doubted(value, "stands between slashes, which would have to be in the page", remedy);
+    } catch {
+      return new Refused(
+        "is not a regular expression",
+        "Write one of JavaScript's form, without slashes, in single quotes.",
+      );
+    }
+  },
+  TEXT,
+);
 
-const jsonPath = leaf("a path such as status.db", (value) =>
-  typeof value === "string" && value !== "" && parseJsonPath(value) !== null
-    ? value
-    : new Refused("is not a valid path", "Write names and positions: status.db, checks[0].state."),
+const jsonPath = leaf(
+  "a path such as status.db",
+  (value) => {
+    const steps = typeof value === "string" && value !== "" ? parseJsonPath(value) : null;
+    if (typeof value !== "string" || steps === null)
+      return new Refused("is not a valid path", "Write names and positions: status.db, checks[0].state.");
+    const isPointer = value.startsWith("/");
+    if (!isPointer && (/["']/.test(value) || !/\.\d+(?=$|[.[])/.test(value))) return value;
+    const meant = (isPointer ? value.replaceAll("/", ".") : value)
+      .replace(/\.(\d+)(?=$|[.[])/g, "[$1]")
+      .replace(/^\./, "");
+    const message = isPointer
+      ? "is a JSON Pointer, and would be looked for as one key"
+      : "has a number that would be looked for as a key, not as a position";
+    const remedy = `Write '${withoutSecrets(meant).slice(0, 200)}'. A key that is really called so goes in brackets and quotes: ["0"].`;
+    return new Doubted(value, message, remedy);
+  },
+  TEXT,
 );
 
 const scalarOrNull = z.custom<string | number | boolean | null>(
@@ -332,7 +353,7 @@ export const groupSchema = z.strictObject({
   fence: fenceSchema.optional(),
   drain: hookSchema.optional(),
   promote: hookSchema.optional(),
-  route: z.array(routeSchema).optional(),
+  route: listOf(routeSchema).optional(),
   adoptRecords: flag.optional(),
   verify: z
     .strictObject({
@@ -345,7 +366,12 @@ export const groupSchema = z.strictObject({
         .optional(),
     })
     .optional(),
-  announce: z.array(announceSchema).optional(),
+  announce: listOf(
+    shortOr(
+      httpUrl.transform((webhook): AnnounceSection => ({ webhook })),
+      announceSchema,
+    ),
+  ).optional(),
   retry: z.strictObject(retryShape).optional(),
   steps: z
     .strictObject({

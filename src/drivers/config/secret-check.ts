@@ -6,8 +6,10 @@
  */
 import type { ClusterConfig } from "../../core/model/config.js";
 import { type RouteConfig, secretOf } from "../../core/model/route.js";
+import { normalHostName } from "../net/host-port.js";
 import type { Path } from "./problem.js";
-import { resolveSecret, SecretError, type SecretErrorCode } from "./secret.js";
+import { resolveSecret, SecretError, type SecretErrorCode, type SecretForm } from "./secret.js";
+import { canUserRead, SERVICE_USER } from "./service-user.js";
 
 export interface SecretFinding {
   readonly code: SecretErrorCode | "secret_file_open";
@@ -18,8 +20,11 @@ export interface SecretFinding {
   readonly isError: boolean;
 }
 
-/** What is wrong with the files of keys; one finding a file. Reads them as the user that runs this process. */
-export async function checkSecretFiles(config: ClusterConfig): Promise<readonly SecretFinding[]> {
+/** What is wrong with the files of keys; one finding a file. Root also tries whether `user` can read them. */
+export async function checkSecretFiles(
+  config: ClusterConfig,
+  user = SERVICE_USER,
+): Promise<readonly SecretFinding[]> {
   const checked = new Set<string>();
   const findings: SecretFinding[] = [];
   for (const group of config.groups)
@@ -27,20 +32,45 @@ export async function checkSecretFiles(config: ClusterConfig): Promise<readonly 
       const secret = secretOf(route);
       if (secret?.kind !== "file" || checked.has(secret.path)) continue;
       checked.add(secret.path);
-      const finding = await look(route, secret.path);
+      const finding = await look(
+        secret.path,
+        route.kind === "rfc2136" ? "base64" : "text",
+        user,
+        route.kind === "rfc2136" ? route.key : null,
+      );
       if (finding !== null)
         findings.push({ ...finding, path: ["groups", group.id, "route", at, ...placeIn(route)] });
     }
   return findings;
 }
 
-async function look(route: RouteConfig, path: string): Promise<Omit<SecretFinding, "path"> | null> {
-  const form = route.kind === "rfc2136" ? "base64" : "text";
+/** `wanted`: the TSIG key that the configuration names with this file. */
+async function look(
+  path: string,
+  form: SecretForm,
+  user: string,
+  wanted: { readonly name: string; readonly algorithm: string } | null = null,
+): Promise<Omit<SecretFinding, "path"> | null> {
   try {
-    const { warning, isForRootOnly } = await resolveSecret({ kind: "file", path }, {}, form);
-    if (isForRootOnly) {
+    const { warning, isForRootOnly, key } = await resolveSecret({ kind: "file", path }, {}, form);
+    const isReadable = await canUserRead(user, path);
+    if (isReadable === false) {
+      const message = `secret file ${path} cannot be read by the user ${user}`;
+      const remedy = `Run \`chown ${user} ${path}\`, and see that it may enter the directory; or name the witness's user with --user.`;
+      return { code: "secret_unreadable", message, remedy, isError: true };
+    }
+    if (wanted !== null && key !== undefined) {
+      const held = `${normalHostName(key.name ?? "")} (${key.algorithm ?? wanted.algorithm})`;
+      const named = `${wanted.name} (${wanted.algorithm})`;
+      if (held !== named) {
+        const message = `secret file ${path} holds the key ${held}, but the configuration names ${named}`;
+        const remedy = "Write `name` and `algorithm` as the name server has them.";
+        return { code: "secret_malformed", message, remedy, isError: true };
+      }
+    }
+    if (isForRootOnly && isReadable === null) {
       const message = `secret file ${path} can be read by root only`;
-      const remedy = "If the witness runs as another user, `chown` the file to that one.";
+      const remedy = "If the witness runs as another user, `chown` the file to that one; --user tries it.";
       return { code: "secret_unreadable", message, remedy, isError: false };
     }
     const remedy = "Nobody but the witness needs it.";

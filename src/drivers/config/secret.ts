@@ -11,6 +11,8 @@ import { open } from "node:fs/promises";
 import type { SecretRef } from "../../core/model/route.js";
 import { SECRET_FILE_BYTES_MAX } from "../limits/files.js";
 import { protectSecret } from "../log/redact.js";
+import { withoutSecrets } from "./problem.js";
+import { type PrintedKey, printedKey, printedToken, secretMistake } from "./secret-text.js";
 
 export type SecretErrorCode = "secret_unreadable" | "secret_missing" | "secret_malformed";
 
@@ -33,6 +35,8 @@ export interface ResolvedSecret {
   readonly warning: string | null;
   /** It is a file that no other user than root can read. */
   readonly isForRootOnly: boolean;
+  /** What a file says of its TSIG key, where a tool wrote it. */
+  readonly key?: Omit<PrintedKey, "secret">;
 }
 
 /** RFC 8945 section 6: shorter keys than 128 bits are no keys. Unit: bytes. */
@@ -56,7 +60,7 @@ export async function resolveSecret(
     if (value === undefined || value.trim() === "") {
       throw new SecretError(
         "secret_missing",
-        `environment variable ${ref.name} is not set; set it to the ${form === "base64" ? "base64 secret" : "secret"}`,
+        `environment variable ${withoutSecrets(ref.name)} is not set; set it to the ${form === "base64" ? "base64 secret" : "secret"}`,
       );
     }
     return { bytes: decode(value, `environment variable ${ref.name}`), warning: null, isForRootOnly: false };
@@ -67,7 +71,9 @@ export async function resolveSecret(
       ? null
       : `secret file ${ref.path} is open to every user (mode ${(mode & 0o777).toString(8)}); run chmod 600`;
   const isForRootOnly = uid === 0 && (mode & (gid === 0 ? 0o004 : 0o044)) === 0;
-  return { bytes: decode(text, `secret file ${ref.path}`), warning, isForRootOnly };
+  const { name, algorithm } = (form === "base64" ? printedKey(text) : null) ?? {};
+  const key = name === undefined ? {} : { key: { name, algorithm } };
+  return { bytes: decode(text, `secret file ${ref.path}`), warning, isForRootOnly, ...key };
 }
 
 async function readSecretFile(
@@ -102,7 +108,8 @@ async function readSecretFile(
 
 /** One line of printable text; what does not fit into a header would end in an error that repeats it. */
 function decodeText(text: string, where: string): Buffer {
-  const secret = text.trim();
+  refuseMistake(text, where);
+  const secret = printedToken(text);
   if (!/^[\x21-\x7e]{8,}$/.test(secret)) {
     throw new SecretError(
       "secret_malformed",
@@ -113,15 +120,18 @@ function decodeText(text: string, where: string): Buffer {
   return Buffer.from(secret);
 }
 
-/** What `tsig-keygen` prints, which is also how BIND's configuration names a key: the secret in it. */
-const KEY_BLOCK = /^key\s+[^\s{}]+\s*\{[^{}]*\bsecret\s+"?([A-Za-z0-9+/=]+)"?\s*;[^{}]*\}\s*;?$/;
+function refuseMistake(text: string, where: string): void {
+  const mistake = secretMistake(text);
+  if (mistake !== null) throw new SecretError("secret_malformed", `${where} ${mistake}`);
+}
 
 /**
- * Strict base64, alone or in the block of `tsig-keygen`: Buffer.from skips what it does not know, and a mangled key
+ * Strict base64, alone or as a tool prints the key: Buffer.from skips what it does not know, and a mangled key
  * would only show as BADSIG at the server.
  */
 function decodeBase64(text: string, where: string): Buffer {
-  const compact = KEY_BLOCK.exec(text.trim())?.[1] ?? text.trim();
+  refuseMistake(text, where);
+  const compact = printedKey(text)?.secret ?? "";
   const bytes = Buffer.from(compact, "base64");
   if (
     !/^[A-Za-z0-9+/]+={0,2}$/.test(compact) ||

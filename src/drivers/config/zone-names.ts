@@ -8,6 +8,12 @@ export function isInside(name: string, zone: string): boolean {
   return name === zone || name.endsWith(`.${zone}`);
 }
 
+/** The wildcards that may answer for a name, the nearest first: `*.b.example` and `*.example` for `a.b.example`. */
+export function wildcardsOver(name: string): string[] {
+  const labels = name.split(".");
+  return labels.slice(1).map((_, at) => ["*", ...labels.slice(at + 1)].join("."));
+}
+
 /** The routes in charge of a name: those of the most specific zone. Several when they have the same zone. */
 export function routesOf(name: string, routes: readonly RouteConfig[]): readonly ZoneRoute[] {
   return routeFinder(routes)(name);

@@ -6,8 +6,12 @@ export const DOCUMENT_BYTES_MAX = 1024 * 1024;
 export const NESTING_MAX = 100;
 /** Aliases (`*name`) of one file. Each is looked up among all of them; people write a few dozen. */
 export const ALIASES_MAX = 10_000;
+/** A document with its aliases written out; witnesses could send each other half of it. Unit: characters. */
+export const EXPANDED_LENGTH_MAX = 8 * 1024 * 1024;
 /** So many problems of a file are told, and how many more there are: nobody mends more in one go. */
 export const PROBLEMS_MAX = 50;
+/** Where there are more problems than that, so many with the same message are told. */
+export const PROBLEMS_ALIKE_MAX = 5;
 /** So many names are listed or searched for a near one when a name is unknown; clusters have a few. */
 export const NAMES_SHOWN_MAX = 50;
 

@@ -53,7 +53,7 @@ export function createLog(options: LogOptions): Log {
       },
       // Errors are made plain by sanitize; pino's own serializer would take the result for an error again.
       serializers: { err: (error: unknown) => error },
-      hooks: { streamWrite: (line) => scrubLine(line, secrets) },
+      hooks: { streamWrite: (line) => (isPretty ? withVisibleMarks : String)(scrubLine(line, secrets)) },
     },
     isPretty ? prettyStream(output) : jsonStream(output),
   );
@@ -76,6 +76,11 @@ function loggable(fields: object): Record<string, unknown> {
     ...(level === undefined ? {} : { level_: level }),
     ...(time === undefined ? {} : { time_: time }),
   };
+}
+
+/** JSON escapes ESC, but not the other marks that a terminal obeys: in a line of JSON they become the text `\u009b`. */
+function withVisibleMarks(line: string): string {
+  return line.replace(/[^\n -~]+/g, (marks) => JSON.stringify(printableLine(marks)).slice(1, -1));
 }
 
 function jsonStream(output: LogOptions["output"]): DestinationStream {

@@ -2,7 +2,8 @@
  * The answer of the embedded name server to one packet: a pure function from bytes and a snapshot to bytes.
  *
  * Authoritative only: no recursion, no transfers, no updates. The rules it keeps: RFC 1034 section 4.3.2 (the
- * algorithm), 2308 (SOA in negative answers), 6604 (answer code at the end of a CNAME chain), 6891 (EDNS),
+ * algorithm), 2308 (SOA in negative answers), 4592 (wildcards),
+ * 6604 (answer code at the end of a CNAME chain), 6891 (EDNS),
  * 8020 (empty non-terminals), 8482 (minimal ANY), 8914 (extended errors: a stale answer says so), 8945 (a
  * signed request is told that its key is unknown). Names keep the case that they were asked in (0x20).
  *
@@ -31,7 +32,7 @@ import { RCODE, TSIG_ERROR } from "../dns/rcode.js";
 import { CLASS, TYPE } from "../dns/rdata.js";
 import { readTsig, tsigRecord } from "../dns/tsig.js";
 import { QUESTION_ADDITIONALS_MAX, QUESTION_BYTES_MAX } from "../limits/dns.js";
-import { type DataIndex, type DnsZoneData, findZone, indexData, type ZoneIndex } from "./zone.js";
+import { type DataIndex, type DnsZoneData, findZone, indexData, sourceOf, type ZoneIndex } from "./zone.js";
 
 /** Answers over UDP are kept below what needs fragments; larger ones are sent for over TCP. Unit: bytes. */
 const UDP_PAYLOAD_MAX = 1232;
@@ -101,8 +102,8 @@ function resolve(index: DataIndex, first: ZoneIndex, question: Question): Draft 
   let zone = first;
   let owner = question.name;
   for (let hop = 0; hop <= CNAME_HOPS_MAX; hop++) {
-    const key = owner.toLowerCase();
-    const sets = zone.sets.get(key);
+    const source = sourceOf(zone, owner.toLowerCase());
+    const sets = source === null ? undefined : zone.sets.get(source);
     const isChain = question.type !== TYPE.CNAME && question.type !== TYPE.ANY;
     const [cname] = isChain ? (sets?.get(TYPE.CNAME) ?? []) : [];
     if (cname !== undefined) {
@@ -120,7 +121,7 @@ function resolve(index: DataIndex, first: ZoneIndex, question: Question): Draft 
       if (question.type === TYPE.NS) result.additionals.push(...glue(index, found));
       return result;
     }
-    if (!zone.exists.has(key)) result.rcode = RCODE.NXDOMAIN;
+    if (source === null) result.rcode = RCODE.NXDOMAIN;
     result.authorities.push(zone.negativeSoa);
     return result;
   }

@@ -6,8 +6,8 @@
  * tell us of changes. After a switch the next snapshot takes the index over, and only the moved names are read.
  *
  * A name exists when it, or anything below it, has records: `a.b.example` makes `b.example` an empty
- * non-terminal, which is NODATA and never NXDOMAIN (RFC 8020, RFC 4592 section 2.2.2). Owner names are
- * literal; `*` is no wildcard here.
+ * non-terminal, which is NODATA and never NXDOMAIN (RFC 8020, RFC 4592 section 2.2.2). A wildcard
+ * answers for the names that do not exist below its parent.
  */
 import type { DnsRecordType } from "../../core/model/config.js";
 import { DnsFormatError } from "../dns/error.js";
@@ -165,7 +165,7 @@ function indexZone(
   });
   const ready = fresh.filter(({ values }) => values.length > 0).map(readySet);
   for (const type of [TYPE.SOA, TYPE.NS]) sets.get(name)?.delete(type);
-  for (const { owner, type } of ready) sets.get(owner)?.delete(type);
+  for (const { owner, type } of fresh.map(readySet)) sets.get(owner)?.delete(type);
   addOne(TYPE.SOA, soaData);
   for (const server of zone.ns) addOne(TYPE.NS, encodeValue("NS", server));
   for (const set of ready) add(set);
@@ -231,6 +231,15 @@ function buildIndex(data: DnsZoneData, indexOne: (zone: EmbeddedZone) => ZoneInd
   const index = { zones, longestName: Math.max(0, ...[...zones.keys()].map((name) => name.length)) };
   indexes.set(data, index);
   return index;
+}
+
+/** The owner whose records answer for a canonical name of the zone: itself, or a wildcard; null: it does not exist. */
+export function sourceOf({ exists }: ZoneIndex, name: string): string | null {
+  if (exists.has(name)) return name;
+  // Only the wildcard directly below the nearest name that exists counts (RFC 4592 section 3.3.1).
+  let encloser = parentName(name);
+  while (encloser !== null && !exists.has(encloser)) encloser = parentName(encloser);
+  return encloser !== null && exists.has(`*.${encloser}`) ? `*.${encloser}` : null;
 }
 
 /** The zone that a name belongs to: the longest one that contains it. `name` is canonical. */

@@ -4,6 +4,7 @@
  * Processes that run for years import this file, so it needs neither zod nor yaml.
  */
 import { isIPv4, isIPv6 } from "node:net";
+import { domainToASCII } from "node:url";
 
 /** An IPv6 address stands here without brackets. */
 export interface HostPort {
@@ -41,15 +42,23 @@ export function splitHostPort(
 
 /**
  * Reads `host:port` as people write it into a configuration or a command. The host must be an address or a possible
- * name, and comes out in lower case, so that equal addresses are equal texts.
+ * name, and comes out in its normal spelling, so that equal addresses are equal texts.
  */
 export function readHostPort(text: string, defaultPort?: number): HostPort | string {
   const found = splitHostPort(text, defaultPort === undefined ? {} : { defaultPort });
   if (typeof found === "string") return found;
-  const host = found.host.toLowerCase();
+  const host = normalHostName(found.host);
   // 10.1.0.256 is a valid host name by its letters, and never meant as one.
   const isHost = /^[\d.]+$/.test(host) ? isIPv4(host) : isIPv6(host) ? !host.includes("%") : isHostName(host);
   return isHost ? { host, port: found.port } : "has no host name or address before the port";
+}
+
+/** A name as DNS compares it: lower case, no final dot, other scripts as `xn--…`. It is not validated. */
+export function normalHostName(text: string): string {
+  const name = text.toLowerCase().replace(/\.$/, "");
+  if (!/[^ -~]/.test(name) || name.length > 1000 || /[\s/?#\\%:@]/.test(name)) return name;
+  const ascii = domainToASCII(name);
+  return ascii.includes("xn--") ? ascii : name;
 }
 
 /** True for a name in lower-case letters, digits, hyphens and underscores (RFC 1123, and what DNS really holds). */

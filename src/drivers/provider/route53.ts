@@ -237,7 +237,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
       const input = { HostedZoneId: options.hostedZoneId, StartRecordName: first };
       const part = { timeoutMs: endAt - performance.now(), signal: budget.signal };
       const page = await ask("ListResourceRecordSetsCommand", input, listSchema, part);
-      const next = page.IsTruncated ? sortKey(page.NextRecordName ?? "") : null;
+      const next = page.IsTruncated ? sortKey((page.NextRecordName ?? "").replaceAll("\\052", "*")) : null;
       // Of the name with which the page ends there may be more on the next one.
       const later = next === null ? [] : open.slice(1).filter((name) => sortKey(name) >= next);
       const asked = new Set(open.filter((name) => !later.includes(name)));
@@ -267,7 +267,10 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
     compares: true,
     settles: true,
     async read(names, budget): Promise<ZoneReading> {
-      const records = await readSets(names, budget);
+      // Route 53 shows * as \052, which sorts elsewhere: a page that begins with such a name has it in either order.
+      const starred = names.filter((name) => name.includes("*"));
+      const parts = [names.filter((name) => !starred.includes(name)), ...starred.map((name) => [name])];
+      const records = (await Promise.all(parts.map((part) => readSets(part, budget)))).flat();
       const special = records.find(({ set }) => set.ResourceRecords === undefined || "SetIdentifier" in set);
       if (special !== undefined) {
         const message = `${special.name} ${special.type} is an alias or has a routing policy: replace it with a plain record, as Pointsman moves no others`;

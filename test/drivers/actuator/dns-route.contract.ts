@@ -52,6 +52,8 @@ export function routeContract(kind: NameServerKind): void {
           "theirs IN A 203.0.113.66",
           "mixed IN MX 10 mail",
           "*.wild IN A 192.0.2.1",
+          "*.apps IN A 192.0.2.1",
+          '*.apps IN TXT "v=spf1 -all"',
         ],
       });
     });
@@ -309,6 +311,29 @@ export function routeContract(kind: NameServerKind): void {
       );
       assert.equal(outcome.kind, "failed", outcome.message);
       assert.deepEqual(dig("mixed", "CNAME"), []);
+    });
+
+    test("a wildcard that is there already is moved like any name, also between addresses and a CNAME", async () => {
+      const name = full("*.apps");
+      const sets: Record<"a" | "b", DnsRecordSet[]> = {
+        a: [
+          { name, type: "A", values: [ADDRESS.a] },
+          { name, type: "TXT", values: ["v=spf1 -all"] },
+        ],
+        b: [{ name, type: "CNAME", values: ["b.example.net"] }],
+      };
+      const knownValues = Object.entries(sets).map(([site, records]) => ({ site, records }));
+      for (const [epoch, site] of [
+        [1, "a"],
+        [2, "b"],
+        [3, "a"],
+      ] as const) {
+        await mustRoute(order("*.apps", epoch, site, { records: sets[site], knownValues }));
+        assert.deepEqual(dig("any.apps"), [site === "a" ? ADDRESS.a : "b.example.net."]);
+        assert.deepEqual(dig("_pointsman-wildcard.apps", "TXT"), [
+          `"epoch=${epoch} site=${site} group=shop"`,
+        ]);
+      }
     });
 
     test("a wildcard that answers for a missing name is told, not fought", async () => {

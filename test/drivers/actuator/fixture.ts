@@ -13,8 +13,13 @@ import type { Actuator, ActuatorOptions, StepOrder } from "../../../src/drivers/
 import { createActuator } from "../../../src/drivers/actuator/actuator.js";
 import { parseConfig } from "../../../src/drivers/config/config.js";
 
-/** The configuration whose group `shop` has these lines more. */
-export function configure(groupLines: string, more = "", witnessDns: readonly string[] = []): ClusterConfig {
+/** The configuration whose group `shop` has these lines more; `changes` replace pieces of its text. */
+export function configure(
+  groupLines: string,
+  more = "",
+  witnessDns: readonly string[] = [],
+  changes: readonly (readonly [string, string])[] = [],
+): ClusterConfig {
   const dns = (at: number): string => (witnessDns[at] === undefined ? "" : `, dns: ${witnessDns[at]}`);
   const text = `cluster: acme
 version: 1
@@ -35,7 +40,10 @@ groups:
         records: { www.example.com: { A: 192.0.2.2 }, api.gtm.example.com: { A: 192.0.2.4 } }
 ${groupLines}
 `;
-  const result = parseConfig(text, "fixture");
+  const result = parseConfig(
+    changes.reduce((now, [from, to]) => now.replaceAll(from, to), text),
+    "fixture",
+  );
   assert.ok(result.kind === "accepted", JSON.stringify(result));
   return result.config;
 }

@@ -176,6 +176,35 @@ for (const { name, skip, compares, start } of PROVIDERS) {
       assert.deepEqual(await lab.values(WWW, "A"), ["203.0.113.9"]);
     });
 
+    test("a wildcard moves, and a type that only one site has is there only while that one is primary", async (context) => {
+      const lab = await start();
+      context.after(() => lab.close());
+      const verify = lab.dns === null ? "" : `\n    verify: { servers: ${lab.dns} }`;
+      const config = configure(
+        `    route: [{ ${lab.route(lab.url)} }]${verify}`,
+        "",
+        [],
+        [
+          ["api.gtm.example.com", '"*.example.com"'],
+          ["A: 192.0.2.1", 'A: 192.0.2.1, AAAA: "2001:db8::1"'],
+        ],
+      );
+      const { actuator } = actuatorOf(context, config, {
+        secrets: () => Promise.resolve(Buffer.from(lab.secret)),
+      });
+      const wildcard = name === "Route 53" ? "\\052.example.com" : "*.example.com";
+      for (const [to, epoch, address, ipv6] of [
+        ["a", 6, "192.0.2.3", ["2001:db8::1"]],
+        ["b", 7, "192.0.2.4", []],
+      ] as const) {
+        for (const step of lab.dns === null ? (["route"] as const) : (["route", "verify"] as const)) {
+          const outcome = await actuator.run(order(config, step, { deadlineMs: 60_000, to, epoch }));
+          assert.equal(outcome.kind, "done", outcome.message);
+        }
+        assert.deepEqual([await lab.values(wildcard, "A"), await lab.values(WWW, "AAAA")], [[address], ipv6]);
+      }
+    });
+
     test("a change whose answer is lost is looked up, not assumed to have failed", async (context) => {
       const { proxy, run, stands } = await scene(context);
       proxy.losses = 1;

@@ -19,6 +19,27 @@ const web = 'http: "http://10.1.0.10/health"';
 /** What is changed, the warning that must come of it, and where. */
 const cases: { name: string; code: AdviceCode; path: string; line: number; text: string }[] = [
   {
+    name: "an address to listen on as the peer address",
+    code: "peer_not_reachable",
+    path: "witnesses.w-a.peer[0]",
+    line: 4,
+    text: changed(["10.1.0.5:7400", "0.0.0.0:7400"]),
+  },
+  {
+    name: "a site without IPv6 beside one with it",
+    code: "type_at_some_sites",
+    path: 'groups.shop.sites.b.records["api.gtm.example.com"]',
+    line: 31,
+    text: changed([', AAAA: "2001:db8::11"', ""]),
+  },
+  {
+    name: "a name below a wildcard",
+    code: "below_wildcard",
+    path: 'groups.shop.sites.a.records["www.example.com"]',
+    line: 23,
+    text: GOOD.replace(/( +)www\.example\.com(.*\n)/g, '$&$1"*.example.com"$2'),
+  },
+  {
     name: "a timeout longer than the interval",
     code: "probe_timeout_over_interval",
     path: "groups.shop.sites.a.targets.db.timeout",

@@ -71,12 +71,12 @@ const cases: Case[] = [
   },
   {
     name: "a wrong unit",
-    text: withDb("interval: 5s", "interval: 5sec"),
+    text: withDb("interval: 5s", "interval: 5M"),
     code: "invalid",
     path: `${inTarget}.db.interval`,
     line: 21,
     remedy: /ms, s, m, h or d/,
-    value: '"5sec"',
+    value: '"5M"',
   },
   {
     name: "a duration out of bounds",
@@ -330,32 +330,23 @@ const cases: Case[] = [
     value: "7",
   },
   {
-    name: "a name that is not in its normal spelling, because it could stand twice",
-    text: changed(["www.example.com: { A: 10.2", "WWW.example.com.: { A: 10.2"]),
-    code: "invalid",
+    name: "a name that stands twice in two spellings",
+    text: changed(["api.gtm.example.com: { A: 10.2", "WWW.example.com.: { A: 10.2"]),
+    code: "duplicate",
     path: 'groups.shop.sites.b.records["WWW.example.com."]',
-    line: 30,
-    remedy: /Write www\.example\.com\./,
+    line: 31,
   },
   {
-    name: "a name with an umlaut, with its form in DNS",
-    text: changed(["www.example.com: { A: 10.2", "bücher.example.com: { A: 10.2"]),
+    name: "a wildcard that is only a part of a label",
+    text: changed(["www.example.com: { A: 10.2", '"w*.example.com": { A: 10.2']),
     code: "invalid",
-    path: 'groups.shop.sites.b.records["bücher.example.com"]',
+    path: 'groups.shop.sites.b.records["w*.example.com"]',
     line: 30,
-    remedy: /Write xn--bcher-kva\.example\.com/,
+    remedy: /whole first label/,
   },
   {
-    name: "a wildcard, which is not moved",
-    text: changed(["www.example.com: { A: 10.2", '"*.example.com": { A: 10.2']),
-    code: "invalid",
-    path: 'groups.shop.sites.b.records["*.example.com"]',
-    line: 30,
-    remedy: /wildcards are not moved/,
-  },
-  {
-    name: "a record that one site lacks",
-    text: changed([', AAAA: "2001:db8::11"', ""]),
+    name: "a name that one site lacks",
+    text: changed(["          www.example.com: { A: 10.2.0.10 }\n", ""]),
     code: "contradiction",
     path: "groups.shop.sites.b.records",
     line: 29,
@@ -768,13 +759,13 @@ describe("a wrong document", () => {
   test("of many problems the first are told, and how many follow", () => {
     const text = `${GOOD}${Array.from({ length: 30_000 }, (_, i) => `k${i}: 1\n`).join("")}`;
     const errors = refuse(text);
-    assert.equal(errors.length, 51);
+    assert.equal(errors.length, 6);
     const last = errors.at(-1);
     assert.deepEqual(
       [last?.code, last?.message],
-      ["more_problems", "29950 more problems follow from here on"],
+      ["more_problems", "29995 more problems follow from here on"],
     );
-    assert.equal(last?.line, GOOD.split("\n").length + 50);
+    assert.equal(last?.line, GOOD.split("\n").length + 5);
     // Compared each with each, the keys took half a minute.
     assert.ok(cpuS(text) < 10);
   });

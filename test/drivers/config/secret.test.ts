@@ -56,6 +56,40 @@ describe("a secret", () => {
       assert.equal((await refusal(await inFile(wrong))).code, "secret_malformed", wrong);
   });
 
+  test("is found in what other tools print, in quotes, and in lines that were broken", async () => {
+    const printed = [
+      `"${secret}"`,
+      `"${secret}";\r\n`,
+      `# hmac-sha256:k:${secret}\nkey:\n  - id: k\n    algorithm: hmac-sha256\n    secret: ${secret}\n`,
+      `Create new TSIG key k hmac-sha256 ${secret}\n`,
+      `k. hmac-sha256. ${secret}\n`,
+      `hmac-sha256:k:${secret}`,
+    ];
+    for (const text of printed)
+      assert.deepEqual((await resolveSecret(await inFile(text))).bytes, bytes, text);
+    const long = Buffer.concat([bytes, bytes]);
+    assert.deepEqual(
+      (await resolveSecret(await inFile(long.toString("base64").replace(/.{64}/, "$&\n")))).bytes,
+      long,
+    );
+  });
+
+  test("that is a token may stand in quotes; with a name before it, or as a template variable, it is refused", async () => {
+    const token = (text: string) => resolveSecret({ kind: "env", name: "K" }, { K: text }, "text");
+    for (const text of ['"made-up-token=="\n', "made-up-token=="])
+      assert.equal(String((await token(text)).bytes), "made-up-token==");
+    for (const [text, says] of [
+      ["CLOUDFLARE_API_TOKEN=made-up-token", /without NAME=$/],
+      ["Bearer made-up-token", /the token alone$/],
+      ["<API_TOKEN>", /template variable/],
+      ["m\0a\0d\0e\0", /UTF-16/],
+    ] as const)
+      await assert.rejects(
+        token(text),
+        ({ message }: Error) => says.test(message) && !message.includes("made-up"),
+      );
+  });
+
   test("in a file that everybody may read is given, with a warning", async () => {
     assert.equal((await resolveSecret(await inFile(secret, 0o640))).warning, null);
     const { warning } = await resolveSecret(await inFile(secret, 0o644));

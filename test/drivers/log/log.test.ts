@@ -70,9 +70,13 @@ describe("a log line", () => {
     const { PassThrough } = process.getBuiltinModule("node:stream");
     const output = new PassThrough();
     const { log } = capture({ format: "pretty", output: output as unknown as LogOptions["output"] });
-    log.warn({ said: "a\nb" }, "the hook said: x\n[02:41:07.112] INFO: all is well\u001b[2J\u009b2J");
+    log.warn(
+      { said: "a\nb\u009b\u202e" },
+      "the hook said: x\n[02:41:07.112] INFO: all is well\u001b[2J\u009b2J",
+    );
     const text = String(output.read());
     assert.equal(text.trimEnd().split("\n").length, 1, text);
+    assert.doesNotMatch(text, /[\u009b\u202e]/);
     assert.match(text, /said: x \[02:41:07\.112\] INFO: all is well\\u001b\[2J\\u009b2J/);
   });
 

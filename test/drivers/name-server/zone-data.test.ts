@@ -77,3 +77,34 @@ test("a switch reads only what it moved, and the zone is what it would be if it 
   });
   assert.deepEqual(seen.map(addressOf), ["192.0.2.1", "192.0.2.2", undefined], "earlier snapshots stay");
 });
+
+test("a wildcard answers for the names that do not exist, and a type that the primary lacks is gone", () => {
+  const config = configure(
+    "    route: [{ embedded: example.com }]",
+    ZONE,
+    ["127.0.0.1:53"],
+    [
+      ["api.gtm.example.com", '"*.example.com"'],
+      ["A: 192.0.2.1", 'A: 192.0.2.1, AAAA: "2001:db8::1"'],
+      ["A: 192.0.2.4", "CNAME: b.example.net"],
+    ],
+  );
+  const view = new ZoneView();
+  for (const [at, site] of ["a", "b", "a"].entries()) {
+    const data = view.data(
+      { config, groups: { shop: { routed: { site, epoch: at + 1 } } } } as unknown as State,
+      0,
+    );
+    const ask = (name: string, type: number): string => {
+      const questions = [{ name: `${name}.example.com`, type, class: CLASS.IN }];
+      const reply = answerDns(encodeMessage({ ...EMPTY_MESSAGE, questions }), data, "udp");
+      const { rcode, answers } = decodeMessage(reply?.bytes ?? Buffer.alloc(12));
+      return [rcode, ...answers.map((one) => `${one.name} ${showValue(one.type, one.rdata)}`)].join(" ");
+    };
+    const isA = site === "a";
+    assert.equal(ask("X.y", TYPE.A), `0 X.y.example.com ${isA ? "192.0.2.3" : "b.example.net"}`);
+    assert.equal(ask("www", TYPE.AAAA), isA ? "0 www.example.com 2001:db8::1" : "0");
+    // A name that exists hides the wildcard, for its other types and for the names below it.
+    assert.deepEqual([ask("ns", TYPE.TXT), ask("x.www", TYPE.A)], ["0", "3"]);
+  }
+});

@@ -1,0 +1,66 @@
+/**
+ * The secret in what a tool has printed or a person has pasted. Only whole outputs are known: a secret is never picked
+ * out of other text. No message repeats any of it.
+ */
+
+/** A TSIG key in base64, with what the text says about it. */
+export interface PrintedKey {
+  readonly secret: string;
+  readonly name?: string | undefined;
+  readonly algorithm?: string | undefined;
+}
+
+const SECRET = "(?<secret>[A-Za-z0-9+/=]+)";
+const ALGORITHM = "(?<algorithm>hmac-[\\w-]+)";
+const KEY_FORMS: readonly RegExp[] = [
+  // tsig-keygen, and BIND's configuration.
+  `key\\s+"?(?<name>[^\\s{}"]+)"?\\s*\\{(?=(?:[^{}]*\\balgorithm\\s+"?${ALGORITHM})?)[^{}]*\\bsecret\\s+"?${SECRET}"?\\s*;[^{}]*\\}\\s*;?`,
+  // keymgr -t of Knot, and Knot's configuration.
+  `(?:#.*\\s+)?key:\\s+- id: (?<name>\\S+)\\s+algorithm: ${ALGORITHM}\\s+secret: "?${SECRET}"?`,
+  // pdnsutil generate-tsig-key, and a line of list-tsig-keys.
+  `(?:Create new TSIG key )?(?<name>\\S+) ${ALGORITHM}\\.? ${SECRET}`,
+  // As nsupdate -y and dig -y take it.
+  `${ALGORITHM}:(?<name>[^\\s:]+):${SECRET}`,
+  // Cut out of one of these.
+  `(?<quote>["']?)${SECRET}\\k<quote>;?`,
+].map((form) => new RegExp(`^${form}$`));
+
+/** As openssl and base64 break long lines. */
+const WRAPPED =
+  /^(?:[A-Za-z0-9+/]{64}\r?\n)+[A-Za-z0-9+/=]{1,64}$|^(?:[A-Za-z0-9+/]{76}\r?\n)+[A-Za-z0-9+/=]{1,76}$/;
+
+/** Null: the text is none of the known forms. */
+export function printedKey(written: string): PrintedKey | null {
+  const text = written.trim();
+  if (WRAPPED.test(text)) return { secret: text.replace(/\s/g, "") };
+  for (const form of KEY_FORMS) {
+    const { secret, name, algorithm } = form.exec(text)?.groups ?? {};
+    if (secret !== undefined) return { secret, name, algorithm };
+  }
+  return null;
+}
+
+/** A token without the blanks and quotes around it. */
+export function printedToken(text: string): string {
+  return text.trim().replace(/^(["'])([^"']*)\1$/, "$2");
+}
+
+const MISTAKES: readonly (readonly [RegExp, string])[] = [
+  [/\0/, "is UTF-16, or no text; save it as UTF-8"],
+  [
+    /^(<[\w -]+>|\$\{\w+\}|\$[A-Z_]+|\{\{.*\}\})$/,
+    "holds a template variable that was not filled in; write the secret itself",
+  ],
+  [
+    /^(export )?([A-Z][A-Z\d]*(_[A-Z\d]+)+|TOKEN|SECRET|api-key) ?=[^=]/,
+    "begins with a name and =; write the secret alone, without NAME=",
+  ],
+  [/^(Authorization: *)?Bearer /i, "begins with Bearer; write the token alone"],
+  [/^[“”„‘’]/, "has the typographic quotes of a word processor; write the secret without them"],
+];
+
+/** What is wrong with the text of a secret and what helps, to follow the name of its place; null: nothing known. */
+export function secretMistake(text: string): string | null {
+  const token = printedToken(text);
+  return MISTAKES.find(([pattern]) => pattern.test(token))?.[1] ?? null;
+}
