@@ -15,6 +15,7 @@ import { loadInChild } from "./drivers/config/load-in-child.js";
 import { formatProblem } from "./drivers/config/problem.js";
 import { addressesFound } from "./drivers/host/found-addresses.js";
 import { LinuxHost } from "./drivers/host/host.js";
+import { HostPreflight } from "./drivers/host/preflight.js";
 import { createLog, type Log, type LogFormat, type LogLevel } from "./drivers/log/log.js";
 import { AgentRuntime } from "./drivers/runtime/agent-runtime.js";
 import { sleepClock } from "./drivers/runtime/sleep-clock.js";
@@ -154,13 +155,22 @@ function run(
   const ended = new Promise<number>((resolve) => {
     end = resolve;
   });
+  const preflight = new HostPreflight({
+    groups,
+    dataDir: config.dataDir,
+    onChecked: (group, faults) => runtime.post({ kind: "checked", group, faults }),
+    log,
+  });
   const transport = openAgentTransport({
     cluster,
     agent,
     site,
     incarnation,
     witnesses: config.witnesses,
-    onReply: (reply) => runtime.post({ kind: "reply", reply }),
+    onReply: (reply) => {
+      preflight.onReply(reply);
+      runtime.post({ kind: "reply", reply });
+    },
     // Neighbours may have learnt something else while the line was cut.
     onBack: () => host.announce(),
     tls,
@@ -171,6 +181,7 @@ function run(
   let stopClock = (): void => undefined;
   const close = async (code: number): Promise<void> => {
     stopClock();
+    preflight.stop();
     await transport.settle(LAST_REPORT_MS);
     transport.close();
     stopWatching();
@@ -193,7 +204,7 @@ function run(
         ...claim,
         trouble: claim.trouble ?? troubles.get(claim.group) ?? null,
       }));
-      transport.send({ ...report, groups: withHost });
+      transport.send({ ...report, groups: withHost, hardware: preflight.hardware });
     },
     publish: (event) => logEvent(log, event),
     halt: (code, reason, thrown) => {
@@ -204,6 +215,7 @@ function run(
   });
   runtime.post({ kind: "restored", monoMs: monoMs(), memory: epochs.memory });
   stopClock = runtime.startClock(TICK_MS, { monoMs, asleepMs: sleepClock() });
+  preflight.start();
   return { ended, stop: () => runtime.post({ kind: "stop" }) };
 }
 

@@ -1,68 +1,58 @@
 /** Can this host hold, ask for and announce the addresses of the agent's file? */
 import { isIPv6 } from "node:net";
-import { Addresses } from "../../drivers/host/addresses.js";
+import {
+  type AddressFault,
+  carrierFault,
+  foreignFaults,
+  interfaceFault,
+  ipv6Fault,
+  listedName,
+  missingToolFault,
+  prefixFaults,
+  toolsOf,
+  wrongToolFault,
+} from "../../drivers/host/checks.js";
 import type { VirtualAddress } from "../../drivers/host/contract.js";
-import { hasNeighbours, lookAtInterfaces } from "../../drivers/host/interface.js";
+import { hasNeighbours } from "../../drivers/host/interface.js";
 import { isNear } from "../../drivers/host/neighbours.js";
-import { prefixOn } from "../../drivers/host/place.js";
-import { ipShow, runTool, type Tool } from "../../drivers/host/tools.js";
-import { finding, type HostFinding, warning, wordsOf } from "./finding.js";
+import type { Tool } from "../../drivers/host/tools.js";
+import { findingOf, type HostFinding, warning, wordsOf } from "./finding.js";
 
 export async function checkAddresses(addresses: readonly VirtualAddress[]): Promise<HostFinding[]> {
   if (addresses.length === 0) return [];
   const devices = [...new Set(addresses.map((one) => one.interface))];
-  const asked = addresses.filter((one) => hasNeighbours(one.interface));
-  const tools: Tool[] = ["ip"];
-  if (asked.some(({ address }) => !isIPv6(address))) tools.push("arping");
-  if (asked.some(({ address }) => isIPv6(address))) tools.push("ndptool");
   const findings = await Promise.all([
-    ...tools.map((tool) => finding(`program ${tool}`, () => canUse(tool))),
-    ...(asked.length === 0 ? [] : [checkPing()]),
-    ...devices.map((device) => finding(`interface ${device}`, () => hasInterface(device))),
+    ...[...new Set(addresses.flatMap(toolsOf))].map(checkTool),
+    ...devices.map((device) => checkInterface(device, addresses)),
   ]);
   if (findings.some(({ problem, isNeeded }) => problem !== null && isNeeded)) return findings;
+  const ofAddress = ([{ address }, fault]: AddressFault): HostFinding => findingOf(`address ${address}`, fault);
   return [
     ...findings,
-    ...(await checkForeign(addresses)),
-    ...(await checkNetworks(asked)),
-    ...(await checkShared(addresses)),
+    ...(await foreignFaults(addresses)).map(ofAddress),
+    ...(await checkNetworks(addresses.filter((one) => hasNeighbours(one.interface)))),
+    ...(await prefixFaults(addresses)).map(ofAddress),
   ];
 }
 
-async function canUse(tool: Tool): Promise<void> {
-  const { output } = await runTool(tool, ["-V"]);
-  // BusyBox's takes the same options. Another one, of that name too, announces nothing.
-  if (tool !== "arping" || /iputils|busybox/i.test(output)) return;
-  throw new Error(
-    "this is another program than the one of iputils, and cannot announce an address: install the package iputils-arping",
-  );
-}
-
-async function checkPing(): Promise<HostFinding> {
-  const what = "program ping";
+async function checkTool(tool: Tool): Promise<HostFinding> {
+  const what = `program ${tool}`;
+  const isNeeded = tool !== "ping";
   try {
-    await runTool("ping", ["-V"]);
-    return warning(what, null);
+    return findingOf(what, (await missingToolFault(tool)) ?? (await wrongToolFault(tool)), isNeeded);
   } catch (thrown) {
-    const harm = "Without it, an address is not taken where the network answers in place of hosts";
-    return warning(what, `${wordsOf(thrown)}. ${harm}`);
+    return { what, problem: wordsOf(thrown), isNeeded };
   }
 }
 
-async function hasInterface(device: string): Promise<void> {
-  if (lookAtInterfaces()(device)) return;
-  throw new Error("there is no such interface; `ip link` lists those that there are");
-}
-
-/** An address that stands there for good outlives every lease, and so does a route that depends on it. */
-async function checkForeign(addresses: readonly VirtualAddress[]): Promise<HostFinding[]> {
-  const foreign = await new Addresses(addresses).foreign();
-  return [...foreign].map(({ address, interface: device }) =>
-    warning(
-      `address ${address}`,
-      `somebody else put it on ${device}, so it stays when the lease ends, and so does a route that BIRD announces for it. Remove it from the network configuration of this host`,
-    ),
-  );
+async function checkInterface(device: string, addresses: readonly VirtualAddress[]): Promise<HostFinding> {
+  const what = `interface ${device}`;
+  const name = await listedName(device);
+  const needsIpv6 = addresses.some((one) => one.interface === device && isIPv6(one.address));
+  const fault = interfaceFault(name) ?? (needsIpv6 ? ipv6Fault(name) : null);
+  const carrier = carrierFault(name);
+  // An address that is reached by a route needs no carrier.
+  return fault === null && carrier !== null ? findingOf(what, carrier, false) : findingOf(what, fault);
 }
 
 async function checkNetworks(asked: readonly VirtualAddress[]): Promise<HostFinding[]> {
@@ -75,23 +65,4 @@ async function checkNetworks(asked: readonly VirtualAddress[]): Promise<HostFind
         `this host has no address of its own in that network on ${device}. So it cannot tell a host that has the address from a network that answers for it (proxy ARP, ARP suppression), and does not take the address in either case`,
       ),
     );
-}
-
-/** Elsewhere a virtual address stands alone (drivers/host/place.ts). */
-async function checkShared(addresses: readonly VirtualAddress[]): Promise<HostFinding[]> {
-  const wide = addresses.filter((one) => !isIPv6(one.address) && prefixOn(one) < 32);
-  const findings = await Promise.all(
-    wide.map(async ({ address, prefix, interface: device }) => {
-      const others = await ipShow(
-        [`addr show to ${address}/${prefix} dev ${device}`],
-        (shown: readonly { readonly addr_info?: readonly { readonly local?: string }[] }[]) =>
-          shown.flatMap(({ addr_info = [] }) => addr_info.flatMap(({ local = address }) => local)),
-      );
-      const [other] = others.filter((one) => one !== address);
-      if (other === undefined) return [];
-      const problem = `${other} is in the same network on ${device}, and Linux may remove both at the end of a lease. Write ${address}/32`;
-      return [warning(`address ${address}`, problem)];
-    }),
-  );
-  return findings.flat();
 }

@@ -4,13 +4,13 @@ import { access, readFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
 import { LEASE_DEFAULTS } from "../../core/model/lease.js";
 import type { AgentConfig } from "../../drivers/config/agent-file.js";
-import { startFault } from "../../drivers/exec/start-fault.js";
+import { directoryFault, hookFault } from "../../drivers/host/checks.js";
 import { isThere } from "../is-there.js";
 import { checkAddresses } from "./agent-addresses.js";
 import { checkGate } from "./agent-gate.js";
 import { checkRoutes } from "./agent-routes.js";
 import { chronySlewPpm, timesyncdSlewPpm } from "./clock-rate.js";
-import { finding, type HostFinding, warning } from "./finding.js";
+import { finding, findingOf, type HostFinding, warning } from "./finding.js";
 import { checkLeftovers } from "./leftovers.js";
 
 /** The time that docs/agents.md recommends for a watchdog. Unit: s. */
@@ -25,9 +25,9 @@ export async function checkHost(config: AgentConfig): Promise<HostFinding[]> {
     checkGate(groups),
     checkClock(),
     checkAddresses(groups.flatMap((group) => group.addresses)),
-    finding(`directory ${dataDir}`, () => canKeep(dataDir)),
+    checkDirectory(dataDir),
     checkLeftovers(),
-    ...hooks.map((program) => finding(`hook ${program}`, () => canStart(program))),
+    ...hooks.map(async (program) => findingOf(`hook ${program}`, await hookFault(program))),
     ...groups.map(checkRoutes),
     watchdog === null ? [] : checkWatchdog(watchdog),
   ]);
@@ -72,13 +72,8 @@ async function canWrite(path: string, otherwise: string): Promise<void> {
   await access(path, constants.W_OK).catch(() => Promise.reject(new Error(otherwise)));
 }
 
-async function canStart(program: string): Promise<void> {
-  const fault = await startFault(program);
-  if (fault !== null) throw new Error(`${fault.message}: ${fault.remedy}`);
-}
-
 /** The directory, or the one in which it will be made. */
-async function canKeep(directory: string): Promise<void> {
+async function checkDirectory(directory: string): Promise<HostFinding> {
   const place = (await isThere(directory)) ? directory : dirname(directory);
-  await canWrite(place, `${place} does not exist, or this user may not write to it`);
+  return findingOf(`directory ${directory}`, await directoryFault(place));
 }

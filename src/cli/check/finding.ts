@@ -1,4 +1,6 @@
 /** One thing that was checked on a host. */
+import type { HostFault } from "../../core/model/readiness.js";
+
 export interface HostFinding {
   readonly what: string;
   /** What is wrong, and what to do; null: nothing. */
@@ -23,4 +25,9 @@ export function warning(what: string, problem: string | null): HostFinding {
 
 export function wordsOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
+}
+
+/** What one of the agent's own preflight checks found. `isNeeded`: also a fault that blocks no switch fails here. */
+export function findingOf(what: string, fault: HostFault | null, isNeeded = fault?.blocks ?? true): HostFinding {
+  return { what, problem: fault?.message ?? null, isNeeded };
 }

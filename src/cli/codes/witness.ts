@@ -104,6 +104,12 @@ const HOST_REMEDIES: Readonly<Record<HostCode, string>> = {
   hands_address_foreign: "remove it from the host's network configuration",
   hands_route_failed: "check that it is running, with the socket that the message names",
   hands_no_watchdog: "load a driver such as softdog, or leave `watchdog` out",
+  hands_no_interface: "`ip link` lists the interfaces; correct the name there or in the agent's file",
+  hands_interface_down: "`ip link set NAME up`; check the cable and the port of the network switch",
+  hands_no_ipv6: "enable it with the command in the message",
+  hands_prefix_shared: "write the address with `/32` in the agent's file",
+  hands_data_unwritable: "free some space, mount the file system read-write, or correct the permissions",
+  hands_check_stuck: "look for a file system that does not answer, such as a network mount",
 };
 
 export const WITNESS: readonly CodeTable[] = [

@@ -20,6 +20,8 @@ export interface AgentReport {
   /** Grows with each report of one incarnation, from 1. */
   readonly seq: number;
   readonly groups: readonly AgentGroupReport[];
+  /** The hardware addresses of its host, separated by spaces; empty: it has no virtual address. Absent: not said. */
+  readonly hardware?: string;
 }
 
 /** What an agent says of one group. */
@@ -70,6 +72,11 @@ export interface AgentReply {
   readonly terms: LeaseTerms;
   /** One for each group of the report, and for each that lists the agent. */
   readonly groups: readonly AgentGroupReply[];
+  /**
+   * The `hardware` of the agents that hold these groups at other sites: on a shared network they rightly answer for the
+   * addresses. Absent: there are none, or one of them has not said.
+   */
+  readonly holderHardware?: string;
 }
 
 /** What the leader says of one group to an agent. */

@@ -5,7 +5,7 @@
  * was revoked, nor of an epoch before the one that is held.
  */
 import { type Epoch, epoch } from "../base/ids.js";
-import type { AgentGroupReply, Order } from "../model/agent.js";
+import type { AgentGroupReply, AgentReport, Order } from "../model/agent.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
 import { currentStep, isGranted, lookup, runningPlan } from "../model/group.js";
 import { agentHookMs, agentsAt, holdersOf } from "../model/lease.js";
@@ -70,4 +70,27 @@ export function groupsOf(
     group.sites.some(({ site }) => agentsAt(group, site).includes(agent)),
   );
   return [...new Set([...reported, ...listing.map(({ id }) => id)])];
+}
+
+/** Unit: UTF-16 units. A longer list would be cut on its way, and a holder would then pass for a stranger. */
+const HARDWARE_TEXT_MAX = 4000;
+
+/** `holderHardware` of a reply with these groups; null: it has none. */
+export function hardwareOfHolders(
+  state: State,
+  groups: readonly AgentGroupReply[],
+  reportOf: (agent: string) => AgentReport | undefined,
+): string | null {
+  const holders = new Set<string>();
+  for (const { group, held, primary } of groups) {
+    if (held !== null || primary === null) continue;
+    const config = state.config === null ? undefined : findGroup(state.config, group);
+    const ticket = lookup(state.groups, group)?.ticket;
+    // A host whose agent has not run yet has no gate, and may answer for the address.
+    if (config === undefined || ticket?.lease === undefined) return null;
+    for (const agent of holdersOf(config, ticket)) holders.add(agent);
+  }
+  const lists = [...holders].map((agent) => reportOf(agent)?.hardware);
+  const text = lists.join(" ").trim();
+  return lists.includes(undefined) || text === "" || text.length > HARDWARE_TEXT_MAX ? null : text;
 }

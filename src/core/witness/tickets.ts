@@ -25,7 +25,7 @@ import { lookup } from "../model/group.js";
 import { agentsAt, LEASE_DEFAULTS, leaseTerms } from "../model/lease.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../model/state.js";
 import type { AgentsJudge } from "../plan/plan.js";
-import { groupsOf, mayHold, replyTo } from "./agent-reply.js";
+import { groupsOf, hardwareOfHolders, mayHold, replyTo } from "./agent-reply.js";
 import { agentsOutcome, done } from "./agent-steps.js";
 import type { WitnessContext } from "./witness-context.js";
 
@@ -295,10 +295,13 @@ export class Tickets {
     }
   }
 
-  private replyBody(record: AgentRecord): Pick<AgentReply, "terms" | "groups"> {
+  private replyBody(record: AgentRecord): Pick<AgentReply, "terms" | "groups" | "holderHardware"> {
     const { config } = this.context.state;
     const terms = config === null ? LEASE_DEFAULTS.wan : leaseTerms(config.timings);
-    return { terms, groups: this.groupReplies(record) };
+    const groups = this.groupReplies(record);
+    if (record.report.hardware === undefined) return { terms, groups };
+    const holderHardware = hardwareOfHolders(this.context.state, groups, (agent) => this.agents.get(agent)?.report);
+    return { terms, groups, ...(holderHardware === null ? {} : { holderHardware }) };
   }
 
   private groupReplies(record: AgentRecord): readonly AgentGroupReply[] {

@@ -78,3 +78,14 @@ export class ExabgpRoute implements Route {
     });
   }
 }
+
+/** Connects to the helper and leaves again, which changes no route. Rejects when nobody listens. */
+export function reachHelper(path: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const socket = createConnection(path, () => {
+      socket.destroy();
+      resolve();
+    });
+    socket.on("error", reject);
+  });
+}

@@ -22,6 +22,12 @@ export const HOST_CODES = {
     "the address was on the interface already, put there by somebody else; it is left alone",
   hands_route_failed: "the routing daemon rejected a command or did not respond",
   hands_no_watchdog: "the watchdog device cannot be used",
+  hands_no_interface: "the interface of an address does not exist",
+  hands_interface_down: "the interface of an address is down, or has no carrier",
+  hands_no_ipv6: "IPv6 is disabled on the interface of an IPv6 address",
+  hands_prefix_shared: "the address is in one network with another one, and Linux may remove both together",
+  hands_data_unwritable: "the agent cannot write to its data directory, so it cannot take a ticket",
+  hands_check_stuck: "a preflight check of the agent has not ended",
 } as const;
 
 export type HostCode = keyof typeof HOST_CODES;

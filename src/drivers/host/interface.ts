@@ -1,7 +1,8 @@
 /** What the kernel says of an interface, in files that are read without starting a program. */
-import { readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 
-/** `ip link` shows both: LOOPBACK and NOARP. */
+/** As `ip link` shows them: UP, LOOPBACK and NOARP. */
+const UP = 0x1;
 const LOOPBACK = 0x8;
 const NO_ARP = 0x80;
 /** Flag and scope of an address in /proc/net/if_inet6. */
@@ -44,6 +45,30 @@ export function isJustUp(device: string): boolean {
 /** How often the carrier has come or gone; empty for an interface that is not there. */
 export function carrierChanges(device: string): string {
   return read(`/sys/class/net/${device}/carrier_changes`);
+}
+
+/** `up` also where the kernel does not say. */
+export function linkState(device: string): "up" | "down" | "no_carrier" {
+  const flags = read(`/sys/class/net/${device}/flags`);
+  if (flags !== "" && (Number(flags) & UP) === 0) return "down";
+  // Reading `carrier` instead would wait for a lock that every change of the network takes.
+  return /down|dormant/.test(read(`/sys/class/net/${device}/operstate`)) ? "no_carrier" : "up";
+}
+
+/** True also where the kernel does not say. */
+export function hasIpv6(device: string): boolean {
+  const isDisabled = read(`/proc/sys/net/ipv6/conf/${device}/disable_ipv6`);
+  return isDisabled === "" ? !existsSync(`/proc/sys/net/ipv4/conf/${device}`) : isDisabled === "0";
+}
+
+/** Of all interfaces that can answer on a network, each once; empty where the kernel does not say. */
+export function hardwareAddresses(): string[] {
+  const devices = existsSync("/sys/class/net") ? readdirSync("/sys/class/net") : [];
+  const addresses = devices
+    // The port of a bridge does not answer by itself, and a host of containers has hundreds.
+    .filter((device) => !existsSync(`/sys/class/net/${device}/brport`) && hasNeighbours(device))
+    .map((device) => read(`/sys/class/net/${device}/address`));
+  return [...new Set(addresses)].filter((address) => address !== "").sort();
 }
 
 /** Empty for an interface that is not there, and for a kernel without IPv6. */

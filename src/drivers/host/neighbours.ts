@@ -32,24 +32,31 @@ export interface Owner {
 
 /** Who answers for an address, by address as `plain` has it. */
 export async function askNeighbours(addresses: readonly VirtualAddress[]): Promise<Map<string, Owner>> {
+  const owners = await whoAnswers(addresses);
+  return new Map(
+    await Promise.all(
+      owners.map(async ({ address, hardware }) => {
+        const one = addresses.find((other) => plain(other.address) === address);
+        const isAlive = one === undefined ? false : await answersPing(one);
+        return [address, { hardware, isAlive }] as const;
+      }),
+    ),
+  );
+}
+
+/** The hardware address that answers first, for each address (as `plain` has it) for which one does. */
+export async function whoAnswers(
+  addresses: readonly VirtualAddress[],
+): Promise<{ readonly address: string; readonly hardware: string }[]> {
   const asked = addresses.filter((one) => hasNeighbours(one.interface));
-  if (asked.length === 0) return new Map();
+  if (asked.length === 0) return [];
   await provoke(asked);
-  const owners = await ipShow(
+  return ipShow(
     asked.map(({ address, interface: device }) => `neigh show to ${address} dev ${device}`),
     (neighbours: readonly Neighbour[]) =>
       neighbours.flatMap(({ dst, lladdr }) =>
         lladdr === undefined ? [] : [{ address: plain(dst), hardware: String(lladdr) }],
       ),
-  );
-  return new Map(
-    await Promise.all(
-      owners.map(async ({ address, hardware }) => {
-        const one = asked.find((other) => plain(other.address) === address);
-        const isAlive = one === undefined ? false : await answersPing(one);
-        return [address, { hardware, isAlive }] as const;
-      }),
-    ),
   );
 }
 
@@ -83,7 +90,7 @@ async function provoke(asked: readonly VirtualAddress[]): Promise<void> {
  */
 async function answersPing(one: VirtualAddress): Promise<boolean | null> {
   try {
-    const { exitCode } = await runTool("ping", ["-c", "1", "-W", "1", "-I", one.interface, one.address]);
+    const { exitCode } = await ping(one);
     if (exitCode === 0) return true;
     // 1: it asked, and heard nothing. Else it could not ask, for want of a right or a way.
     if (exitCode !== 1) return null;
@@ -92,6 +99,16 @@ async function answersPing(one: VirtualAddress): Promise<boolean | null> {
     if ((error as HostError).code === "hands_no_tool") return null;
   }
   return (await isNear(one)) ? false : null;
+}
+
+/** Whether a ping is answered with one of the hop limits that hosts send with, so that no router is in between. */
+export async function answersDirectly(one: VirtualAddress): Promise<boolean> {
+  const answer = await ping(one).catch(() => null);
+  return answer?.exitCode === 0 && /\bttl=(64|128|255)\b/.test(answer.output);
+}
+
+function ping({ address, interface: device }: VirtualAddress): ReturnType<typeof runTool> {
+  return runTool("ping", ["-c", "1", "-W", "1", "-I", device, address]);
 }
 
 /** Whether this host reaches the address on that interface without a gateway, from an address of its own. */

@@ -6,7 +6,7 @@ import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../limits/host.js";
 import { HostError } from "./host-error.js";
 
 /** In which package a program is, as Debian and its children name it, and others mostly too. */
-const TOOL_PACKAGES = {
+export const TOOL_PACKAGES = {
   ip: "iproute2",
   arping: "iputils-arping",
   ndptool: "libndp-tools",

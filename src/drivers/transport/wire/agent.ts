@@ -100,6 +100,7 @@ export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
     },
     AGENT_GROUPS_MAX,
   ),
+  hardware: optional(text),
 });
 
 const order = message<Order>({
@@ -139,4 +140,5 @@ export const agentReply: MessageCodec<AgentReply> = message<AgentReply>({
     },
     AGENT_GROUPS_MAX,
   ),
+  holderHardware: optional(text),
 });
