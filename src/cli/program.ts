@@ -17,6 +17,7 @@ import { registerCodes } from "./verbs/codes.js";
 import { registerConfigCheck } from "./verbs/config-check.js";
 import { registerConfigSchema } from "./verbs/config-schema.js";
 import { registerDemo } from "./verbs/demo.js";
+import { registerDrill } from "./verbs/drill.js";
 import { registerExplain } from "./verbs/explain.js";
 import { registerHistory } from "./verbs/history.js";
 import { registerHold } from "./verbs/hold.js";
@@ -60,6 +61,7 @@ export function buildProgram(cli: Cli): Command {
   program.commandsGroup("Move a group:");
   registerPlan(program, cli);
   registerSwitchover(program, cli, user);
+  registerDrill(program, cli, user);
   registerAbort(program, cli, user);
   registerApprove(program, cli, user);
   registerReject(program, cli, user);

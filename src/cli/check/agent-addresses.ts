@@ -26,7 +26,8 @@ export async function checkAddresses(addresses: readonly VirtualAddress[]): Prom
     ...devices.map((device) => checkInterface(device, addresses)),
   ]);
   if (findings.some(({ problem, isNeeded }) => problem !== null && isNeeded)) return findings;
-  const ofAddress = ([{ address }, fault]: AddressFault): HostFinding => findingOf(`address ${address}`, fault);
+  const ofAddress = ([{ address }, fault]: AddressFault): HostFinding =>
+    findingOf(`address ${address}`, fault);
   return [
     ...findings,
     ...(await foreignFaults(addresses)).map(ofAddress),

@@ -28,6 +28,10 @@ export function wordsOf(thrown: unknown): string {
 }
 
 /** What one of the agent's own preflight checks found. `isNeeded`: also a fault that blocks no switch fails here. */
-export function findingOf(what: string, fault: HostFault | null, isNeeded = fault?.blocks ?? true): HostFinding {
+export function findingOf(
+  what: string,
+  fault: HostFault | null,
+  isNeeded = fault?.blocks ?? true,
+): HostFinding {
   return { what, problem: fault?.message ?? null, isNeeded };
 }

@@ -110,6 +110,21 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       ["unwritable", String(EXIT.usage), "`init`, `tls`, `sim --html`: a file cannot be written"],
       ["still_running", String(EXIT.unknown), "`--wait` timed out; the operation is still running"],
       ["plan_failed", String(EXIT.unfinished), "the switch failed or was rolled back"],
+      [
+        "drill_no_way_back",
+        `${EXIT.refused} or ${EXIT.unfinished}`,
+        "`drill`: the old site could not take the group back, so it was not moved (1), or is still at the other site (5)",
+      ],
+      [
+        "drill_overtaken",
+        `${EXIT.unknown} or ${EXIT.unfinished}`,
+        "`drill`: somebody else moved the group or put it on hold, so the drill did not move it back",
+      ],
+      [
+        "drill_interrupted",
+        `${EXIT.unknown} or ${EXIT.unfinished}`,
+        "`drill`: Ctrl-C; a switch that was running goes on (4), and nothing more is begun",
+      ],
       ["called_off", String(EXIT.unfinished), "the change was cancelled"],
       ["internal", String(EXIT.internal), "a bug in the command; please report what was printed"],
     ],

@@ -300,7 +300,11 @@ export class Tickets {
     const terms = config === null ? LEASE_DEFAULTS.wan : leaseTerms(config.timings);
     const groups = this.groupReplies(record);
     if (record.report.hardware === undefined) return { terms, groups };
-    const holderHardware = hardwareOfHolders(this.context.state, groups, (agent) => this.agents.get(agent)?.report);
+    const holderHardware = hardwareOfHolders(
+      this.context.state,
+      groups,
+      (agent) => this.agents.get(agent)?.report,
+    );
     return { terms, groups, ...(holderHardware === null ? {} : { holderHardware }) };
   }
 

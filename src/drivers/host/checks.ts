@@ -42,7 +42,10 @@ export async function listedName(device: string): Promise<string | null> {
 export function interfaceFault(name: string | null): HostFault | null {
   if (name === null) {
     const remedy = "Restore it, or correct its name in the agent's file and restart the agent";
-    return blocking("hands_no_interface", `there is no such interface; \`ip link\` lists those that there are. ${remedy}`);
+    return blocking(
+      "hands_no_interface",
+      `there is no such interface; \`ip link\` lists those that there are. ${remedy}`,
+    );
   }
   if (linkState(name) !== "down") return null;
   return blocking("hands_interface_down", `it is down. Bring it up: \`ip link set ${name} up\``);
@@ -50,13 +53,19 @@ export function interfaceFault(name: string | null): HostFault | null {
 
 export function carrierFault(name: string | null): HostFault | null {
   if (name === null || linkState(name) !== "no_carrier") return null;
-  return blocking("hands_interface_down", "it has no carrier. Check the cable and the port of the network switch");
+  return blocking(
+    "hands_interface_down",
+    "it has no carrier. Check the cable and the port of the network switch",
+  );
 }
 
 export function ipv6Fault(name: string | null): HostFault | null {
   if (name === null || hasIpv6(name)) return null;
   const remedy = `\`sysctl net/ipv6/conf/${name}/disable_ipv6=0\`, and an MTU of 1280 or more`;
-  return blocking("hands_no_ipv6", `IPv6 is disabled on it, so it cannot have an IPv6 address. Enable it: ${remedy}`);
+  return blocking(
+    "hands_no_ipv6",
+    `IPv6 is disabled on it, so it cannot have an IPv6 address. Enable it: ${remedy}`,
+  );
 }
 
 /** The programs that are run for this address. */
@@ -100,7 +109,10 @@ export async function wrongToolFault(tool: Tool): Promise<HostFault | null> {
 export async function missingNftFault(): Promise<HostFault | null> {
   const fault = await startFault("nft");
   if (fault === null) return null;
-  return warning("hands_no_nft", `${fault.message}: install the package nftables. Without it, the agent cannot restart`);
+  return warning(
+    "hands_no_nft",
+    `${fault.message}: install the package nftables. Without it, the agent cannot restart`,
+  );
 }
 
 export async function hookFault(program: string): Promise<HostFault | null> {
@@ -143,7 +155,9 @@ export async function socketFault({ kind, socket }: RouteAnnouncement): Promise<
 /** The kind of one of BIRD's protocols, such as `Direct`, or why there is none. Rejects when BIRD does not answer. */
 export async function birdProtocol(socket: string, protocol: string): Promise<string | HostFault> {
   const kind = /^1002-\S+\s+(\S+)/m.exec(await askBird(socket, `show protocols ${protocol}`))?.[1];
-  return kind ?? blocking("hands_route_failed", "BIRD has no such protocol: `birdc show protocols` lists them");
+  return (
+    kind ?? blocking("hands_route_failed", "BIRD has no such protocol: `birdc show protocols` lists them")
+  );
 }
 
 /** An address that is configured for good outlives every lease, and so does a route that depends on it. */
@@ -166,7 +180,9 @@ interface Shown {
 export async function prefixFaults(addresses: readonly VirtualAddress[]): Promise<AddressFault[]> {
   const wide = addresses.filter((one) => !isIPv6(one.address) && prefixOn(one) < 32);
   if (wide.length === 0) return [];
-  const lines = wide.map(({ address, prefix, interface: device }) => `addr show to ${address}/${prefix} dev ${device}`);
+  const lines = wide.map(
+    ({ address, prefix, interface: device }) => `addr show to ${address}/${prefix} dev ${device}`,
+  );
   const there = await ipShow(lines, (shown: readonly Shown[]) =>
     shown.flatMap(({ ifname, addr_info = [] }) =>
       addr_info.flatMap(({ local }) => (local === undefined ? [] : [{ ifname, local }])),
@@ -217,5 +233,8 @@ async function strangerFault(one: VirtualAddress, hardware: string): Promise<Hos
   // A host that is near takes the address when nobody answers its ping (addresses.ts).
   if (await isNear(one)) return null;
   const doubt = "If it is a router (proxy ARP), give this host an address of its own in that network";
-  return warning("hands_address_in_use", `${answers}; the address is not taken while it does. ${remedy}. ${doubt}`);
+  return warning(
+    "hands_address_in_use",
+    `${answers}; the address is not taken while it does. ${remedy}. ${doubt}`,
+  );
 }

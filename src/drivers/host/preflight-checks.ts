@@ -67,7 +67,12 @@ export function hostChecks(groups: readonly GroupResources[], dataDir: string): 
 export function hookChecks(groups: readonly GroupResources[]): Check[] {
   return (["promote", "drain", "demote"] as const).flatMap((name) =>
     usersOf(groups, ({ hooks }) => hooks[name]?.command.slice(0, 1) ?? []).map(([program, users]) =>
-      check(`hook ${name}`, users, () => hookFault(program), () => name === "promote"),
+      check(
+        `hook ${name}`,
+        users,
+        () => hookFault(program),
+        () => name === "promote",
+      ),
     ),
   );
 }
@@ -86,7 +91,9 @@ export function toolChecks(groups: readonly GroupResources[]): Check[] {
   return usersOf(groups, ({ addresses }) => addresses.flatMap(toolsOf))
     .filter(([tool]) => tool === "ip" || tool === "arping")
     .map(([tool, users]) =>
-      check(`program ${tool}`, users, async () => ((await missingToolFault(tool)) === null ? wrongToolFault(tool) : null)),
+      check(`program ${tool}`, users, async () =>
+        (await missingToolFault(tool)) === null ? wrongToolFault(tool) : null,
+      ),
     );
 }
 
@@ -100,13 +107,16 @@ export function addressChecks(groups: readonly GroupResources[], holders: Holder
 
 function addressCheck(batch: ReadonlyMap<VirtualAddress, GroupResources>, holders: Holders): Check {
   const addresses = [...batch.keys()];
-  const isElsewhere = (one: VirtualAddress): boolean | null => holders.isElsewhere(batch.get(one)?.group ?? "");
+  const isElsewhere = (one: VirtualAddress): boolean | null =>
+    holders.isElsewhere(batch.get(one)?.group ?? "");
   let strangers: AddressFault[] = [];
   const run = async (): Promise<GroupFault[]> => {
     const local = [...(await foreignFaults(addresses)), ...(await prefixFaults(addresses))];
     const { hardware } = holders;
     if (hardware !== null) {
-      const asked = addresses.filter((one) => isElsewhere(one) === true && !local.some(([own]) => own === one));
+      const asked = addresses.filter(
+        (one) => isElsewhere(one) === true && !local.some(([own]) => own === one),
+      );
       const found = await strangerFaults(asked, hardware);
       // If a group has moved meanwhile, its new holder may have answered.
       if (holders.hardware === hardware) strangers = found;
@@ -114,7 +124,9 @@ function addressCheck(batch: ReadonlyMap<VirtualAddress, GroupResources>, holder
     strangers = strangers.filter(([one]) => isElsewhere(one) !== false);
     return [...local, ...strangers].flatMap(([one, fault]) => {
       const group = batch.get(one);
-      return group === undefined ? [] : [faultOf(group, `address ${one.address}`, fault, isWithoutPromote(group))];
+      return group === undefined
+        ? []
+        : [faultOf(group, `address ${one.address}`, fault, isWithoutPromote(group))];
     });
   };
   return { what: "the addresses", groups: [...new Set(batch.values())], run };

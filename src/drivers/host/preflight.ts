@@ -7,7 +7,6 @@
  */
 import type { AgentReply } from "../../core/model/agent.js";
 import type { HostFault } from "../../core/model/readiness.js";
-import type { Log } from "../log/log.js";
 import type { GroupResources } from "./contract.js";
 import { hardwareAddresses } from "./interface.js";
 import {
@@ -36,7 +35,7 @@ export interface PreflightOptions {
   readonly dataDir: string;
   /** The faults of a group have changed; those that block come first. Before the first call it has none. */
   readonly onChecked: (group: string, faults: readonly HostFault[]) => void;
-  readonly log: Pick<Log, "warn" | "info">;
+  readonly log: Readonly<Record<"warn" | "info", (fields: Record<string, unknown>, message: string) => void>>;
 }
 
 interface Queue {
@@ -58,6 +57,8 @@ export class HostPreflight {
   readonly #found = new Map<Check, readonly GroupFault[]>();
   /** What `onChecked` was told last, as JSON, of the groups that have faults. */
   #told = new Map<string, string>();
+  /** What it has yet to be told. */
+  readonly #untold = new Map<string, readonly HostFault[]>();
   /** The codes of the faults that were logged, by message. */
   #logged = new Map<string, string>();
   #hardware = { text: "", readAt: Number.NEGATIVE_INFINITY };
@@ -106,7 +107,8 @@ export class HostPreflight {
     for (const queue of this.#queues) {
       const { running, dueAt, checks } = queue;
       if (running === null && now >= dueAt && checks.length > 0) void this.#round(queue);
-      else if (running !== null && now > running.since + STUCK_MS) this.#keep(running.check, stuck(running.check));
+      else if (running !== null && now > running.since + STUCK_MS)
+        this.#keep(running.check, stuck(running.check));
     }
   }
 
@@ -128,7 +130,8 @@ export class HostPreflight {
   }
 
   #keep(check: Check, faults: readonly GroupFault[]): void {
-    if (this.#timer === null || JSON.stringify(faults) === JSON.stringify(this.#found.get(check) ?? [])) return;
+    if (this.#timer === null || JSON.stringify(faults) === JSON.stringify(this.#found.get(check) ?? []))
+      return;
     if (faults.length === 0) this.#found.delete(check);
     else this.#found.set(check, faults);
     const all = [...this.#found.values()]
@@ -146,8 +149,19 @@ export class HostPreflight {
     for (const [group, faults] of byGroup) {
       const text = JSON.stringify(faults);
       if (faults.length > 0) this.#told.set(group, text);
-      if (text !== before.get(group)) this.#options.onChecked(group, faults);
+      if (text === before.get(group)) continue;
+      if (this.#untold.size === 0) setImmediate(() => this.#tellNext());
+      this.#untold.set(group, faults);
     }
+  }
+
+  /** One group at a time, so that a fault of a thousand groups does not hold up the renewal of their leases. */
+  #tellNext(): void {
+    const [next] = this.#untold;
+    if (next === undefined || this.#timer === null) return;
+    this.#untold.delete(next[0]);
+    if (this.#untold.size > 0) setImmediate(() => this.#tellNext());
+    this.#options.onChecked(...next);
   }
 
   /** One line for a fault, however many groups it concerns. */
@@ -156,7 +170,8 @@ export class HostPreflight {
     const before = this.#logged;
     this.#logged = new Map(all.map(({ message, code }) => [message, code]));
     for (const [message, code] of before)
-      if (!this.#logged.has(message)) log.info({ event: "preflight", code }, `this fault is gone: ${message}`);
+      if (!this.#logged.has(message))
+        log.info({ event: "preflight", code }, `this fault is gone: ${message}`);
     for (const [message, code] of this.#logged) {
       if (before.has(message)) continue;
       const faults = all.filter((fault) => fault.message === message);

@@ -365,3 +365,17 @@ test("a round that ends after a later one does not shorten the wait for the late
   bench.pass(1);
   assert.equal(bench.fenced(), "expired");
 });
+
+test("a standby is told the hardware addresses of the holder, and only while all of them are known", () => {
+  const bench = new Bench();
+  const told = (agent: string, hardware?: string): string | undefined => {
+    const report = { agent, incarnation: 1, seq: ++bench.seq, groups: [] };
+    bench.tickets.onReport({ ...report, ...(hardware === undefined ? {} : { hardware }) }, null);
+    return bench.sent.at(-1)?.reply.holderHardware;
+  };
+  assert.equal(told("b", "02:00:00:00:00:0b"), undefined, "the holder runs an older release");
+  assert.equal(told("a", "02:00:00:00:00:0a 02:00:00:00:01:0a"), undefined, "it holds the group itself");
+  assert.equal(told("b", "02:00:00:00:00:0b"), "02:00:00:00:00:0a 02:00:00:00:01:0a");
+  bench.revoke();
+  assert.equal(told("b", "02:00:00:00:00:0b"), undefined, "nobody holds the ticket");
+});

@@ -52,6 +52,7 @@ export const agentReport: fc.Arbitrary<AgentReport> = fc.record({
   incarnation: count,
   seq: count,
   groups: fc.array(claim, { maxLength: 3 }),
+  hardware: text,
 });
 
 const word: fc.Arbitrary<AgentGroupReply> = name.chain((group) =>
@@ -88,4 +89,5 @@ export const agentReply: fc.Arbitrary<AgentReply> = fc.record({
     maxClockDrift: fc.double({ min: 0, max: 1, noNaN: true }),
   }),
   groups: fc.array(word, { maxLength: 3 }),
+  holderHardware: text,
 });

@@ -1,0 +1,269 @@
+/**
+ * Carries out a drill: two ordinary switchovers, the second as soon as the cluster allows it.
+ *
+ * The cluster knows nothing of a drill but the reason of its moves. So a drill that ends early leaves the group where
+ * it is, and says where that is. It never moves a group that somebody else has moved or put on hold meanwhile.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { AdminClient } from "../../client/admin-client.js";
+import { AdminError } from "../../client/error.js";
+import type { GroupReport } from "../../core/model/admin.js";
+import { currentStep } from "../../core/model/group.js";
+import { outageOf } from "../../core/model/move.js";
+import type { GroupState, Plan } from "../../core/model/state.js";
+import type { AcceptedResponse } from "../../drivers/admin/wire.js";
+import { Deadline } from "../../drivers/net/deadline.js";
+import { CliError, cliErrorOf, EXIT, exitOfRefusal } from "../exit-codes.js";
+import { type DrillMove, type DrillResult, holdDownWords, movingTo, standingWords } from "../render/drill.js";
+import { span } from "../render/format.js";
+import type { WriteOptions } from "../request/options.js";
+import { type Cli, printable } from "../terminal.js";
+
+export interface DrillOptions extends WriteOptions {
+  readonly to: string;
+  readonly by: string;
+  readonly reason?: string;
+  /** Unit: ms. */
+  readonly stay: number;
+  /** For each move, and for the wait between them. Unit: ms. */
+  readonly waitTimeout: number;
+}
+
+const LOOK_EVERY_MS = 500;
+
+/** Throws `CliError` or `AdminError` unless the group went there and came back. */
+export async function runDrill(
+  client: AdminClient,
+  group: string,
+  options: DrillOptions,
+  cli: Cli,
+): Promise<DrillResult> {
+  const patience = Deadline.in(options.patience);
+  for (;;) {
+    const start = await checkStart(client, group, options.to).catch((error: unknown) => {
+      if (error instanceof AdminError && error.kind === "unreachable" && patience.leftMs > 0) return null;
+      throw error;
+    });
+    if (start !== null) return new Drill(client, start.before, start.home, options, cli).run();
+    await sleep(LOOK_EVERY_MS);
+  }
+}
+
+/** Refuses a drill that could not begin, or could not come back. */
+async function checkStart(
+  client: AdminClient,
+  group: string,
+  to: string,
+): Promise<{ readonly home: string; readonly before: GroupState }> {
+  const { refusal } = await client.plan({ group, to });
+  if (refusal !== null) throw notBegun(exitOfRefusal(refusal.code), refusal.code, refusal.message);
+  if (!(await client.moves({ group })).kept) {
+    const message = "moves are measured once every witness runs this release: see `pointsman members`";
+    throw notBegun(exitOfRefusal("older_release"), "older_release", message);
+  }
+  const { group: before, sites } = await reportOf(client, group);
+  const { status, site: home } = before.ticket;
+  const noWayBack = (why: string): CliError =>
+    notBegun(EXIT.refused, "drill_no_way_back", `${why}; see \`pointsman explain ${group}\``);
+  if (status !== "held" || home === null || home === to || before.plan?.status !== "done")
+    throw noWayBack(`${group} has no settled primary to come back to`);
+  const { verdict, fault } = sites.find(({ site }) => site === home) ?? {};
+  if (verdict !== "up") throw noWayBack(`${group} could not come back, because site ${home} is not up`);
+  if (fault !== undefined)
+    throw noWayBack(`${group} could not come back, because site ${home} fails a preflight check (${fault})`);
+  return { home, before };
+}
+
+function notBegun(exit: number, code: string, why: string): CliError {
+  return new CliError(exit, code, printable(`the drill did not begin, and nothing was moved: ${why}`));
+}
+
+/** The group as a majority confirms it. */
+async function reportOf(client: AdminClient, group: string): Promise<GroupReport> {
+  const { groups } = await client.status({ linearizable: true, filter: { groups: [group] } });
+  const report = groups.find((one) => one.group.id === group);
+  if (report !== undefined) return report;
+  throw new CliError(EXIT.refused, "unknown_group", `group ${group} is no longer configured`);
+}
+
+class Drill {
+  readonly #client: AdminClient;
+  readonly #before: GroupState;
+  readonly #group: string;
+  readonly #home: string;
+  readonly #options: DrillOptions;
+  readonly #cli: Cli;
+  readonly #interrupted: AbortSignal;
+  /** Those that have ended, well or not. */
+  readonly #moves: DrillMove[] = [];
+
+  constructor(client: AdminClient, before: GroupState, home: string, options: DrillOptions, cli: Cli) {
+    this.#client = client;
+    this.#before = before;
+    this.#group = before.id;
+    this.#home = home;
+    this.#options = options;
+    this.#cli = cli;
+    this.#interrupted = cli.interrupted;
+  }
+
+  async run(): Promise<DrillResult> {
+    const { to } = this.#options;
+    const first = await this.#switchover(1, to).catch(async (error: unknown) => {
+      if (!(error instanceof AdminError) || error.kind === "unknown") throw await this.#ended(error);
+      throw notBegun(EXIT[error.kind], error.code, error.message);
+    });
+    try {
+      const there = await this.#follow(first, this.#home, to);
+      if (there.from !== this.#home)
+        throw overtaken(`somebody else moved ${this.#group} to ${there.from} first`);
+      const back = await this.#follow(await this.#beginWayBack(there), to, this.#home);
+      const { readiness = null } = (await reportOf(this.#client, this.#group).catch(() => null)) ?? {};
+      const stayedMs = back.startedAtMs - there.endedAtMs;
+      return { group: this.#group, from: this.#home, to, there, back, stayedMs, readiness };
+    } catch (error) {
+      throw await this.#ended(error);
+    }
+  }
+
+  /** Both reasons are of one length, so that the second is not refused when the first was accepted. */
+  #switchover(number: 1 | 2, to: string): Promise<AcceptedResponse> {
+    const { by, reason } = this.#options;
+    const why = `drill, move ${number} of 2${reason === undefined ? "" : `: ${reason}`}`;
+    return this.#client.switchover({ group: this.#group, to, by, reason: why });
+  }
+
+  /** Waits for the end of a move; throws unless it reached its site. */
+  async #follow(accepted: AcceptedResponse, from: string, to: string): Promise<DrillMove> {
+    const group = this.#group;
+    const { waitTimeout } = this.#options;
+    this.#say(`moving ${group} from ${from} to ${to} (epoch ${accepted.epoch})`);
+    const onProgress = (plan: Plan, nowMs: number): void => {
+      const step = currentStep(plan)?.step;
+      if (step !== undefined) this.#cli.progress(`${step}, after ${span(nowMs - plan.startedAtMs)}`);
+    };
+    const { reached, message } = await this.#unlessInterrupted(
+      this.#client.waitForSwitch(group, accepted, { timeoutMs: waitTimeout, onProgress }),
+    );
+    // The witness that answers now may be a little behind the one that saw the end.
+    const move = await this.#until(Deadline.in(waitTimeout), async () => {
+      const { moves } = await this.#client.moves({ group });
+      return moves.find(({ epoch }) => epoch === accepted.epoch) ?? null;
+    });
+    if (move === null)
+      throw new CliError(EXIT.unknown, "admin_no_answer", `no witness has the times of the move to ${to}`);
+    const measured = { ...move, tookMs: move.endedAtMs - move.startedAtMs, outageMs: outageOf(move) };
+    this.#moves.push(measured);
+    if (!reached)
+      throw new CliError(EXIT.unfinished, "plan_failed", `the move to ${to} did not succeed: ${message}`);
+    const outage = `clients were without service for ${span(measured.outageMs ?? 0)}`;
+    this.#say(`${to} is primary after ${span(measured.tookMs)}; ${outage}`);
+    return measured;
+  }
+
+  /** The old site may be down for a while after it was drained or fenced, so every refusal is waited out. */
+  async #beginWayBack(there: DrillMove): Promise<AcceptedResponse> {
+    const { stay, waitTimeout, to } = this.#options;
+    const home = this.#home;
+    if (stay > 0) {
+      this.#say(`staying at ${to} for ${span(stay)}`);
+      await this.#until(Deadline.in(stay), () => this.#checkUntouched(there).then(() => null));
+    }
+    let obstacle: string | null = null;
+    const waitFor = (why: string): null => {
+      if (obstacle === null) this.#say(`waiting for up to ${span(waitTimeout)} to move back: ${why}`);
+      obstacle = why;
+      return null;
+    };
+    const deadline = Deadline.in(waitTimeout);
+    for (;;) {
+      // Only the preview is read meanwhile: each refusal of the switchover itself would be an entry in the log.
+      const isAllowed = await this.#until(deadline, async () => {
+        const { refusal } = await this.#client.plan({ group: this.#group, to: home });
+        await this.#checkUntouched(there);
+        return refusal === null ? true : waitFor(refusal.message);
+      });
+      if (isAllowed === null) break;
+      // Ctrl-C does not cut this short, so that the outcome is known.
+      const accepted = await this.#switchover(2, home).catch((error: unknown) => {
+        if (!(error instanceof AdminError)) throw error;
+        const mayPass = ["not_eligible", "plan_running", "already_primary"].includes(error.code);
+        if (error.kind !== "unreachable" && !mayPass) throw error;
+        return waitFor(error.message);
+      });
+      if (accepted !== null) return accepted;
+      if (deadline.leftMs === 0) break;
+      await this.#unlessInterrupted(sleep(4 * LOOK_EVERY_MS));
+    }
+    const message = `the move back to ${home} was not possible within ${span(waitTimeout)} (--wait-timeout): ${obstacle ?? "no leader answered"}`;
+    throw new CliError(EXIT.unfinished, "drill_no_way_back", message);
+  }
+
+  async #checkUntouched(there: DrillMove): Promise<void> {
+    const { plan, lastEpoch, mode, holdReason } = (await reportOf(this.#client, this.#group)).group;
+    if (lastEpoch !== there.epoch)
+      throw overtaken(`a ${plan?.kind} to ${plan?.to} began meanwhile, because ${plan?.reason}`);
+    if (mode === "hold" && this.#before.mode !== "hold")
+      throw overtaken(`${this.#group} was put on hold meanwhile (${holdReason})`);
+  }
+
+  /** Looks until there is something, also while no leader answers; null: the time is over. */
+  async #until<T>(deadline: Deadline, look: () => Promise<T | null>): Promise<T | null> {
+    for (;;) {
+      const found = await this.#unlessInterrupted(look()).catch((error: unknown) => {
+        if (error instanceof AdminError && error.kind === "unreachable") return null;
+        throw error;
+      });
+      if (found !== null || deadline.leftMs === 0) return found;
+      await this.#unlessInterrupted(sleep(Math.min(LOOK_EVERY_MS, deadline.leftMs)));
+    }
+  }
+
+  #unlessInterrupted<T>(work: Promise<T>): Promise<T> {
+    const signal = this.#interrupted;
+    return new Promise((resolve, reject) => {
+      const stop = (): void =>
+        reject(new CliError(EXIT.unfinished, "drill_interrupted", "it was interrupted"));
+      if (signal.aborted) stop();
+      signal.addEventListener("abort", stop);
+      work.then(resolve, reject).finally(() => signal.removeEventListener("abort", stop));
+    });
+  }
+
+  /** The error that ends a drill early, with where the group stands. */
+  async #ended(thrown: unknown): Promise<unknown> {
+    const error = thrown instanceof AdminError ? cliErrorOf(thrown) : thrown;
+    if (!(error instanceof CliError)) return error;
+    const group = this.#group;
+    const look = async (): Promise<GroupState> => (await reportOf(this.#client, group)).group;
+    // Where it stands is known when the rollback of a failed move, or the other switch, has ended.
+    const atRest = async (): Promise<GroupState | null> =>
+      look().then((now) => (movingTo(now) === null ? now : null));
+    const waits = error.code === "plan_failed" || error.code === "drill_overtaken";
+    const rested = waits
+      ? await this.#until(Deadline.in(this.#options.waitTimeout), atRest).catch(() => null)
+      : null;
+    const state = rested ?? (await look().catch(() => null));
+    const isAtRest = state !== null && movingTo(state) === null;
+    const lines = [
+      `the drill ended early: ${error.message}`,
+      ...standingWords(group, this.#home, state),
+      ...(isAtRest && state.lastSwitchAtMs !== this.#before.lastSwitchAtMs ? [holdDownWords(group)] : []),
+    ];
+    const [there = null, back = null] = this.#moves;
+    const primary = isAtRest && state.ticket.status === "held" ? state.ticket.site : null;
+    const facts = { group, from: this.#home, to: this.#options.to, there, back, primary };
+    // Exit codes 1 and 3 would promise that nothing was done.
+    const exit = isAtRest && error.exit !== EXIT.unknown ? EXIT.unfinished : EXIT.unknown;
+    return new CliError(exit, error.code, printable(lines).join("\n"), facts);
+  }
+
+  #say(text: string): void {
+    if (this.#options.json) this.#cli.note(printable(text));
+    else this.#cli.out(printable(text));
+  }
+}
+
+function overtaken(message: string): CliError {
+  return new CliError(EXIT.unfinished, "drill_overtaken", message);
+}

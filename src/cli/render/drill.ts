@@ -1,0 +1,116 @@
+/** A drill in words: both moves side by side, or where the group stands when it ended early. Pure. */
+import { rollbackOwed, runningPlan } from "../../core/model/group.js";
+import type { Move } from "../../core/model/move.js";
+import type { Readiness } from "../../core/model/readiness.js";
+import type { GroupState } from "../../core/model/state.js";
+import { STEP_ORDER, type StepName } from "../../core/model/step.js";
+import { type Paint, printable } from "../terminal.js";
+import { span } from "./format.js";
+import { renderReadiness } from "./readiness.js";
+import { columns, indent } from "./table.js";
+
+/** One of the two moves. */
+export interface DrillMove extends Move {
+  /** From the decision to the end of the move. Unit: ms. */
+  readonly tookMs: number;
+  /** For how long clients were without service, DNS caches aside; null: the move failed. Unit: ms. */
+  readonly outageMs: number | null;
+}
+
+/** A drill that came back; also its JSON form. */
+export interface DrillResult {
+  readonly group: string;
+  /** Where the group was, and is again. */
+  readonly from: string;
+  readonly to: string;
+  readonly there: DrillMove;
+  readonly back: DrillMove;
+  /** From the end of the first move to the beginning of the second. Unit: ms. */
+  readonly stayedMs: number;
+  /** After the drill; null: no witness said. */
+  readonly readiness: Readiness | null;
+}
+
+export function holdDownWords(group: string): string {
+  return `The hold-down runs now: until \`holdDown\` has passed, ${group} does not fail over by itself. A switchover by hand stays possible`;
+}
+
+export function renderDrill(result: DrillResult, paint: Paint): string {
+  const { group, from, to, there, back, stayedMs, readiness } = printable(result);
+  const moves = [there, back];
+  const steps = STEP_ORDER.filter((name) =>
+    moves.some((move) => move.steps.some(({ step }) => step === name)),
+  );
+  const table = columns([
+    ["", `${from} → ${to}`, `${to} → ${from}`],
+    ...steps.map((step) => [step, ...moves.map((move) => stepWords(move, step))]),
+    ["whole move", ...moves.map(({ tookMs }) => span(tookMs))],
+    ["without service", ...moves.map(({ outageMs }) => ({ text: span(outageMs ?? 0), paint: paint.bold }))],
+  ]);
+  const cacheMs = readiness?.outage?.cacheMs ?? 0;
+  return [
+    "",
+    ...indent(table, 2),
+    "",
+    ...(cacheMs === 0 ? [] : [`DNS caches may have kept the old answer for up to ${span(cacheMs)} longer.`]),
+    `${paint.green("The drill succeeded")}: ${group} is primary at ${from} again, after ${span(stayedMs)} at ${to}.`,
+    ...(readiness?.state === "ready" ? [] : [`${holdDownWords(group)}.`]),
+    ...(readiness === null
+      ? []
+      : ["If the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),
+  ].join("\n");
+}
+
+/** From the end of the step before, so that earlier attempts count too. */
+function stepWords({ steps, startedAtMs }: Move, name: StepName): string {
+  const at = steps.findIndex(({ step }) => step === name);
+  const record = steps[at];
+  if (record === undefined) return "-";
+  const { status, attempt, finishedAtMs, code } = record;
+  const sinceMs =
+    steps.slice(0, at).findLast((one) => one.finishedAtMs !== null)?.finishedAtMs ?? startedAtMs;
+  const remarks = [
+    ...(attempt > 1 ? [`${attempt} attempts`] : []),
+    ...(status === "done" ? [] : [code === null ? status : `${status}: ${code}`]),
+  ];
+  const took = finishedAtMs === null ? "-" : span(finishedAtMs - sinceMs);
+  return remarks.length === 0 ? took : `${took} (${remarks.join(", ")})`;
+}
+
+/** The site that a switch is on its way to, or is about to be; null: the group is at rest. */
+export function movingTo(state: GroupState): string | null {
+  return runningPlan(state)?.to ?? rollbackOwed(state);
+}
+
+/** Where the group stands and what to type, a sentence each. `home`: its site before the drill. Null: unknown. */
+export function standingWords(group: string, home: string, state: GroupState | null): string[] {
+  const back = `pointsman switchover ${group} --to ${home} --wait`;
+  if (state === null)
+    return [
+      `No witness says where ${group} stands. To see it: pointsman status ${group}`,
+      `If it is not at ${home}, to move it back: ${back}`,
+    ];
+  const moving = movingTo(state);
+  if (moving !== null)
+    return [
+      `A switch of ${group} to ${moving} is under way, and goes on by itself. To follow it: pointsman watch ${group}`,
+      ...(moving === home ? [] : [`To move it back afterwards: ${back}`]),
+    ];
+  const { status, site } = state.ticket;
+  const hold =
+    state.mode === "hold"
+      ? [`It is on hold. To allow automatic switches again: pointsman resume ${group}`]
+      : [];
+  if (status !== "held" || state.plan?.status === "failed")
+    return [
+      `The last switch of ${group} failed, so clients may be without service; ${status === "held" ? `${site} holds the ticket` : "no site is primary"}. To see why: pointsman explain ${group}`,
+      `When that is repaired, to move it back: ${back}`,
+      ...hold,
+    ];
+  return [
+    site === home
+      ? `${group} is primary at ${home}, as before the drill`
+      : `${group} is primary at ${site}. To move it back: ${back}`,
+    ...hold,
+  ];
+}

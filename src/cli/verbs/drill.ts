@@ -1,0 +1,50 @@
+/**
+ * `pointsman drill GROUP --to SITE`: move a group to another site and back, and measure both moves.
+ */
+import { type Command, Option } from "commander";
+import { type DrillOptions, runDrill } from "../follow/drill.js";
+import { renderDrill } from "../render/drill.js";
+import { withClient } from "../request/ask.js";
+import {
+  groupArgument,
+  parseDuration,
+  parseName,
+  reasonOption,
+  withBy,
+  withWriteOptions,
+} from "../request/options.js";
+import type { Cli } from "../terminal.js";
+
+/** Adds the verb. */
+export function registerDrill(program: Command, cli: Cli, user: string): void {
+  const command = program
+    .command("drill")
+    .description("move a group to another site and back, and measure it; interrupts the service twice")
+    .addArgument(groupArgument())
+    .addOption(new Option("--to <site>", "site to try out").argParser(parseName).makeOptionMandatory())
+    .addOption(reasonOption())
+    .addOption(
+      new Option("--stay <duration>", "stay at that site for at least this long")
+        .argParser(parseDuration)
+        .default(0, "none"),
+    )
+    .addOption(
+      new Option(
+        "--wait-timeout <duration>",
+        "wait this long for each move, and for the way back to be allowed",
+      )
+        .argParser(parseDuration)
+        .default(300_000, "5m"),
+    );
+  withWriteOptions(withBy(command, user)).action(async (group: string, options: DrillOptions) => {
+    // A drill asks several times a second, and would repeat each note about a witness that is away.
+    const noted = new Set<string>();
+    const note = (text: string): void => {
+      if (!noted.has(text)) cli.note(text);
+      noted.add(text);
+    };
+    const result = await withClient(options, note, (client) => runDrill(client, group, options, cli));
+    if (options.json) cli.json(result);
+    else cli.out(renderDrill(result, cli.paint));
+  });
+}
