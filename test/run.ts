@@ -3,7 +3,7 @@
  * one of the words on the command line (`npm test -- storage dns`).
  *
  * Three files run at a time: one that only computes, two that often wait. Those with several real processes (`e2e/`,
- * `upgrade/`) judge what happens in time, so they come afterwards, two at a time. A line for each file; what failed
+ * `upgrade/`) judge what happens in time, and mostly wait, so they come afterwards. A line for each file; what failed
  * stands once more at the end, whole, because the end is what people and builds keep.
  */
 import { readdirSync } from "node:fs";
@@ -129,7 +129,7 @@ const waits = (file: string): boolean => !computes(file) && !isReal(file);
 const reports = [
   ...(await Promise.all([runAll(files.filter(computes), 1), runAll(files.filter(waits), 2)])).flat(),
   // From the end: the longest ones are there.
-  ...(await runAll(files.filter((file) => isReal(file) && !isAlone(file)).reverse(), 2)),
+  ...(await runAll(files.filter((file) => isReal(file) && !isAlone(file)).reverse(), 3)),
   ...(await runAll(files.filter(isAlone), 1)),
 ];
 process.exit(summarize(reports) === 0 ? 0 : 1);

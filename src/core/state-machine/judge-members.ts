@@ -206,11 +206,11 @@ function aliveRefusal(state: Membership, view: LeaderView, member: Member): Refu
   if (!isAlive(view, member)) {
     const others = votersOf(state).filter((voter) => voter !== member);
     const needed = Math.floor((others.length + 1) / 2) + 1;
-    const alive = others.filter((voter) => isAlive(view, voter)).length;
+    const alive = others.filter((voter) => canVote(view, voter)).length;
     if (alive >= needed) return null;
     return refuse(
       "would_lose_quorum",
-      `only ${alive} of ${others.length + 1} voters are alive without ${member.witness}, and ${needed} are needed: bring another one back first`,
+      `only ${alive} of ${others.length + 1} voters can vote without ${member.witness}, and ${needed} are needed: bring another one back first`,
     );
   }
   const what = member.node === view.node ? "leads" : "is alive";
@@ -242,12 +242,13 @@ function joining(
 
 function quorumRefusal(view: LeaderView, voters: readonly Member[], when: string): Refusal | null {
   const needed = Math.floor(voters.length / 2) + 1;
-  const dead = voters.filter((voter) => !isAlive(view, voter));
+  const dead = voters.filter((voter) => !canVote(view, voter));
   if (voters.length - dead.length >= needed) return null;
+  const isRecovering = dead.some((voter) => isAlive(view, voter));
   const names = dead.map((voter) => voter.witness).join(", ");
   return refuse(
     "would_lose_quorum",
-    `${when}, ${needed} of ${voters.length} voters are needed and ${names} ${dead.length === 1 ? "does" : "do"} not answer: ` +
+    `${when}, ${needed} of ${voters.length} voters are needed and ${names} ${isRecovering ? "cannot vote" : dead.length === 1 ? "does not answer" : "do not answer"}: ` +
       "bring them back or remove them first, or add --force",
   );
 }
@@ -259,6 +260,11 @@ function progressOf(view: LeaderView, node: NodeId): MemberProgress | null {
 function isAlive(view: LeaderView, { node }: Member): boolean {
   const progress = progressOf(view, node);
   return node === view.node || (progress?.active === true && progress.refused === null);
+}
+
+/** One that has lost part of its log answers, but does not vote until it has it back. */
+function canVote(view: LeaderView, member: Member): boolean {
+  return isAlive(view, member) && progressOf(view, member.node)?.recovering !== true;
 }
 
 function behind(view: LeaderView, member: Member): string {

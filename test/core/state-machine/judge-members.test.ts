@@ -161,6 +161,16 @@ test("remove: not the last voter, and not into a cluster that cannot decide", ()
     "would_lose_quorum",
     /without w-b, 2 of 2 voters are needed and w-c does not answer: .* --force/,
   );
+  const recovering = view({ 3: { recovering: true } });
+  refuses(
+    log,
+    recovering,
+    removal("w-b"),
+    "would_lose_quorum",
+    /2 of 2 voters are needed and w-c cannot vote/,
+  );
+  const lostToo = view({ 2: DEAD, 3: { recovering: true } });
+  refuses(log, lostToo, replacement("w-b"), "would_lose_quorum", /only 1 of 3 voters can vote/);
   const judged = judgeMemberWrite(log.state, view({ 3: DEAD }), removal("w-b", true));
   assert.equal(judged.kind, "member_remove", "--force");
   takes(log, view({ 3: DEAD }), removal("w-c"));
