@@ -7,6 +7,7 @@ import type {
   TargetConfig,
   Timings,
 } from "../src/core/model/config.js";
+import { RECEIVERS } from "./world/receivers.js";
 
 /** What a plan says of its cluster. */
 export interface ClusterShape {
@@ -34,6 +35,8 @@ export interface ClusterShape {
   readonly smallParts?: boolean;
   /** How many switches the name server takes at once; the groups then have priorities. Absent: the default. */
   readonly concurrency?: number;
+  /** Receivers are notified (world/receivers.ts). */
+  readonly notify?: boolean;
 }
 
 export const SMALL_CLUSTER: ClusterShape = {
@@ -103,6 +106,7 @@ export function documentOf(shape: ClusterShape): ClusterConfig {
     groups: Array.from({ length: shape.groups }, (_, at) => groupOf(at, sites, shape)),
     timings: timingsOf(shape.tickMs ?? TICK_MS),
     dns: null,
+    ...(shape.notify === true ? { notify: RECEIVERS } : {}),
   };
 }
 

@@ -58,6 +58,7 @@ const CLUSTER: Shape = {
   promotionChecks: optional(isFlag),
   tickMs: optional(whole(1, 1000)),
   smallParts: optional(isFlag),
+  notify: optional(isFlag),
   concurrency: optional(whole(1, 1000)),
 };
 

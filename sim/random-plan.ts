@@ -15,7 +15,9 @@ export function drawPlan(seed: number): Plan {
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
   if (new Dice(seed, "readiness").chance(1 / 8)) return drawReadinessPlan(seed);
   const plan = withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed)))));
-  return withChanges(withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan));
+  return withReceivers(
+    withChanges(withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan)),
+  );
 }
 
 /** In some clusters people change the configuration again and again, while primaries fail and are switched over. */
@@ -80,6 +82,12 @@ function drawBreak(dice: Dice, targets: FaultTargets, standing: readonly FaultKi
   if (kind !== "service") return drawFault(dice, targets, [kind], 0);
   const seenBy = dice.chance(0.6) ? { seenBy: witness } : {};
   return { atMs: 0, kind, target: dice.pick(targets.targets), state: "refused", ...seenBy };
+}
+
+/** Some clusters notify receivers. The first release could not. */
+function withReceivers(plan: Plan): Plan {
+  if (plan.firstRelease === true || !new Dice(plan.seed, "notify").chance(0.25)) return plan;
+  return { ...plan, cluster: { ...plan.cluster, notify: true } };
 }
 
 /** Of so many seeds one has a document of that many groups; a run costs what it has groups. */

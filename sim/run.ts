@@ -23,6 +23,7 @@ import { hasOnlyOutsiderFaults, watchHostileOutsiders } from "./checks/hostile-o
 import { watchLogs } from "./checks/logs.js";
 import { watchMoves } from "./checks/moves.js";
 import { watchNameServer } from "./checks/name-server.js";
+import { Notifications } from "./checks/notifications.js";
 import { watchOnePrimary } from "./checks/one-primary.js";
 import { Orders } from "./checks/orders.js";
 import { watchPlans } from "./checks/plans.js";
@@ -150,6 +151,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   watchOnePrimary(world, hosts);
   new Orders(world);
   const audit = new Audit(world);
+  const notifications = plan.cluster.notify === true ? new Notifications(world, plan.stormMs) : null;
   const clients = new Clients(world);
   const checkReads = watchReads(world, clients);
   const checkAccess = watchAccess(world, clients);
@@ -162,6 +164,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   if (plan.ending.kind === "readiness")
     playReadiness({ world, clients, hosts, play: storm }, plan.ending.rounds);
   const isOver = checkLiveness({ world, clients, hosts, play: storm }, plan.ending);
+  if (isOver) notifications?.finish(() => audit.all());
   audit.finish();
   checkReads();
   checkAccess();

@@ -25,6 +25,7 @@ import { DiskWriter } from "./world/disk-writer.js";
 import { Network } from "./world/network.js";
 import { NAMES, Outside } from "./world/outside.js";
 import { preflightFaults } from "./world/preflight.js";
+import { Receivers } from "./world/receivers.js";
 import { StepExecution } from "./world/step-execution.js";
 
 type Persist = Extract<Effect, { kind: "persist" }>;
@@ -133,6 +134,7 @@ export class World {
   readonly agenda = new Agenda();
   readonly outside = new Outside();
   readonly network: Network;
+  readonly receivers: Receivers;
   readonly processes: Process[];
   /** Of everything that happened, for comparing two runs. */
   readonly digest = new Digest();
@@ -157,6 +159,7 @@ export class World {
   constructor(options: WorldOptions) {
     this.options = options;
     this.network = new Network(this.agenda, options.seed, options.loss, options.delayMs);
+    this.receivers = new Receivers(this.agenda, options.seed);
     this.diskMs = options.diskMs ?? DISK_MS;
     this.processes = options.config.witnesses.map(({ id }) => this.#made(id, options.config));
     for (const process of this.processes) this.start(process);
@@ -499,6 +502,10 @@ export class World {
       case "cancel":
         process.steps.get(keyText(effect.key))?.stop();
         return;
+      case "notify":
+        return this.receivers.send(effect, { witness: process.id, leads: leads(process) }, (result) =>
+          this.input(process, incarnation, { kind: "notified", result }),
+        );
       case "reply": {
         const answer = this.#answers.get(effect.id);
         this.#answers.delete(effect.id);

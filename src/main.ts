@@ -13,7 +13,7 @@ import { Witness } from "./core/witness/witness.js";
 import { createActuator } from "./drivers/actuator/actuator.js";
 import { loadProviders } from "./drivers/actuator/route-step.js";
 import type { AgentConfig } from "./drivers/config/agent-file.js";
-import { commandsOfGroup } from "./drivers/config/commands.js";
+import { commandsOfCluster } from "./drivers/config/commands.js";
 import { witnessCost } from "./drivers/config/cost.js";
 import { loadInChild } from "./drivers/config/load-in-child.js";
 import { formatPath, formatProblem } from "./drivers/config/problem.js";
@@ -30,15 +30,17 @@ import { modeWarning } from "./drivers/tls/warnings.js";
 import { openTransport } from "./drivers/transport/transport.js";
 import type { StartupState } from "./format/startup-state.js";
 import { warnOfCommands } from "./process/command-warnings.js";
+import { watchCredentials } from "./process/credential-warnings.js";
 import { tuneEngineForProbes } from "./process/engine.js";
 import { logEvent } from "./process/event-log.js";
 import { EXIT_CONFIG, EXIT_UNAVAILABLE, logFailure } from "./process/failure.js";
 import { announceFailures } from "./process/failure-announcer.js";
 import { lookAheadOf, refuseForwarded } from "./process/look-ahead.js";
+import { Notifications } from "./process/notifications.js";
 import { reconcileRoutes } from "./process/route-reconciler.js";
 import { startServers } from "./process/servers.js";
 import { type Closer, closeAll, onStopSignal } from "./process/stop.js";
-import { watchFiles } from "./process/tls.js";
+import { reportTls, watchFiles } from "./process/tls.js";
 import { WitnessWorld } from "./process/world.js";
 
 export interface RunOptions {
@@ -102,7 +104,7 @@ async function load({ configFile, witness, agentFile }: RunOptions, log: Log): P
     const { code, path, message, remedy } = warning;
     log.warn({ code }, `${formatPath(path)}${more}: ${message}. ${remedy}`);
   }
-  warnOfCommands(cluster.config.groups.flatMap(commandsOfGroup), log);
+  warnOfCommands(commandsOfCluster(cluster.config), log);
   const weakness = http2Weakness(process.versions);
   if (weakness !== null) log.warn({ code: "node_http2" }, weakness);
   const { config, hash } = cluster;
@@ -212,7 +214,9 @@ async function run(
   closers.push(() => transport.close());
 
   const tallies = new Tallies();
-  const drivers = { storage, transport, prober, actuator, tallies, log };
+  const notifications = new Notifications(self.id, log);
+  closers.push(() => notifications.close());
+  const drivers = { storage, transport, prober, actuator, notifications, tallies, log };
   const world = new WitnessWorld(drivers);
   const runtime: Runtime = new Runtime(witness, world, `${self.id}-${incarnation}`);
   runtime.onAgentReply((reply) => transport.reply(reply));
@@ -247,6 +251,9 @@ async function run(
   });
   isRestored = true;
   closers.push(runtime.startClock(config.timings.tickMs, monoMs));
+  closers.push(
+    watchCredentials(self.id, runtime, () => reportTls(config, logins, transport.machines()), log),
+  );
 
   const stopAgent = agent === null ? null : keepAgent(agent, log.child({ agent: agent.agent }));
   // Also when the witness ends by itself: what the agent holds is given up in good order.

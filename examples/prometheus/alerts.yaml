@@ -76,6 +76,14 @@ groups:
           summary: The certificate of {{ $labels.identity }} expires within 30 days
           action: pointsman tls renew
 
+      - alert: PointsmanNotifyFailing
+        expr: max by (receiver) (pointsman_notify_failing) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Notifications do not reach {{ $labels.receiver }}
+          action: pointsman notify test --every-witness
+
       - alert: PointsmanTlsFiles
         expr: pointsman_tls_files_problem == 1
         for: 5m

@@ -23,6 +23,7 @@ import { registerHistory } from "./verbs/history.js";
 import { registerHold } from "./verbs/hold.js";
 import { registerInit } from "./verbs/init.js";
 import { registerMembers } from "./verbs/members.js";
+import { registerNotify } from "./verbs/notify.js";
 import { registerPlan } from "./verbs/plan.js";
 import { registerReject } from "./verbs/reject.js";
 import { registerRestore } from "./verbs/restore.js";
@@ -88,6 +89,7 @@ export function buildProgram(cli: Cli): Command {
   const config = program.command("config").description("check configuration files");
   registerConfigCheck(config, cli);
   registerConfigSchema(config, cli);
+  registerNotify(program, cli, user);
   registerSim(program, cli);
   registerDemo(program, cli);
   return program;

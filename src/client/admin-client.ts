@@ -18,10 +18,13 @@ import type {
   StatusReport,
   WriteRequest,
 } from "../core/model/admin.js";
+import type { NotifyTestReport } from "../core/model/notify.js";
 import type { AdminConnection, ExerciseAnswer } from "../drivers/admin/client.js";
 import {
   historyQuery,
   isRefusal,
+  type NotifyTestQuery,
+  notifyTestQuery,
   type Place,
   readQuery,
   readRequest,
@@ -59,6 +62,8 @@ export interface HistoryOptions {
 }
 
 const TOKEN_LIFETIME_MS = 365 * 24 * 3_600_000;
+/** Longer than a witness waits for any receiver. Unit: ms. */
+const NOTIFY_TEST_MS = 65_000;
 
 export class AdminClient {
   readonly #settings: Settings;
@@ -160,6 +165,15 @@ export class AdminClient {
   /** Makes another witness the leader. Moves no group. */
   async transferLeader(request: RequestOf<"transfer">): Promise<AcceptedResponse> {
     return this.write(checked("transfer", {}, request));
+  }
+
+  /** Has one witness send a test message to these receivers, or to all. Takes as long as the slowest of them. */
+  async testNotify(request: Partial<NotifyTestQuery> = {}): Promise<NotifyTestReport> {
+    const { receivers = [], by = this.#settings.by } = fieldsOf("testNotify", request);
+    if (!Array.isArray(receivers))
+      throw new AdminError("usage", "usage", "receivers is not an array of names");
+    const query = valid(readQuery(notifyTestQuery, notifyTestQuery.encode({ receivers, by })));
+    return (await this.withWitness((witness) => witness.testNotify(query, NOTIFY_TEST_MS))).answer;
   }
 
   /** The witnesses that take part in the log. */

@@ -54,6 +54,7 @@ async function startAdmin(served: Served, closers: Closer[]): Promise<void> {
       tallies.onAnswer(request, response);
       return response;
     },
+    testNotify: ({ receivers, by }) => drivers.notifications.test(runtime.state().config, receivers, by),
     history: () => runtime.history(),
     state: () => runtime.state(),
     subscribe: (listener) => runtime.subscribe(listener),

@@ -8,7 +8,13 @@ import type { TlsEndpoint } from "../drivers/tls/endpoint.js";
 import { TlsFiles, type TlsFilesOptions } from "../drivers/tls/files.js";
 import type { Logins } from "../drivers/tls/logins.js";
 import { DAY_MS } from "../drivers/tls/verify.js";
-import { EXPIRY_DAYS, expiringWithin, expiryWarning, modeWarning } from "../drivers/tls/warnings.js";
+import {
+  EXPIRY_DAYS,
+  expiringWithin,
+  expiryWarning,
+  modeWarning,
+  tokenWarning,
+} from "../drivers/tls/warnings.js";
 import type { ConnectedMachine } from "../drivers/transport/listener.js";
 
 /** An agent's TLS, with its files read once. It starts without them too, and waits for them. */
@@ -36,7 +42,8 @@ export function reportTls(
   const byName = new Map(identities.map(({ name, expiresWallMs }) => [name, { name, expiresWallMs }]));
   const certificates = [...byName.values()];
   const plain = new Set(machines.flatMap(({ name, proof }) => (proof.kind === "plain" ? [name] : [])));
-  const warnings = [modeWarning(config), expiryWarning(certificates)].flatMap((one) =>
+  const tokens = logins.endpoint?.access().tokens ?? [];
+  const warnings = [modeWarning(config), expiryWarning(certificates), tokenWarning(tokens)].flatMap((one) =>
     one === null ? [] : [{ code: one.code, message: `${one.message}. ${one.remedy}` }],
   );
   const problem = files?.problem ?? null;

@@ -10,6 +10,7 @@ import type { World } from "../drivers/runtime/runtime.js";
 import type { Storage } from "../drivers/storage/storage.js";
 import type { Transport } from "../drivers/transport/transport.js";
 import { codeOf, stackOf } from "./failure.js";
+import type { Notifications } from "./notifications.js";
 
 type Of<K extends Effect["kind"]> = Extract<Effect, { readonly kind: K }>;
 
@@ -18,6 +19,7 @@ export interface Drivers {
   readonly transport: Transport;
   readonly prober: Prober;
   readonly actuator: Actuator;
+  readonly notifications: Notifications;
   readonly tallies: Tallies;
   readonly log: Log;
 }
@@ -81,6 +83,10 @@ export class WitnessWorld implements World {
 
   cancel({ key }: Of<"cancel">): void {
     this.#drivers.actuator.cancel(key);
+  }
+
+  notify(effect: Of<"notify">): ReturnType<World["notify"]> {
+    return this.#drivers.notifications.send(effect);
   }
 
   halt(exit: number, reason: string, thrown: unknown): void {

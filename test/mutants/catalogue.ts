@@ -7,6 +7,7 @@ import { ELECTIONS } from "./catalogue/elections.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
 import { MOVES } from "./catalogue/moves.js";
+import { NOTIFICATIONS } from "./catalogue/notifications.js";
 import { OUTSIDERS } from "./catalogue/outsiders.js";
 import { READINESS } from "./catalogue/readiness.js";
 import { READS } from "./catalogue/reads.js";
@@ -35,4 +36,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...MANY_GROUPS,
   ...ACCESS,
   ...CONFIG,
+  ...NOTIFICATIONS,
 ];

@@ -42,6 +42,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   G: "Many groups: what an event costs, views in parts, switches that wait for their server",
   R: "Tokens and revoked certificates",
   K: "Changes of the configuration while the cluster runs",
+  N: "Notifications",
 };
 
 const edit =

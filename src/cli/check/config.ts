@@ -5,7 +5,7 @@
 import { type WitnessId, witnessId } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import { adviseConfig, type MeasuredRtt } from "../../drivers/config/advise.js";
-import { adviseCommandsHere, commandsOfGroup } from "../../drivers/config/commands.js";
+import { adviseCommandsHere, commandsOfCluster } from "../../drivers/config/commands.js";
 import { loadConfig } from "../../drivers/config/config.js";
 import { type WitnessCost, witnessCost } from "../../drivers/config/cost.js";
 import { readDocument } from "../../drivers/config/document.js";
@@ -116,7 +116,7 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
     rttMs === null ? [] : [{ from, to, rttMs }],
   );
   const here = [
-    ...(self === null ? [] : await adviseCommandsHere(config.groups.flatMap(commandsOfGroup))),
+    ...(self === null ? [] : await adviseCommandsHere(commandsOfCluster(config))),
     ...(self !== null && options.probeRtt ? await adviseNameServers(config) : []),
   ];
   const lines = new Map(result.warnings.map((warning) => [formatPath(warning.path), warning.line]));

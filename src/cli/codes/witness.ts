@@ -192,6 +192,14 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "admin_socket",
         "the [local socket](security.md#when-everything-has-expired) could not be created, often because the path of the data directory is too long; the witness runs without it",
       ],
+      [
+        "notify_failed",
+        "a receiver did not accept a notification, which is tried again; or a mail server refused some of its addresses; see [notify.md](notify.md#when-a-receiver-is-away)",
+      ],
+      [
+        "token_expires",
+        "in `status` and in the log: a token expires within 14 days; grant a new one, then revoke the old one",
+      ],
       ["agent_twice", "two agents have the same name: give each host its own"],
       [
         "no_voice",

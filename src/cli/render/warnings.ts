@@ -2,7 +2,7 @@
  * What is wrong according to a status report, and what to do about it: whole cluster first, then each group. Pure.
  */
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
-import { listed, span } from "./format.js";
+import { instant, listed, span } from "./format.js";
 import { memberWarnings } from "./members.js";
 import { tlsWarnings } from "./tls.js";
 
@@ -74,6 +74,12 @@ export function clusterWarnings(status: StatusReport): string[] {
     .filter((peer) => (!peer.active || peer.silentMs !== null) && peer.witness !== witness)
     .map((peer) => (peer.silentMs === null ? peer.witness : `${peer.witness} for ${span(peer.silentMs)}`));
   if (silent.length > 0) warnings.push(`the leader hears nothing from ${listed(silent)}`);
+  for (const { receiver, owed, failing } of status.receivers ?? []) {
+    if (failing !== null)
+      warnings.push(
+        `receiver ${receiver} has not been notified since ${instant(failing.sinceWallMs)}, and ${owed === 1 ? "1 event waits" : `${owed} events wait`} for it (${failing.error}). The witnesses keep trying; test it with \`pointsman notify test ${receiver}\``,
+      );
+  }
   return [...warnings, ...tlsWarnings(status.tls)];
 }
 

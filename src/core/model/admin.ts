@@ -12,6 +12,7 @@ import type { RefusalCode } from "./code.js";
 import type { ConfigAdopt, ConfigApply } from "./config-change.js";
 import type { Member } from "./members.js";
 import type { Move } from "./move.js";
+import type { ReceiverReport } from "./notify.js";
 import type { SiteVerdict } from "./observation.js";
 import type { Readiness } from "./readiness.js";
 import type { AuditRecord, GroupState, SessionKey, StepName, WitnessRecord, WriteOutcome } from "./state.js";
@@ -264,6 +265,8 @@ export interface StatusReport {
   readonly agents: readonly AgentHeard[];
   /** Added by the process, as the core knows no connections. Absent in the answer of an older release. */
   readonly tls?: TlsReport;
+  /** Absent: the configuration has no `notify`. */
+  readonly receivers?: readonly ReceiverReport[];
   /** Absent: no filter was given, or the witness is of an older release and ignored it. */
   readonly selection?: StatusSelection;
 }

@@ -41,6 +41,9 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   member_bind: true,
   access_grant: true,
   access_revoke: true,
+  notify_claim: true,
+  notify_result: true,
+  notify_warn: true,
   upgrade: true,
   refuse: true,
 };

@@ -29,6 +29,15 @@ import type {
   WitnessConfig,
 } from "./config.js";
 import type { ConfigChange } from "./config-change.js";
+import {
+  type Channel,
+  type CredentialWarning,
+  MAIL_SECURITIES,
+  type MailChannel,
+  NOTIFY_EVENTS,
+  type ReceiverConfig,
+  WEBHOOK_FORMATS,
+} from "./notify.js";
 import type { Evidence, Observation } from "./observation.js";
 import { FAULT_SCOPES, type Fault, type Preflight } from "./readiness.js";
 import type { HaproxyRoute, Route53Route, RouteConfig, SecretRef, TsigKeyRef } from "./route.js";
@@ -246,6 +255,34 @@ const witness = shape<WitnessConfig>({
   metrics: optional(text),
 });
 
+const receiver = shape<ReceiverConfig>({
+  id: name,
+  channel: union<Channel>({
+    webhook: {
+      format: oneOf(...WEBHOOK_FORMATS),
+      url: orNull(text),
+      secret: orNull(secret),
+      chat: orNull(text),
+      caFile: orNull(text),
+    },
+    mail: {
+      host: text,
+      port: count,
+      security: oneOf(...MAIL_SECURITIES),
+      from: text,
+      to: list(text),
+      login: orNull(shape<NonNullable<MailChannel["login"]>>({ user: text, secret })),
+      caFile: orNull(text),
+    },
+    exec: { command: list(text) },
+  }),
+  events: list(oneOf(...NOTIFY_EVENTS)),
+  groups: list(text),
+  timeoutMs: amount,
+  gatherMs: amount,
+  flapWindowMs: amount,
+});
+
 const config = shape<ClusterConfig>({
   cluster: text,
   version: count,
@@ -266,6 +303,7 @@ const config = shape<ClusterConfig>({
     maxClockDrift: optional(amount),
   }),
   dns: orNull(dns),
+  notify: optional(list(receiver)),
   tls: optional(
     shape<TlsConfig>({
       mode: oneOf("require", "prefer"),
@@ -379,6 +417,9 @@ const command = union<Command>({
   member_bind: { node: count, disk: text },
   access_grant: { name: text, role: oneOf(...TOKEN_ROLES), sha256: text, expiresWallMs: count, by: text },
   access_revoke: { name: text, untilWallMs: count, by: text },
+  notify_claim: { receiver: text, claims: count, by: text, incarnation: count, askedAtMonoMs: amount },
+  notify_result: { receiver: text, index: count, attempt: count, error: orNull(text) },
+  notify_warn: { warnings: list(shape<CredentialWarning>({ key: text, subject: text, text })) },
   upgrade: { version: count, nodes: list(count) },
   refuse: { code: oneOf(...REFUSAL_CODE_LIST), message: text },
 });

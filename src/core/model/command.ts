@@ -10,6 +10,7 @@ import type { RefusalCode } from "./code.js";
 import type { ClusterConfig } from "./config.js";
 import type { ConfigAdopt, ConfigChange } from "./config-change.js";
 import type { MemberCommand } from "./members.js";
+import type { NotifyCommand } from "./notify.js";
 import type { Observation } from "./observation.js";
 import type { Preflight } from "./readiness.js";
 import type { PlanKind, SessionKey, StepKey, StepName, StepOutcome } from "./state.js";
@@ -17,6 +18,7 @@ import type { PlanKind, SessionKey, StepKey, StepName, StepOutcome } from "./sta
 export type Command =
   | MemberCommand
   | AccessCommand
+  | NotifyCommand
   | ConfigAdopt
   /** The leader's document, or one that a person applied, replaces an older version. */
   | {

@@ -9,6 +9,7 @@
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import type { TlsConfig } from "./access.js";
+import type { ReceiverConfig } from "./notify.js";
 import { isZoneRoute, type RouteConfig } from "./route.js";
 import type { RetryConfig, StepsConfig } from "./step.js";
 
@@ -38,6 +39,8 @@ export interface ClusterConfig {
   readonly dns: EmbeddedDnsConfig | null;
   /** Absent: no port has TLS or a login. */
   readonly tls?: TlsConfig;
+  /** Who is told of what. Absent: nobody. */
+  readonly notify?: readonly ReceiverConfig[];
 }
 
 export interface WitnessConfig {

@@ -73,6 +73,10 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "configure.config.groups[].sites[].records[].isAbsent",
     "configure.config.dns.zones[].records[].isWildcard",
     "configure.config.dns.zones[].records[].isAbsent",
+    "configure.config.notify",
+    "notify_claim",
+    "notify_result",
+    "notify_warn",
   ],
 ];
 

@@ -141,6 +141,10 @@ function isHead(value: unknown): value is State {
     [head.groups, head.retired ?? {}, head.witnesses].every(isRecordOfObjects) &&
     (head.access === undefined ||
       (isObject(head.access) && [head.access.tokens, head.access.revocations].every(isListOfObjects))) &&
+    (head.notifications === undefined ||
+      (isObject(head.notifications) &&
+        isListOfObjects(head.notifications.outboxes) &&
+        Array.isArray(head.notifications.warned))) &&
     [head.members, head.sessions].every(isListOfObjects)
   );
 }

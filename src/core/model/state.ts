@@ -11,6 +11,7 @@ import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { ConfigVersion } from "./config-change.js";
 import type { Member } from "./members.js";
+import type { Notifications } from "./notify.js";
 import type { Evidence, Opinion } from "./observation.js";
 import type { RecordedPreflight } from "./readiness.js";
 import type { OutdatedRecords } from "./records.js";
@@ -50,6 +51,8 @@ export interface State {
   readonly sessions: readonly SessionRecord[];
   /** Absent: nothing was ever granted or revoked. */
   readonly access?: Access;
+  /** What receivers are owed. Absent: none was ever owed anything. */
+  readonly notifications?: Notifications;
 }
 
 /** How many audit records the state keeps. */

@@ -19,6 +19,7 @@ import { configure } from "./apply-config.js";
 import { hold, note, readiness, resume } from "./apply-group.js";
 import { lease } from "./apply-lease.js";
 import { memberAdd, memberBind, memberPromote, memberRemove } from "./apply-members.js";
+import { changeNotifications } from "./apply-notify.js";
 import { begin, close, decide, finish, grant } from "./apply-plan.js";
 import { propose, reject, withdraw } from "./apply-proposal.js";
 import { recordsBegin, recordsFinish } from "./apply-records.js";
@@ -26,6 +27,7 @@ import { upgrade } from "./apply-upgrade.js";
 import { observe, stale } from "./apply-view.js";
 import { type Change, refused, type Stamp } from "./change.js";
 import { configAdopt } from "./config-versions.js";
+import { withNotices } from "./notices.js";
 import { freshSessions, outcomeOf, recall, refusedOutcome, remember } from "./sessions.js";
 
 /** What applying one entry did. */
@@ -81,7 +83,8 @@ function decided(
 ): Applied {
   const { command, leader, wallMs } = envelope;
   const nowMs = state.clusterTimeMs;
-  const change = changeOf(state, { index: at.index, nowMs, wallMs, leader }, command);
+  const stamp = { index: at.index, nowMs, wallMs, leader };
+  const change = changeOf(state, stamp, command);
   if (change.kind === "refused") {
     const outcome = outcomeOf(at.index, command, [], change.reason);
     return { state, records: [], accepted: false, reason: change.reason, outcome };
@@ -101,10 +104,11 @@ function decided(
     }),
   );
   const outcome = outcomeOf(at.index, command, records, null);
+  const changed = withNotices(state, change.state, stamp, command, records);
   const next =
     records.length === 0
-      ? change.state
-      : { ...change.state, history: [...change.state.history, ...records].slice(-HISTORY_MAX) };
+      ? changed
+      : { ...changed, history: [...changed.history, ...records].slice(-HISTORY_MAX) };
   return { state: next, records, accepted: true, reason: "", outcome };
 }
 
@@ -168,6 +172,10 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
     case "access_grant":
     case "access_revoke":
       return changeAccess(state, command);
+    case "notify_claim":
+    case "notify_result":
+    case "notify_warn":
+      return changeNotifications(state, stamp, command);
     case "upgrade":
       return upgrade(state, command);
     case "refuse":

@@ -10,6 +10,14 @@ import type { AdminRequest, AdminResponse, ExerciseRequest, WriteRequest } from 
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { GroupConfig, ProbeSpec, TargetKey } from "../model/config.js";
 import type { TrialAnswer, TrialRequest } from "../model/config-change.js";
+import type {
+  CredentialWarning,
+  DeliveryKey,
+  DeliveryResult,
+  NotifyCommand,
+  OwedMessage,
+  ReceiverConfig,
+} from "../model/notify.js";
 import type { Look, ProbeResult, View, ViewPart, ViewRequest } from "../model/observation.js";
 import type { PreflightResult } from "../model/readiness.js";
 import type { FormerRecords } from "../model/records.js";
@@ -73,6 +81,8 @@ export type PeerMessage =
   /** The trial of a new configuration. It decides nothing, so the process sends and answers these by itself. */
   | TrialRequest
   | TrialAnswer
+  /** Asks the leader to write the command; repeated until the state shows it. */
+  | { readonly kind: "notify"; readonly command: NotifyCommand }
   /** A report of an agent, passed on to the leader. */
   | { readonly kind: "agent_report"; readonly report: AgentReport }
   /** The leader's reply to an agent, for the witness to pass on. */
@@ -132,6 +142,9 @@ export type Input =
   /** Also unasked, of a check that somebody else has had made. */
   | { readonly kind: "preflighted"; readonly result: PreflightResult }
   | { readonly kind: "actuated"; readonly key: StepKey; readonly outcome: StepOutcome }
+  | { readonly kind: "notified"; readonly result: DeliveryResult }
+  /** All that is wrong with the certificates, keys and tokens that this witness knows of. */
+  | { readonly kind: "credentials"; readonly warnings: readonly CredentialWarning[] }
   | { readonly kind: "request"; readonly id: string; readonly request: AdminRequest | ExerciseRequest }
   /** From an agent that is connected here. Nothing proves its name. */
   | { readonly kind: "agent_report"; readonly report: AgentReport }
@@ -208,6 +221,14 @@ export type Effect =
   | ({ readonly kind: "update_records" } & StepEffect)
   /** This witness leads no longer: stop what still runs for that key, as far as it can be stopped. */
   | { readonly kind: "cancel"; readonly key: StepKey }
+  /** Send the message, once. Answered by `notified`, within the receiver's timeout. */
+  | {
+      readonly kind: "notify";
+      readonly key: DeliveryKey;
+      readonly cluster: string;
+      readonly receiver: ReceiverConfig;
+      readonly message: OwedMessage;
+    }
   | { readonly kind: "reply"; readonly id: string; readonly response: AdminResponse }
   /**
    * To that incarnation of that agent, over every connection that it has to this witness; if it has none, nothing is

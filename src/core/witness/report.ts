@@ -12,6 +12,7 @@ import type { GroupState, State } from "../model/state.js";
 import { type Candidate, filteredStatus } from "../model/status-filter.js";
 import { explainMissing, type HeardView, standing } from "../policy/policy.js";
 import type { LeaderView } from "../state-machine/judge-members.js";
+import { receiverReports } from "./notifier.js";
 import type { PeerPace } from "./peer-pace.js";
 import { readinessOf } from "./readiness.js";
 import type { Replica } from "./replica.js";
@@ -148,6 +149,7 @@ export function statusReport(input: {
       progress: input.view?.progress.get(member.node) ?? null,
     })),
     agents: input.agents,
+    ...(state.config?.notify === undefined ? {} : { receivers: receiverReports(state) }),
   };
   const candidates = candidatesOf(state, input.nowMs, input.heard);
   return input.filter === undefined

@@ -24,6 +24,7 @@ import type { Effect, Input } from "./contract.js";
 import { FirstLook } from "./first-look.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
 import { isOfLeader, Membership, type Sender } from "./membership.js";
+import { Notifier } from "./notifier.js";
 import { PendingRequests } from "./pending-requests.js";
 import { Preflights } from "./preflights.js";
 import { ReadinessNotes } from "./readiness-notes.js";
@@ -57,6 +58,7 @@ export class Witness {
   private readonly bootstrap: BootstrapDriver;
   private readonly leadershipTransfer: LeadershipTransfer;
   private readonly membership: Membership;
+  private readonly notifier: Notifier;
   private readonly storageWatch: StorageWatch;
   private readonly requestHandler: RequestHandler;
   private tickedAtMonoMs: number | null = null;
@@ -110,6 +112,7 @@ export class Witness {
     this.preflights = new Preflights(context, this.detector);
     this.readinessNotes = new ReadinessNotes(context);
     this.viewExchange = new ViewExchange(context, this.detector, views, this.firstLook, this.preflights);
+    this.notifier = new Notifier(context);
     this.storageWatch = new StorageWatch(context);
     this.requestHandler = new RequestHandler(context, {
       requests: this.requests,
@@ -201,6 +204,10 @@ export class Witness {
         this.conductDue = true;
         this.recordUpdates.onActuated(input.key, input.outcome);
         return this.conductor.onActuated(input.key, input.outcome);
+      case "notified":
+        return this.notifier.onNotified(input.result);
+      case "credentials":
+        return this.notifier.onWarnings(input.warnings);
       case "request":
         return this.requestHandler.onRequest(input.id, input.request);
       case "agent_report":
@@ -294,6 +301,7 @@ export class Witness {
     this.bootstrap.onTick();
     this.requests.onTick();
     this.leadershipTransfer.onTick();
+    this.notifier.onTick();
     if (context.isStopping && (!context.isLeader || monoMs >= this.stopByMonoMs)) this.halt("stopped");
   }
 
@@ -338,6 +346,8 @@ export class Witness {
         return this.requests.onForwarded(message.request, from, message.response);
       case "agent_report":
         return this.onAgentReport(from, message.report);
+      case "notify":
+        return this.notifier.onAsked(from, message.command);
       case "agent_reply":
         return context.emit({ kind: "agent_reply", reply: message.reply });
       case "trial":
@@ -418,6 +428,7 @@ export class Witness {
         const judged = this.conductor.conduct();
         this.recordUpdates.update();
         this.readinessNotes.update(judged);
+        this.notifier.propose();
         this.membership.upgrade.update();
         this.membership.update();
         this.leadershipTransfer.update(judged);
@@ -437,6 +448,7 @@ export class Witness {
     this.confirming = null;
     this.conductDue = true;
     this.conductor.begin();
+    this.notifier.begin();
   }
 
   private onRole(replica: Replica): void {
@@ -464,6 +476,7 @@ export class Witness {
       this.requestHandler.begin();
       this.leadershipTransfer.begin();
       this.tickets.begin();
+      this.notifier.begin();
       this.conductor.begin();
     }
     this.leadershipTransfer.onRole();

@@ -17,6 +17,8 @@ export interface WebhookRequest {
   readonly url: string;
   /** Whose certificates are trusted; left out: those of the system's authorities. */
   readonly caFile?: string | null | undefined;
+  /** The value of the header Authorization; left out: none. */
+  readonly authorization?: string;
   /** Sent as JSON. */
   readonly body: unknown;
   /** Sent as the header Idempotency-Key. */
@@ -53,6 +55,7 @@ export async function postWebhook(webhook: WebhookRequest): Promise<StepOutcome>
     "content-type": "application/json; charset=utf-8",
     accept: "*/*",
     "idempotency-key": idempotencyKey,
+    ...(webhook.authorization === undefined ? {} : { authorization: webhook.authorization }),
   };
   const answerStart = { bytes: WEBHOOK_ANSWER_BYTES_MAX, ms: WEBHOOK_ANSWER_MS_MAX };
   try {

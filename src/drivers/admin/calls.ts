@@ -22,6 +22,7 @@ import {
   type Refusal,
   refuse,
 } from "../../core/model/admin.js";
+import type { NotifyTestReport } from "../../core/model/notify.js";
 import type { AuditRecord, State } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
@@ -43,6 +44,8 @@ import type { AdminMethodName } from "./proto.js";
 import {
   historyQuery,
   isRefusal,
+  type NotifyTestQuery,
+  notifyTestQuery,
   type RequestMethod,
   readQuery,
   readRequest,
@@ -51,6 +54,7 @@ import {
 import { askedBy } from "./roles.js";
 import { serveWatch, type Watch } from "./watch.js";
 import { answerCodec, historyPage } from "./wire.js";
+import { notifyTestReport } from "./wire-notify.js";
 
 /** What the runtime gives: the witness behind the API. */
 export interface AdminBackend {
@@ -62,6 +66,8 @@ export interface AdminBackend {
   state(): State;
   /** Calls the listener with every published event from now on; the returned function ends that. */
   subscribe(listener: (event: PublishedEvent) => void): () => void;
+  /** Sends test messages from this witness. Absent: it cannot. */
+  testNotify?(query: NotifyTestQuery): Promise<NotifyTestReport | Refusal>;
 }
 
 /** What the server needs of a log. */
@@ -123,6 +129,7 @@ export class AdminCalls {
       Abort: this.request("Abort"),
       TransferLeader: this.request("TransferLeader"),
       Exercise: (call) => this.exercise(call),
+      TestNotify: this.unary("TestNotify", (wire, _, caller) => this.testNotify(backend, wire, caller)),
       ListAccess: this.request("ListAccess"),
       GrantAccess: this.request("GrantAccess"),
       RevokeAccess: this.request("RevokeAccess"),
@@ -188,6 +195,18 @@ export class AdminCalls {
   private history(wire: WireObject): WireObject | Refusal {
     const query = readQuery(historyQuery, wire);
     return isRefusal(query) ? query : historyPage.encode(historyAnswer(this.backend.history(), query));
+  }
+
+  private async testNotify(
+    backend: AdminBackend,
+    wire: WireObject,
+    caller: string,
+  ): Promise<WireObject | Refusal> {
+    const query = readQuery(notifyTestQuery, wire);
+    if (isRefusal(query)) return query;
+    const report = await backend.testNotify?.({ ...query, by: askedBy(caller, query.by, this.hasTls) });
+    if (report === undefined) return refuse("invalid", "this witness sends no notifications");
+    return isRefusal(report) ? report : notifyTestReport.encode(report);
   }
 
   private watch(call: ServerWritableStream<WireObject, WireObject>): void {

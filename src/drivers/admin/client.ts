@@ -15,6 +15,7 @@ import {
   refuse,
 } from "../../core/model/admin.js";
 import { isSafeToRetry } from "../../core/model/code.js";
+import type { NotifyTestReport } from "../../core/model/notify.js";
 import { Deadline } from "../net/deadline.js";
 import { dial } from "../net/dial.js";
 import type { Codec, WireObject } from "../protobuf/codec.js";
@@ -23,7 +24,15 @@ import { abortableTarget } from "./abortable-target.js";
 import { type Login, WitnessCredentials } from "./client-tls.js";
 import { fromGrpcStatus } from "./grpc-status.js";
 import { type AdminMethodName, adminMethod } from "./proto.js";
-import { type HistoryQuery, historyQuery, type WatchQuery, watchQuery, writeRequest } from "./requests.js";
+import {
+  type HistoryQuery,
+  historyQuery,
+  type NotifyTestQuery,
+  notifyTestQuery,
+  type WatchQuery,
+  watchQuery,
+  writeRequest,
+} from "./requests.js";
 import {
   answerCodec,
   type BackupChunk,
@@ -33,6 +42,7 @@ import {
   type WatchMessage,
   watchMessage,
 } from "./wire.js";
+import { notifyTestReport } from "./wire-notify.js";
 
 /** Stable codes of a call that got no word from the witness; docs/errors.md explains each. */
 export const ADMIN_CLIENT_CODES = {
@@ -83,6 +93,8 @@ export interface AdminConnection {
   backup(silenceMs: number): AsyncGenerator<BackupChunk, Refusal | null, undefined>;
   /** One answer for each entry, in their order; a refusal if the witness took none because it does not lead. */
   exercise(entries: readonly Uint8Array[], timeoutMs: number): Promise<readonly ExerciseAnswer[] | Refusal>;
+  /** Has the witness send test messages. Throws `AdminClientError` when it gives no word. */
+  testNotify(query: NotifyTestQuery, timeoutMs: number): Promise<NotifyTestReport | Refusal>;
   close(): void;
 }
 
@@ -257,6 +269,14 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
     async history(query, timeoutMs) {
       const answer = await unary("History", historyQuery.encode(query), timeoutMs);
       if (!(answer instanceof Error)) return readAnswer(address, historyPage, answer);
+      const refusal = fromGrpcStatus(answer);
+      if (refusal !== null) return refusal;
+      throw noWord(answer, address);
+    },
+
+    async testNotify(query, timeoutMs) {
+      const answer = await unary("TestNotify", notifyTestQuery.encode(query), timeoutMs);
+      if (!(answer instanceof Error)) return readAnswer(address, notifyTestReport, answer);
       const refusal = fromGrpcStatus(answer);
       if (refusal !== null) return refusal;
       throw noWord(answer, address);

@@ -27,6 +27,7 @@ export type AdminMethodName =
   | "Abort"
   | "TransferLeader"
   | "Exercise"
+  | "TestNotify"
   | "Members"
   | "AddMember"
   | "PromoteMember"

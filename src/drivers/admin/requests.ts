@@ -11,6 +11,7 @@ import { assert } from "../../core/base/assert.js";
 import { siteId } from "../../core/base/ids.js";
 import { IDENTITY_KINDS } from "../../core/model/access.js";
 import type { AdminRequest, ConfigWrite, Refusal, StatusFilter } from "../../core/model/admin.js";
+import { RECEIVERS_MAX } from "../../core/model/notify.js";
 import type { SessionKey } from "../../core/model/state.js";
 import { STATUS_PATTERNS_MAX } from "../limits/tcp-ports.js";
 import { formatHostPort, readHostPort } from "../net/host-port.js";
@@ -262,6 +263,18 @@ export const historyQuery: MessageCodec<HistoryQuery> = message<HistoryQuery>({
   group,
   since: inline(since),
   limit,
+});
+
+export interface NotifyTestQuery {
+  /** Empty: all. */
+  readonly receivers: readonly string[];
+  readonly by: string;
+}
+
+/** TestNotifyRequest. */
+export const notifyTestQuery: MessageCodec<NotifyTestQuery> = message<NotifyTestQuery>({
+  receivers: list(name, RECEIVERS_MAX),
+  by: tables.resume.by,
 });
 
 /** The query, or why it is refused. */

@@ -24,6 +24,8 @@ const NEEDED: Readonly<Record<AdminMethodName, Role>> = {
   Reject: "operator",
   Abort: "operator",
   TransferLeader: "operator",
+  // It pages people.
+  TestNotify: "operator",
   AddMember: "admin",
   PromoteMember: "admin",
   RemoveMember: "admin",

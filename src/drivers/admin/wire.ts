@@ -56,6 +56,7 @@ import {
 } from "../protobuf/codec.js";
 import { accessReport, tlsReport } from "./wire-access.js";
 import { memberReport, membersReport } from "./wire-members.js";
+import { receiverReports } from "./wire-notify.js";
 import { planPreview } from "./wire-plan.js";
 import { readiness } from "./wire-readiness.js";
 
@@ -277,6 +278,7 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
   members: list(memberReport),
   groups: list(groupReport),
   tls: optional(tlsReport),
+  receivers: receiverReports,
   selection: optional(
     message<StatusSelection>({ configured: count, matching: count, brief: flag, unknownSite: flag }),
   ),

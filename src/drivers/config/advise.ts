@@ -18,7 +18,7 @@ import { BODY_MAX } from "../limits/probes.js";
 import { slowLine } from "../probe/pattern.js";
 import { modeWarning } from "../tls/warnings.js";
 import type { Advice, Warn } from "./advice-codes.js";
-import { commandsOfGroup } from "./commands.js";
+import { commandsOfGroup, commandsOfReceivers } from "./commands.js";
 import { CORES_SENSIBLE, MEMORY_SENSIBLE, witnessCost } from "./cost.js";
 import { isSecretName, type Path } from "./problem.js";
 import { adviseRecords } from "./record-advise.js";
@@ -59,6 +59,8 @@ export function adviseConfig(config: ClusterConfig, measured: readonly MeasuredR
   adviseZones(config, warn);
   for (const group of config.groups) adviseGroup(config, group, warn);
   advisePatterns(config, warn);
+  for (const { command, path } of commandsOfReceivers(config.notify ?? []))
+    adviseCommand(command, path, warn);
   return advice;
 }
 

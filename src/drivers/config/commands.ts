@@ -1,7 +1,8 @@
 /**
  * The commands that a configuration names, in one list: whatever judges a command judges them all.
  */
-import type { ExecHook, GroupConfig } from "../../core/model/config.js";
+import type { ClusterConfig, ExecHook, GroupConfig } from "../../core/model/config.js";
+import type { ReceiverConfig } from "../../core/model/notify.js";
 import type { StepName } from "../../core/model/step.js";
 import { commandAsList } from "../exec/command-as-list.js";
 import { startFault } from "../exec/start-fault.js";
@@ -15,6 +16,23 @@ export interface ConfiguredCommand {
   readonly command: readonly string[];
   /** The step that runs it; null: it checks a service. */
   readonly step: StepName | null;
+}
+
+/** All that a witness may have to run. */
+export function commandsOfCluster({
+  groups,
+  notify = [],
+}: ClusterConfig): Pick<ConfiguredCommand, "path" | "command">[] {
+  return [...groups.flatMap(commandsOfGroup), ...commandsOfReceivers(notify)];
+}
+
+/** Those that are told of events. */
+export function commandsOfReceivers(
+  receivers: readonly ReceiverConfig[],
+): Pick<ConfiguredCommand, "path" | "command">[] {
+  return receivers.flatMap(({ id, channel }) =>
+    channel.kind === "exec" ? [{ path: ["notify", id, "exec"], command: channel.command }] : [],
+  );
 }
 
 /** Those of one group. */

@@ -13,6 +13,7 @@ import { checkDraft, checkReplicatedSize } from "./check.js";
 import { PROFILES } from "./defaults.js";
 import { readDocument } from "./document.js";
 import { parseSection, withPlacesOfKeys } from "./finding.js";
+import { readNotify } from "./notify.js";
 import {
   type ConfigProblem,
   type ConfigUse,
@@ -112,13 +113,14 @@ function readConfig(value: unknown, findings: Finding[]): ClusterConfig | null {
   // Where the profile cannot be read, any stands in for it: the configuration is refused anyway.
   const defaults = { profile: PROFILES[timings?.profile ?? "wan"], probes: probes ?? {} };
   const groups: GroupConfig[] = [];
-  for (const [id, group] of Object.entries(
-    parseSection(groupsSchema, raw["groups"], ["groups"], findings) ?? {},
-  )) {
+  const written = parseSection(groupsSchema, raw["groups"], ["groups"], findings) ?? {};
+  for (const [id, group] of Object.entries(written)) {
     const path = ["groups", id];
     const section = parseSection(groupSchema, group, path, findings);
     if (section !== null) groups.push(buildGroup(id, section, defaults, path, findings));
   }
+  const notify =
+    raw["notify"] === undefined ? null : readNotify(raw["notify"], Object.keys(written), findings);
   const draft = {
     witnesses: witnesses === null ? null : buildWitnesses(witnesses),
     sites,
@@ -140,6 +142,7 @@ function readConfig(value: unknown, findings: Finding[]): ClusterConfig | null {
     timings: draft.timings,
     dns: dns === "absent" ? null : dns,
     ...(tls === null ? {} : { tls }),
+    ...(notify === null ? {} : { notify }),
   };
 }
 

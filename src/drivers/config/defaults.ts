@@ -68,6 +68,7 @@ export const DEFAULTS = {
   cloudflare: { url: "https://api.cloudflare.com/client/v4", ttlSeconds: 60, timeoutMs: 15_000 },
   /** Route 53 takes up to a minute to bring a change to all its servers. */
   route53TimeoutMs: 120_000,
+  notify: { timeoutMs: 10_000, gatherMs: 2000, flapWindowMs: 600_000 },
   verifyTimeoutMs: 30_000,
   retry: { limit: 5, backoffMs: 500, backoffMaxMs: 10_000 },
   dns: { maxStalenessMs: 30_000, ttlSeconds: 5, negativeTtlSeconds: 5 },

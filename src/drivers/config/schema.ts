@@ -8,6 +8,7 @@ import { z } from "zod";
 import { parseJsonPath } from "../probe/json-path.js";
 import { TLS_DIRECTORY } from "../tls/credentials.js";
 import { always, byName, exactlyOne, listOf, named, oneOrMore, report, section, shortOr } from "./combine.js";
+import { notifySchema } from "./notify.js";
 import { isSecretName, withoutSecrets } from "./problem.js";
 import { routeSchema } from "./route-schema.js";
 import {
@@ -49,6 +50,7 @@ export const rootSchema = z.strictObject({
   probes: section(() => probesSchema),
   dns: section(() => dnsSchema),
   tls: section(() => tlsSchema),
+  notify: section(() => notifySchema),
   groups: section(() => named("group", groupSchema)),
 });
 

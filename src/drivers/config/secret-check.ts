@@ -7,6 +7,7 @@
 import type { ClusterConfig } from "../../core/model/config.js";
 import { type RouteConfig, secretOf } from "../../core/model/route.js";
 import { normalHostName } from "../net/host-port.js";
+import { secretOfReceiver } from "./notify-secret.js";
 import type { Path } from "./problem.js";
 import { resolveSecret, SecretError, type SecretErrorCode, type SecretForm } from "./secret.js";
 import { canUserRead, SERVICE_USER } from "./service-user.js";
@@ -41,6 +42,12 @@ export async function checkSecretFiles(
       if (finding !== null)
         findings.push({ ...finding, path: ["groups", group.id, "route", at, ...placeIn(route)] });
     }
+  for (const { secret, form, path } of (config.notify ?? []).flatMap((one) => secretOfReceiver(one) ?? [])) {
+    if (secret.kind !== "file" || checked.has(secret.path)) continue;
+    checked.add(secret.path);
+    const finding = await look(secret.path, form, user);
+    if (finding !== null) findings.push({ ...finding, path: [...path, "secretFile"] });
+  }
   return findings;
 }
 

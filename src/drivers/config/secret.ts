@@ -42,8 +42,8 @@ export interface ResolvedSecret {
 /** RFC 8945 section 6: shorter keys than 128 bits are no keys. Unit: bytes. */
 const SECRET_BYTES_MIN = 16;
 
-/** How a secret is written: a TSIG key as base64, an API's token or key as it is. */
-export type SecretForm = "base64" | "text";
+/** How a secret is written: a TSIG key as base64; an API's token or key, a URL and a password as they are. */
+export type SecretForm = "base64" | "text" | "url" | "password";
 
 /** Fetches a secret, by default a base64 one; rejects with `SecretError`. */
 export type Secrets = (ref: SecretRef, form?: SecretForm) => Promise<Buffer>;
@@ -54,7 +54,7 @@ export async function resolveSecret(
   env: NodeJS.ProcessEnv = process.env,
   form: SecretForm = "base64",
 ): Promise<ResolvedSecret> {
-  const decode = form === "base64" ? decodeBase64 : decodeText;
+  const decode = { base64: decodeBase64, text: decodeText, url: decodeUrl, password: decodePassword }[form];
   if (ref.kind === "env") {
     const value = env[ref.name];
     if (value === undefined || value.trim() === "") {
@@ -123,6 +123,32 @@ function decodeText(text: string, where: string): Buffer {
 function refuseMistake(text: string, where: string): void {
   const mistake = secretMistake(text);
   if (mistake !== null) throw new SecretError("secret_malformed", `${where} ${mistake}`);
+}
+
+/** The address of a chat's webhook, whose path or query is all that it takes to write there. */
+function decodeUrl(text: string, where: string): Buffer {
+  const secret = text.trim();
+  if (!/^https?:\/\/\S+$/i.test(secret) || !URL.canParse(secret))
+    throw new SecretError(
+      "secret_malformed",
+      `${where} does not hold a URL; write the webhook's URL and nothing else`,
+    );
+  const { pathname, search } = new URL(secret);
+  protectSecret(secret);
+  protectSecret(pathname + search);
+  return Buffer.from(secret);
+}
+
+/** One line; unlike a token it may be short, and hold blanks. */
+function decodePassword(text: string, where: string): Buffer {
+  const secret = text.replace(/\r?\n$/, "");
+  if (!/^\P{Cc}+$/u.test(secret))
+    throw new SecretError(
+      "secret_malformed",
+      `${where} does not hold one line; write the password and nothing else`,
+    );
+  protectSecret(secret);
+  return Buffer.from(secret);
 }
 
 /**

@@ -71,6 +71,7 @@ export function witnessFamilies(figures: Figures): Family[] {
     ...detectionFamilies(figures),
     ...workFamilies(figures),
     ...tlsFamilies(figures),
+    ...receiverFamilies(figures.status),
     ...processFamilies(figures),
   ];
 }
@@ -348,6 +349,22 @@ function tlsFamilies({ status: { tls }, refusedLogins = [] }: Figures): Family[]
       "logins_refused_total",
       "Requests that were refused for their certificate, token or role.",
       refusedLogins,
+    ),
+  ];
+}
+
+function receiverFamilies({ receivers }: StatusReport): Family[] {
+  if (receivers === undefined) return [];
+  return [
+    gauge(
+      "notify_owed_events",
+      "Events that the receiver has not been told of yet.",
+      receivers.map(({ receiver, owed }) => ({ labels: { receiver }, value: owed })),
+    ),
+    gauge(
+      "notify_failing",
+      "1 while a message to the receiver has failed and is being tried again.",
+      receivers.map(({ receiver, failing }) => ({ labels: { receiver }, value: Number(failing !== null) })),
     ),
   ];
 }

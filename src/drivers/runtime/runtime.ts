@@ -16,6 +16,7 @@ import {
   isWrite,
 } from "../../core/model/admin.js";
 import type { AgentReply } from "../../core/model/agent.js";
+import type { DeliveryResult } from "../../core/model/notify.js";
 import type { Look, ProbeResult } from "../../core/model/observation.js";
 import type { Fault } from "../../core/model/readiness.js";
 import type { AuditRecord, State, StepOutcome } from "../../core/model/state.js";
@@ -37,6 +38,7 @@ export interface World {
   preflight(effect: Extract<Effect, { kind: "preflight" }>): Promise<readonly Fault[]>;
   actuate(effect: Extract<Effect, { kind: "actuate" | "update_records" }>): Promise<StepOutcome>;
   cancel(effect: Extract<Effect, { kind: "cancel" }>): void;
+  notify(effect: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult>;
   /** Ends the process in good order; called once. `thrown` is what broke, if something did. */
   halt(code: number, reason: string, thrown: unknown): void;
 }
@@ -267,6 +269,9 @@ export class Runtime {
         return;
       case "cancel":
         return this.world.cancel(effect);
+      case "notify":
+        void this.world.notify(effect).then((result) => this.post({ kind: "notified", result }));
+        return;
       case "reply": {
         const client = this.clients.get(effect.id);
         this.clients.delete(effect.id);

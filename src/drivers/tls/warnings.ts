@@ -1,4 +1,5 @@
 /** What people are told about TLS, in the same words by the checks, the log and `status`. */
+import { shortened } from "../../core/base/shortened.js";
 import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
 import { LOOPBACK, sourceOf } from "../front/source.js";
 import { splitHostPort } from "../net/host-port.js";
@@ -13,6 +14,9 @@ export interface TlsWarning {
 
 /** How many days before a certificate expires the log has a warning, and an error. */
 export const EXPIRY_DAYS = { warning: 30, error: 7 } as const;
+
+/** How many days before a token expires there is a warning. */
+export const TOKEN_EXPIRY_DAYS = 14;
 
 /** The hosts of a witness's TCP ports. */
 export function hostsOf({ peers, admin, metrics }: WitnessConfig): string[] {
@@ -66,5 +70,27 @@ export function expiryWarning(
     code: "certificate_expires",
     message: `the certificate of ${first.name} ${verb} on ${formatDate(first.expiresWallMs)}${more}`,
     remedy: "Run `pointsman tls renew`, and copy the new files.",
+  };
+}
+
+/** One warning for all tokens that expire soon; null: none does. One that has expired may have been meant to. */
+export function tokenWarning(
+  tokens: readonly Pick<Identity, "name" | "expiresWallMs">[],
+): (Omit<TlsWarning, "code"> & { readonly code: "token_expires" }) | null {
+  const [first, ...others] = expiringWithin(TOKEN_EXPIRY_DAYS, tokens)
+    .filter(({ expiresWallMs }) => expiresWallMs > Date.now())
+    .sort((a, b) => a.expiresWallMs - b.expiresWallMs);
+  if (first === undefined) return null;
+  const more =
+    others.length === 0
+      ? ""
+      : ` (also due: ${shortened(
+          others.map(({ name }) => name),
+          10,
+        )})`;
+  return {
+    code: "token_expires",
+    message: `token ${first.name} expires on ${formatDate(first.expiresWallMs)}${more}`,
+    remedy: "If it is still needed, make a new one with `pointsman access grant`; then revoke the old one.",
   };
 }

@@ -29,6 +29,7 @@ import { hasTooManyFields } from "../field-count.js";
 import { agentReply, agentReport } from "./agent.js";
 import { trialAnswer, trialRequest } from "./config.js";
 import { forward, forwarded } from "./forward.js";
+import { notifyCommand } from "./notify.js";
 import { raftMessage } from "./raft.js";
 import {
   type SnapshotChunk,
@@ -130,6 +131,7 @@ const peerMessage = union<PeerMessage>(
     refused: message<Of<"refused">>({ code: oneOf(["other_disk", "no_member"]), message: text }),
     agent_report: only("report", agentReport),
     agent_reply: only("reply", agentReply),
+    notify: only("command", notifyCommand),
     muster: message<Of<"muster">>({
       founded: flag,
       disks: list(message<Of<"muster">["disks"][number]>({ witness, disk: name }), WITNESSES_MAX),

@@ -200,6 +200,30 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
   }),
   fc.record({ kind: fc.constant("agent_report"), report: agentReport }),
   fc.record({ kind: fc.constant("agent_reply"), reply: agentReply }),
+  fc.record({
+    kind: fc.constant("notify"),
+    command: fc.oneof(
+      fc.record({
+        kind: fc.constant("notify_claim"),
+        receiver: name,
+        claims: count,
+        by: name.map(witnessId),
+        incarnation: count,
+        askedAtMonoMs: count,
+      }),
+      fc.record({
+        kind: fc.constant("notify_result"),
+        receiver: name,
+        index: count.map(logIndex),
+        attempt: count,
+        error: fc.option(text),
+      }),
+      fc.record({
+        kind: fc.constant("notify_warn"),
+        warnings: fc.array(fc.record({ key: name, subject: text, text })),
+      }),
+    ),
+  }),
 );
 const members = fc
   .uniqueArray(fc.integer({ min: 1, max: NODE_LIMIT }), { maxLength: 5 })
@@ -421,6 +445,14 @@ function checkFrame({ seq, sentMs: at, body }: Frame): void {
         [header.firstSeq, header.checksum, ...groups.map(({ changedSeq }) => changedSeq)].every(isCount),
       );
       for (const group of groups) checkView({ ...header, ...group });
+      return;
+    }
+    case "notify": {
+      const { command } = body.message;
+      if (command.kind === "notify_warn") for (const warning of command.warnings) checkStrings(warning);
+      else if (command.kind === "notify_claim")
+        assert.ok(isCount(command.claims) && command.askedAtMonoMs >= 0);
+      else assert.ok(isCount(command.index) && isCount(command.attempt));
       return;
     }
     case "view_request":

@@ -1,0 +1,193 @@
+/**
+ * People hear of it (S7), judged by what the receivers got and by the audit records:
+ *
+ * - Once a majority is healed, each receiver that any witness can reach is told of every event that it wants, once.
+ * - A message never changes, and comes again only if its answer was lost, or its sender had the time to report and
+ *   was kept from it.
+ * - Messages keep their distance, and a cause that flaps causes few of them.
+ */
+import {
+  type Digest,
+  type NotifyEvent,
+  REPORT_WITHIN_MS,
+  type ReceiverConfig,
+} from "../../src/core/model/notify.js";
+import type { AuditRecord, State } from "../../src/core/model/state.js";
+import { Violation } from "../violation.js";
+import type { Fate, NotifyEffect } from "../world/receivers.js";
+import type { World } from "../world.js";
+
+const TOLD = "S7 PeopleAreTold";
+const ONCE = "S7 ToldOnce";
+const FEW = "S7 FewMessages";
+/** A flap window, a claim that expires, and some rounds of attempts, by clocks that may run at half speed. */
+const TOLD_WITHIN_MS = 240_000;
+const WARNING = { key: "token ci", subject: "token ci", text: "token ci expires" };
+
+/** The events that can be told from an audit record alone. */
+const RECORDS: readonly (readonly [NotifyEvent, (record: AuditRecord) => boolean])[] = [
+  ["switch_begun", ({ kind, message }) => kind === "decision" && !message.startsWith("initial ")],
+  ["switch_done", ({ kind, message }) => kind === "plan_done" && !message.startsWith("initial ")],
+  ["switch_failed", ({ kind }) => kind === "plan_failed" || kind === "plan_rolled_back"],
+  ["on_hold", ({ kind }) => kind === "hold"],
+  ["resumed", ({ kind }) => kind === "resume"],
+  ["proposal", ({ kind, message }) => kind === "proposal" && message.includes(" waits for approval: ")],
+  ["witness_lost", ({ kind, message }) => kind === "witness" && message.includes(" is not heard of;")],
+  [
+    "not_ready",
+    ({ kind, group, message }) => kind === "note" && message.startsWith(`${group} is not ready `),
+  ],
+  ["ready", ({ kind, group, message }) => kind === "note" && message.startsWith(`${group} is ready `)],
+];
+
+interface Sent {
+  readonly receiver: ReceiverConfig;
+  readonly index: number;
+  readonly digest: Digest;
+  /** The cluster time of its first claim; null: the first attempt was never started. */
+  readonly madeAtMs: number | null;
+  isReceived: boolean;
+  /** The last attempt whose sender was told that the receiver has the message. */
+  accepted: { readonly claimedAtMs: number; readonly calm: string | null } | null;
+}
+
+export class Notifications {
+  readonly #world: World;
+  readonly #stormMs: number;
+  readonly #sent = new Map<string, Sent>();
+  #starts = 0;
+
+  /** Makes a receiver unreliable during the storm, and has every witness warn of the same token in its middle. */
+  constructor(world: World, stormMs: number) {
+    this.#world = world;
+    this.#stormMs = stormMs;
+    world.receivers.unreliableUntilMs = stormMs;
+    world.receivers.onAttempt = (effect, witness, fate) => this.#onAttempt(effect, witness, fate);
+    world.watch({ onStart: () => void this.#starts++ });
+    world.agenda.in(stormMs / 2, () => this.#warn());
+  }
+
+  /** To be called when a majority is healed. */
+  finish(records: () => readonly AuditRecord[]): void {
+    const world = this.#world;
+    const receivers = (world.options.config.notify ?? []).filter(({ id }) => id !== "gone");
+    this.#warn();
+    // A witness that stays cut off may go on causing events: what has happened until now must be told.
+    const due = records();
+    const untilMs = world.agenda.nowMs + TOLD_WITHIN_MS;
+    for (;;) {
+      const [untold] = receivers.flatMap((receiver) => this.#compare(receiver, due, (a, b) => a < b));
+      if (untold === undefined) break;
+      if (world.agenda.nowMs > untilMs)
+        throw new Violation(TOLD, `${untold}; ${JSON.stringify(this.#newest()?.notifications)}`);
+      world.run(250);
+    }
+    const [twice] = receivers.flatMap((receiver) => this.#compare(receiver, records(), (a, b) => a > b));
+    if (twice !== undefined) throw new Violation(ONCE, twice);
+  }
+
+  #warn(): void {
+    for (const process of this.#world.processes)
+      this.#world.input(process, process.incarnation, { kind: "credentials", warnings: [WARNING] });
+  }
+
+  #newest(): State | undefined {
+    const states = this.#world.processes.flatMap(({ witness }) => witness?.state ?? []);
+    return states.sort((a, b) => b.appliedIndex - a.appliedIndex)[0];
+  }
+
+  /** A line for each kind of event of which the receiver was told a wrong number of times. */
+  #compare(
+    { id, events, groups }: ReceiverConfig,
+    records: readonly AuditRecord[],
+    isWrong: (told: number, happened: number) => boolean,
+  ): string[] {
+    const got = [...this.#sent.values()].filter(
+      ({ receiver, isReceived }) => receiver.id === id && isReceived,
+    );
+    const wanted = records.filter(({ group }) => group === null || groups.length === 0 || group === "shop");
+    const counts = RECORDS.map(([event, fits]) => [event, wanted.filter(fits).length] as const);
+    return [...counts, ["credentials", 1] as const].flatMap(([event, count]) => {
+      const happened = events.includes(event) ? count : 0;
+      let told = 0;
+      for (const { digest } of got) {
+        told += digest.omitted[event] ?? 0;
+        for (const notice of digest.notices) if (notice.event === event) told += notice.count;
+      }
+      return isWrong(told, happened) ? [`${id} was told of ${event} ${told} times, not ${happened}`] : [];
+    });
+  }
+
+  #onAttempt({ receiver, message }: NotifyEffect, witness: string, fate: Fate): void {
+    const name = `message ${message.index} to ${receiver.id}`;
+    const digest = { notices: message.notices, omitted: message.omitted };
+    const sent = this.#sent.get(name) ?? {
+      receiver,
+      index: message.index,
+      digest,
+      madeAtMs: message.attempts === 1 ? message.sinceMs : null,
+      isReceived: false,
+      accepted: null,
+    };
+    if (!this.#sent.has(name)) this.#checkDistance(sent);
+    this.#sent.set(name, sent);
+    if (JSON.stringify(sent.digest) !== JSON.stringify(digest))
+      throw new Violation(ONCE, `${name} has changed`);
+    const { accepted } = sent;
+    const calm = this.#calm();
+    if (accepted !== null) {
+      // By cluster time, since the clocks of the witnesses may run at any speed.
+      const apartMs = Math.abs(message.sinceMs - accepted.claimedAtMs);
+      if (apartMs < REPORT_WITHIN_MS || (calm !== null && calm === accepted.calm))
+        throw new Violation(ONCE, `${witness} sends ${name} again, by a claim ${apartMs} ms from the last`);
+    }
+    if (fate === "accepted") sent.accepted = { claimedAtMs: message.sinceMs, calm };
+    if (fate === "accepted" || fate === "unanswered") sent.isReceived = true;
+  }
+
+  /**
+   * Null while something may keep a witness from reporting; else a text that stays the same as long as no witness is
+   * restarted or replaced.
+   */
+  #calm(): string | null {
+    const { agenda, network, processes } = this.#world;
+    const isCalm = processes.every(
+      (one) =>
+        one.witness !== null &&
+        !one.paused &&
+        one.stuck === null &&
+        one.disksLost === 0 &&
+        processes.every((other) => one === other || network.isSound(one.id, other.id)),
+    );
+    return isCalm && agenda.nowMs > this.#stormMs
+      ? JSON.stringify([this.#starts, this.#newest()?.members])
+      : null;
+  }
+
+  #checkDistance(next: Sent): void {
+    const { receiver, madeAtMs, digest } = next;
+    if (madeAtMs === null) return;
+    const earlier = [...this.#sent.values()].filter(
+      (one) => one.receiver.id === receiver.id && one.index < next.index,
+    );
+    const within = (ms: number): Sent[] =>
+      earlier.filter((one) => one.madeAtMs !== null && madeAtMs - one.madeAtMs < ms);
+    // The gaps of a burst are 2, 4, 8 and 16 times the time of gathering.
+    if (within(2 * receiver.gatherMs).length > 0 || within(30 * receiver.gatherMs).length >= 4)
+      throw new Violation(FEW, `message ${next.index} to ${receiver.id} follows the others too soon`);
+    const witness = onlyWitnessOf(digest);
+    // Three changes in each of two windows that meet.
+    const same = within(receiver.flapWindowMs).filter((one) => onlyWitnessOf(one.digest) === witness);
+    if (witness !== null && same.length > 6)
+      throw new Violation(
+        FEW,
+        `${receiver.id} gets ${same.length + 1} messages about ${witness} in one window`,
+      );
+  }
+}
+
+/** The witness whose coming and going is all that the message tells, or null. */
+function onlyWitnessOf({ notices }: Digest): string | null {
+  const subject = notices[0]?.subject ?? null;
+  return notices.every((one) => one.event.startsWith("witness_") && one.subject === subject) ? subject : null;
+}

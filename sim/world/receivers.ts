@@ -1,0 +1,68 @@
+/**
+ * The receivers of notifications. In a simulated document each has a fault of its own: `chat` is unreliable for a
+ * while, no leader can reach `pager`, and `gone` never answers. Those of any other document accept everything.
+ */
+import {
+  type DeliveryResult,
+  NOTIFY_EVENTS,
+  type NotifyEvent,
+  type ReceiverConfig,
+} from "../../src/core/model/notify.js";
+import type { Effect } from "../../src/core/witness/contract.js";
+import { Dice } from "../dice.js";
+import type { Agenda } from "./agenda.js";
+
+export type NotifyEffect = Extract<Effect, { kind: "notify" }>;
+
+function receiver(
+  id: string,
+  events: readonly NotifyEvent[],
+  groups: readonly string[] = [],
+): ReceiverConfig {
+  const channel = { kind: "exec", command: ["/bin/true"] } as const;
+  return { id, channel, events, groups, timeoutMs: 1000, gatherMs: 200, flapWindowMs: 20_000 };
+}
+
+const GONE = receiver("gone", ["switch_done", "witness_lost"]);
+const PAGER = receiver("pager", ["switch_failed", "switch_done", "witness_lost", "witness_back"], ["sh*"]);
+const CHAT = receiver("chat", NOTIFY_EVENTS);
+
+export const RECEIVERS = [GONE, PAGER, CHAT];
+
+/** `unanswered`: the receiver has the message, and its sender does not learn that. */
+export type Fate = "accepted" | "unanswered" | "refused" | "silent";
+
+export class Receivers {
+  /** Until this time `chat` is unreliable. Unit: ms. */
+  unreliableUntilMs = 0;
+  /** Called when an attempt starts. */
+  onAttempt: (effect: NotifyEffect, witness: string, fate: Fate) => void = () => undefined;
+  readonly #agenda: Agenda;
+  readonly #dice: Dice;
+
+  constructor(agenda: Agenda, seed: number) {
+    this.#agenda = agenda;
+    this.#dice = new Dice(seed, "receivers");
+  }
+
+  /** One attempt; `onEnd` is called once, within the receiver's timeout. */
+  send(
+    effect: NotifyEffect,
+    sender: { readonly witness: string; readonly leads: boolean },
+    onEnd: (result: DeliveryResult) => void,
+  ): void {
+    const fate = this.#fateOf(effect.receiver, sender.leads);
+    this.onAttempt(effect, sender.witness, fate);
+    const { timeoutMs } = effect.receiver;
+    const tookMs = fate === "accepted" || fate === "refused" ? this.#dice.between(1, timeoutMs) : timeoutMs;
+    this.#agenda.in(tookMs, () => onEnd({ ...effect.key, error: fate === "accepted" ? null : fate }));
+  }
+
+  #fateOf({ id, channel }: ReceiverConfig, leads: boolean): Fate {
+    if (channel.kind !== "exec" || channel.command[0] !== "/bin/true") return "accepted";
+    if (id === GONE.id || (id === PAGER.id && leads)) return "silent";
+    return id === CHAT.id && this.#agenda.nowMs < this.unreliableUntilMs
+      ? this.#dice.pick(["accepted", "accepted", "accepted", "unanswered", "refused", "silent"])
+      : "accepted";
+  }
+}

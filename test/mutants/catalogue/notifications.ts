@@ -1,0 +1,76 @@
+/** Family N: notifications. */
+import { type Mutant, stateMachine, witness } from "../mutant.js";
+
+const TOLD = "S7 PeopleAreTold";
+const ONCE = "S7 ToldOnce";
+
+export const NOTIFICATIONS: readonly Mutant[] = [
+  {
+    id: "N1",
+    what: "a message is dropped after an attempt that failed",
+    from: "own",
+    breaks: TOLD,
+    edits: [stateMachine("apply-notify", "if (reported.error === null)", "if (true)")],
+  },
+  {
+    id: "N2",
+    what: "only the leader ever sends, although it cannot reach the receiver",
+    from: "own",
+    breaks: TOLD,
+    edits: [witness("notifier", "order[message.attempts % order.length]", "order[0]")],
+  },
+  {
+    id: "N3",
+    what: "notices stay in the outbox when they become a message",
+    from: "own",
+    breaks: ONCE,
+    edits: [stateMachine("apply-notify", "notices: [],", "")],
+  },
+  {
+    id: "N4",
+    what: "a claim is taken over at once, while its witness is still sending",
+    from: "own",
+    breaks: ONCE,
+    edits: [
+      {
+        file: "src/core/model/notify.js",
+        find: "START_WITHIN_MS + receiver.timeoutMs + REPORT_WITHIN_MS",
+        replace: "0",
+      },
+    ],
+  },
+  {
+    id: "N5",
+    what: "a witness that was restarted sends what its former process had claimed",
+    from: "own",
+    breaks: ONCE,
+    edits: [
+      witness("notifier", " && message.claim.incarnation === incarnation", ""),
+      witness("notifier", "ageMs > START_WITHIN_MS", "false"),
+    ],
+  },
+  {
+    id: "N6",
+    what: "events that are summed up count as one",
+    from: "own",
+    breaks: TOLD,
+    edits: [stateMachine("notices", "(same?.count ?? 0) + 1", "1")],
+  },
+  {
+    id: "N7",
+    what: "a warning about a token is told each time that a witness reports it",
+    from: "own",
+    breaks: ONCE,
+    edits: [
+      stateMachine("apply-notify", "!notifications.warned.includes(key)", "true"),
+      witness("notifier", "this.warn(notifications?.warned ?? [])", "(this.warn([]), (this.warnings = []))"),
+    ],
+  },
+  {
+    id: "N8",
+    what: "the messages of a burst keep no distance",
+    from: "own",
+    breaks: "S7 FewMessages",
+    edits: [stateMachine("apply-notify", "gapMs: nextGapMs(outbox, receiver, nowMs)", "gapMs: 0")],
+  },
+];
