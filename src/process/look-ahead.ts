@@ -1,13 +1,27 @@
 /**
- * A switchover takes the ticket from the old site before its first step begins. So the leader looks first whether it
- * could carry out all steps. If it could not, it hands the lead to a witness that may be able to, and has the client
- * ask again; when all have had their turn, it refuses. `plan` tells the same of whichever witness is asked.
+ * A switchover takes the ticket from the old site before its first step begins. So the leader first makes a fresh
+ * preflight check. If it could not carry out all steps, it hands the lead to a witness that may be able to, and has the
+ * client ask again; when all have had their turn, it refuses. `plan` tells the same of whichever witness is asked.
  */
 import type { WitnessId } from "../core/base/ids.js";
-import type { AdminRequest, AdminResponse, ExerciseRequest } from "../core/model/admin.js";
+import type {
+  AdminRequest,
+  AdminResponse,
+  ExerciseRequest,
+  PlanPreview,
+  PlanRefusal,
+} from "../core/model/admin.js";
+import type { RefusalCode } from "../core/model/code.js";
+import { findGroup } from "../core/model/config.js";
+import { isLastPlanFailed, lookup } from "../core/model/group.js";
+import { cutFaultText, type PreflightResult } from "../core/model/readiness.js";
+import type { State } from "../core/model/state.js";
 import type { PeerMessage } from "../core/witness/contract.js";
 import type { Actuator } from "../drivers/actuator/actuator.js";
 import { describeObstacles } from "../drivers/actuator/precheck.js";
+import type { Finding, Subject } from "../drivers/readiness/check.js";
+import { isMissingFile, obstaclesOf } from "../drivers/readiness/planned-move.js";
+import { faultsOf, subjectOf, type Urgency } from "../drivers/readiness/preflight.js";
 import type { Runtime } from "../drivers/runtime/runtime.js";
 
 type Forward = Extract<PeerMessage, { readonly kind: "forward" }>;
@@ -27,6 +41,8 @@ export function lookAheadOf(
     isLeader: () => leads,
     actuator,
     ask: (request) => runtime.request(request, new AbortController().signal),
+    state: () => runtime.state(),
+    report: (result) => runtime.post({ kind: "preflighted", result }),
     others: () => {
       const ids = runtime.state().config?.witnesses.map(({ id }) => id) ?? [];
       const at = ids.indexOf(witness);
@@ -42,7 +58,10 @@ export interface LookAhead {
   /** Name of this witness. */
   readonly witness: string;
   readonly isLeader: () => boolean;
-  readonly actuator: Pick<Actuator, "lookAhead">;
+  readonly actuator: Pick<Actuator, "lookAhead" | "admit">;
+  readonly state: () => Pick<State, "config" | "groups" | "witnesses">;
+  /** Tells the core of a fresh check, so that `status` shows it at once. */
+  readonly report: (result: PreflightResult) => void;
   /** Puts a request to the core. */
   readonly ask: (request: AdminRequest | ExerciseRequest) => Promise<AdminResponse>;
   /** The other witnesses: the one after this in the document first. */
@@ -59,40 +78,105 @@ const FORWARDED_MAX = 100;
 /** Within this time everybody has had a turn, and a person may have corrected nothing yet. Unit: ms. */
 const ROUND_MS = 30_000;
 
+/** A silent server has had its 3 s by then, and a witness that forwarded the request still waits. Unit: ms. */
+const FRESH: Urgency = { maxAgeMs: 0, waitMs: 3500 };
+/** While a site is not yet stable, `switchover --wait` asks for the plan twice a second. */
+const POLLED: Urgency = { ...FRESH, maxAgeMs: 5000 };
+/** Only missing files count then, and those are found at once. */
+const DESPITE_CHECKS: Urgency = { ...FRESH, waitMs: 500 };
+
+/** There is no switch to check, or the names are being changed at this moment. */
+const NOTHING_TO_CHECK: ReadonlySet<string> = new Set<RefusalCode>([
+  "unknown_site",
+  "already_primary",
+  "plan_running",
+]);
+
 /** The answer to the request; what a switchover needs is looked at first. */
 export async function answerWithLook(
   request: AdminRequest | ExerciseRequest,
   look: LookAhead,
 ): Promise<AdminResponse> {
-  const { witness, isLeader, actuator, ask } = look;
+  const { witness, isLeader, ask } = look;
   if (request.kind !== "plan" && request.kind !== "switchover") return ask(request);
+  // A follower forwards it, and the leader looks.
+  if (request.kind === "switchover" && !isLeader()) return ask(request);
   const { group, to } = request;
   const planned = await ask({ kind: "plan", group, to });
   if (planned.kind !== "plan") return request.kind === "plan" ? planned : ask(request);
   const { preview } = planned;
-  const steps = preview.steps.map(({ step }) => step);
-  const found = describeObstacles(await actuator.lookAhead(group, steps));
-  if (found === "") return request.kind === "plan" ? planned : ask(request);
-  const refusal = {
-    code: "not_eligible",
-    remedy: "repair",
-    message: `${witness} leads and cannot carry it out: ${found}; nothing was changed. Correct it, there and wherever else \`pointsman plan\` names an obstacle`,
-  } as const;
+  const subject = subjectIn(look, group);
+  if (subject === null || NOTHING_TO_CHECK.has(preview.refusal?.code ?? ""))
+    return request.kind === "plan" ? planned : ask(request);
+  const { remedy = null } = preview.refusal ?? {};
   if (request.kind === "plan") {
-    const told = isLeader() ? { refusal: preview.refusal ?? refusal } : { obstacle: `${witness}: ${found}` };
+    const obstacles = await findObstacles(subject, preview, remedy === "wait" ? POLLED : FRESH, look);
+    if (obstacles.length === 0) return planned;
+    const isForLeaderToo = isLeader() || obstacles.some(({ stops }) => stops === "any_witness");
+    // The core's own refusal goes first, unless --despite-checks would overcome only that one.
+    const refusal = remedy === "despite_checks" && obstacles.some(isMissingFile) ? null : preview.refusal;
+    const told =
+      isForLeaderToo && refusal === null
+        ? { refusal: refusalFor(obstacles, witness) }
+        : { obstacle: `${witness}: ${describeObstacles(obstacles)}` };
     return { kind: "plan", preview: { ...preview, ...told } };
   }
+  const isDespite = request.despiteChecks === true;
   // Whatever else speaks against it is for the core to say; it also knows a write that is repeated.
-  const { remedy = null } = preview.refusal ?? {};
-  const isOpen = remedy === null || (remedy === "despite_checks" && request.despiteChecks === true);
-  if (!isLeader() || !isOpen) return ask(request);
-  const next = await giveAway(group, look);
+  if (remedy !== null && !(remedy === "despite_checks" && isDespite)) return ask(request);
+  const found = await findObstacles(subject, preview, isDespite ? DESPITE_CHECKS : FRESH, look);
+  const obstacles = isDespite ? found.filter(isMissingFile) : found;
+  if (obstacles.length === 0) look.actuator.admit(subject, to);
+  // If another switch began meanwhile, the findings are out of date.
+  if (obstacles.length === 0 || !isLeader() || subjectIn(look, group)?.epoch !== subject.epoch)
+    return ask(request);
+  const next = await giveAway(group, obstacles, look);
   if (next !== null) {
-    const message = `${witness} leads and cannot carry it out (${found}), so ${next} leads now; nothing was done, try again`;
+    const message = `${witness} leads and cannot carry it out (${describeObstacles(obstacles)}), so ${next} leads now; nothing was done, try again`;
     return { kind: "refused", code: "not_ready", message, leader: next };
   }
-  const { code, message } = refusal;
+  const { code, message } = refusalFor(obstacles, witness);
   return { kind: "refused", code, message, leader: null };
+}
+
+function subjectIn(look: LookAhead, id: string): Subject | null {
+  const state = look.state();
+  const group = state.config === null ? undefined : findGroup(state.config, id);
+  return state.config === null || group === undefined ? null : subjectOf(state.config, group, state);
+}
+
+/** Checks the group, reports the result to the core, and gives what would make this switchover fail. */
+async function findObstacles(
+  subject: Subject,
+  { to, steps }: PlanPreview,
+  urgency: Urgency,
+  { actuator, state, report }: LookAhead,
+): Promise<readonly Finding[]> {
+  const { group, config, epoch, routed, primary } = subject;
+  const findings = await actuator.lookAhead(subject, urgency);
+  if (urgency !== DESPITE_CHECKS)
+    report({ group: group.id, epoch, configVersion: config.version, faults: faultsOf(findings) });
+  const current = lookup(state().groups, group.id);
+  const isRepair = routed?.site !== primary || (current !== undefined && isLastPlanFailed(current));
+  return obstaclesOf(findings, { group, to, steps: steps.map(({ step }) => step), isRepair });
+}
+
+function refusalFor(obstacles: readonly Finding[], witness: string): Required<PlanRefusal> {
+  const who = obstacles.some(({ stops }) => stops === "any_witness")
+    ? "it would fail"
+    : `${witness} leads and cannot carry it out`;
+  const found = `${who}: ${describeObstacles(obstacles)}; nothing was changed`;
+  return obstacles.some(isMissingFile)
+    ? {
+        code: "not_eligible",
+        remedy: "repair",
+        message: `${found}. Correct it, there and wherever else \`pointsman plan\` names an obstacle`,
+      }
+    : {
+        code: "not_eligible",
+        remedy: "despite_checks",
+        message: `${found}. Correct it, or add --despite-checks to try anyway`,
+      };
 }
 
 /**
@@ -122,11 +206,24 @@ async function judgeForwarded({ request, write }: Forward, look: LookAhead): Pro
   return isForCore ? null : { kind: "forwarded", request, response };
 }
 
-/** Lets another witness lead, and gives its name; null: this one has tried that for the group already, or none can. */
-async function giveAway(group: string, { gaveAway, others, ask }: LookAhead): Promise<WitnessId | null> {
+/**
+ * Lets a witness lead that has not reported one of these faults itself, and gives its name. Null: this one has tried
+ * that for the group already, or none can.
+ */
+async function giveAway(
+  group: string,
+  obstacles: readonly Finding[],
+  { gaveAway, others, ask, state }: LookAhead,
+): Promise<WitnessId | null> {
   const now = performance.now();
+  if (obstacles.some(({ stops }) => stops === "any_witness")) return null;
   if (now - (gaveAway.get(group) ?? -ROUND_MS) < ROUND_MS) return null;
   gaveAway.set(group, now);
-  for (const to of others()) if ((await ask({ kind: "transfer", to })).kind === "accepted") return to;
+  const hasSameFault = (id: WitnessId): boolean => {
+    const { faults = [] } = lookup(lookup(state().witnesses, id)?.preflights ?? {}, group) ?? {};
+    return faults.some(({ message }) => obstacles.some((one) => cutFaultText(one.message) === message));
+  };
+  for (const to of others().filter((id) => !hasSameFault(id)))
+    if ((await ask({ kind: "transfer", to })).kind === "accepted") return to;
   return null;
 }

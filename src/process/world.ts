@@ -71,8 +71,8 @@ export class WitnessWorld implements World {
     return this.#drivers.actuator.look(group);
   }
 
-  preflight({ group, routed }: Of<"preflight">): ReturnType<World["preflight"]> {
-    return this.#drivers.actuator.preflight(group, routed);
+  preflight(effect: Of<"preflight">): ReturnType<World["preflight"]> {
+    return this.#drivers.actuator.preflight(effect);
   }
 
   async actuate(effect: Of<"actuate" | "update_records">): ReturnType<World["actuate"]> {

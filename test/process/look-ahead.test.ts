@@ -3,11 +3,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex, siteId, term, witnessId } from "../../src/core/base/ids.js";
 import type { AdminResponse, PlanPreview } from "../../src/core/model/admin.js";
+import type { PreflightResult } from "../../src/core/model/readiness.js";
+import type { Finding } from "../../src/drivers/readiness/check.js";
 import { answerWithLook, type LookAhead, refuseForwarded } from "../../src/process/look-ahead.js";
+import { withPrimary } from "../core/model/fixture.js";
 
 const B = siteId("b");
 const STEP = { step: "promote", what: "", deadlineMs: 1, longestMs: 1, usualMs: null, runs: 0 } as const;
-const OBSTACLE = { step: "promote", code: "hook_missing", message: "/x does not exist" } as const;
+const OBSTACLE: Finding = {
+  step: "promote",
+  site: null,
+  stops: "this_witness",
+  code: "hook_missing",
+  message: "/x does not exist",
+};
+const { state } = withPrimary();
 
 async function ask(
   kind: "plan" | "switchover",
@@ -15,14 +25,23 @@ async function ask(
   refusal: PlanPreview["refusal"] = null,
   others: readonly string[] = [],
   gaveAway = new Map<string, number>(),
+  {
+    findings = [OBSTACLE],
+    despiteChecks = false,
+  }: { findings?: readonly Finding[]; despiteChecks?: boolean } = {},
 ) {
   const asked: string[] = [];
+  const reported: PreflightResult[] = [];
   const answer = await answerWithLook(
-    kind === "plan" ? { kind, group: "shop", to: B } : { kind, group: "shop", to: B, by: "ann", reason: "" },
+    kind === "plan"
+      ? { kind, group: "shop", to: B }
+      : { kind, group: "shop", to: B, by: "ann", reason: "", despiteChecks },
     {
       witness: "w-a",
       isLeader: () => leads,
-      actuator: { lookAhead: async (_, steps) => (steps.includes("promote") ? [OBSTACLE] : []) },
+      actuator: { lookAhead: async () => findings, admit: () => asked.push("admit") },
+      state: () => state,
+      report: (result) => reported.push(result),
       ask: async (request): Promise<AdminResponse> => {
         asked.push(request.kind);
         if (request.kind === "transfer" && request.to === "w-c")
@@ -37,7 +56,7 @@ async function ask(
       forwarded: new Map(),
     },
   );
-  return { answer, asked: asked.join(" ") };
+  return { answer, asked: asked.join(" "), reported };
 }
 
 test("a leader that cannot carry out a switchover lets the next one lead, once", async () => {
@@ -62,7 +81,7 @@ test("a switchover is refused by a leader that cannot carry it out, before the c
 });
 
 test("where another witness leads, or the core has a reason of its own, the core answers", async () => {
-  assert.equal((await ask("switchover", false)).asked, "plan switchover");
+  assert.equal((await ask("switchover", false)).asked, "switchover");
   const running = { code: "plan_running", message: "", remedy: "wait" } as const;
   assert.equal((await ask("switchover", true, running)).asked, "plan switchover");
 });
@@ -81,14 +100,16 @@ test("a switchover that a follower forwards is looked at as well", async () => {
   const write = { kind: "switchover", group: "shop", to: B, by: "ann", reason: "" } as const;
   const forward = { kind: "forward", request: "w-b-1", term: term(3), write } as const;
   const refusalWith = (
-    obstacles: readonly (typeof OBSTACLE)[],
+    obstacles: readonly Finding[],
     leads = true,
     forwarded: LookAhead["forwarded"] = new Map(),
   ) =>
     refuseForwarded(forward, {
       witness: witnessId("w-a"),
       isLeader: () => leads,
-      actuator: { lookAhead: async () => obstacles },
+      actuator: { lookAhead: async () => obstacles, admit: () => {} },
+      state: () => state,
+      report: () => {},
       ask: async (request): Promise<AdminResponse> => {
         assert.equal(request.kind, "plan", "the core gets the forwarded message itself");
         const preview = { group: "shop", from: siteId("a"), to: B, steps: [STEP], refusal: null };
@@ -105,4 +126,36 @@ test("a switchover that a follower forwards is looked at as well", async () => {
   assert.equal(await refusalWith([], true, forwarded), refusal, "sent again, it has the same answer");
   assert.equal(await refusalWith([]), null);
   assert.equal(await refusalWith([OBSTACLE], false), null);
+});
+
+const EDITED: Finding = { ...OBSTACLE, stops: "any_witness", code: "foreign_change", message: "edited" };
+
+function askWith(kind: "plan" | "switchover", leads: boolean, finding: Finding, despiteChecks = false) {
+  return ask(kind, leads, null, ["w-c"], new Map(), { findings: [finding], despiteChecks });
+}
+
+test("a fault that all witnesses would meet is a refusal at a follower too, and the lead stays", async () => {
+  const { answer, reported } = await askWith("plan", false, EDITED);
+  assert.ok(answer.kind === "plan");
+  assert.equal(answer.preview.refusal?.remedy, "despite_checks");
+  assert.deepEqual(
+    reported.map(({ faults }) => faults),
+    [[EDITED]],
+  );
+  assert.equal((await askWith("switchover", true, EDITED)).asked, "plan");
+});
+
+test("--despite-checks gets past a server's fault, but not past a missing program", async () => {
+  assert.equal((await askWith("switchover", true, EDITED, true)).asked, "plan admit switchover");
+  assert.equal((await askWith("switchover", true, OBSTACLE, true)).asked, "plan transfer");
+});
+
+test("a switchover is refused only for what it would meet", async () => {
+  const passes = async (change: Partial<Finding>): Promise<boolean> =>
+    (await askWith("switchover", true, { ...EDITED, ...change })).asked.endsWith("switchover");
+  assert.ok(await passes({ site: siteId("a") }), "of the site that it leaves");
+  assert.ok(await passes({ step: "drain" }), "of a step that it does not have");
+  assert.ok(await passes({ stops: "nobody" }));
+  assert.ok(!(await passes({ stops: "nobody", stopsPlannedMove: true })));
+  assert.ok(!(await passes({ site: B })));
 });

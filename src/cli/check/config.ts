@@ -16,6 +16,7 @@ import { checkSecretFiles, type SecretFinding } from "../../drivers/config/secre
 import { serverQueues } from "../../drivers/config/server-queues.js";
 import { adviseNameServers } from "./name-servers.js";
 import { measureConnectRtt } from "./round-trip.js";
+import { checkRoutes, type RouteFinding } from "./routes.js";
 import { checkTlsFiles, type TlsFinding } from "./tls.js";
 
 export interface CheckOptions {
@@ -50,7 +51,7 @@ export interface ConfigCheck {
   readonly version: number | null;
   readonly hash: string | null;
   readonly errors: readonly (Omit<ConfigProblem, "code"> & {
-    readonly code: ConfigProblem["code"] | SecretFinding["code"] | TlsFinding["code"];
+    readonly code: ConfigProblem["code"] | SecretFinding["code"] | TlsFinding["code"] | RouteFinding["code"];
   })[];
   readonly warnings: readonly {
     readonly code: string;
@@ -104,7 +105,9 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
     self === null
       ? []
       : [...(await checkSecretFiles(config, options.user)), ...(await checkTlsFiles(config, self))];
-  const unusable = secrets.filter(({ isError }) => isError);
+  const routes =
+    self === null || secrets.some(({ isError }) => isError) ? [] : await checkRoutes(config, self);
+  const unusable = [...secrets, ...routes].filter(({ isError }) => isError);
   if (unusable.length > 0) {
     const errors = unusable.map(({ code, path, message, remedy }) => {
       return { code, file, line: 0, column: 0, path: formatPath(path), message, remedy, value: null };
@@ -116,6 +119,7 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
     rttMs === null ? [] : [{ from, to, rttMs }],
   );
   const here = [
+    ...routes,
     ...(self === null ? [] : await adviseCommandsHere(commandsOfCluster(config))),
     ...(self !== null && options.probeRtt ? await adviseNameServers(config) : []),
   ];

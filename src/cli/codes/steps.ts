@@ -106,6 +106,12 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
         "fix the problem in the message on every witness",
       ],
       [
+        "rehearsal_failed",
+        "preflight check",
+        "the hook's `rehearse` command did not exit with 0 in time",
+        "the message has its last line of output; run it by hand on that witness",
+      ],
+      [
         "hook_not_started",
         "failed",
         "the system could not start the command",

@@ -25,6 +25,7 @@ export function renderPreview(preview: PlanPreview, paint: Paint): string {
     ...(usual === null ? [] : [`usually ${span(usual)}`]),
     longest === null ? "no limit, because a step is retried until it succeeds" : `at most ${span(longest)}`,
   ];
+  const command = `pointsman switchover ${group} --to ${to} --wait`;
   return [
     `switchover of ${group} from ${from ?? "no site"} to ${to}`,
     ...indent(columns([["step", "usually", "per attempt", "with retries", "what it does"], ...rows]), 2),
@@ -34,12 +35,12 @@ export function renderPreview(preview: PlanPreview, paint: Paint): string {
       : ["if the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),
     ...(obstacle === undefined
       ? []
-      : [
-          `${paint.yellow("see whether the leader can do it")}; the witness that was asked could not: ${obstacle}`,
-        ]),
-    refusal === null
-      ? `${paint.green("it would start now")}. To do it: pointsman switchover ${group} --to ${to} --wait`
-      : `${paint.red("it would be refused now")}: ${refusal.message} [${refusal.code}]`,
+      : [`${paint.yellow("the witness that was asked could not carry it out")}: ${obstacle}`]),
+    refusal !== null
+      ? `${paint.red("it would be refused now")}: ${refusal.message} [${refusal.code}]`
+      : obstacle !== undefined
+        ? `${paint.yellow("it would be refused, unless another witness can carry it out")}. To try: ${command}`
+        : `${paint.green("it would start now")}. To do it: ${command}`,
   ].join("\n");
 }
 

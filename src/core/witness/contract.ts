@@ -208,6 +208,7 @@ export type Effect =
   | {
       readonly kind: "preflight";
       readonly group: GroupConfig;
+      readonly primary: SiteId | null;
       /** What the group's names should say. */
       readonly routed: Routed | null;
       /** What else they may say, from earlier configurations. */

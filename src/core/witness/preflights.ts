@@ -71,6 +71,7 @@ export class Preflights {
       this.context.emit({
         kind: "preflight",
         group,
+        primary: current.ticket.site,
         routed,
         formerRecords: current.outdated?.former ?? [],
         epoch: lastEpoch,

@@ -7,6 +7,7 @@
  * the log.
  */
 import { setMaxListeners } from "node:events";
+import { epoch as epochOf, type SiteId } from "../../core/base/ids.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
 import type { Look } from "../../core/model/observation.js";
 import type { Fault } from "../../core/model/readiness.js";
@@ -15,7 +16,9 @@ import type { GroupState, Plan, Routed, StepKey, StepName, StepOutcome } from ".
 import { resolveSecret, type Secrets } from "../config/secret.js";
 import { stepBindings } from "../log/log.js";
 import { Deadline } from "../net/deadline.js";
-import { preflight } from "../readiness/preflight.js";
+import type { Finding, Subject } from "../readiness/check.js";
+import { obstaclesOf } from "../readiness/planned-move.js";
+import { faultsOf, Preflights, type Urgency } from "../readiness/preflight.js";
 import { announceFailure, announceStep } from "./announce-step.js";
 import { CompletedRoutes } from "./completed-routes.js";
 import { routeDns } from "./dns-route.js";
@@ -29,7 +32,7 @@ import { Pacer } from "./pacer.js";
 import { findObstacles, type Obstacle, precheck } from "./precheck.js";
 import { reconcileRoutes } from "./reconcile-routes.js";
 import { type RouteDns, type RouteTools, routeStep } from "./route-step.js";
-import type { StepContext } from "./step-context.js";
+import { isPlannedMove, type StepContext } from "./step-context.js";
 import { type VerifyDns, verifyStep } from "./verify-step.js";
 
 /** A step to carry out, as the core's effect has it. */
@@ -58,10 +61,12 @@ export interface Actuator {
   announceFailure(group: GroupState): Promise<void>;
   /** Where the group's names point; touches nothing. Never rejects; ends within seconds of its turn. */
   look(group: GroupConfig): Promise<Look>;
-  /** The harmless part of each step of the group; `routed`: what its names should say. Never rejects. */
-  preflight(group: GroupConfig, routed: Routed | null): Promise<readonly Fault[]>;
-  /** What would keep these steps of the group from working on this host, found without touching anything. */
-  lookAhead(group: string, steps: readonly StepName[]): Promise<readonly Obstacle[]>;
+  /** The routine preflight check of a group; null: it has no result yet. Never rejects. */
+  preflight(subject: Omit<Subject, "config">): Promise<readonly Fault[] | null>;
+  /** A fresh preflight check, for somebody who waits for it. Never rejects. */
+  lookAhead(subject: Subject, urgency: Urgency): Promise<readonly Finding[]>;
+  /** The group's switchover to `to`, in the epoch after the subject's, has just been checked or needs no check. */
+  admit(subject: Subject, to: SiteId): void;
   /** Stops what runs for that key, as far as it can be stopped; its outcome is `unknown`. */
   cancel(key: StepKey): void;
   /** Stops everything and waits for the end of it. */
@@ -103,6 +108,11 @@ const READ_HOLD_MS = 500;
 const VERIFICATIONS_AT_ONCE = 32;
 const VERIFICATION_HOLD_MS = 100;
 
+/** The precheck of a switchover relies on the check that was made before it was decided, for so long. Unit: ms. */
+const ADMISSION_MS = 30_000;
+/** The share of its deadline for which a precheck waits for servers and rehearsals. */
+const PRECHECK_SHARE = 0.75;
+
 interface Running {
   readonly attempt: number;
   readonly controller: AbortController;
@@ -121,6 +131,39 @@ export function createActuator(options: ActuatorOptions): Actuator {
   const throttles: RouteTools["throttles"] = new Map();
   let isClosed = false;
   const looks = new Set<AbortController>();
+  const preflights = new Preflights({
+    witness: options.witness,
+    secrets,
+    throttles,
+    onBug: (err) => log.warn({ err }, "a preflight check ended with an internal error: please report it"),
+  });
+  const admitted = new Map<
+    string,
+    { readonly epoch: number; readonly to: SiteId; readonly until: Deadline }
+  >();
+
+  /** What would keep the open steps from working: before a planned move, anything; later, hooks and secrets. */
+  const findAhead = async (
+    context: StepContext,
+    steps: readonly StepName[],
+  ): Promise<readonly Obstacle[]> => {
+    const { key, plan, group, routed } = context;
+    const missing = await findObstacles(
+      group,
+      steps.filter((step) => step !== "announce"),
+      secrets,
+    );
+    if (missing.length > 0 || key.step !== "precheck" || !isPlannedMove(context)) return missing;
+    const known = admitted.get(group.id);
+    const isAdmitted = known?.epoch === plan.epoch && known.to === plan.to && known.until.leftMs > 0;
+    if (plan.kind === "switchover" && isAdmitted) return [];
+    const subject = { ...context, primary: plan.from, epoch: epochOf(plan.epoch - 1) };
+    const findings = await preflights.fresh(subject, {
+      maxAgeMs: 0,
+      waitMs: context.deadlineMs * PRECHECK_SHARE,
+    });
+    return obstaclesOf(findings, { group, to: plan.to, steps, isRepair: routed?.site !== plan.from });
+  };
 
   const perform = async (order: StepOrder, controller: AbortController): Promise<StepOutcome> => {
     const config = options.config();
@@ -133,6 +176,10 @@ export function createActuator(options: ActuatorOptions): Actuator {
       );
     };
     try {
+      if (PRECHECKED_STEPS.includes(order.key.step)) {
+        const outcome = await precheck(context, (steps) => findAhead(context, steps));
+        if (outcome.kind !== "done" || order.key.step === "precheck") return outcome;
+      }
       return await carryOut(
         context,
         { routeDns: dns.route, secrets, completed, throttles, onBug },
@@ -246,16 +293,20 @@ export function createActuator(options: ActuatorOptions): Actuator {
       }
       looks.delete(telling);
     },
-    preflight: (group) => preflight(group, secrets),
+    async preflight(subject) {
+      const config = options.config();
+      const findings = isClosed || config === null ? null : await preflights.routine({ ...subject, config });
+      return findings === null || isClosed ? null : faultsOf(findings);
+    },
     look(group) {
       // It is asked for again every few seconds, also while it waits for its turn.
       const found = firstLooks.get(group) ?? firstLook(group).finally(() => firstLooks.delete(group));
       firstLooks.set(group, found);
       return found;
     },
-    lookAhead(id, steps) {
-      const group = options.config()?.groups.find((one) => one.id === id);
-      return group === undefined ? Promise.resolve([]) : findObstacles(group, steps, secrets);
+    lookAhead: (subject, urgency) => preflights.fresh(subject, urgency),
+    admit({ group, epoch }, to) {
+      admitted.set(group.id, { epoch: epoch + 1, to, until: Deadline.in(ADMISSION_MS) });
     },
     cancel(key) {
       const running = runnings.get(nameOf(key));
@@ -263,6 +314,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
     },
     async close() {
       isClosed = true;
+      preflights.close();
       for (const look of looks) look.abort("closed");
       const all = [...runnings.values()];
       for (const running of all) running.controller.abort("closed");
@@ -287,13 +339,8 @@ function sharedDns(): NonNullable<ActuatorOptions["dns"]> {
   };
 }
 
-/** The steps. What touches the world for the first time is preceded by a look at what is still to come. */
 async function carryOut(context: StepContext, tools: RouteTools, verifyDns: VerifyDns): Promise<StepOutcome> {
   const { group, key } = context;
-  if (PRECHECKED_STEPS.includes(key.step)) {
-    const outcome = await precheck(context, tools.secrets);
-    if (outcome.kind !== "done" || key.step === "precheck") return outcome;
-  }
   switch (key.step) {
     case "precheck":
       return done("nothing has to be checked");
@@ -312,6 +359,7 @@ async function carryOut(context: StepContext, tools: RouteTools, verifyDns: Veri
   }
 }
 
+/** What touches the world for the first time is preceded by a look at what is still to come. */
 const PRECHECKED_STEPS: readonly StepName[] = ["precheck", "drain", "fence", "promote", "route"];
 
 function nothingToDo(step: StepName): StepOutcome {

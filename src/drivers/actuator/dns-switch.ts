@@ -270,6 +270,14 @@ export function judgeState(order: Switch, states: readonly NameState[]): Judgeme
   return isDone ? { kind: "already" } : { kind: "update" };
 }
 
+/** The first name whose records are not those that the order wants; epoch records aside. */
+export function findDifference(order: Switch, states: readonly NameState[]): NameState | null {
+  const differing = withStates(order, states).find(
+    ({ owned, state }) => !isEqual(owned, state.sets, order.wanted.get(owned.name)),
+  );
+  return differing?.state ?? null;
+}
+
 /** True when the epoch record of this very order stands at the name. */
 export function isMarked(order: Switch, state: NameState): boolean {
   const [only] = state.epochData;

@@ -119,6 +119,16 @@ export async function drainBalancer(route: HaproxyRoute, context: StepContext): 
   });
 }
 
+/** Why the switch with that mark would be refused at an instance, or null. */
+export function judgeBackend(
+  { backend, servers }: HaproxyRoute,
+  mark: EpochMark,
+  view: HaproxyView,
+): StepOutcome | null {
+  const order = { backend, mark, ready: [], maint: servers.flatMap(({ names }) => names) };
+  return judgeMark(order, view) ?? judgeNames(order, view);
+}
+
 interface Order {
   readonly backend: string;
   readonly mark: EpochMark;

@@ -83,7 +83,7 @@ async function bounded(command: readonly string[], timeoutMs: number): Promise<r
 }
 
 /** The facts as environment; what may be long or free text is in the JSON only. */
-function hookEnvironment(facts: StepDescription): Record<string, string> {
+export function hookEnvironment(facts: StepDescription): Record<string, string> {
   return {
     POINTSMAN_CLUSTER: facts.cluster,
     POINTSMAN_GROUP: facts.group,

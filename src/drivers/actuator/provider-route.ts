@@ -163,7 +163,7 @@ export function statesOf(order: Switch, sets: readonly ZoneSet[]): NameState[] {
 }
 
 /** All sets that the order owns, as they shall be; those without data shall not exist. */
-function setsOf(order: Switch): ZoneSet[] {
+export function setsOf(order: Switch): ZoneSet[] {
   return order.names.flatMap(({ name, types }) => [
     { name: epochRecordName(name), type: "TXT", rdata: [encodeEpochMark(order.mark)], isMark: true },
     ...types.flatMap((type): ZoneSet[] => {

@@ -160,8 +160,8 @@ export async function routeProvider(
 /** Whether only resolvers in the provider's network answer for the zone. False where the provider does not say. */
 export async function isPrivate(
   route: ZoneRoute,
-  { signal }: StepContext,
-  { secrets }: RouteTools,
+  { signal }: Pick<StepContext, "signal">,
+  { secrets }: Pick<RouteTools, "secrets">,
 ): Promise<boolean> {
   if (route.kind !== "route53") return false;
   try {
@@ -238,7 +238,7 @@ export async function tsigKeyOf({ key }: Rfc2136Route, secrets: Secrets): Promis
 }
 
 /** What may stand at the names and be ours: any site's records, and what a former configuration had for one. */
-function knownRecords(
+export function knownRecords(
   route: ZoneRoute,
   { group, routed, formerRecords = [] }: Pick<StepContext, "group" | "routed" | "formerRecords">,
 ): readonly SiteRecords[] {

@@ -122,7 +122,10 @@ async function judgeSecondaries(
 }
 
 /** The keys that the zone is written with, as far as this witness can read them: others may have made the change. */
-async function keysOf(routes: readonly ZoneRoute[], { secrets }: RouteTools): Promise<TsigKey[]> {
+export async function keysOf(
+  routes: readonly ZoneRoute[],
+  { secrets }: Pick<RouteTools, "secrets">,
+): Promise<TsigKey[]> {
   const keys: TsigKey[] = [];
   for (const route of routes) {
     if (route.kind !== "rfc2136" || route.key === null) continue;
@@ -139,7 +142,7 @@ async function keysOf(routes: readonly ZoneRoute[], { secrets }: RouteTools): Pr
 }
 
 /** Where a provider answers with addresses of its own, the records cannot be seen from outside. */
-function isAnswered(route: ZoneRoute): boolean {
+export function isAnswered(route: ZoneRoute): boolean {
   return !(route.kind === "cloudflare" && route.proxied);
 }
 
@@ -163,10 +166,10 @@ function withMark(set: DnsRecordSet, mark: EpochMark): ExpectedSet {
  * Servers of a zone: for an updated one those that the operator lists, else the updated servers and all that its NS
  * records name; for an embedded one every witness that answers DNS.
  */
-function whomToAsk(
+export function whomToAsk(
   zone: string,
   routes: readonly ZoneRoute[],
-  { group, config, deadlineMs }: StepContext,
+  { group, config, deadlineMs }: Pick<StepContext, "group" | "config" | "deadlineMs">,
 ): Pick<DnsVerifyRequest, "servers" | "finders" | "authoritative" | "resolvers" | "timeoutMs"> {
   const { servers, resolvers, timeoutMs: limitMs } = group.verify;
   const timeoutMs = Math.min(limitMs, deadlineMs);

@@ -63,14 +63,14 @@ export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
 }
 
 /** A hook of a group, and where it stands in the group's part of the document. */
-interface StepHook {
+export interface StepHook {
   readonly step: StepName;
   readonly at: Path;
   readonly hook: ExecHook;
 }
 
 /** Every command that a witness runs in a switch of the group. */
-function hooksOf({ fence, drain, promote, route, announce }: GroupConfig): StepHook[] {
+export function hooksOf({ fence, drain, promote, route, announce }: GroupConfig): StepHook[] {
   const found: StepHook[] = [];
   if (fence.kind === "exec") found.push({ step: "fence", at: ["fence"], hook: fence.hook });
   if (drain !== null) found.push({ step: "drain", at: ["drain"], hook: drain });
@@ -83,7 +83,7 @@ function hooksOf({ fence, drain, promote, route, announce }: GroupConfig): StepH
 }
 
 /** Those of the steps that a switch cannot do without, in their order. */
-export function commandsOfSwitch(group: GroupConfig): (ConfiguredCommand & { readonly step: StepName })[] {
+function commandsOfSwitch(group: GroupConfig): (ConfiguredCommand & { readonly step: StepName })[] {
   return hooksOf(group)
     .filter(({ step }) => step !== "announce")
     .map(({ step, at, hook }) => commandAt(group.id, step, at, hook.command));

@@ -25,6 +25,8 @@ export interface HttpConnectionOptions extends Pick<DialOptions, "lookup" | "tim
 export interface HttpConnection {
   /** For `http.request` and `https.request`, without an `agent`: else node does not use them. */
   readonly options: Pick<RequestOptions, "createConnection" | "defaultPort">;
+  /** The same without a request; for https the handshake has only begun. */
+  open(): Promise<Socket>;
   /** Ends a dial that is under way. */
   stop(): void;
 }
@@ -60,6 +62,7 @@ export function httpConnection(options: HttpConnectionOptions): HttpConnection {
         return undefined;
       },
     },
+    open,
     stop: () => {
       isOver = true;
       stop();

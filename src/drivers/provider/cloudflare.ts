@@ -51,6 +51,10 @@ const RECORDS_MAX = 500;
 /** What proxied records have: Cloudflare decides. */
 const TTL_AUTOMATIC = 1;
 
+/** The token may send a batch, but this one does not fit the records. */
+const REFUSED_BATCH: readonly number[] = [400, 404, 409, 422];
+const NO_RECORD_ID = "0".repeat(32);
+
 export interface CloudflareOptions {
   readonly url: string;
   readonly zoneId: string;
@@ -135,7 +139,7 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
           const answer = await exchangeHttp(request({ method: "POST", url: `${place}/batch`, body }), part);
           const words = wordsOf(answer);
           // Whether a refusal lasts, or the records are not what was read, only another look tells.
-          if ([400, 404, 409, 422].includes(answer.status)) {
+          if (REFUSED_BATCH.includes(answer.status)) {
             const message = `${product} refused the change, perhaps because the records had changed (${words})`;
             throw new ProviderError("api_changed", message, { maybeDone: false, retriable: true, words });
           }
@@ -143,6 +147,13 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
           if (refusal !== null) throw refusal;
         },
       };
+    },
+    async proveRight(_sets, _ttlSeconds, budget) {
+      const body = { deletes: [{ id: NO_RECORD_ID }] };
+      const answer = await exchangeHttp(request({ method: "POST", url: `${place}/batch`, body }), budget);
+      if (REFUSED_BATCH.includes(answer.status)) return;
+      const refusal = refusalOf(product, answer, false, wordsOf(answer));
+      if (refusal !== null) throw refusal;
     },
     close: () => {},
   };

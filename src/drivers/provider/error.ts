@@ -42,4 +42,6 @@ export class ProviderError extends Error {
 export interface Budget {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
+  /** Where requests queue for a rate limit, those of switches go first. */
+  readonly isBackground?: boolean;
 }

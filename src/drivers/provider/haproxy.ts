@@ -50,6 +50,8 @@ export interface HaproxyOrder {
   readonly ready?: readonly string[];
   /** Words of letters, digits, `=` and `-`; left out: the mark stays. */
   readonly mark?: string;
+  /** Sends a command that needs the level `admin`, and has no effect beyond this connection. */
+  readonly provesLevel?: boolean;
 }
 
 /** In `srv_admin_state`: forced into maintenance, and forced to drain. */
@@ -82,7 +84,8 @@ export async function askHaproxy(
     ...set(order.ready, "ready"),
   ];
   const questions = [`get var ${variable}`, `show servers state ${backend}`, `show stat ${backend} 4 -1`];
-  const line = [...changes, ...questions].join("; ");
+  const proof = order.provesLevel === true ? ["experimental-mode on"] : [];
+  const line = [...proof, ...changes, ...questions].join("; ");
   const answer = await exchange(socket, `${line}\n`, changes.length > 0, budget);
   return readAnswer(socket, backend, answer, changes.length > 0);
 }

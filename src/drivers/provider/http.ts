@@ -9,6 +9,7 @@
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
 import { HEADER_BYTES_MAX, INTERIM_ANSWERS_MAX } from "../limits/http.js";
 import { LIST_BYTES_MAX, LIST_HERE_MAX, LIST_MEMORY_MB, WORDS_BYTES_MAX } from "../limits/providers.js";
 import { BoundedBytes } from "../net/bounded-bytes.js";
@@ -154,17 +155,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
       if (++interim > INTERIM_ANSWERS_MAX) fail("api_broken", "sends interim answers (HTTP 1xx) without end");
     });
     sent.on("error", (error: NodeJS.ErrnoException) => {
-      const code = error.code ?? "unknown error";
-      if (error instanceof CaFileError)
-        fail("api_tls", `was not asked: this witness ${error.message}`, false);
-      else if (isTlsCode(code))
-        fail(
-          "api_tls",
-          `has no valid certificate (${code}): renew it, or correct the host in the URL`,
-          false,
-        );
-      else if (isConnected) fail("api_broken", `closed the connection without a valid answer (${code})`);
-      else fail("api_unreachable", `could not be reached (${code})`);
+      fail(...describeFailure(error, isConnected));
     });
     // It changed the protocol, or just closed: then there is neither an answer nor an error.
     sent.on("close", () => {
@@ -173,6 +164,49 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
     budget.signal.addEventListener("abort", onAbort, { once: true });
     if (budget.signal.aborted) onAbort();
     else sent.end(payload ?? undefined);
+  });
+}
+
+/** The code of a failed connection, the rest of a sentence about the product, and whether time may cure it. */
+function describeFailure(error: NodeJS.ErrnoException, isConnected: boolean): [string, string, boolean] {
+  const code = error.code ?? "unknown error";
+  if (error instanceof CaFileError) return ["api_tls", `was not asked: this witness ${error.message}`, false];
+  if (isTlsCode(code))
+    return ["api_tls", `has no valid certificate (${code}): renew it, or correct the host in the URL`, false];
+  if (isConnected) return ["api_broken", `closed the connection without a valid answer (${code})`, true];
+  return ["api_unreachable", `could not be reached (${code})`, true];
+}
+
+/** Connects as `exchangeHttp` does, verifies the certificate, and sends no request. Rejects with `ProviderError`. */
+export function connectHttp(
+  { product, url, caFile = null }: Pick<HttpRequest, "product" | "url" | "caFile">,
+  { timeoutMs, signal }: Budget,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const connection = httpConnection({ url: new URL(url), caFile, timeoutMs });
+    let opened: Socket | null = null;
+    const end = (failure: [string, string, boolean] | null): void => {
+      clearTimeout(timer);
+      signal.removeEventListener("abort", onLate);
+      connection.stop();
+      opened?.destroy();
+      if (failure === null) resolve();
+      else {
+        const [code, what, retriable] = failure;
+        reject(
+          new ProviderError(code, `${product} ${what}`, { maybeDone: false, retriable, isSilent: true }),
+        );
+      }
+    };
+    const onLate = (): void => end(["api_timeout", `could not be reached within ${timeoutMs} ms`, true]);
+    const onError = (error: Error): void => end(describeFailure(error, false));
+    const timer = setTimeout(onLate, timeoutMs);
+    signal.addEventListener("abort", onLate);
+    connection.open().then((socket) => {
+      opened = socket.on("error", onError);
+      if (socket instanceof TLSSocket) socket.once("secureConnect", () => end(null));
+      else end(null);
+    }, onError);
   });
 }
 

@@ -26,6 +26,7 @@ const zoneSchema = z.object({
   kind: z.string().optional(),
   /** How a change through the API raises the serial number; empty: it does not. */
   soa_edit_api: z.string().optional(),
+  serial: z.number().optional(),
   rrsets: z.array(
     z.object({
       name: z.string(),
@@ -156,6 +157,17 @@ export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
         others.map((name) => askHedged((part) => ask(name, [name], part), rest)),
       );
       return { sets: [...answer.sets, ...found.flatMap(({ sets }) => sets)], replace };
+    },
+    async proveRight(_sets, _ttlSeconds, budget) {
+      // An unknown kind of change: even an empty PATCH would raise the serial number.
+      const rrsets = [{ name: `${options.zone}.`, type: "TXT", changetype: "PREFLIGHT" }];
+      const answer = await exchangeHttp(request({ method: "PATCH", url: place, body: { rrsets } }), budget);
+      const refusal = answer.status === 422 ? null : refusalOf(product, answer, false, answer.text);
+      if (refusal !== null) throw refusal;
+    },
+    async serial(budget) {
+      const { serial = null, soa_edit_api } = await askHedged((part) => get(options.zone, [], part), budget);
+      return soa_edit_api === "" ? null : serial;
     },
     close: () => {},
   };

@@ -108,16 +108,17 @@ const privacy = new Map<string, Promise<boolean>>();
 
 /** When the next request would leave, were there no `AT_ONCE`. */
 let dueAtMs = 0;
-/** Requests that wait, each with what lets it leave. Looks whether a change has arrived everywhere go last. */
+/** Requests that wait, each with what lets it leave. Changes go first, preflight checks last. */
 const moves = new Set<() => void>();
 const looks = new Set<() => void>();
+const checks = new Set<() => void>();
 let wakeUp: NodeJS.Timeout | null = null;
 
 /** Lets go whom the rate allows, and comes back for the others. */
 function letLeave(): void {
   wakeUp = null;
   for (;;) {
-    const [leave] = moves.size > 0 ? moves : looks;
+    const [leave] = [moves, looks].find(({ size }) => size > 0) ?? checks;
     if (leave === undefined) return;
     const nowMs = performance.now();
     const waitMs = dueAtMs - nowMs - (AT_ONCE - 1) * EVERY_MS;
@@ -190,7 +191,12 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
     };
     const startedAt = performance.now();
     try {
-      if (!(await waitForRateLimit(name === "GetChangeCommand" ? looks : moves, abortSignal))) {
+      if (
+        !(await waitForRateLimit(
+          budget.isBackground === true ? checks : name === "GetChangeCommand" ? looks : moves,
+          abortSignal,
+        ))
+      ) {
         const message = `${product} was not asked in time: AWS allows few requests a second, and others went first`;
         throw new ProviderError("api_busy", message, { maybeDone: false, retriable: true });
       }
@@ -235,7 +241,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
     let open = [...names].sort((a, b) => (sortKey(a) < sortKey(b) ? -1 : 1));
     for (let first = open[0]; first !== undefined; first = open[0]) {
       const input = { HostedZoneId: options.hostedZoneId, StartRecordName: first };
-      const part = { timeoutMs: endAt - performance.now(), signal: budget.signal };
+      const part = { ...budget, timeoutMs: endAt - performance.now() };
       const page = await ask("ListResourceRecordSetsCommand", input, listSchema, part);
       const next = page.IsTruncated ? sortKey((page.NextRecordName ?? "").replaceAll("\\052", "*")) : null;
       // Of the name with which the page ends there may be more on the next one.
@@ -306,6 +312,33 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
           await settle(ChangeInfo.Id, ChangeInfo.Status, { timeoutMs, signal: part.signal });
         },
       };
+    },
+    async proveRight(sets, ttlSeconds, budget) {
+      const wanted = new Map(
+        sets.filter(({ rdata }) => rdata.length > 0).map((set) => [`${set.name} ${set.type}`, set]),
+      );
+      const changeOf = (Action: string, { name, type }: ZoneSet, values: readonly string[]) => {
+        const ResourceRecords = values.map((Value) => ({ Value }));
+        return { Action, ResourceRecordSet: { Name: name, Type: type, TTL: ttlSeconds, ResourceRecords } };
+      };
+      // AWS checks the policy for every name, type and action first. Then the deletion fails, and the batch with it.
+      const Changes = [...wanted.values()].flatMap((set) => [
+        ...(set.isMark === true ? [changeOf("DELETE", set, ['"pointsman preflight check"'])] : []),
+        changeOf(
+          "CREATE",
+          set,
+          set.rdata.map((one) => toOctal(presentValue(set.type, one))),
+        ),
+      ]);
+      const input = {
+        HostedZoneId: options.hostedZoneId,
+        ChangeBatch: { Comment: "pointsman preflight check", Changes },
+      };
+      try {
+        await ask("ChangeResourceRecordSetsCommand", input, changeSchema, budget);
+      } catch (error) {
+        if (!(error instanceof ProviderError) || error.code !== "api_changed") throw error;
+      }
     },
     isPrivate(budget) {
       const id = options.hostedZoneId;

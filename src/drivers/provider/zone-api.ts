@@ -43,6 +43,13 @@ export interface ZoneApi {
    */
   readonly settles: boolean;
   read(names: readonly string[], budget: Budget): Promise<ZoneReading>;
+  /**
+   * Sends a change that the provider refuses after it has checked the right to write these sets; nothing is changed.
+   * Rejects with `ProviderError` if the right is missing.
+   */
+  proveRight(sets: readonly ZoneSet[], ttlSeconds: number, budget: Budget): Promise<void>;
+  /** The zone's serial number; null, or left out: changes through the API do not raise it. */
+  serial?(budget: Budget): Promise<number | null>;
   /** Whether nobody but resolvers in a network of the provider answers for the zone; left out: never. */
   isPrivate?(budget: Budget): Promise<boolean>;
   /** Lets go of connections that are kept. */

@@ -35,7 +35,8 @@ export interface World {
   send(effect: Extract<Effect, { kind: "send" }>): void;
   probe(effect: Extract<Effect, { kind: "probe" }>): Promise<ProbeResult>;
   look(effect: Extract<Effect, { kind: "look" }>): Promise<Look>;
-  preflight(effect: Extract<Effect, { kind: "preflight" }>): Promise<readonly Fault[]>;
+  /** Null: no result yet; the core asks again. */
+  preflight(effect: Extract<Effect, { kind: "preflight" }>): Promise<readonly Fault[] | null>;
   actuate(effect: Extract<Effect, { kind: "actuate" | "update_records" }>): Promise<StepOutcome>;
   cancel(effect: Extract<Effect, { kind: "cancel" }>): void;
   notify(effect: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult>;
@@ -257,6 +258,7 @@ export class Runtime {
       case "preflight": {
         const { group, epoch, configVersion } = effect;
         void this.world.preflight(effect).then((faults) => {
+          if (faults === null) return;
           this.postSoon({ kind: "preflighted", result: { group: group.id, epoch, configVersion, faults } });
         });
         return;

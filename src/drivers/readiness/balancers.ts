@@ -1,0 +1,83 @@
+/** The preflight check of a `haproxy` route: at each instance the socket, its level, the backend and its servers. */
+import type { HaproxyRoute } from "../../core/model/route.js";
+import { judgeBackend } from "../actuator/haproxy-step.js";
+import { ProviderError } from "../provider/error.js";
+import { askHaproxy, type HaproxyServer, type HaproxyView } from "../provider/haproxy.js";
+import { type Check, EXCHANGE_MS, type Finding, findingOf, ONE_ROUND, standbysOf } from "./check.js";
+import { asForecast } from "./names.js";
+
+/** Never rejects for what the world does. */
+export async function checkBalancers(route: HaproxyRoute, check: Check): Promise<Finding[]> {
+  const views = await Promise.all(route.sockets.map((socket) => look(socket, route, check)));
+  const isSilent = (view: HaproxyView | ProviderError): boolean =>
+    view instanceof ProviderError && view.isSilent;
+  return views.flatMap((view, at): Finding[] => {
+    if (!(view instanceof ProviderError)) return judgeView(route.sockets[at] ?? "", route, view, check);
+    const finding = findingOf(view);
+    if (!view.isSilent) return [finding];
+    const message = `${finding.message}: check that it runs, and its stats socket in haproxy.cfg`;
+    return [
+      views.every(isSilent)
+        ? { ...finding, message }
+        : { ...finding, message, stops: "nobody", stopsPlannedMove: true },
+    ];
+  });
+}
+
+async function look(socket: string, route: HaproxyRoute, check: Check): Promise<HaproxyView | ProviderError> {
+  const { memory, pacer, maxAgeMs, signal } = check;
+  const askOnce = (): Promise<HaproxyView | ProviderError> =>
+    askHaproxy(socket, route.backend, { provesLevel: true }, { timeoutMs: EXCHANGE_MS / 2, signal }).catch(
+      (error: unknown) => {
+        if (error instanceof ProviderError) return error;
+        throw error;
+      },
+    );
+  const ask = async (): Promise<HaproxyView | ProviderError> => {
+    const first = await askOnce();
+    return first instanceof ProviderError && first.retriable ? askOnce() : first;
+  };
+  // One group finds out for all whether the instance answers, so that the others do not each wait for a dead one.
+  let own: HaproxyView | ProviderError | null = null;
+  const silence = await memory.recall<ProviderError | null>(
+    { key: ["socket", socket], life: ONE_ROUND, maxAgeMs, isFailure: (error) => error !== null },
+    async () => {
+      const view = await ask();
+      own = view;
+      return view instanceof ProviderError && view.isSilent ? view : null;
+    },
+  );
+  return silence ?? own ?? pacer.runAt(route, ask);
+}
+
+function judgeView(socket: string, route: HaproxyRoute, view: HaproxyView, check: Check): Finding[] {
+  const standbys = standbysOf(check).map(({ site }) => site);
+  const mark = { epoch: check.epoch + 1, site: standbys[0] ?? "", group: check.group.id };
+  const problem = judgeBackend(route, mark, view);
+  if (problem !== null) {
+    const { code } = problem;
+    const text =
+      code === "stale_epoch"
+        ? `backend ${route.backend} was switched in a newer epoch ("${view.mark}") than the group's (${check.epoch}): if no other cluster moves it, restart HAProxy`
+        : asForecast(problem.message);
+    return [
+      { step: "route", site: null, stops: "any_witness", code, message: `HAProxy at ${socket}: ${text}` },
+    ];
+  }
+  return route.servers
+    .filter(
+      ({ site, names }) => standbys.includes(site) && names.every((name) => isLost(view.servers.get(name))),
+    )
+    .map(({ site, names }) => {
+      const shown = names.map(
+        (name) => `${name} is ${view.servers.get(name)?.status.replace(/ \d+\/\d+$/, "")}`,
+      );
+      const message = `HAProxy at ${socket}, backend ${route.backend}, has no working server of site ${site} (${shown.join(", ")}): check their addresses and health checks`;
+      return { step: "verify", site, stops: "any_witness", code: "haproxy_not_ready", message };
+    });
+}
+
+/** It would not be up after it is made ready. HAProxy checks no server in maintenance, so little is known of those. */
+function isLost(server: HaproxyServer | undefined): boolean {
+  return /^(DOWN|MAINT \((resolution|via ))/.test(server?.status ?? "");
+}

@@ -1,0 +1,123 @@
+/** The preflight check of a zone that is changed through an API: the group's names, and the right to change them. */
+import type { ClusterConfig } from "../../core/model/config.js";
+import { type ProviderRoute, secretOf } from "../../core/model/route.js";
+import { epochRecordName } from "../actuator/dns-epoch.js";
+import { findSecondariesFault } from "../actuator/dns-secondaries.js";
+import type { NameState } from "../actuator/dns-switch.js";
+import { setsOf, statesOf } from "../actuator/provider-route.js";
+import { openZone } from "../actuator/route-step.js";
+import { type Budget, ProviderError } from "../provider/error.js";
+import type { ZoneApi } from "../provider/zone-api.js";
+import {
+  type Check,
+  EXCHANGE_MS,
+  type Finding,
+  findingOf,
+  ONE_ROUND,
+  PROOF,
+  standbysOf,
+  UNTIL_SERIAL_CHANGES,
+} from "./check.js";
+import { fingerprint, type Life, type Question } from "./memory.js";
+import { judgeNames, nextOrder, type RouteResult } from "./names.js";
+import { REQUEST_INTERVAL_MS } from "./request-budget.js";
+
+/** Rejects with `SecretError`, and with `Postponed` when the provider's budget is used up. */
+export async function checkProvider(route: ProviderRoute, check: Check): Promise<RouteResult> {
+  const { group, memory, maxAgeMs } = check;
+  const place = secretOf(route);
+  const secret = place === null ? undefined : await check.secrets(place, "text");
+  const id = [route, fingerprint(secret)];
+  const provider = providerOf(route);
+  const isMetered = route.kind !== "powerdns";
+  const recall = <T>(
+    question: Omit<Question<T>, "maxAgeMs">,
+    work: (api: ZoneApi, budget: Budget) => Promise<T>,
+  ): Promise<T> => {
+    const beforeWork = (): void => {
+      const refusal = check.budget.refusalOf(provider);
+      if (refusal !== null) throw refusal;
+      if (isMetered) check.budget.spend(provider, maxAgeMs === Number.POSITIVE_INFINITY);
+    };
+    return memory.recall({ ...question, maxAgeMs, beforeWork }, () => request(route, check, work));
+  };
+  let states: readonly NameState[] | null = null;
+  const findings: Finding[] = [];
+  try {
+    const order = nextOrder(route, check);
+    const names = order.names.flatMap(({ name }) => [name, epochRecordName(name)]);
+    const serial = isMetered
+      ? null
+      : await recall({ key: ["serial", id], life: ONE_ROUND }, async (api, budget) => {
+          return (await api.serial?.(budget)) ?? null;
+        });
+    const paced = pacedLife(route, check.config);
+    states = await recall<readonly NameState[]>(
+      {
+        key: ["names", id, group.id],
+        version: [serial, check.epoch, check.config.version, check.routed, order.names],
+        life: isMetered ? paced : serial === null ? ONE_ROUND : UNTIL_SERIAL_CHANGES,
+        isFailure: (read) => judgeNames(route, check, read).length > 0,
+      },
+      async (api, budget) => statesOf(order, (await api.read(names, budget)).sets),
+    );
+    findings.push(...judgeNames(route, check, states));
+    const sets = standbysOf(check).flatMap((target) => setsOf(nextOrder(route, check, target)));
+    // Only AWS grants rights for single names.
+    const scope = route.kind === "route53" ? order.names : null;
+    const life = {
+      ...PROOF,
+      failedMs: isMetered ? Math.max(PROOF.failedMs, paced.failedMs) : PROOF.failedMs,
+    };
+    await recall({ key: ["proof", id, scope], life }, (api, budget) =>
+      api.proveRight(sets, route.ttlSeconds, budget),
+    );
+    if (route.kind === "powerdns") findings.push(...(await checkSecondaries(route, id, check)));
+  } catch (error) {
+    findings.push(findingOf(error, `zone ${route.zone}${states === null ? "" : " cannot be changed"}`));
+  }
+  return { states, findings };
+}
+
+function providerOf({ kind, url }: ProviderRoute): string {
+  return `${kind} ${url}`;
+}
+
+async function request<T>(
+  route: ProviderRoute,
+  { pacer, secrets, signal, budget }: Check,
+  work: (api: ZoneApi, budget: Budget) => Promise<T>,
+): Promise<T> {
+  const api = await openZone(route, secrets);
+  try {
+    return await pacer.runAt(route, () => work(api, { timeoutMs: EXCHANGE_MS, signal, isBackground: true }));
+  } catch (error) {
+    if (error instanceof ProviderError) budget.onError(providerOf(route), error);
+    throw error;
+  } finally {
+    api.close();
+  }
+}
+
+/** The more groups a provider has, the less often each is read: together they use half of the budget. */
+function pacedLife(route: ProviderRoute, { groups }: ClusterConfig): Life {
+  const count = groups.filter((group) => group.route.some(({ kind }) => kind === route.kind)).length;
+  const ms = 2 * REQUEST_INTERVAL_MS * count;
+  return { okMs: Math.max(ONE_ROUND.okMs, ms), failedMs: ms };
+}
+
+async function checkSecondaries(route: ProviderRoute, id: unknown, check: Check): Promise<Finding[]> {
+  const { group, memory, maxAgeMs, secrets, signal } = check;
+  const message = await memory.recall<string | null>(
+    {
+      key: ["secondaries", id, group.id],
+      version: [check.epoch],
+      life: { ...UNTIL_SERIAL_CHANGES, failedMs: ONE_ROUND.okMs },
+      maxAgeMs,
+      isFailure: (fault) => fault !== null,
+    },
+    () => findSecondariesFault(route, group, secrets, { timeoutMs: EXCHANGE_MS, signal }),
+  );
+  if (message === null) return [];
+  return [{ step: "verify", site: null, stops: "any_witness", code: "serial_not_raised", message }];
+}
