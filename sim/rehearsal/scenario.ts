@@ -128,6 +128,11 @@ const INVISIBLE = /[\u00ad\u200b\u200e\u200f\u2060]/g;
 /** What is wrong with a line that was copied or saved by another program. */
 const COPIED: readonly (readonly [RegExp, string])[] = [
   [/^```/, "``` belongs to a chat or a README; delete the lines with ```"],
+  [
+    /\p{Cc}\[[\d;]*m/u,
+    "the line has colour codes of a terminal, such as \\u001b[31m; copy it without colours",
+  ],
+  [/^\d+( at |$)/, "the line begins with its number; copy the text without the numbers"],
   [/^>/, "the line begins with >, as quoted in a mail; delete it"],
   [
     /["“”]|[,;]$/,
@@ -140,7 +145,11 @@ const COPIED: readonly (readonly [RegExp, string])[] = [
 export function parseScenario(text: string, config: ClusterConfig): readonly Line[] {
   const lines: Line[] = [];
   let atMs = 0;
-  for (const [at, raw] of text.split(/\r\n|[\r\n\u2028\u2029]/).entries()) {
+  // DOS ended files with Ctrl-Z.
+  for (const [at, raw] of text
+    .replaceAll("\u001a", "")
+    .split(/\r\n|[\r\n\u2028\u2029]/)
+    .entries()) {
     const words = raw
       .replace(/#.*$/, "")
       .replace(INVISIBLE, "")

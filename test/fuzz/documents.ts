@@ -104,7 +104,7 @@ interface Problem {
 /** Each finding has its place in the text, and says what would be right. */
 function areFindings(errors: readonly (Problem & Parameters<typeof formatProblem>[0])[], text: string): void {
   assert.ok(errors.length > 0);
-  const lines = text.split(text.includes("\n") ? "\n" : "\r").length;
+  const lines = text.split(text.includes("\n") ? "\n" : /[\r\u2028]/).length;
   for (const error of errors) {
     assert.ok(error.line >= 0 && error.line <= lines, `line ${error.line} of ${lines}`);
     assert.ok(

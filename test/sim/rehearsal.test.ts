@@ -100,6 +100,7 @@ test("each mistake is told with its line and the remedy", async () => {
     ["at 1s heal\nexpect stays 9999h", /line 2: 9999h is too long/],
     ["10s isolate a", /line 1: .*write: at 10s isolate a/],
     ["At 1 min 30 s heal # old Mac\rat 1d heal\rat 4\u00a0s heal", /line 3: 4 s is before the line above/],
+    ["at 1s \u001b[31mheal", /line 1: the line has colour codes/],
     ["```\nheal", /line 1: ``` belongs to a chat/],
     ["at 5s heal\nat 4s heal", /line 2: 4s is before the line above/],
     ["isolate x", /line 1: there is no witness or site x; there are w-a, w-b, w-c, a, b, c/],

@@ -38,7 +38,14 @@ import {
   UNFILLED_WORDS,
   withoutSecrets,
 } from "./problem.js";
-import { copyingFault, type SyntaxFault, syntaxFault, WILDCARD_WORDS } from "./syntax-error.js";
+import {
+  copyingFault,
+  HTML_WORDS,
+  lostLayout,
+  type SyntaxFault,
+  syntaxFault,
+  WILDCARD_WORDS,
+} from "./syntax-error.js";
 import { writtenPlace } from "./written-path.js";
 
 /** A document that was read. */
@@ -119,6 +126,8 @@ function readYaml(text: string, file: string): Reading {
       .map(({ range: [from, to] }): Pick<YAMLError, "code" | "message" | "pos"> => {
         return { code: "MULTIPLE_DOCS", message: "", pos: [from, to] };
       });
+    const lost = lostLayout(text);
+    if (lost !== null) return { problems: [refusal(lost)] };
     const errors = [...document.errors, ...others, ...document.warnings];
     const first = errors.reduce((a, b) => (a === undefined || b.pos[0] < a.pos[0] ? b : a), errors[0]);
     if (first !== undefined) return { problems: [refusal(syntaxFault(text, first))] };
@@ -293,6 +302,9 @@ function refusedParts(
   visit(document, {
     Value(_, node) {
       if (node.anchor !== undefined) anchors.set(node.anchor, node);
+      // `&quot;text&quot;` is an anchor without a value.
+      if (/^(quot|lt|nbsp|#\d+);/.test(node.anchor ?? ""))
+        doubts.push(doubtAt(startOf(node) ?? 0, ...HTML_WORDS));
       if (isScalar(node) && node.type === "PLAIN" && /^[“”„‘’«]/.test(node.source ?? ""))
         doubts.push(doubtAt(startOf(node) ?? 0, ...TYPOGRAPHIC_QUOTES_WORDS));
     },

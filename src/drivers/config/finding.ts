@@ -7,7 +7,7 @@
 import type { z } from "zod";
 import { shortened } from "../../core/base/shortened.js";
 import { lookup } from "../../core/model/group.js";
-import { PROBLEMS_MAX } from "../limits/files.js";
+import { PROBLEMS_ALIKE_MAX, PROBLEMS_MAX } from "../limits/files.js";
 import { jsonSchemaOf, placesOfKeys } from "./json-form.js";
 import { oddCharacterIn } from "./plain-text.js";
 import {
@@ -15,6 +15,7 @@ import {
   formatPath,
   isSecretName,
   keyRemedy,
+  moreProblems,
   type Path,
   type ProblemCode,
   showValue,
@@ -75,7 +76,14 @@ function toFindings(issue: z.core.$ZodIssue, section: unknown, base: Path): Find
     typeof inner.at(-1) === "number" && value === writtenPlace(section, inner.slice(0, -1)).value;
   if (issue.code === "unrecognized_keys") {
     const known = issue.message.split(" ");
-    return issue.keys.map((key, at) => unknownKey(path, key, known, at <= PROBLEMS_MAX));
+    const { keys } = issue;
+    if (keys.length <= PROBLEMS_MAX) return keys.map((key) => unknownKey(path, key, known));
+    // Another program's file may have tens of thousands.
+    const next = [...path, keys[PROBLEMS_ALIKE_MAX] ?? ""];
+    return [
+      ...keys.slice(0, PROBLEMS_ALIKE_MAX).map((key) => unknownKey(path, key, known)),
+      { ...moreProblems(keys.length - PROBLEMS_ALIKE_MAX), path: next },
+    ];
   }
   if (issue.code === "invalid_key") {
     return issue.issues.flatMap((one) => {
@@ -149,6 +157,10 @@ const FORMS: Readonly<Record<string, string>> = {
  */
 function causeOf(value: unknown, isAlone: boolean): Pick<Finding, "message" | "remedy"> | null {
   if (typeof value !== "string") return null;
+  if (/^<https?:|^\[https?:.*\]\(/.test(value))
+    return { message: "is a link as a chat writes it", remedy: "Write the URL alone, without brackets." };
+  if (/[\uff01-\uff5e]/.test(value))
+    return { message: "has full-width characters", remedy: "Type them in ASCII." };
   const odd = oddCharacterIn(value);
   if (odd !== null) return { message: `has ${odd}`, remedy: "Type the value anew." };
   if (/[\u2010-\u2015\u2212]/.test(value))
@@ -166,8 +178,7 @@ const UNEXPLAINED = {
   hide: true,
 } as const;
 
-/** `isTold`: it can be among those that are printed; only then is it looked for what was meant. */
-function unknownKey(path: Path, key: string, known: readonly string[], isTold: boolean): Finding {
+function unknownKey(path: Path, key: string, known: readonly string[]): Finding {
   if (isSecretName(key) && known.includes("secretFile") && !/file|env|path/i.test(key)) {
     const remedy =
       "The configuration is replicated and shown, so it must not hold secrets. Name a file (secretFile: /etc/pointsman/tsig.key) " +
@@ -192,6 +203,6 @@ function unknownKey(path: Path, key: string, known: readonly string[], isTold: b
       value: null,
     };
   }
-  const remedy = isTold ? keyRemedy(key, known) : "";
+  const remedy = /^[•–—*] /.test(key) ? "Begin an item of a list with a hyphen (-)." : keyRemedy(key, known);
   return { code: "unknown_key", path: [...path, key], message: "is not a known key", remedy, value: null };
 }

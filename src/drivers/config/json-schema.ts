@@ -17,5 +17,36 @@ export function agentJsonSchema(): JsonSchema {
 
 /** `sections`: those that must be there; the top level leaves it to their own schemas to say so. */
 function described(title: string, schema: JsonSchema, sections: readonly string[]): JsonSchema {
-  return { $schema: DRAFT, title, ...schema, required: [...(schema.required ?? []), ...sections] };
+  const required = [...(schema.required ?? []), ...sections];
+  return { $schema: DRAFT, title, ...withDefinitions({ ...schema, required }) };
+}
+
+/** Each mapping can be written in three ways, which would repeat all that is in it: here it stands once. */
+function withDefinitions(root: JsonSchema): JsonSchema {
+  const names = new Map<string, string>();
+  const definitions: Record<string, JsonSchema> = {};
+  const refer = (part: unknown, key: string): JsonSchema => {
+    const schema = part as JsonSchema;
+    if (schema.properties === undefined) return inside(schema, key);
+    const text = JSON.stringify(schema);
+    let name = names.get(text);
+    if (name === undefined) {
+      name = `${key}-${names.size + 1}`;
+      names.set(text, name);
+      definitions[name] = inside(schema, key);
+    }
+    return { $ref: `#/definitions/${name}` };
+  };
+  const inside = (schema: JsonSchema, key: string): JsonSchema => {
+    const { properties, additionalProperties: values, items, anyOf } = schema;
+    const keys = Object.entries(properties ?? {}).map(([name, part]) => [name, refer(part, name)]);
+    return {
+      ...schema,
+      ...(properties === undefined ? {} : { properties: Object.fromEntries(keys) }),
+      ...(typeof values === "object" ? { additionalProperties: refer(values, key) } : {}),
+      ...(items === undefined ? {} : { items: refer(items, key) }),
+      ...(anyOf === undefined ? {} : { anyOf: anyOf.map((form) => refer(form, key)) }),
+    };
+  };
+  return { ...inside(root, ""), definitions };
 }

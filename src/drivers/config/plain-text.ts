@@ -10,8 +10,11 @@ const INVISIBLE = /[\u00ad\u200b\u200e\u200f\u2060\ufeff]/g;
 
 /** The YAML text with plain spaces and without invisible characters. What stands in quotes stays as it is. */
 export function plainText(written: string): string {
-  // Mac OS 9 ended lines with a carriage return, and some spreadsheets still do.
-  const text = written.includes("\n") ? written : written.replaceAll("\r", "\n");
+  // Mac OS 9 ended lines with a carriage return, and some spreadsheets still do; DOS ended files with Ctrl-Z.
+  const lines = written.includes("\n")
+    ? written.replaceAll("\r\r\n", "\r\n")
+    : written.replace(/[\r\u2028]/g, "\n");
+  const text = lines.endsWith("\u001a") ? lines.slice(0, -1) : lines;
   if (text.search(ODD_SPACES) < 0 && text.search(INVISIBLE) < 0) return text;
   // Of the same length, so that a place in one is the same place in the other.
   const spaced = text.replace(ODD_SPACES, " ");

@@ -124,7 +124,12 @@ export function sumUpProblems<P extends Omit<ConfigProblem, "code">>(problems: r
 
 /** Each problem once, in the order of the file; of many the first, and how many follow. */
 export function inOrder(problems: readonly ConfigProblem[]): ConfigProblem[] {
-  const once = new Map(problems.map((problem) => [formatProblem(problem), problem]));
+  // What else is wrong in a line whose text is in doubt mostly follows from that.
+  const doubted = new Set(problems.flatMap(({ code, line }) => (code === "syntax" ? [line] : [])));
+  const causes = problems.filter(
+    ({ code, line }) => (code !== "invalid" && code !== "empty") || !doubted.has(line),
+  );
+  const once = new Map(causes.map((problem) => [formatProblem(problem), problem]));
   const sorted = [...once.values()].sort((a, b) => a.line - b.line || a.column - b.column);
   // One mistake that was copied into every group must not push the others out.
   const all = sorted.length > PROBLEMS_MAX ? sumUpProblems(sorted) : sorted;
@@ -139,10 +144,14 @@ export function inOrder(problems: readonly ConfigProblem[]): ConfigProblem[] {
   }
   const [next] = left;
   if (next === undefined) return told;
-  const message = `${left.length} more ${left.length === 1 ? "problem follows" : "problems follow"} from here on`;
-  const more = { code: "more_problems", message, remedy: "Fix those above first.", value: null } as const;
   const { moreGroups, ...place } = next;
-  return [...told, { ...place, ...more, path: "" }];
+  return [...told, { ...place, ...moreProblems(left.length), path: "" }];
+}
+
+/** What stands for the problems that are not told. */
+export function moreProblems(count: number): Omit<Finding, "path"> {
+  const message = `${count} more ${count === 1 ? "problem follows" : "problems follow"} from here on`;
+  return { code: "more_problems", message, remedy: "Fix those above first.", value: null };
 }
 
 /** Mapping keys joined by dots, list positions in brackets, keys that contain more than a word in quotes. */

@@ -56,6 +56,16 @@ export function syntaxFault(text: string, error: Pick<YAMLError, "code" | "messa
 /** So much of a line is searched for a cause. Unit: characters. */
 const LINE_MAX = 1000;
 
+/** Chats and mails drop line ends or indentation, and what is left may still be YAML. Null: there is no sign of it. */
+export function lostLayout(text: string): SyntaxFault | null {
+  const remedy = "Copy the file itself, not its text from a chat or a mail.";
+  if (/^#.{200}/.test(text) && !text.trimEnd().includes("\n"))
+    return { offset: 0, message: "the line ends were lost, so the whole file is one comment", remedy };
+  if (/^groups:\r?\n[\w-]+:\r?\n\w/m.test(text) && !/^[ \t]/m.test(text))
+    return { offset: 0, message: "the indentation was lost: no line begins with a space", remedy };
+  return null;
+}
+
 /** What came with the text when it was copied or saved; null: nothing of the kind. */
 export function copyingFault(text: string): SyntaxFault | null {
   for (const [pattern, message, remedy] of COPIED) {
@@ -64,6 +74,12 @@ export function copyingFault(text: string): SyntaxFault | null {
   }
   return null;
 }
+
+/** Message and remedy for `&quot;`. */
+export const HTML_WORDS: Words = [
+  "the text has entities of HTML",
+  "Copy it from the file, not from a page's source.",
+];
 
 const COPIED: readonly (readonly [RegExp, ...Words])[] = [
   [/\0/, "the file has zero bytes: it is UTF-16, or no text", "Save it as UTF-8."],
@@ -79,16 +95,25 @@ const COPIED: readonly (readonly [RegExp, ...Words])[] = [
     "Keep one side, and delete the marker lines.",
   ],
   [/^> .*\r?\n>( |\r?\n)/m, "the lines begin with >, as quoted in a mail", "Delete it from every line."],
-  [
-    /&(nbsp|quot|amp|lt|gt|#\d{2,4});/,
-    "the text has entities of HTML",
-    "Copy it from the file, not from a page's source.",
-  ],
+  [/&(nbsp|quot|amp|lt|gt|#\d{2,4});/, ...HTML_WORDS],
   [
     /^"[^"\n]*: .*"[,;\t]*\r?$/m,
     "a whole line is in quotes, as a spreadsheet saves it",
     "Save the file with a text editor.",
   ],
+  [
+    /^(,{2,}|.*;;)\r?$/m,
+    "the lines end in separators, as a spreadsheet saves them",
+    "Save the file with a text editor.",
+  ],
+  [/^ *\d+[ \t].*\r?\n *\d+\s/m, "the lines begin with their numbers", "Copy the text without them."],
+  [/^\+.*\r?\n\+/m, "the lines begin with +, as in a diff", "Delete it from every line."],
+  [
+    /^ *[•–—] /m,
+    "a list has the bullets or dashes of a word processor",
+    "Begin each item with a hyphen (-).",
+  ],
+  [/^ *[\w-]+：/m, "the colon is a full-width one", "Type a plain colon and a space."],
   [/^\{\\rtf/, "the file is rich text (RTF)", "Save it as plain text."],
   [/^ *\{%/m, ...UNFILLED_WORDS],
 ];
@@ -104,7 +129,7 @@ const NO_SPACE: Words = ["there is no space after the colon", "Put a space after
 /** What is wrong with the first line that is no comment; null: it may begin a document. */
 function topLineWords(line: string, code: YAMLError["code"]): Words | null {
   if (/^\s*[\w-]+:[^\s/\\~]/.test(line)) return NO_SPACE;
-  if (/^\s*([-{[&!?]|\S+ ?:(\s|$)|\{\{)/.test(line)) return null;
+  if (!/^\[\d+:\d/.test(line) && /^\s*([-{[&!?]|\S+ ?:(\s|$)|\{\{)/.test(line)) return null;
   // `cluster acme`
   if (/^[a-z]+ \S+\s*$/.test(line) && code === "MULTILINE_IMPLICIT_KEY") return null;
   const remedy = "Delete the line (a prompt, a title), or make it a comment with #.";

@@ -47,7 +47,7 @@ function stepsTo(value: object, name: string): Path | undefined {
               ? []
               : [[normalHostName(named.name), named.isNested ? [at, named.name] : [at]]];
           })
-        : Object.keys(value).map((key) => [normalHostName(key), [key]]),
+        : Object.keys(value).flatMap((key) => (/[^\w-]/.test(key) ? [[normalHostName(key), [key]]] : [])),
     );
   stepsByName.set(value, known);
   return known.get(normalHostName(name));

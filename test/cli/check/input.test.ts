@@ -51,13 +51,13 @@ describe("the command", { concurrency: 2 }, () => {
     assert.ok(out.split("\n").length < 15 && out.length < 24 * 80, out);
   });
 
-  test("names the encoding of a scenario, and shows neither its colour codes nor a key", async () => {
+  test("names the encoding of a scenario, and shows neither its escape sequences nor a key", async () => {
     file("utf16.txt", Buffer.from("\ufeffat 10s isolate a\r\n", "utf16le"));
-    file("odd.txt", "\u001b[31mdGhpcy1pcy1hLW1hZGUtdXAta2V5LW9mLTMyYnl0ZXM=\n");
+    file("odd.txt", "\u001b]dGhpcy1pcy1hLW1hZGUtdXAta2V5LW9mLTMyYnl0ZXM=\n");
     const out = await shell(
       "for f in utf16.txt -; do pointsman sim --config good.yaml --scenario $f < odd.txt; done",
     );
-    assert.match(out, /is not UTF-8.*\n.*there is no verb \\u001b\[…;/);
+    assert.match(out, /is not UTF-8.*\n.*there is no verb \\u001b\]…;/);
   });
 
   test("prints the JSON Schema", async () => {

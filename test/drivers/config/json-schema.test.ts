@@ -7,8 +7,9 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 import { z } from "zod";
-import { placesOfKeys } from "../../../src/drivers/config/json-form.js";
+import { jsonSchemaOf, placesOfKeys } from "../../../src/drivers/config/json-form.js";
 import { agentJsonSchema, configJsonSchema } from "../../../src/drivers/config/json-schema.js";
+import { rootSchema } from "../../../src/drivers/config/schema.js";
 import { changed, GOOD } from "./fixture.js";
 
 const example = (name: string): string =>
@@ -50,7 +51,7 @@ test("every key of the top level is described, and the deepest keys are known", 
   for (const schema of [configJsonSchema(), agentJsonSchema()])
     for (const [key, form] of Object.entries(schema.properties ?? {}))
       assert.notDeepEqual(form, {}, `declare it as ${key}: section(() => itsSchema)`);
-  const places = placesOfKeys(configJsonSchema());
+  const places = placesOfKeys(jsonSchemaOf(rootSchema));
   assert.ok(places.get("secretFile")?.includes("groups.NAME.route[].rfc2136.key.secretFile"));
   assert.ok(places.get("matches")?.includes("groups.NAME.sites.NAME.targets.NAME.http.expectBody.matches"));
 });

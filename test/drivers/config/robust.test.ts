@@ -21,7 +21,7 @@ function judge(text: string): void {
   const result = parseConfig(text, "f");
   if (result.kind === "refused") {
     assert.ok(result.errors.length > 0);
-    const lines = text.split(text.includes("\n") ? "\n" : "\r").length;
+    const lines = text.split(text.includes("\n") ? "\n" : /[\r\u2028]/).length;
     let before = 0;
     for (const error of result.errors) {
       assert.ok(

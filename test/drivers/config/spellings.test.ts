@@ -99,6 +99,13 @@ describe("a mistake is told once, at its line, with its cause", () => {
   const rows: (readonly [text: string, line: number, says: RegExp])[] = [
     [`$ cat pointsman.yaml\n# the cluster\n${GOOD}`, 1, /text before the document/],
     [`\`\`\`yaml\n${GOOD}\`\`\`\n`, 1, /belongs to a chat or a README/],
+    [`[10:32] Anna: here it is\n${GOOD}`, 1, /text before the document/],
+    [GOOD.replaceAll("\n", ";;\n"), 1, /as a spreadsheet saves them/],
+    [GOOD.replace(/^ +/gm, ""), 1, /the indentation was lost/],
+    [`# the cluster ${GOOD.replaceAll("\n", " ")}`, 1, /the line ends were lost/],
+    [withUrl("&quot;http://h/&quot;"), 20, /entities of HTML/],
+    [withUrl("“http://h/”"), 20, /typographic quotes/],
+    [withUrl("<http://h/>"), 20, /a link as a chat writes it/],
     [GOOD.replace(/^/gm, "> "), 1, /as quoted in a mail/],
     [
       changed(["version: 1", "<<<<<<< HEAD\nversion: 1\n=======\nversion: 2\n>>>>>>> main"]),
@@ -199,6 +206,16 @@ describe("what was taken in silence for something else: a check refuses it, a st
   });
 });
 
+test("one mistake in thousands of places is told a few times, and hides no other", () => {
+  const names = Array.from({ length: 2000 }, (_, at) => `          T${at}: { tcp: h:1 }\n`).join("");
+  const errors = refuse(`${changed(["          db:", `${names}          db:`])}tls: { mode: x }\n`);
+  assert.deepEqual(
+    errors.slice(4).map(({ path }) => path),
+    ["groups.shop.sites.a.targets.T4", "tls.mode", ""],
+  );
+  assert.equal(errors.at(-1)?.message, "1995 more problems follow from here on");
+});
+
 test("a secret that is given as the file, as a key or as any value is not shown", () => {
   for (const secret of [
     "dGhpcy1pcy1hLW1hZGUtdXAta2V5LW9mLTMyYnl0ZXM=",
@@ -243,6 +260,7 @@ describe("the examples, saved again", () => {
   const same: Readonly<Record<string, (text: string) => string>> = {
     "by Notepad": (text) => `\ufeff${text.replaceAll("\n", "\r\n")}`,
     "with the line ends of Mac OS 9": (text) => text.replaceAll("\n", "\r"),
+    "converted twice, with Ctrl-Z": (text) => `${text.replaceAll("\n", "\r\r\n")}\u001a`,
     "from a web page": (text) => text.replace(/^ +|(?<=:) /gm, (blanks) => NBSP.repeat(blanks.length)),
     "with blanks at the ends of lines": (text) => text.replaceAll("\n", " \t\n"),
     "indented as a whole": (text) => text.replace(/^/gm, "    "),
