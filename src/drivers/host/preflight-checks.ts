@@ -120,6 +120,16 @@ function addressCheck(batch: ReadonlyMap<VirtualAddress, GroupResources>, holder
       const found = await strangerFaults(asked, hardware);
       // If a group has moved meanwhile, its new holder may have answered.
       if (holders.hardware === hardware) strangers = found;
+    } else if (strangers.length > 0) {
+      // Nobody new can be judged a stranger, but a repair has to be noticed.
+      const known = strangers;
+      const found = await strangerFaults(
+        known.map(([one]) => one),
+        [],
+      );
+      strangers = known.filter(([one, { message }]) =>
+        found.some(([other, fault]) => other === one && fault.message === message),
+      );
     }
     strangers = strangers.filter(([one]) => isElsewhere(one) !== false);
     return [...local, ...strangers].flatMap(([one, fault]) => {
