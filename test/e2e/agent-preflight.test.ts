@@ -42,6 +42,8 @@ interface Fault {
   readonly says: RegExp;
   /** The group stays ready. */
   readonly isWarning?: true;
+  /** After a few seconds the standby counts as down, which is the obstacle then; the fault is a warning beside it. */
+  readonly takesDown?: true;
   break(): unknown;
   repair(): unknown;
 }
@@ -139,6 +141,7 @@ function rowsOf(lab: Lab, cluster: () => Cluster): Row[] {
         {
           code: "hands_no_interface",
           says: /interface lan1: there is no such interface/,
+          takesDown: true,
           ...atB(
             "ip link set lan1 down; ip link set lan1 name ens19 up",
             "ip link set ens19 down; ip link set ens19 name lan1 up",
@@ -413,7 +416,7 @@ test("what a standby's host lacks is said before a failover needs it", {
         `status says ${fault.says}`,
         async () => {
           const { state, warnings = [], obstacles = [] } = (await reportOf(group))?.readiness ?? {};
-          const said = fault.isWarning ? warnings : obstacles;
+          const said = fault.isWarning || fault.takesDown ? warnings : obstacles;
           assert.ok(
             said.some(({ code, message }) => code === fault.code && fault.says.test(message)),
             JSON.stringify(said),

@@ -180,13 +180,13 @@ export class Detector {
     return this.#agents.claimOf(agent, group)?.found;
   }
 
-  /** What the agent's preflight check found; nothing while it is not up, since its last report may be old. */
+  /** What the agent's preflight check found; nothing while it is not heard, since its last report may be old. */
   faultsOfAgent(agent: string, group: string, site: SiteId): readonly HostFault[] {
     const faults = this.#agents.claimOf(agent, group)?.faults;
     if (faults === undefined) return [];
-    return this.#agents.observationOf(targetKey(group, site, agentTarget(agent)))?.opinion === "up"
-      ? faults
-      : [];
+    const seen = this.#agents.observationOf(targetKey(group, site, agentTarget(agent)));
+    // An agent that is down by its own report is heard, and its faults say why.
+    return seen?.opinion === "up" || seen?.evidence.kind === "definite" ? faults : [];
   }
 
   /** An agent spoke to this witness itself, and not by way of another one. */

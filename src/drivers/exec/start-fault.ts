@@ -41,7 +41,8 @@ async function faultOf(program: string, interpretersLeft: number): Promise<Start
   return fault ?? absent(program);
 }
 
-function placesOf(program: string): readonly string[] {
+/** The files that `spawn` would try for the program, in order. */
+export function placesOf(program: string): readonly string[] {
   if (program.includes("/")) return [program];
   const path = baseEnvironment()["PATH"] ?? "/usr/bin:/bin";
   return path.split(delimiter).map((directory) => join(directory === "" ? "." : directory, program));

@@ -2,8 +2,11 @@
  * Which checks (checks.ts) an agent's file calls for, and what their faults mean for each group. What several groups
  * share is checked once.
  */
+import { constants } from "node:fs";
+import { access } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import type { HostFault } from "../../core/model/readiness.js";
+import { placesOf } from "../exec/start-fault.js";
 import {
   type AddressFault,
   birdProtocol,
@@ -57,10 +60,31 @@ export function hostChecks(groups: readonly GroupResources[], dataDir: string): 
   const tools = usersOf(groups, ({ addresses }) => addresses.flatMap(toolsOf));
   return [
     ...devices.map(([device, users]) => interfaceCheck(device, users)),
-    ...tools.map(([tool, users]) => check(`program ${tool}`, users, () => missingToolFault(tool))),
-    check("program nft", groups, missingNftFault),
+    ...tools.map(([tool, users]) => programCheck(tool, users, () => missingToolFault(tool))),
+    programCheck("nft", groups, missingNftFault),
     check(`directory ${dataDir}`, groups, () => directoryFault(dataDir)),
   ];
+}
+
+/** Searching PATH costs more than all other quick checks together, so it is done only when the file has gone. */
+function programCheck(
+  program: string,
+  groups: readonly GroupResources[],
+  look: () => Promise<HostFault | null>,
+): Check {
+  const mayRun = (file: string): Promise<boolean> =>
+    access(file, constants.X_OK).then(
+      () => true,
+      () => false,
+    );
+  let found: string | undefined;
+  return check(`program ${program}`, groups, async () => {
+    if (found !== undefined && (await mayRun(found))) return null;
+    const fault = await look();
+    const places = fault === null ? placesOf(program) : [];
+    found = places[(await Promise.all(places.map(mayRun))).indexOf(true)];
+    return fault;
+  });
 }
 
 /** Only a missing `promote` keeps this host from taking over. */
