@@ -50,6 +50,8 @@ export interface RunOptions {
   readonly dataDir: string;
   /** The file of an agent that lives in the same process; absent: none does. */
   readonly agentFile?: string;
+  /** True: a browser on this machine may act in the dashboard without a login. */
+  readonly localActions?: boolean;
   readonly logLevel?: LogLevel;
   readonly logFormat?: LogFormat;
 }
@@ -85,7 +87,7 @@ export async function runWitness(options: RunOptions): Promise<number> {
     term = now;
   };
   try {
-    return await run(options.dataDir, loaded, onTerm, log, closers);
+    return await run(options, loaded, onTerm, log, closers);
   } catch (thrown) {
     return logFailure(log, thrown);
   } finally {
@@ -149,7 +151,7 @@ export function http2Weakness({
 
 /** Starts everything, and waits for the end; resolves with the exit code. `closers` end what was opened. */
 async function run(
-  dataDir: string,
+  { dataDir, localActions = false }: RunOptions,
   { config, hash, self, files, agent }: Loaded,
   onTerm: (term: number) => void,
   log: Log,
@@ -233,7 +235,7 @@ async function run(
   const lookAhead = lookAheadOf(self.id, runtime, actuator);
   const logins = new Logins(tls ?? null, log);
   await startServers(
-    { config, dataDir, logins, self, witness, runtime, drivers, lookAhead, monoMs },
+    { config, dataDir, localActions, logins, self, witness, runtime, drivers, lookAhead, monoMs },
     closers,
   );
 

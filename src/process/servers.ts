@@ -1,6 +1,6 @@
 /**
- * What a witness serves to people and programs: the admin API, and where they are configured the name server and the
- * metrics.
+ * What a witness serves to people and programs: the admin API, and where they are configured the name server, the
+ * metrics and the dashboard.
  */
 
 import { resolve } from "node:path";
@@ -28,6 +28,8 @@ export interface Served {
   readonly config: ClusterConfig;
   readonly self: WitnessConfig;
   readonly dataDir: string;
+  /** As in `RunOptions`. */
+  readonly localActions: boolean;
   readonly logins: Logins;
   readonly witness: Witness;
   readonly runtime: Runtime;
@@ -38,12 +40,13 @@ export interface Served {
 
 /** Starts them all; `closers` end them. Rejects when a port cannot be had. */
 export async function startServers(served: Served, closers: Closer[]): Promise<void> {
-  await startAdmin(served, closers);
+  const backend = await startAdmin(served, closers);
   const dns = await startNameServer(served, closers);
   await startMetrics(served, dns, closers);
+  await startDashboard(served, backend, closers);
 }
 
-async function startAdmin(served: Served, closers: Closer[]): Promise<void> {
+async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBackend> {
   const { self, runtime, drivers, lookAhead, logins, dataDir } = served;
   const { transport, tallies, log } = drivers;
   const backend: AdminBackend = {
@@ -72,6 +75,7 @@ async function startAdmin(served: Served, closers: Closer[]): Promise<void> {
   runtime.subscribe((event) => {
     if (event.kind === "role") admin.setServing(event.leader !== null);
   });
+  return backend;
 }
 
 function withTls(response: AdminResponse, { config, logins, drivers }: Served): AdminResponse {
@@ -136,4 +140,37 @@ async function startMetrics(served: Served, dns: DnsServer | null, closers: Clos
   });
   closers.push(() => metrics.close());
   log.info({ address: self.metrics, port: metrics.port }, "metrics are served");
+}
+
+async function startDashboard(served: Served, backend: AdminBackend, closers: Closer[]): Promise<void> {
+  const { config, self, witness, runtime, drivers, logins, localActions } = served;
+  if (self.dashboard === undefined) return;
+  // A witness without a dashboard keeps none of this in memory.
+  const { startDashboardServer } = await import("../drivers/dashboard/server.js");
+  const dashboard = await startDashboardServer({
+    ...parseAddress(self.dashboard, "dashboard"),
+    version: packageVersion(),
+    source: {
+      config,
+      state: () => runtime.state(),
+      explain: (group) => witness.explain(group),
+      peers: () => drivers.transport.stats(),
+      // Not through the backend, which counts what people ask.
+      status: async (filter) =>
+        withTls(
+          await runtime.request(
+            { kind: "status", linearizable: false, filter },
+            new AbortController().signal,
+          ),
+          served,
+        ),
+    },
+    request: backend.request,
+    logins,
+    localName: localActions ? `local at ${self.id}` : null,
+    sliceSeconds: drivers.tallies.dashboardSlices,
+    log: drivers.log,
+  });
+  closers.push(() => dashboard.close());
+  drivers.log.info({ address: self.dashboard }, "the dashboard is served");
 }

@@ -9,6 +9,7 @@
  *   --leader WHAT    killed (default) or alive: what becomes of the leader, which stands at the site that is lost;
  *                    both: each loss in either way
  *   --rest N         seconds at rest (default 20)
+ *   --viewers N      people who watch the leader's dashboard after the start (default 0); add --leader alive
  *   --limit N        seconds after which a wait is given up, and the run with it (default 120)
  *   --profile DIR    CPU profiles of the witnesses; one that is killed writes none, so add --leader alive
  *
@@ -21,6 +22,7 @@ import { stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { readOptions } from "../../sim/command-line.js";
 import type { ConfigCheck } from "../../src/cli/check/config.js";
+import { DASHBOARD_STREAMS_MAX } from "../../src/drivers/limits/dashboard.js";
 import { skipHaproxy } from "../support/haproxy.js";
 import { skipNameServer } from "../support/name-servers.js";
 import { skipWithoutNetns } from "../support/netns.js";
@@ -30,6 +32,7 @@ import { lose, otherSite, restart, start } from "./scale/events.js";
 import { type Figures, problemsOf, tableOf } from "./scale/report.js";
 import { measureRest, sizeOf, timed } from "./scale/rest.js";
 import { type Scene, type SceneOptions, withScene } from "./scale/scene.js";
+import { Viewers } from "./scale/viewers.js";
 
 const PHASES = ["rest", "refused", "silent", "restart"] as const;
 
@@ -51,6 +54,7 @@ const values = readOptions(import.meta.url, {
   leader: { type: "string", default: "killed" },
   rest: { type: "string", default: "20" },
   limit: { type: "string", default: "120" },
+  viewers: { type: "string", default: "0" },
   profile: { type: "string" },
 });
 const options: SceneOptions = {
@@ -60,6 +64,7 @@ const options: SceneOptions = {
   checkout: values.checkout === undefined ? null : resolve(values.checkout),
   profile: values.profile === undefined ? null : resolve(values.profile),
   limit: Number(values.limit),
+  viewers: Number(values.viewers),
 };
 const phases = values.phases.split(",").map((word) => oneOf("phases", word, [...PHASES, "none"]));
 const fate = oneOf("leader", values.leader, ["killed", "alive", "both"]);
@@ -67,6 +72,8 @@ const restSeconds = Number(values.rest);
 if (groups < 1) refuse("the first word is the number of groups: npm run bench:scale -- 300");
 if (![restSeconds, options.limit].every((value) => Number.isInteger(value) && value >= 1))
   refuse("--rest and --limit take whole seconds from 1");
+if (!/^\d+$/.test(values.viewers) || options.viewers > DASHBOARD_STREAMS_MAX)
+  refuse(`--viewers takes a number from 0 to ${DASHBOARD_STREAMS_MAX}`);
 if (options.checkout !== null && !existsSync(join(options.checkout, "dist/src/cli/main.js")))
   refuse(`${options.checkout} is no built checkout: run npm ci and npm run build there`);
 const lack = skipWithoutNetns() || skipHaproxy() || (options.route === "bind" && skipNameServer("bind"));
@@ -105,10 +112,19 @@ async function run(scene: Scene): Promise<void> {
   figures.start = await start(scene);
   say("start", figures.start);
   if (figures.start.moved < groups) return;
+  const viewers = new Viewers(scene);
+  try {
+    await runPhases(scene, check, viewers);
+  } finally {
+    if (options.viewers > 0) figures.viewers = await viewers.end();
+  }
+}
+
+async function runPhases(scene: Scene, check: ConfigCheck, viewers: Viewers): Promise<void> {
   let primary: SiteName = "a";
   for (const phase of phases) {
     if (phase === "rest") {
-      figures.rest = await measureRest(scene, restSeconds);
+      figures.rest = await viewers.atRest(() => measureRest(scene, restSeconds));
       say(phase, figures.rest);
     } else if (phase === "restart") {
       figures.restartSeconds = await restart(scene);

@@ -33,11 +33,12 @@ interface Source {
 
 const sources: readonly Source[] = ["src", "sim", "test"].flatMap((top) =>
   readdirSync(join(ROOT, top), { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".ts"))
+    .filter((name) => /\.tsx?$/.test(name))
     .sort()
     .map((name) => {
-      const path = join(top, name);
-      const text = readFileSync(join(ROOT, path), "utf8");
+      // An import does not tell the two endings apart.
+      const path = join(top, name).replace(/x$/, "");
+      const text = readFileSync(join(ROOT, top, name), "utf8");
       return { path, text, imports: importsOf(path, text) };
     }),
 );
@@ -112,7 +113,7 @@ test("each connection to a host is dialled in one place, which knows of names wi
 
 test("nothing is left for later", () => {
   // Put together here, so that this file does not find itself.
-  const words = ["to" + "do", "fix" + "me", "for" + " now", "place" + "holder", "not" + " implemented"];
+  const words = ["to" + "do", "fix" + "me", "for" + " now", "place" + "holder(?!=)", "not" + " implemented"];
   const banned = new RegExp(`\\b(${words.join("|")})\\b|\\b(test|describe|it)\\.(only|to${""}do)\\b`, "i");
   const found = sources.flatMap(({ path, text }) =>
     text.split("\n").flatMap((line, at) => (banned.test(line) ? [`${path}:${at + 1}: ${line.trim()}`] : [])),

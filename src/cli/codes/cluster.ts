@@ -25,7 +25,7 @@ const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
   not_eligible: "the message says what is missing; `pointsman explain GROUP` has details",
   not_held: "nothing",
   not_proposed: "`pointsman explain GROUP`; a manual switchover needs no proposal",
-  outdated: "read `pointsman status` again, and answer what it proposes now",
+  outdated: "read `pointsman status` again, and decide by what it says now",
   no_plan: "nothing",
   too_late: "wait until it ends, then `pointsman switchover GROUP --to SITE`",
   invalid: "the message names field, value and remedy",

@@ -123,6 +123,11 @@ export const WITNESS: readonly CodeTable[] = [
         METRICS_CODES.metrics_listen,
         "the message includes the system error; correct `metrics`",
       ],
+      [
+        "dashboard_listen",
+        "the dashboard address of this witness cannot be listened on",
+        "the message has the system's words; correct `dashboard`",
+      ],
       ...explained(TRANSPORT),
       [
         "dns_listen_in_use",

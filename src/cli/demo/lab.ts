@@ -25,6 +25,7 @@ export interface Witness {
   readonly peer: string;
   readonly admin: string;
   readonly dns: string;
+  readonly dashboard: string;
 }
 
 export interface Service {
@@ -78,6 +79,7 @@ export class Lab {
         peer: await at(7400 + 10 * i),
         admin: await at(7401 + 10 * i),
         dns: await at(5301 + i),
+        dashboard: await at(7403 + 10 * i),
       });
     }
     const services: Service[] = [];
@@ -141,10 +143,14 @@ export class Lab {
       log.close();
       throw new Error(`the demo was stopped before witness ${id} was started`);
     }
-    const child = fork(ENTRY, ["run", "--config", this.configFile, "--witness", id, "--data", data], {
-      stdio: ["ignore", log, log, "ipc"],
-      env: { ...process.env, UV_THREADPOOL_SIZE: "16" },
-    });
+    const child = fork(
+      ENTRY,
+      ["run", "--config", this.configFile, "--witness", id, "--data", data, "--local-actions"],
+      {
+        stdio: ["ignore", log, log, "ipc"],
+        env: { ...process.env, UV_THREADPOOL_SIZE: "16" },
+      },
+    );
     child.once("exit", () => log.close());
     this.#adopt(id, child);
   }
@@ -191,8 +197,8 @@ export class Lab {
 
   #configuration(): string {
     const witnesses = this.witnesses.map(
-      ({ id, peer, admin, dns }, i) =>
-        `  ${id}: { ${i < SITES.length ? `site: ${SITES[i]}, ` : ""}peer: "${peer}", admin: "${admin}", dns: "${dns}" }`,
+      ({ id, peer, admin, dns, dashboard }, i) =>
+        `  ${id}: { ${i < SITES.length ? `site: ${SITES[i]}, ` : ""}peer: "${peer}", admin: "${admin}", dns: "${dns}", dashboard: "${dashboard}" }`,
     );
     const sites = SITES.map((site) => {
       const targets = this.services

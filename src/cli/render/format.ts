@@ -6,16 +6,11 @@
  */
 
 // biome-ignore lint/performance/noBarrelFile: all that the command formats is found here
-export { listed, span } from "../../client/words.js";
+export { listed, plural, span } from "../../client/words.js";
 
 /** "2026-07-02 03:04:05Z". */
 export function instant(wallMs: number): string {
   const date = new Date(wallMs);
   if (Number.isNaN(date.getTime())) return "(no time)";
   return `${date.toISOString().slice(0, 19).replace("T", " ")}Z`;
-}
-
-/** "1 witness", "2 witnesses". */
-export function plural(count: number, one: string, many = `${one}s`): string {
-  return `${count} ${count === 1 ? one : many}`;
 }

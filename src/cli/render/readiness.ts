@@ -45,6 +45,6 @@ export function renderOutage({ serviceMs, siteMs, switchMs, moves, cacheMs }: Ou
 }
 
 /** Whole seconds: the estimate is no better than that. */
-function roughly(ms: number): string {
+export function roughly(ms: number): string {
   return ms < 60_000 ? `${Math.max(1, Math.round(ms / 1000))} s` : span(ms);
 }

@@ -47,6 +47,7 @@ export function firstFiles(answers: Answers): FirstFiles {
             peer: address(7400),
             admin: address(7401),
             metrics: address(7402),
+            dashboard: address(7403),
             dns: isEmbedded ? address(53) : undefined,
           },
         ]),

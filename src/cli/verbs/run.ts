@@ -12,6 +12,7 @@ interface RunOptions extends LogOptions {
   readonly witness: string;
   readonly data: string;
   readonly agent?: string;
+  readonly localActions?: boolean;
 }
 
 /** Adds the verb; the command ends with the exit code of the witness. */
@@ -25,9 +26,13 @@ export function registerRun(program: Command, cli: Cli): void {
       "--data <directory>",
       "directory for its log; never copy it or share it with another witness",
     )
-    .option("--agent <file>", "also run the agent of this host, with this file");
+    .option("--agent <file>", "also run the agent of this host, with this file")
+    .option(
+      "--local-actions",
+      "let a browser on this machine act in the dashboard without a login; never use it behind a proxy",
+    );
   withLogOptions(command).action(
-    async ({ config, witness, data, agent, logLevel, logFormat }: RunOptions) => {
+    async ({ config, witness, data, agent, localActions = false, logLevel, logFormat }: RunOptions) => {
       tuneEngine();
       // Loaded when used: the other verbs start three times as fast without the drivers.
       const { runWitness } = await import("../../main.js");
@@ -36,6 +41,7 @@ export function registerRun(program: Command, cli: Cli): void {
         witness,
         dataDir: data,
         ...(agent === undefined ? {} : { agentFile: agent }),
+        localActions,
         logLevel,
         logFormat,
       });

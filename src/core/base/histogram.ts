@@ -10,6 +10,7 @@ export class Histogram {
   readonly counts: number[];
   count = 0;
   sum = 0;
+  max = 0;
 
   constructor(bounds: readonly number[]) {
     this.bounds = bounds;
@@ -21,5 +22,6 @@ export class Histogram {
     if (at >= 0) this.counts[at] = (this.counts[at] ?? 0) + 1;
     this.count += 1;
     this.sum += value;
+    this.max = Math.max(this.max, value);
   }
 }

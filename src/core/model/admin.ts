@@ -26,6 +26,12 @@ interface WithSession {
   readonly session?: SessionKey;
 }
 
+/** What every write that names a group may carry. */
+interface OnGroup extends WithSession {
+  /** The group's `lastEpoch` as the client saw it. If it is another by now, the write is refused as `outdated`. */
+  readonly ifEpoch?: Epoch;
+}
+
 export type AdminRequest =
   /** `linearizable`: confirm with a quorum first (ReadIndex), else the witness's own applied state. */
   | { readonly kind: "status"; readonly linearizable: boolean; readonly filter?: StatusFilter }
@@ -40,14 +46,14 @@ export type AdminRequest =
       readonly despiteChecks?: boolean;
       readonly by: string;
       readonly reason: string;
-    } & WithSession)
+    } & OnGroup)
   | ({
       readonly kind: "hold";
       readonly group: string;
       readonly by: string;
       readonly reason: string;
-    } & WithSession)
-  | ({ readonly kind: "resume"; readonly group: string; readonly by: string } & WithSession)
+    } & OnGroup)
+  | ({ readonly kind: "resume"; readonly group: string; readonly by: string } & OnGroup)
   /** Begin the switch that is proposed; judged again. `to`: only if it is to this site; null: whichever it is. */
   | ({
       readonly kind: "approve";
@@ -55,20 +61,22 @@ export type AdminRequest =
       readonly to: SiteId | null;
       readonly by: string;
       readonly reason: string;
-    } & WithSession)
+    } & OnGroup)
   | ({
       readonly kind: "reject";
       readonly group: string;
+      /** Only if the switch that is proposed is to this site; absent: whichever it is. */
+      readonly to?: SiteId;
       readonly by: string;
       readonly reason: string;
-    } & WithSession)
+    } & OnGroup)
   /** Stop the running plan, where there is a way back. */
   | ({
       readonly kind: "abort";
       readonly group: string;
       readonly by: string;
       readonly reason: string;
-    } & WithSession)
+    } & OnGroup)
   | ({ readonly kind: "transfer"; readonly to: WitnessId } & WithSession)
   | { readonly kind: "members" }
   /** What a switchover to that site would do now, and what would refuse it. */

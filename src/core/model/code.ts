@@ -17,7 +17,8 @@ export const REFUSAL_CODES = {
     "the site is not up and stable in the majority's view, fails a check for promotion, or the leader cannot run a hook or read a key of the switch",
   not_held: "the group is not on hold",
   not_proposed: "no switch of the group waits for approval",
-  outdated: "the proposal no longer matches what the witnesses see, or another site is proposed now",
+  outdated:
+    "the group has another epoch than the request says, the proposal no longer matches what the witnesses see, or another site is proposed now",
   no_plan: "no plan of the group is running",
   too_late: "the plan can no longer be stopped safely; it goes on",
   invalid: "a field of the request is out of range",

@@ -253,6 +253,7 @@ const witness = shape<WitnessConfig>({
   admin: text,
   dns: orNull(text),
   metrics: optional(text),
+  dashboard: optional(text),
 });
 
 const receiver = shape<ReceiverConfig>({

@@ -55,6 +55,8 @@ export interface WitnessConfig {
   readonly dns: string | null;
   /** `host:port` of /metrics, /healthz and /readyz; absent: they are not served. */
   readonly metrics?: string;
+  /** `host:port` of the dashboard; absent: it is not served. */
+  readonly dashboard?: string;
 }
 
 export interface SiteConfig {

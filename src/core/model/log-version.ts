@@ -56,6 +56,8 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
   [
     "observe.preflights",
     "readiness",
+    "configure.config.witnesses[].dashboard",
+    "member_add.witness.dashboard",
     "configure.config.groups[].fence:exec.hook.rehearse",
     "configure.config.groups[].drain.rehearse",
     "configure.config.groups[].promote.rehearse",

@@ -101,7 +101,11 @@ export function judgeGroupWrite(
     const verdicts = judgeGroup(config, group, witnesses, current);
     return { config, group, state: current, verdicts, nowMs, heard };
   };
-  const { by } = write;
+  const { by, ifEpoch = current.lastEpoch } = write;
+  if (ifEpoch !== current.lastEpoch) {
+    const message = `${group.id} has changed: its epoch is ${current.lastEpoch} now, not ${ifEpoch}; nothing was done`;
+    return refuse("outdated", message);
+  }
   switch (write.kind) {
     case "hold":
       return { kind: "hold", group: group.id, by, reason: write.reason };
@@ -149,6 +153,11 @@ export function judgeGroupWrite(
     case "reject": {
       const { proposal } = current;
       if (proposal === null) return refuse("not_proposed", `nothing of group ${group.id} waits for approval`);
+      if (write.to !== undefined && write.to !== proposal.to)
+        return refuse(
+          "outdated",
+          `what is proposed is a ${proposal.plan} to ${proposal.to}, not to ${write.to}`,
+        );
       return { kind: "reject", group: group.id, proposal: proposal.index, by, reason: write.reason };
     }
     case "abort": {

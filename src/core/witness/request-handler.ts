@@ -17,6 +17,7 @@ import {
   type WriteRequest,
 } from "../model/admin.js";
 import type { Command } from "../model/command.js";
+import { logVersionOf } from "../model/log-version.js";
 import { votersOf } from "../model/members.js";
 import type { State } from "../model/state.js";
 import type { HeardView } from "../policy/policy.js";
@@ -154,6 +155,10 @@ export class RequestHandler {
             : null;
         const tooNew = command === null ? null : this.membership.upgrade.refusalOf(command);
         if (tooNew !== null) return this.context.reply(id, tooNew);
+        if (hasNewCondition(request) && logVersionOf(state) < 5) {
+          const message = `the leader may run an older release, which would ignore the condition of this request: ask ${role.leader} itself, or finish the upgrade; nothing was done`;
+          return this.context.reply(id, refuse("older_release", message, role.leader));
+        }
         return this.requests.forward(id, request, role.leader);
       }
     }
@@ -286,6 +291,13 @@ export class RequestHandler {
     if (!isReady) return refuse("not_ready", "the leader was just elected; nothing was done, try again");
     return null;
   }
+}
+
+/** Whether the write has a condition that came with log version 5. */
+function hasNewCondition(write: WriteRequest): boolean {
+  return (
+    ("ifEpoch" in write && write.ifEpoch !== undefined) || (write.kind === "reject" && write.to !== undefined)
+  );
 }
 
 /** How many witnesses have to run for there to be a leader, for whoever finds none. */

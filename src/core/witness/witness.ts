@@ -11,7 +11,7 @@ import { assert, assertNever } from "../base/assert.js";
 import { type LogIndex, logIndex, NO_NODE, type WitnessId } from "../base/ids.js";
 import { decodeUtf8 } from "../base/utf8.js";
 import { Detector } from "../health/health.js";
-import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js";
+import { type AdminResponse, type Explanation, refuse, type StatusFilter } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
@@ -30,7 +30,7 @@ import { Preflights } from "./preflights.js";
 import { ReadinessNotes } from "./readiness-notes.js";
 import { RecordUpdates } from "./record-updates.js";
 import { type AppliedEntry, type Installed, Replica } from "./replica.js";
-import { ROLES, statusReport } from "./report.js";
+import { explain, ROLES, statusReport } from "./report.js";
 import { RequestHandler } from "./request-handler.js";
 import { StorageWatch } from "./storage-watch.js";
 import { Tickets } from "./tickets.js";
@@ -141,6 +141,14 @@ export class Witness {
   /** The version of the configuration by which that witness was last heard to work; null: it was not heard. */
   configVersionOf(witness: WitnessId): number | null {
     return witness === this.context.self ? this.detector.config.version : this.views.configVersionOf(witness);
+  }
+
+  /** What a request `explain` is answered, read without a step; null: there is no such group, or no state yet. */
+  explain(group: string): Explanation | null {
+    const { replica, moment, monoMs } = this.context;
+    return replica === null
+      ? null
+      : explain(replica.state, group, moment.nowMs, null, this.views.newest(monoMs));
   }
 
   /**

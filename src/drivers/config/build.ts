@@ -49,6 +49,7 @@ export function buildWitnesses(section: WitnessesSection): WitnessConfig[] {
     admin: one.admin,
     dns: one.dns ?? null,
     ...(one.metrics === undefined ? {} : { metrics: one.metrics }),
+    ...(one.dashboard === undefined ? {} : { dashboard: one.dashboard }),
   }));
 }
 

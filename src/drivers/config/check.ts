@@ -115,6 +115,7 @@ function checkWitnesses(draft: Draft, sites: KnownSites, find: Find, findNew: Fi
     ];
     if (witness.dns !== null) addresses.push([[...base, "dns"], witness.dns]);
     if (witness.metrics !== undefined) addresses.push([[...base, "metrics"], witness.metrics]);
+    if (witness.dashboard !== undefined) addresses.push([[...base, "dashboard"], witness.dashboard]);
     for (const [path, address] of addresses) {
       const key = plainHost(address);
       const user = users.get(key);

@@ -62,6 +62,7 @@ export const witnessesSchema = named(
     admin: hostPort(),
     dns: hostPort(53).optional(),
     metrics: hostPort().optional(),
+    dashboard: hostPort().optional(),
   }),
   witnessName,
 );

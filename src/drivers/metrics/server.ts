@@ -6,7 +6,7 @@
  * read with curl. They need no login, and /metrics needs that of a viewer where the cluster has TLS.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import type { Histogram } from "../../core/base/histogram.js";
+import { Histogram } from "../../core/base/histogram.js";
 import type {
   AdminRequest,
   AdminResponse,
@@ -40,6 +40,8 @@ export class Tallies {
   readonly requests = new Tally();
   readonly warnings = new Tally();
   readonly roles = new Tally();
+  /** For how long work for the dashboard held the event loop, each time. Unit: seconds. */
+  readonly dashboardSlices = new Histogram([0.001, 0.002, 0.003, 0.004, 0.005, 0.01, 0.025, 0.05, 0.1, 1]);
 
   onProbed(target: string, { kind }: ProbeResult): void {
     this.probes.add({ target, result: kind });
@@ -188,7 +190,7 @@ async function statusOf({ status }: MetricsOptions, filter?: StatusFilter): Prom
 }
 
 /** Why this witness cannot do its part now, one line each, a stable code first; empty when it can. */
-function whyNotReady({ raft, configVersion }: StatusReport): string[] {
+export function whyNotReady({ raft, configVersion }: StatusReport): string[] {
   const { noVoice, disk, leader, recovering } = raft;
   return [
     noVoice === null ? null : `no_voice: ${noVoice}`,

@@ -45,7 +45,9 @@ export interface Figures {
   readonly dns: DnsServerStats | null;
   /** By how much the ticks of this process came late. Unit: seconds. */
   readonly lateness: Histogram;
-  readonly tallies: Readonly<Record<"probes" | "outcomes" | "requests" | "warnings" | "roles", Tally>>;
+  readonly tallies: Readonly<Record<"probes" | "outcomes" | "requests" | "warnings" | "roles", Tally>> & {
+    readonly dashboardSlices?: Histogram;
+  };
   /** By port and code. */
   readonly refusedLogins?: readonly Sample[];
   readonly process: {
@@ -320,6 +322,17 @@ function workFamilies({ tallies }: Figures): Family[] {
       "Warnings in this witness's log, by code (docs/errors.md).",
       tallies.warnings.samples,
     ),
+    ...dashboardFamilies(tallies.dashboardSlices),
+  ];
+}
+
+/** Absent until somebody has looked at the dashboard. */
+function dashboardFamilies(histogram: Histogram | undefined): Family[] {
+  if (histogram === undefined || histogram.count === 0) return [];
+  const help = "For how long work for the dashboard held the event loop, each time.";
+  return [
+    { name: "pointsman_dashboard_slice_seconds", help, type: "histogram", histogram },
+    gauge("dashboard_longest_slice_seconds", "The longest of these times since the start.", histogram.max),
   ];
 }
 

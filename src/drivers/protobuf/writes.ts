@@ -6,7 +6,17 @@ import { siteId, witnessId } from "../../core/base/ids.js";
 import type { Token } from "../../core/model/access.js";
 import type { ConfigWrite, WriteRequest } from "../../core/model/admin.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
-import { branded, type Codec, choice, counted, flag, nullable, type Table } from "./codec.js";
+import {
+  branded,
+  type Codec,
+  choice,
+  counted,
+  epochCount,
+  flag,
+  nullable,
+  optional,
+  type Table,
+} from "./codec.js";
 
 /** Why a write is refused. */
 export const refusalCode: Codec<RefusalCode> = choice(
@@ -49,13 +59,14 @@ export function writeTables(fields: WriteFields): WriteTables {
   const { name: group, by, reason, requiredReason, despiteChecks, address } = fields;
   const site = branded(siteId, group);
   const witness = branded(witnessId, group);
+  const ifEpoch = optional(epochCount);
   return {
-    switchover: { group, to: site, by, reason, despiteChecks },
-    hold: { group, by, reason: requiredReason },
-    resume: { group, by },
-    approve: { group, to: nullable(site), by, reason },
-    reject: { group, by, reason: requiredReason },
-    abort: { group, by, reason },
+    switchover: { group, to: site, by, reason, despiteChecks, ifEpoch },
+    hold: { group, by, reason: requiredReason, ifEpoch },
+    resume: { group, by, ifEpoch },
+    approve: { group, to: nullable(site), by, reason, ifEpoch },
+    reject: { group, to: optional(site), by, reason: requiredReason, ifEpoch },
+    abort: { group, by, reason, ifEpoch },
     transfer: { to: witness },
     access_grant: { name: fields.name, role: tokenRole, sha256: fields.sha256, expiresWallMs: wallMs, by },
     access_revoke: { name: fields.accessName, untilWallMs: wallMs, by },

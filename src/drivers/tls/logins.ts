@@ -1,5 +1,5 @@
 /**
- * Who calls at the admin and metrics ports, and whether their role allows what they ask.
+ * Who calls at the admin, metrics and dashboard ports, and whether their role allows what they ask.
  *
  * Refusals go to this witness's own log and a counter, never into the replicated log, which strangers could fill.
  */
@@ -14,7 +14,7 @@ import { DAY_MS, formatDate, isMachine } from "./verify.js";
 
 /** What a request comes with. */
 export interface Presented {
-  readonly port: "admin" | "metrics";
+  readonly port: "admin" | "metrics" | "dashboard";
   /** The caller's IP address. */
   readonly address: string;
   /** Null: the connection has closed. */
@@ -33,7 +33,10 @@ export interface Caller {
 const HOW = {
   admin: "give --identity or --token-file, or use `sudo pointsman` on the machine of a witness",
   metrics: "use https with the token or the certificate of a viewer",
+  dashboard: "open the page with https, and log in with a token",
 };
+
+const WHO = { admin: "a client", metrics: "a scraper", dashboard: "a browser" };
 
 /** What the cluster keeps of a token. A slow hash would add nothing to 256 random bits. */
 export function hashToken(token: string): string {
@@ -126,7 +129,7 @@ export class Logins {
   }
 
   #remember({ port, address }: Presented): void {
-    const who = `${port === "admin" ? "a client" : "a scraper"} at ${address}`;
+    const who = `${WHO[port]} at ${address}`;
     this.#unproven.delete(who);
     this.#unproven.set(who, performance.now());
     const [oldest = ""] = this.#unproven.keys();

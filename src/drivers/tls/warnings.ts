@@ -19,8 +19,8 @@ export const EXPIRY_DAYS = { warning: 30, error: 7 } as const;
 export const TOKEN_EXPIRY_DAYS = 14;
 
 /** The hosts of a witness's TCP ports. */
-export function hostsOf({ peers, admin, metrics }: WitnessConfig): string[] {
-  const found = [...peers, admin, ...(metrics === undefined ? [] : [metrics])].map((address) =>
+export function hostsOf({ peers, admin, metrics, dashboard }: WitnessConfig): string[] {
+  const found = [...peers, admin, ...[metrics, dashboard].filter((one) => one !== undefined)].map((address) =>
     splitHostPort(address),
   );
   // The zone of an IPv6 address has no place in a certificate.

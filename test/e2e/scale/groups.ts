@@ -22,12 +22,18 @@ export interface ManyGroups {
   readonly route: Section;
   /** Where a witness serves its metrics. */
   readonly metricsOf: (id: string) => string;
+  /** Absent: there is no dashboard. */
+  readonly dashboardOf?: (id: string) => string;
 }
 
 /** The document of a test cluster with these groups for its own, one line each: a thousand have to fit into 1 MiB. */
-export function withManyGroups(document: string, { count, interval, route, metricsOf }: ManyGroups): string {
+export function withManyGroups(
+  document: string,
+  { count, interval, route, metricsOf, dashboardOf }: ManyGroups,
+): string {
   const { groups: _, ...head } = parse(document) as Section & { witnesses: Record<string, Section> };
-  for (const id of WITNESSES) head.witnesses[id] = { ...head.witnesses[id], metrics: metricsOf(id) };
+  for (const id of WITNESSES)
+    head.witnesses[id] = { ...head.witnesses[id], metrics: metricsOf(id), dashboard: dashboardOf?.(id) };
   const lines = Array.from({ length: count }, (_, group) => {
     const sites = Object.fromEntries(SITES.map((site) => [site, siteOf(group, site)]));
     // A long hold-down would make the run wait, and would hide a second move.

@@ -2,6 +2,7 @@
 import type { Moves, Spread } from "./events.js";
 import type { Answer, Rest, WitnessAtRest } from "./rest.js";
 import type { Loss } from "./services.js";
+import type { ViewerFigures } from "./viewers.js";
 
 export interface LostSite extends Moves {
   readonly how: Loss;
@@ -15,6 +16,7 @@ export interface Figures {
   readonly groups: number;
   check?: Answer & { readonly documentBytes: number };
   start?: Moves;
+  viewers?: ViewerFigures;
   rest?: Rest;
   readonly losses: LostSite[];
   restartSeconds?: number;
@@ -22,7 +24,7 @@ export interface Figures {
 }
 
 /** The promises that were broken, one sentence each. */
-export function problemsOf({ groups, start, losses }: Figures): string[] {
+export function problemsOf({ groups, start, losses, viewers }: Figures): string[] {
   const judge = (name: string, moves: Moves, bound = Number.POSITIVE_INFINITY): string[] => {
     const { moved, movesPerGroup, afterEvent, wrongAnswers } = moves;
     const last = afterEvent?.last ?? 0;
@@ -36,6 +38,9 @@ export function problemsOf({ groups, start, losses }: Figures): string[] {
   return [
     ...(start === undefined ? [] : judge("start", start)),
     ...losses.flatMap((loss) => judge(titleOf(loss), loss, loss.bound)),
+    ...(viewers !== undefined && electionsWatched(viewers, losses) > 0
+      ? ["there was an election while viewers watched"]
+      : []),
   ];
 }
 
@@ -66,11 +71,32 @@ export function tableOf(figures: Figures): string {
     const wrong = losses.reduce((sum, { wrongAnswers }) => sum + wrongAnswers, start.wrongAnswers);
     rows.push(["wrong answers of the name servers", String(wrong)]);
   }
+  if (figures.viewers !== undefined) rows.push(...viewerRows(figures.viewers, losses));
   if (restartSeconds !== undefined)
     rows.push(["restart of a witness until `/readyz`", `${restartSeconds.toFixed(1)} s`]);
   if (dataBytesAtEnd !== undefined) rows.push(["data directory at the end", size(dataBytesAtEnd)]);
   const head = [`| | ${groups} ${groups === 1 ? "group" : "groups"} |`, "|---|---|"];
   return [...head, ...rows.map(([name, value]) => `| ${name} | ${value} |`)].join("\n");
+}
+
+/** Those that no killed leader explains. */
+function electionsWatched({ electionsAtRest }: ViewerFigures, losses: readonly LostSite[]): number {
+  return losses.reduce(
+    (sum, { leader, elections }) => sum + (leader === "alive" ? elections : 0),
+    electionsAtRest,
+  );
+}
+
+function viewerRows(figures: ViewerFigures, losses: readonly LostSite[]): Row[] {
+  const { viewers, slices, slicesOver5Ms, longestSliceMs, busySeconds, longestSilenceSeconds } = figures;
+  return [
+    [`${viewers} viewers: elections while the leader lived`, String(electionsWatched(figures, losses))],
+    [
+      `${viewers} viewers: longest time that they held the event loop`,
+      `${longestSliceMs.toFixed(1)} ms; over 5 ms ${slicesOver5Ms} of ${slices} times; ${busySeconds.toFixed(1)} s in all`,
+    ],
+    [`${viewers} viewers: longest time without an update`, `${longestSilenceSeconds.toFixed(1)} s`],
+  ];
 }
 
 function restRows({ witnesses, benchCpuPercent, status, statusJson, metrics }: Rest): Row[] {

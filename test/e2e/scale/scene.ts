@@ -26,6 +26,8 @@ export interface SceneOptions {
   readonly profile: string | null;
   /** The longest wait for anything. Unit: s. */
   readonly limit: number;
+  /** How many people watch the dashboard; 0: the witnesses have none. */
+  readonly viewers: number;
 }
 
 export interface Scene {
@@ -40,6 +42,7 @@ export interface Scene {
   /** Addresses of the name servers while these witnesses live. */
   nameServers(living: readonly string[]): string[];
   metricsOf(id: string): string;
+  dashboardOf(id: string): string;
   /** Follows the logs until it holds; false when the limit is over first. */
   reach(holds: () => boolean | Promise<boolean>, everyMs?: number): Promise<boolean>;
 }
@@ -48,6 +51,7 @@ export async function withScene<T>(options: SceneOptions, body: (scene: Scene) =
   const lab = NetLab.create({ sites: 1, management: true });
   const host = lab.managementAddress(HOST);
   const metricsOf = (id: string): string => `${host}:${7410 + WITNESSES.indexOf(id as WitnessName)}`;
+  const dashboardOf = (id: string): string => `${host}:${7420 + WITNESSES.indexOf(id as WitnessName)}`;
   let bind: NameServer | null = null;
   let cluster: Cluster | null = null;
   try {
@@ -63,7 +67,13 @@ export async function withScene<T>(options: SceneOptions, body: (scene: Scene) =
     if (options.route === "bind")
       bind = await startNameServer("bind", { zone: ZONE, host, port: 53, argvPrefix: inside(lab, HOST) });
     const route = bind === null ? { embedded: ZONE } : await routeTo(bind, directory);
-    const many = { count: options.groups, interval: options.interval, route, metricsOf };
+    const many = {
+      count: options.groups,
+      interval: options.interval,
+      route,
+      metricsOf,
+      ...(options.viewers > 0 && { dashboardOf }),
+    };
     await writeFile(cluster.configFile, withManyGroups(cluster.document(WITNESSES), many));
     const services = { a: new Services(lab, "a", directory), b: new Services(lab, "b", directory) };
     await Promise.all([services.a.serve(), services.b.serve()]);
@@ -77,6 +87,7 @@ export async function withScene<T>(options: SceneOptions, body: (scene: Scene) =
       groups: Array.from({ length: options.groups }, (_, group) => groupId(group)),
       script: options.checkout === null ? COMMAND : join(options.checkout, "dist/src/cli/main.js"),
       metricsOf,
+      dashboardOf,
       nameServers: (living) =>
         bind === null
           ? witnesses.flatMap(({ id, dns }) => (dns !== null && living.includes(id) ? [dns] : []))

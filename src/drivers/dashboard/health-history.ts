@@ -1,0 +1,169 @@
+/**
+ * What the witnesses saw of a group over time, and what the majority made of it, from the audit records. Pure.
+ *
+ * Records of observations have no fields for site, target and opinion, so their sentence is read. That sentence is part
+ * of the replicated state, and so it changes only with the log version; a test reads what the state machine writes.
+ */
+import { logIndex, siteId } from "../../core/base/ids.js";
+import { judgeGroup } from "../../core/health/verdict.js";
+import { type ClusterConfig, type GroupConfig, targetKey } from "../../core/model/config.js";
+import type { Opinion } from "../../core/model/observation.js";
+import {
+  type AuditRecord,
+  HISTORY_MAX,
+  type RecordedObservation,
+  type State,
+  type WitnessRecord,
+} from "../../core/model/state.js";
+import type { Work } from "./slices.js";
+import type { Sighting } from "./view.js";
+
+/** Only the newest changes are replayed. */
+const CHANGES_MAX = 400;
+
+const OBSERVATION =
+  /^site (\S+) of \S+: target (.+?) (seen up|seen down|no longer judged) by (\S+) \((.*)\)$/s;
+const OPINIONS: Readonly<Record<string, Opinion>> = { "seen up": "up", "seen down": "down" };
+const CONDITION =
+  /^witness (\S+) (is not heard of|is heard again, and abstains|abstains|is heard again|judges again)/;
+
+export interface HealthHistory {
+  /** Oldest first. */
+  readonly sightings: readonly Sighting[];
+  /** By site: its verdict from each moment on, oldest first. */
+  readonly verdicts: ReadonlyMap<string, readonly VerdictChange[]>;
+  /** What came before this record is not known; null: all is. */
+  readonly since: AuditRecord | null;
+}
+
+interface VerdictChange {
+  readonly atMs: number;
+  readonly wallMs: number;
+  readonly verdict: Opinion;
+}
+
+/** A witness's opinion of a target, or whether its opinions count. */
+type Change = { readonly record: AuditRecord; readonly witness: string } & (
+  | { readonly sighting: Sighting }
+  | { readonly counts: boolean }
+);
+
+export function* healthHistory(state: State, config: ClusterConfig, group: GroupConfig): Work<HealthHistory> {
+  const all = state.history.filter(
+    ({ kind, group: id }) => kind === "witness" || (kind === "observation" && id === group.id),
+  );
+  const records = all.slice(-CHANGES_MAX);
+  const oldest = state.history.length < HISTORY_MAX ? null : state.history[0];
+  const since = (all.length > records.length ? records[0] : oldest) ?? null;
+  const changes = records.flatMap((record) => changeOf(record) ?? []);
+  yield;
+  const witnesses = before(state, group, changes, since !== null);
+  const verdicts = new Map<string, VerdictChange[]>(group.sites.map(({ site }) => [site, []]));
+  const judge = ({ atMs, wallMs }: AuditRecord): void => {
+    for (const { site, verdict } of judgeGroup(config, group, witnesses)) {
+      const known = verdicts.get(site);
+      if (known?.at(-1)?.verdict !== verdict) known?.push({ atMs, wallMs, verdict });
+    }
+  };
+  if (since !== null) judge(since);
+  for (const change of changes) {
+    const known = witnesses[change.witness];
+    if (known === undefined) continue;
+    if ("counts" in change) known.stale = !change.counts;
+    else known.observations[keyOf(group, change.sighting)] = opinionOnly(change.sighting.opinion);
+    judge(change.record);
+    yield;
+  }
+  return {
+    sightings: changes.flatMap((change) => ("sighting" in change ? [change.sighting] : [])),
+    verdicts,
+    since,
+  };
+}
+
+function changeOf(record: AuditRecord): Change | null {
+  const { atMs, wallMs, message } = record;
+  if (record.kind === "witness") {
+    const [, witness, condition] = CONDITION.exec(message) ?? [];
+    const counts = condition === "is heard again" || condition === "judges again";
+    return witness === undefined ? null : { record, witness, counts };
+  }
+  const [, site = "", target = "", seen = "", witness, evidence = ""] = OBSERVATION.exec(message) ?? [];
+  if (witness === undefined) return null;
+  const opinion = OPINIONS[seen] ?? "unknown";
+  return { record, witness, sighting: { atMs, wallMs, witness, site, target, opinion, evidence } };
+}
+
+type Replayed = Omit<WitnessRecord, "stale" | "observations"> & {
+  stale: boolean;
+  readonly observations: Record<string, RecordedObservation>;
+};
+
+/**
+ * The witnesses before the first change. What never changed is as it is now. What did change was unknown if the history
+ * is whole, and else the opposite of what it became.
+ */
+function before(
+  state: State,
+  group: GroupConfig,
+  changes: readonly Change[],
+  isCut: boolean,
+): Record<string, Replayed> {
+  const current = state.config === null ? [] : judgeGroup(state.config, group, state.witnesses);
+  const keys = current.flatMap(({ targets }) => targets.map(({ target }) => target));
+  const witnesses: Record<string, Replayed> = {};
+  for (const now of Object.values(state.witnesses)) {
+    const observations = Object.fromEntries(
+      keys.map((key) => [key, opinionOnly(now.observations[key]?.opinion ?? "unknown")]),
+    );
+    witnesses[now.witness] = { ...now, stale: now.stale || now.abstaining, abstaining: false, observations };
+  }
+  for (const change of changes.toReversed()) {
+    const known = witnesses[change.witness];
+    if (known === undefined) continue;
+    if ("counts" in change) known.stale = change.counts;
+    else {
+      const opposite = change.sighting.opinion === "up" ? "down" : "up";
+      known.observations[keyOf(group, change.sighting)] = opinionOnly(isCut ? opposite : "unknown");
+    }
+  }
+  return witnesses;
+}
+
+function keyOf(group: GroupConfig, { site, target }: Sighting): string {
+  return targetKey(group.id, siteId(site), target);
+}
+
+function opinionOnly(opinion: Opinion): RecordedObservation {
+  const evidence = { kind: "start", text: "", count: 0, falseAlarm: null, rttMs: null, loss: null } as const;
+  return { opinion, sinceMs: 0, sinceWallMs: 0, index: logIndex(0), evidence };
+}
+
+/**
+ * When a witness first saw the failure by which the site was down at `atMs`, in cluster time. Null: it was not down
+ * then, or the records of its failure are gone.
+ */
+export function firstFailure(
+  { sightings, verdicts }: HealthHistory,
+  group: GroupConfig,
+  site: string,
+  atMs: number,
+): number | null {
+  if (verdicts.get(site)?.findLast((change) => change.atMs <= atMs)?.verdict !== "down") return null;
+  const targets = group.sites.find((one) => one.site === site)?.targets ?? [];
+  const optional = targets.filter(({ required }) => !required).map(({ id }) => id);
+  const latest = new Map<string, Sighting>();
+  for (const one of sightings) {
+    if (one.site === site && one.atMs <= atMs && !optional.includes(one.target))
+      latest.set(`${one.witness} ${one.target}`, one);
+  }
+  // A witness with a bad line may have called a target down long before it was.
+  const downMs = verdicts.get(site)?.findLast((change) => change.atMs <= atMs)?.atMs ?? atMs;
+  const times = [...latest.values()].filter(
+    (one) => one.opinion === "down" && one.atMs >= downMs - LONE_OPINION_MS,
+  );
+  return times.length === 0 ? null : Math.min(...times.map((one) => one.atMs));
+}
+
+/** An opinion that the majority did not share for so long was about something else. Unit: ms. */
+const LONE_OPINION_MS = 60_000;

@@ -1,0 +1,71 @@
+/**
+ * Does the dashboard's work in short slices, because it shares its thread with Raft: a slice ends after
+ * `DASHBOARD_TURN_MS`, and the next begins when timers and sockets have had their turn.
+ */
+import type { Histogram } from "../../core/base/histogram.js";
+import { DASHBOARD_TURN_MS } from "../limits/dashboard.js";
+
+/** Work that can be interrupted wherever it yields. */
+export type Work<T> = Generator<void, T, void>;
+
+export class Slices {
+  /** All slices so far. Unit: ms. */
+  busyMs = 0;
+  readonly #seconds: Histogram;
+  /** Each does one piece, and says whether it has finished. */
+  readonly #waiting: (() => boolean)[] = [];
+  #isDue = false;
+
+  /** `seconds` gets the length of each slice. */
+  constructor(seconds: Histogram) {
+    this.#seconds = seconds;
+  }
+
+  /** Resolves with the work's result, or rejects with what it throws. Works take turns, piece by piece. */
+  run<T>(work: Work<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push(() => {
+        try {
+          const step = work.next();
+          if (step.done === true) resolve(step.value);
+          return step.done === true;
+        } catch (thrown) {
+          reject(thrown);
+          return true;
+        }
+      });
+      this.#schedule();
+    });
+  }
+
+  #schedule(): void {
+    if (this.#isDue || this.#waiting.length === 0) return;
+    this.#isDue = true;
+    setImmediate(() => this.#slice());
+  }
+
+  #slice(): void {
+    const fromMs = performance.now();
+    let tookMs = 0;
+    while (tookMs < DASHBOARD_TURN_MS) {
+      const piece = this.#waiting.shift();
+      if (piece === undefined) break;
+      if (!piece()) this.#waiting.push(piece);
+      tookMs = performance.now() - fromMs;
+    }
+    this.busyMs += tookMs;
+    this.#seconds.observe(tookMs / 1000);
+    this.#isDue = false;
+    this.#schedule();
+  }
+}
+
+/** `make` for each item, with a pause after each. */
+export function* each<Item, Result>(items: Iterable<Item>, make: (item: Item) => Result): Work<Result[]> {
+  const results: Result[] = [];
+  for (const item of items) {
+    results.push(make(item));
+    yield;
+  }
+  return results;
+}

@@ -1,0 +1,121 @@
+/** The page of a group and of a move, from the records that the real state machine writes. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { epoch } from "../../../src/core/base/ids.js";
+import { LOG_VERSION } from "../../../src/core/model/log-version.js";
+import type { Opinion } from "../../../src/core/model/observation.js";
+import { HISTORY_MAX } from "../../../src/core/model/state.js";
+import { explain } from "../../../src/core/witness/report.js";
+import { groupView } from "../../../src/drivers/dashboard/group-view.js";
+import type { GroupView } from "../../../src/drivers/dashboard/view.js";
+import {
+  A,
+  B,
+  decideCommand,
+  FAILED,
+  type Log,
+  runToEnd,
+  seen,
+  started,
+  W,
+} from "../../core/model/fixture.js";
+
+function observe(log: Log, witness: (typeof W)[number], opinion: Opinion): void {
+  const others = ["shop/a/db", "shop/b/web", "shop/b/db"].map((target) => seen(target, "up"));
+  log.must({
+    kind: "observe",
+    witness,
+    abstaining: false,
+    observations: [seen("shop/a/web", opinion), ...others],
+  });
+}
+
+/** Site a is primary, and all is up. */
+function calm(): Log {
+  const log = started();
+  log.must({ kind: "upgrade", version: LOG_VERSION, nodes: log.state.members.map(({ node }) => node) });
+  for (const witness of W) observe(log, witness, "up");
+  log.must(decideCommand());
+  runToEnd(log);
+  log.nowMs += 100_000;
+  return log;
+}
+
+/** Site a fails, and a failover is decided 4 s after the first witness saw that. */
+function failing(log = calm()): Log {
+  for (const witness of W.slice(0, 2)) {
+    observe(log, witness, "down");
+    log.nowMs += 2000;
+  }
+  log.must(decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B }));
+  return log;
+}
+
+function viewOf({ state, nowMs }: Log, move: number | null = null): GroupView {
+  const explanation = explain(state, "shop", nowMs, null, []) ?? assert.fail();
+  const work = groupView({ state, explanation, nowMs, nowWallMs: 1.7e12 + nowMs, epoch: move });
+  for (;;) {
+    const { done, value } = work.next();
+    if (done) return typeof value === "string" ? assert.fail(value) : value;
+  }
+}
+
+const lane = (view: GroupView, name: string): string[] | undefined =>
+  view.lanes.find((one) => one.name === name)?.changes.map(({ text }) => text);
+
+test("a failover counts from the first witness that saw the failure, and the lanes follow the majority", () => {
+  const log = failing();
+  assert.match(viewOf(log).answer.text, /^Its clients are without service/);
+  runToEnd(log);
+  const view = viewOf(log, 2);
+  assert.equal(
+    view.move?.outage,
+    "Clients were without service for 4.0 s, from the first failure that a witness saw until route was done.",
+  );
+  assert.deepEqual(
+    view.move?.seen.map(({ witness, site, target, opinion, evidence }) => [
+      witness,
+      site,
+      target,
+      opinion,
+      evidence,
+    ]),
+    W.slice(0, 2).map((witness) => [witness, "a", "web", "down", "connection refused by 10.1.0.10:80"]),
+  );
+  assert.deepEqual(lane(view, "a"), ["unknown", "up", "down"]);
+  assert.deepEqual(lane(view, "primary"), ["none", "a, epoch 1", "none", "b, epoch 2"]);
+  assert.equal(view.move?.isComplete, true);
+  assert.doesNotMatch(view.answer.text, /without service/);
+});
+
+test("witnesses that fall silent leave a site unknown until they are heard again", () => {
+  const log = calm();
+  for (const witness of W.slice(0, 2)) log.must({ kind: "stale", witness });
+  for (const witness of W.slice(0, 1)) observe(log, witness, "up");
+  assert.deepEqual(lane(viewOf(log), "b"), ["unknown", "up", "unknown", "up"]);
+});
+
+test("a move whose records are gone says so, and gives its time without service as a lower bound", () => {
+  const log = failing();
+  runToEnd(log);
+  for (let count = 0; count < HISTORY_MAX; count++)
+    log.must({ kind: "hold", group: "shop", by: "ann", reason: "x" });
+  const view = viewOf(log, 2);
+  assert.match(view.move?.outage ?? "", /for at least \d+ ms, from the decision/);
+  assert.equal(view.move?.isComplete, false);
+  assert.notEqual(view.completeSinceWallMs, null);
+  assert.deepEqual(lane(view, "a"), ["down"]);
+});
+
+test("a step that is tried again keeps showing why it failed", () => {
+  const log = failing();
+  const key = { group: "shop", epoch: epoch(2), step: "precheck", attempt: 1 } as const;
+  log.must({ kind: "begin", key, leader: log.leader });
+  log.must({ kind: "finish", key, outcome: { ...FAILED, detail: "disk full" }, next: false });
+  log.must({ kind: "begin", key: { ...key, attempt: 2 }, leader: log.leader });
+  const { answer, output, advice } = viewOf(log);
+  assert.equal(answer.headline, "shop is being moved from a to b, but precheck does not succeed");
+  assert.match(answer.text, /After 1 attempt: precheck failed \[exit_1\]: broke\.$/);
+  assert.deepEqual(output, ["disk full"]);
+  assert.notEqual(advice, null);
+});
