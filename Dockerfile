@@ -15,7 +15,7 @@ COPY proto ./proto
 COPY src ./src
 COPY sim ./sim
 # What runs, and the simulator that it rehearses with; not the tests. `files` of package.json says what the image gets.
-RUN ./node_modules/.bin/tsc -b src \
+RUN ./node_modules/.bin/tsc -b $(find src sim -name tsconfig.json) \
  && node dist/src/former-paths.js \
  && chmod 755 dist/src/cli/main.js \
  && npm pack --ignore-scripts \

@@ -1,5 +1,5 @@
 /** `pointsman access`: tokens for programs, and the revocation of tokens and certificates. */
-import { randomBytes, type X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Argument, type Command, Option } from "commander";
 import { type AccessReport, TOKEN_ROLES, type Token } from "../../core/model/access.js";
@@ -10,7 +10,7 @@ import { printAccepted } from "../render/accepted.js";
 import { machinesOf } from "../render/agents.js";
 import { instant } from "../render/format.js";
 import { columns } from "../render/table.js";
-import { askRequest } from "../request/ask.js";
+import { askRequest, withClient } from "../request/ask.js";
 import {
   type ClientOptions,
   daysOption,
@@ -48,14 +48,9 @@ function registerGrant(access: Command, cli: Cli, user: string): void {
   withWriteOptions(withBy(command, user)).action(
     async (name: string, options: WriteOptions & { by: string; role: Token["role"]; days: number }) => {
       const { by, role, days } = options;
-      const { hashToken } = await import("../../drivers/tls/logins.js");
-      // Made here, so that a repeated request grants the same token.
-      const token = `pm_${randomBytes(32).toString("base64url")}`;
       const expiresWallMs = Date.now() + days * DAY_MS;
-      const { index } = await askWrite(
-        { kind: "access_grant", name, role, sha256: hashToken(token), expiresWallMs, by },
-        options,
-        cli,
+      const { index, token } = await withClient(options, cli.note, (client) =>
+        client.grantAccess({ name, role, expiresWallMs, by }),
       );
       if (options.json) return cli.json({ index, name, role, expiresWallMs, token });
       cli.out(token);
