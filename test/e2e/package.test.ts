@@ -94,7 +94,7 @@ it("an installed package prints its help and judges a document", async (test) =>
   assert.equal(check.exit, 0, check.stdout + check.stderr);
 });
 
-it("an installed package brings up the demo and ends it on Ctrl-C", async (test) => {
+it("an installed package brings up the demo with its dashboard, and ends it on Ctrl-C", async (test) => {
   if (skipped(test)) return;
   const demo: ChildProcess = spawn(command, ["demo"], { cwd: directory, stdio: ["ignore", "pipe", "pipe"] });
   let printed = "";
@@ -109,6 +109,12 @@ it("an installed package brings up the demo and ends it on Ctrl-C", async (test)
       () => printed.includes("The demo is running") || demo.exitCode !== null,
     );
     assert.ok(demo.exitCode === null, printed);
+    const dashboard = await until(
+      "it names its dashboard",
+      () => /dashboard:\s+(http:\S+)/.exec(printed)?.[1],
+    );
+    for (const file of ["", "app.js", "style.css"])
+      assert.equal((await fetch(dashboard + file)).status, 200, file);
     demo.kill("SIGINT");
     assert.equal(await ended, 0, printed);
   } finally {
