@@ -19,6 +19,7 @@ const complaint = "ERROR: the replica at b has no space left on /var/lib/postgre
 const { cluster, hooks, ports, destroy } = await startScene({
   tls: false,
   complaint,
+  electionSeconds: 6,
   others: ["auth", "images", "search"],
 });
 const browser = await launchBrowser();

@@ -20,6 +20,8 @@ export interface SceneOptions {
   readonly complaint: string;
   /** Further groups, which simply move. */
   readonly others?: readonly string[];
+  /** The shortest election timeout. Unit: s. */
+  readonly electionSeconds?: number;
 }
 
 export interface Scene {
@@ -34,7 +36,12 @@ export interface Scene {
 }
 
 /** Resolves when every group rests at site a and is ready to fail over. */
-export async function startScene({ tls, complaint, others = [] }: SceneOptions): Promise<Scene> {
+export async function startScene({
+  tls,
+  complaint,
+  others = [],
+  electionSeconds = 2,
+}: SceneOptions): Promise<Scene> {
   const directory = mkdtempSync(join(tmpdir(), "pointsman-dashboard-"));
   const hooks = new Hooks(directory);
   const [script, fault] = [join(directory, "promote-mail"), join(directory, "fault")];
@@ -59,8 +66,13 @@ export async function startScene({ tls, complaint, others = [] }: SceneOptions):
     // A browser beside them takes the processor away for seconds.
     extra: {
       cluster: "acme",
-      timings: { profile: "fast", electionMin: "2s", electionMax: "3s", viewTimeout: "8s" },
-      probes: { interval: "500ms", timeout: "2s" },
+      timings: {
+        profile: "fast",
+        electionMin: `${electionSeconds}s`,
+        electionMax: `${1.5 * electionSeconds}s`,
+        viewTimeout: `${4 * electionSeconds}s`,
+      },
+      probes: { interval: "500ms", timeout: `${electionSeconds}s` },
     },
     environment: { PATH: `${directory}:${process.env["PATH"]}` },
     embeddedDns: true,
