@@ -28,6 +28,8 @@ const UNASKED: readonly string[] = [
   "recovering",
   "session_expired",
   "session_stale",
+  "config_forbidden",
+  "trial_failed",
 ];
 
 /** Plans that cannot end so by their nature. */

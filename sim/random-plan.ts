@@ -28,7 +28,7 @@ function withChanges(plan: Plan): Plan {
   const more = [
     ...Array.from({ length: dice.spread(8, 60) }, () => drawFault(dice, targets, ["apply"], plan.stormMs)),
     ...Array.from({ length: dice.between(2, 8) }, () =>
-      drawFault(dice, targets, ["service", "ask"], plan.stormMs),
+      drawFault(dice, targets, ["service", "ask", "document"], plan.stormMs),
     ),
   ];
   return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };

@@ -24,3 +24,4 @@ export type {
   HistoryPage,
   WatchMessage as WatchEvent,
 } from "./drivers/admin/wire.js";
+export type { ConfigReport, ConfigTrial } from "./drivers/admin/wire-config.js";

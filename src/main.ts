@@ -6,6 +6,7 @@
  */
 import { randomInt } from "node:crypto";
 import { keepAgent } from "./agent.js";
+import { assert } from "./core/base/assert.js";
 import { NO_ACCESS } from "./core/model/access.js";
 import type { ClusterConfig, WitnessConfig } from "./core/model/config.js";
 import { siteOfAgent } from "./core/model/lease.js";
@@ -15,8 +16,10 @@ import { loadProviders } from "./drivers/actuator/route-step.js";
 import type { AgentConfig } from "./drivers/config/agent-file.js";
 import { commandsOfCluster } from "./drivers/config/commands.js";
 import { witnessCost } from "./drivers/config/cost.js";
-import { loadInChild } from "./drivers/config/load-in-child.js";
+import { loadInChild, parseInChild } from "./drivers/config/load-in-child.js";
+import type { LocalConfig } from "./drivers/config/local-file.js";
 import { formatPath, formatProblem } from "./drivers/config/problem.js";
+import { readConfigText } from "./drivers/config/read-file.js";
 import { sumUpWarnings } from "./drivers/config/sum-up.js";
 import { createLog, type Log, type LogFormat, type LogLevel } from "./drivers/log/log.js";
 import { Tallies } from "./drivers/metrics/server.js";
@@ -30,6 +33,9 @@ import { modeWarning } from "./drivers/tls/warnings.js";
 import { openTransport } from "./drivers/transport/transport.js";
 import type { StartupState } from "./format/startup-state.js";
 import { warnOfCommands } from "./process/command-warnings.js";
+import { keptConfig } from "./process/config/kept.js";
+import { defaultLocalFile, LocalFile, LocalRules } from "./process/config/local.js";
+import { takeConfigChanges } from "./process/config/wiring.js";
 import { watchCredentials } from "./process/credential-warnings.js";
 import { tuneEngineForProbes } from "./process/engine.js";
 import { logEvent } from "./process/event-log.js";
@@ -44,9 +50,12 @@ import { reportTls, watchFiles } from "./process/tls.js";
 import { WitnessWorld } from "./process/world.js";
 
 export interface RunOptions {
-  readonly configFile: string;
-  /** Which witness of the configuration this process is. */
-  readonly witness: string;
+  /** May be absent where there is a local file, and the data directory has a configuration. */
+  readonly configFile?: string | undefined;
+  /** Absent: the one beside `configFile`, if there is one. */
+  readonly localFile?: string | undefined;
+  /** Which witness of the configuration this process is; absent: as the local file says. */
+  readonly witness?: string | undefined;
   readonly dataDir: string;
   /** The file of an agent that lives in the same process; absent: none does. */
   readonly agentFile?: string;
@@ -58,13 +67,23 @@ export interface RunOptions {
 
 /** What the files say. */
 interface Loaded {
+  readonly identity: { readonly cluster: string; readonly witness: string };
+  readonly localFile: LocalFile;
+  readonly local: LocalConfig;
+  /** The configuration file; null: none was given. */
+  readonly own: (Settings & { readonly text: string }) | null;
+  /** The agent that lives in this process, or null. */
+  readonly agent: AgentConfig | null;
+}
+
+/** What a witness starts by. */
+interface Settings {
   readonly config: ClusterConfig;
   readonly hash: string;
+  /** With the addresses at which it listens. */
   readonly self: WitnessConfig;
   /** Absent: the configuration has no `tls`. */
   readonly files: TlsFiles | undefined;
-  /** The agent that lives in this process, or null. */
-  readonly agent: AgentConfig | null;
 }
 
 const monoMs = boottimeClock();
@@ -73,14 +92,21 @@ const monoMs = boottimeClock();
 export async function runWitness(options: RunOptions): Promise<number> {
   // The term stands in each line of the log.
   let term = 0;
+  const { configFile = "", localFile: named } = options;
+  const localFile = new LocalFile(named ?? defaultLocalFile(configFile), named === undefined);
+  const local = await localFile.read();
+  const witness = options.witness ?? (local.kind === "accepted" ? local.config.witness : undefined);
   const log = createLog({
-    witness: options.witness,
+    witness: witness ?? "",
     level: options.logLevel ?? "info",
     format: options.logFormat ?? "auto",
     output: 1,
     context: () => ({ term }),
   });
-  const loaded = await load(options, log);
+  for (const problem of local.kind === "refused" ? local.errors : [])
+    log.error({ code: problem.code }, formatProblem(problem));
+  const loaded =
+    local.kind === "refused" ? null : await load({ ...options, witness }, localFile, local.config, log);
   if (loaded === null) return EXIT_CONFIG;
   const closers: Closer[] = [];
   const onTerm = (now: number): void => {
@@ -96,8 +122,50 @@ export async function runWitness(options: RunOptions): Promise<number> {
 }
 
 /** Null, and the log says why, when a file has errors. */
-async function load({ configFile, witness, agentFile }: RunOptions, log: Log): Promise<Loaded | null> {
-  const cluster = await loadInChild("cluster", configFile);
+async function load(
+  options: RunOptions,
+  localFile: LocalFile,
+  local: LocalConfig,
+  log: Log,
+): Promise<Loaded | null> {
+  const { configFile, witness, agentFile } = options;
+  const refuse = (what: string): null => {
+    log.error({ code: "local_file" }, `${localFile.path} ${what}`);
+    return null;
+  };
+  if (witness === undefined)
+    return refuse("does not say which witness this is: add `witness`, or give --witness");
+  if ((local.witness ?? witness) !== witness)
+    return refuse(`is that of ${local.witness}, and --witness is ${witness}`);
+  const own = configFile === undefined ? undefined : await loadOwn(configFile, witness, local, log);
+  if (own === null) return null;
+  const cluster = own?.config.cluster ?? local.cluster;
+  if (cluster === undefined) return refuse("does not name the cluster: add `cluster`, or give --config");
+  if ((local.cluster ?? cluster) !== cluster)
+    return refuse(`is of cluster ${local.cluster}, and ${configFile} of ${cluster}`);
+  const weakness = http2Weakness(process.versions);
+  if (weakness !== null) log.warn({ code: "node_http2" }, weakness);
+  const loaded = { identity: { cluster, witness }, localFile, local, own: own ?? null };
+  if (agentFile === undefined) return { ...loaded, agent: null };
+  const agent = await loadInChild("agent", agentFile);
+  if (agent.kind === "accepted") return { ...loaded, agent: agent.config };
+  for (const problem of agent.errors) log.error({ code: problem.code }, formatProblem(problem));
+  return null;
+}
+
+/** The configuration file; null as with `load`. */
+async function loadOwn(
+  configFile: string,
+  witness: string,
+  local: LocalConfig,
+  log: Log,
+): Promise<Loaded["own"]> {
+  const text = await readConfigText(configFile);
+  if (typeof text !== "string") {
+    log.error({ code: text.code }, formatProblem(text));
+    return null;
+  }
+  const cluster = await parseInChild("cluster", text, configFile);
   if (cluster.kind === "refused") {
     for (const problem of cluster.errors) log.error({ code: problem.code }, formatProblem(problem));
     return null;
@@ -107,28 +175,61 @@ async function load({ configFile, witness, agentFile }: RunOptions, log: Log): P
     log.warn({ code }, `${formatPath(path)}${more}: ${message}. ${remedy}`);
   }
   warnOfCommands(commandsOfCluster(cluster.config), log);
-  const weakness = http2Weakness(process.versions);
-  if (weakness !== null) log.warn({ code: "node_http2" }, weakness);
-  const { config, hash } = cluster;
-  const self = config.witnesses.find(({ id }) => id === witness);
-  if (self === undefined) {
-    const known = config.witnesses.map(({ id }) => id).join(", ");
+  const { witnesses } = cluster.config;
+  if (!witnesses.some(({ id }) => id === witness)) {
+    const known = witnesses.map(({ id }) => id).join(", ");
     log.error(
       { code: "unknown_witness" },
       `${configFile} has no witness ${witness}; give --witness one of: ${known}`,
     );
     return null;
   }
+  const settings = await settingsOf(cluster, witness, local, log);
+  return settings && { ...settings, text };
+}
+
+/** By the data directory where the cluster keeps the configuration, otherwise by the file; null as with `load`. */
+async function settingsAtStart(
+  { identity, own, local }: Loaded,
+  restored: StartupState,
+  log: Log,
+): Promise<Settings | null> {
+  const kept = keptConfig(restored, identity.witness, own !== null);
+  if (kept === null && own === null)
+    log.error(
+      { code: "local_file" },
+      "the data directory has no configuration with this witness yet: give --config for this start",
+    );
+  if (kept === null) return own;
+  if (own !== null && own.hash !== kept.hash)
+    log.info(
+      {},
+      `the cluster keeps the configuration: version ${kept.config.version} is used, and not the file`,
+    );
+  return settingsOf(kept, identity.witness, local, log);
+}
+
+/** Null, and the log says why, when the certificates cannot be used. */
+async function settingsOf(
+  { config, hash }: Pick<Settings, "config" | "hash">,
+  witness: string,
+  { listen = {}, tls }: LocalConfig,
+  log: Log,
+): Promise<Settings | null> {
+  const listed = config.witnesses.find(({ id }) => id === witness);
+  assert(listed !== undefined, "a witness starts by a configuration that has it");
+  const {
+    peer: peers = listed.peers,
+    admin = listed.admin,
+    dns = listed.dns,
+    metrics = listed.metrics,
+  } = listen;
+  const self = { ...listed, peers, admin, dns, ...(metrics === undefined ? {} : { metrics }) };
+  const directory = tls?.directory ?? config.tls?.directory ?? "";
   const files =
-    config.tls &&
-    new TlsFiles({ directory: config.tls.directory, kind: "witness", id: self.id, isOptional: false, log });
+    config.tls && new TlsFiles({ directory, kind: "witness", id: self.id, isOptional: false, log });
   await files?.read();
-  if (files?.current === null) return null;
-  if (agentFile === undefined) return { config, hash, self, files, agent: null };
-  const agent = await loadInChild("agent", agentFile);
-  if (agent.kind === "accepted") return { config, hash, self, files, agent: agent.config };
-  for (const problem of agent.errors) log.error({ code: problem.code }, formatProblem(problem));
-  return null;
+  return files?.current === null ? null : { config, hash, self, files };
 }
 
 /**
@@ -152,15 +253,18 @@ export function http2Weakness({
 /** Starts everything, and waits for the end; resolves with the exit code. `closers` end what was opened. */
 async function run(
   { dataDir, localActions = false }: RunOptions,
-  { config, hash, self, files, agent }: Loaded,
+  loaded: Loaded,
   onTerm: (term: number) => void,
   log: Log,
   closers: Closer[],
 ): Promise<number> {
-  const identity = { cluster: config.cluster, witness: self.id };
+  const { identity, own, agent } = loaded;
   const { storage, restored } = await openStorage({ directory: dataDir, identity });
   closers.push(() => storage.close());
   logRepairs(restored, log);
+  const settings = await settingsAtStart(loaded, restored, log);
+  if (settings === null) return EXIT_CONFIG;
+  const { config, hash, self, files } = settings;
   const open = modeWarning(config);
   // Scripts that set up clusters go on working, but nobody should begin without TLS unawares.
   if (open?.code === "no_tls" && restored.hardState.term === 0)
@@ -193,10 +297,12 @@ async function run(
     incarnation,
     listen: self.peers,
     peers: config.witnesses
-      .filter((peer) => peer !== self)
+      .filter(({ id }) => id !== self.id)
       .map(({ id, peers }) => ({ witness: id, addresses: peers })),
     heartbeatMs: config.timings.heartbeatMs,
     onMessage: (from, message, disk, logVersion) => {
+      if (message.kind === "trial" || message.kind === "trial_answer" || message.kind === "config_version")
+        return isRestored ? onConfigMessage(from, message) : undefined;
       const post = (): void => runtime.postSoon({ kind: "message", from, disk, logVersion, message });
       if (message.kind !== "forward" || message.write.kind !== "switchover") return post();
       // Where the look itself fails, the steps will tell.
@@ -233,9 +339,20 @@ async function run(
   closers.push(reconcileRoutes(runtime, actuator));
   announceFailures(runtime, actuator);
   const lookAhead = lookAheadOf(self.id, runtime, actuator);
+  const rules = new LocalRules(
+    loaded.localFile,
+    loaded.local,
+    own?.config ?? null,
+    () => (isRestored ? witness.state : null),
+    log,
+  );
+  const { onMessage: onConfigMessage, changes } = takeConfigChanges(
+    { self: self.id, own, rules, runtime, drivers },
+    closers,
+  );
   const logins = new Logins(tls ?? null, log);
   await startServers(
-    { config, dataDir, localActions, logins, self, witness, runtime, drivers, lookAhead, monoMs },
+    { config, dataDir, localActions, logins, self, witness, runtime, drivers, lookAhead, changes, monoMs },
     closers,
   );
 
@@ -252,6 +369,7 @@ async function run(
     recovering,
   });
   isRestored = true;
+  rules.warnOfForbidden();
   closers.push(runtime.startClock(config.timings.tickMs, monoMs));
   closers.push(
     watchCredentials(self.id, runtime, () => reportTls(config, logins, transport.machines()), log),

@@ -35,18 +35,28 @@ export function watchConfig(world: World, clients: Clients): void {
     texts.set(config.version, text);
   };
 
-  const judgeAuthor = ({ config, configHash, configSource }: State, before: State | null): void => {
+  const judgeAuthor = ({ config, configHash }: State, before: State | null): void => {
     if (config === null || before?.config == null || before.config.version === config.version) return;
     const request = clients.asked.find(({ name }) => name === configHash)?.request;
     const isApplied = request?.kind === "config_apply";
     if (isApplied && (request.config.version !== config.version || textOf(request.config) !== textOf(config)))
       throw new Violation(LOST, `version ${config.version} is not what ${configHash} has applied`);
-    const wasAdopted = (source: string): boolean =>
-      clients.asked.some(({ request }) => request.kind === "config_adopt" && request.source === source);
-    if (isApplied && !wasAdopted("cluster"))
-      throw new Violation(LOST, `${configHash} changes a cluster that runs by files`);
-    if (!isApplied && configSource === "cluster" && before.configSource === "cluster" && !wasAdopted("files"))
-      throw new Violation(LOST, `a file replaces version ${before.config.version}, which the cluster keeps`);
+  };
+
+  /** The history has the order of all changes, also of those that one step has applied together. */
+  let isKept = false;
+  const judgeSource = ({ history }: State, afterIndex: number): void => {
+    for (const { kind, group, message } of history.slice(
+      history.findLastIndex(({ index }) => index <= afterIndex) + 1,
+    )) {
+      if (kind !== "config" || group !== null) continue;
+      if (message.includes("from now on")) isKept = message.includes("config apply");
+      else if (message.includes("asked for by") !== isKept)
+        throw new Violation(
+          LOST,
+          `the configuration comes from ${isKept ? "the cluster" : "files"}, and: ${message}`,
+        );
+    }
   };
 
   world.watch({
@@ -62,6 +72,7 @@ export function watchConfig(world: World, clients: Clients): void {
         );
       if (state.appliedIndex <= (latest?.appliedIndex ?? 0)) return;
       judgeAuthor(state, latest);
+      judgeSource(state, latest?.appliedIndex ?? 0);
       if (state.configVersions !== latest?.configVersions) judgeList(state);
       latest = state;
     },

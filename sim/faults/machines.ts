@@ -132,7 +132,13 @@ export const MACHINES: Family<
     }),
     begin: (context, { everyMs, mistyped, ...change }) => {
       const { processes } = context.world;
-      const version = Math.max(...processes.map(({ config }) => config.version)) + 1;
+      const version =
+        Math.max(
+          ...processes.flatMap(({ config, witness }) => [
+            config.version,
+            witness?.state.config?.version ?? 0,
+          ]),
+        ) + 1;
       for (const process of processes)
         process.config = reworded(process.config, { ...change, version, mistyped: mistyped ?? null });
       const endRestarts = restartInTurn(context, everyMs);

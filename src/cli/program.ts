@@ -14,8 +14,10 @@ import { registerAgents } from "./verbs/agents.js";
 import { registerApprove } from "./verbs/approve.js";
 import { registerBackup } from "./verbs/backup.js";
 import { registerCodes } from "./verbs/codes.js";
+import { registerConfigApply } from "./verbs/config-apply.js";
 import { registerConfigCheck } from "./verbs/config-check.js";
 import { registerConfigSchema } from "./verbs/config-schema.js";
+import { registerConfigShow } from "./verbs/config-show.js";
 import { registerDemo } from "./verbs/demo.js";
 import { registerDrill } from "./verbs/drill.js";
 import { registerExplain } from "./verbs/explain.js";
@@ -86,9 +88,11 @@ export function buildProgram(cli: Cli): Command {
 
   program.commandsGroup("Prepare and try out:");
   registerInit(program, cli, user);
-  const config = program.command("config").description("check configuration files");
+  const config = program.command("config").description("check, show and change the configuration");
   registerConfigCheck(config, cli);
   registerConfigSchema(config, cli);
+  registerConfigShow(config, cli);
+  registerConfigApply(config, cli, user);
   registerNotify(program, cli, user);
   registerSim(program, cli);
   registerDemo(program, cli);

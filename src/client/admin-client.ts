@@ -6,6 +6,7 @@
  * Every failure is an `AdminError`.
  */
 import { randomBytes } from "node:crypto";
+import { isCount } from "../core/base/ids.js";
 import type { AccessReport, Token } from "../core/model/access.js";
 import type {
   AdminRequest,
@@ -32,9 +33,21 @@ import {
   writeRequest,
 } from "../drivers/admin/requests.js";
 import type { AcceptedResponse, HistoryPage, WatchMessage } from "../drivers/admin/wire.js";
+import {
+  type ConfigAdoption,
+  type ConfigProposal,
+  type ConfigQuery,
+  type ConfigReport,
+  type ConfigTrial,
+  configAdoption,
+  configProposal,
+  configQuery,
+} from "../drivers/admin/wire-config.js";
+import { CALL_TIMEOUT_MS } from "../drivers/limits/tcp-ports.js";
 import type { Deadline } from "../drivers/net/deadline.js";
+import type { MessageCodec } from "../drivers/protobuf/codec.js";
 import { type Answered, type AnswerOf, ask, expectKind } from "./ask.js";
-import { askPatiently } from "./ask-patiently.js";
+import { askPatiently, newSession, repeatPatiently } from "./ask-patiently.js";
 import { AdminError, errorOfRefusal } from "./error.js";
 import { type AdminClientOptions, type Settings, settingsOf } from "./settings.js";
 import { type BackupOptions, type Taken, takeBackup } from "./take-backup.js";
@@ -60,6 +73,11 @@ export interface HistoryOptions {
   readonly since?: Since | null;
   readonly limit?: number;
 }
+
+/** `T`, of which only the fields `Needed` have to be given. */
+type Given<T, Needed extends keyof T = never> = Pick<T, Needed> & {
+  readonly [F in keyof T]?: T[F] | undefined;
+};
 
 const TOKEN_LIFETIME_MS = 365 * 24 * 3_600_000;
 /** Longer than a witness waits for any receiver. Unit: ms. */
@@ -203,6 +221,43 @@ export class AdminClient {
     return this.#change("member_replace", unchanged, request);
   }
 
+  /** The version in force and the last ones; `withDocument` adds the text of one of them. */
+  async getConfig(request: Given<ConfigQuery> = {}): Promise<ConfigReport> {
+    const query = filled(configQuery, { version: null, withDocument: false, linearizable: false }, request);
+    return (await this.withWitness((witness, { leftMs }) => witness.getConfig(query, leftMs))).answer;
+  }
+
+  /** What `applyConfig` would do: the differences, and what every witness finds when it tries what is new. */
+  async tryConfig(request: Given<ConfigProposal, "document">): Promise<ConfigTrial> {
+    const proposal = this.#proposal(request);
+    return this.#withTrial((witness) => witness.tryConfig(proposal, CALL_TIMEOUT_MS));
+  }
+
+  /** Tries a document and puts it in force, as the version after `baseVersion`. */
+  async applyConfig(request: Given<ConfigProposal, "document">): Promise<AcceptedResponse> {
+    const proposal = { session: newSession(), ...this.#proposal(request) };
+    return expectKind(
+      await this.#withTrial((witness) => witness.applyConfig(proposal, CALL_TIMEOUT_MS)),
+      "accepted",
+    );
+  }
+
+  /** Lets the cluster keep the configuration; with the `source` "files", the witnesses' files count again. */
+  async adoptConfig(request: Given<ConfigAdoption> = {}): Promise<AcceptedResponse> {
+    const defaults = { source: "cluster", by: this.#settings.by, reason: "", session: newSession() } as const;
+    if (![undefined, "cluster", "files"].includes(fieldsOf("adoptConfig", request).source))
+      throw new AdminError(
+        "usage",
+        "usage",
+        `source is ${JSON.stringify(request.source)}: give "cluster" or "files"`,
+      );
+    const adoption = filled(configAdoption, defaults, request);
+    return expectKind(
+      await this.#withTrial((witness) => witness.adoptConfig(adoption, CALL_TIMEOUT_MS)),
+      "accepted",
+    );
+  }
+
   /** The tokens, and the revoked certificates. */
   async listAccess(): Promise<AccessReport> {
     return (await this.read({ kind: "access" }, "access")).report;
@@ -260,6 +315,24 @@ export class AdminClient {
     return ask(this.#settings, this.#settings.note, work);
   }
 
+  #proposal(request: Given<ConfigProposal, "document">): ConfigProposal {
+    const { document } = fieldsOf("a configuration", request);
+    if (typeof document !== "string")
+      throw new AdminError("usage", "usage", "document is missing: give its text");
+    const defaults = { baseVersion: null, despiteTrial: false, by: this.#settings.by, reason: "" };
+    return { ...filled(configProposal, defaults, request), document };
+  }
+
+  /** A trial takes as long as the checks and hooks that it runs, so the timeout is only for the connection. */
+  async #withTrial<T extends object>(send: (witness: AdminConnection) => Promise<T | Refusal>): Promise<T> {
+    const settings = this.#settings;
+    return (
+      await (settings.patience === 0
+        ? this.withWitness(send)
+        : repeatPatiently(settings, settings.note, send))
+    ).answer;
+  }
+
   #change(kind: WriteRequest["kind"], defaults: object, request: object): Promise<AcceptedResponse> {
     return this.write(checked(kind, { by: this.#settings.by, ...defaults }, request));
   }
@@ -292,6 +365,18 @@ function placeOf(since: Since | null): Place | null {
     "usage",
     `since is ${JSON.stringify(since)}: give a place, such as { index: 4711 }`,
   );
+}
+
+/** The fields with their defaults, judged as a witness would. */
+function filled<T extends object>(codec: MessageCodec<T>, defaults: T, given: object): T {
+  const fields = Object.entries(fieldsOf("a configuration", given)).filter(
+    ([, value]) => value !== undefined,
+  );
+  const { version, baseVersion } = given as Record<string, unknown>;
+  const number = version ?? baseVersion ?? 0;
+  if (!isCount(number))
+    throw new AdminError("usage", "usage", `the version is ${JSON.stringify(number)}: give a whole number`);
+  return valid(readQuery(codec, codec.encode({ ...defaults, ...Object.fromEntries(fields) })));
 }
 
 function fieldsOf<T>(what: string, given: T): T {

@@ -12,6 +12,7 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminResponse, Refusal, WriteRequest } from "../core/model/admin.js";
+import type { SessionKey } from "../core/model/state.js";
 import type { AdminConnection } from "../drivers/admin/client.js";
 import { isRefusal } from "../drivers/admin/requests.js";
 import { Deadline } from "../drivers/net/deadline.js";
@@ -30,16 +31,28 @@ const TRY_MIN_MS = 1000;
 /** Tries that fit into the patience, at least. */
 const TRIES = 3;
 
-type Done = Answered<Exclude<AdminResponse, Refusal>>;
-
 /** Asks until a witness says what became of the write; throws `AdminError` when none does in time. */
-export async function askPatiently(
+export function askPatiently(
   options: Settings,
   note: (text: string) => void,
   write: WriteRequest,
-): Promise<Done> {
+): Promise<Answered<Exclude<AdminResponse, Refusal>>> {
+  const request = { session: newSession(), ...write };
+  return repeatPatiently(options, note, (connection, timeoutMs) => connection.request(request, timeoutMs));
+}
+
+/** The name of a write that is the first of its session. */
+export function newSession(): SessionKey {
+  return { id: randomBytes(16).toString("hex"), sequence: 1 };
+}
+
+/** The same for any call that may be repeated. `send` is told how long one try should take. */
+export async function repeatPatiently<T extends object>(
+  options: Settings,
+  note: (text: string) => void,
+  send: (connection: AdminConnection, timeoutMs: number) => Promise<T | Refusal>,
+): Promise<Answered<T>> {
   const { address: addresses, patience, timeout } = options;
-  const request = { session: { id: randomBytes(16).toString("hex"), sequence: 1 }, ...write };
   const { AdminClientError } = await import("../drivers/admin/client.js");
   const deadline = Deadline.in(patience);
   const failures = new Failures(addresses);
@@ -51,8 +64,8 @@ export async function askPatiently(
     Math.min(timeout, Math.max(TRY_MIN_MS, Math.min(patience / TRIES, deadline.leftMs)));
 
   /** One try; null when another one may say more. */
-  const tryOnce = async (address: string, connection: AdminConnection): Promise<Done | null> => {
-    const answer = await connection.request(request, shareMs()).finally(() => connection.close());
+  const tryOnce = async (address: string, connection: AdminConnection): Promise<Answered<T> | null> => {
+    const answer = await send(connection, shareMs()).finally(() => connection.close());
     if (!isRefusal(answer)) return { answer, address };
     const failure = failures.add(address, errorOfRefusal(answer));
     if (failure.code === "unknown_outcome") unknown = failure;

@@ -9,6 +9,7 @@ import type { ClusterConfig, WitnessConfig } from "../core/model/config.js";
 import type { Witness } from "../core/witness/witness.js";
 import type { AdminBackend } from "../drivers/admin/calls.js";
 import { startAdminServer } from "../drivers/admin/server.js";
+import type { ConfigBackend } from "../drivers/admin/wire-config.js";
 import { startMetricsServer } from "../drivers/metrics/server.js";
 import { type DnsServer, startDnsServer } from "../drivers/name-server/server.js";
 import { ZoneView } from "../drivers/name-server/zone-data.js";
@@ -24,7 +25,7 @@ import type { Drivers } from "./world.js";
 
 /** What the servers show and ask. */
 export interface Served {
-  /** This witness's own file. */
+  /** What this witness was started with. */
   readonly config: ClusterConfig;
   readonly self: WitnessConfig;
   readonly dataDir: string;
@@ -35,6 +36,7 @@ export interface Served {
   readonly runtime: Runtime;
   readonly drivers: Drivers;
   readonly lookAhead: LookAhead;
+  readonly changes: ConfigBackend;
   readonly monoMs: () => number;
 }
 
@@ -58,6 +60,7 @@ async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBacke
       return response;
     },
     testNotify: ({ receivers, by }) => drivers.notifications.test(runtime.state().config, receivers, by),
+    config: served.changes,
     history: () => runtime.history(),
     state: () => runtime.state(),
     subscribe: (listener) => runtime.subscribe(listener),

@@ -10,6 +10,7 @@ import { queryDns } from "../../src/drivers/dns-client/query.js";
 import { act } from "../e2e/act.js";
 import { type Cluster, type ClusterOptions, withCluster } from "../e2e/cluster.js";
 import { command } from "../e2e/command.js";
+import { config, edited } from "../e2e/config-file.js";
 import { ADDRESS, NAME, type Section, SITES, type SiteName, WITNESSES, ZONE } from "../e2e/document.js";
 import { builtIn, LOOPBACK } from "../e2e/machine.js";
 import { serviceKilled, switchedOver } from "../e2e/tickets/acts.js";
@@ -115,6 +116,7 @@ for (const order of ORDERS) {
       assert.deepEqual(await primaries(cluster), atFirst, "nothing moved");
       await expectNothingLost(cluster, writers);
       await named(servers, "a");
+      if (order === ORDERS[0]) await expectAdoption(cluster);
       await cluster.calm("w-a");
       await cluster.kill("a/web");
       await cluster.settled("w-a", "b");
@@ -123,6 +125,24 @@ for (const order of ORDERS) {
       await expectNoWayBack(rolling, cluster);
     });
   });
+}
+
+/** The cluster changes over to `config apply` with the files that it has, and without a restart or a move. */
+async function expectAdoption(cluster: Cluster): Promise<void> {
+  const facts = async () => [await primaries(cluster), WITNESSES.map((id) => cluster.pid(id))];
+  const atFirst = await facts();
+  const file = await edited(cluster, cluster.configFile, (document) =>
+    document.setIn(["groups", GROUP, "priority"], 1),
+  );
+  for (const words of [["adopt"], ["apply", file, "--yes"]]) {
+    const { exit, stdout, stderr } = await config(cluster, words);
+    assert.equal(exit, 0, stdout + stderr);
+  }
+  for (const id of WITNESSES) {
+    const { configVersion, configDiffers } = await cluster.status(id);
+    assert.deepEqual([configVersion, configDiffers], [2, false], id);
+  }
+  assert.deepEqual(await facts(), atFirst);
 }
 
 /** Whoever goes back although the log has moved on stops by itself and harms nobody; its directory can stay. */

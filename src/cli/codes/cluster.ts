@@ -50,7 +50,10 @@ const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
   unknown_token: "`pointsman access list`",
   config_changed: "read `pointsman config history` and `config diff FILE`, then apply again",
   config_conflict: "the message says what has to be done first",
-  config_in_files: "change the files, or run `pointsman config adopt`",
+  config_forbidden: "list it in the [local file](changing.md#the-local-file) of that witness",
+  trial_failed: "correct the document or what it names; `--despite-trial` if the failure is expected",
+  config_in_files:
+    "change the files, or run [`pointsman config adopt`](changing.md#from-files-to-config-apply)",
 };
 
 const RECOVERY_REMEDIES: Readonly<Record<RecoveryCode, string>> = {
@@ -109,6 +112,11 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       ["unknown_code", String(EXIT.refused), "`codes`: this release has no such code"],
       ["unwritable", String(EXIT.usage), "`init`, `tls`, `sim --html`: a file cannot be written"],
       ["still_running", String(EXIT.unknown), "`--wait` timed out; the operation is still running"],
+      [
+        "unknown_version",
+        String(EXIT.refused),
+        "`config show`, `diff`, `rollback`: the document of that version is not kept",
+      ],
       ["plan_failed", String(EXIT.unfinished), "the switch failed or was rolled back"],
       [
         "drill_no_way_back",

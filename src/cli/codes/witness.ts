@@ -188,6 +188,14 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "the process did not run for a while; it abstains until it has fresh probe results; see [operations.md](operations.md#a-witness-stood-still)",
       ],
       ["log_anomaly", "two logs contradict each other: a data directory was removed, restored or copied"],
+      [
+        "local_file",
+        "its [local file](changing.md#the-local-file) has errors, or lacks what the command line leaves out",
+      ],
+      [
+        "config_forbidden",
+        "the configuration in force names a program or secret that its local file does not allow; it does not use it",
+      ],
       ["config_differs", "its configuration file differs from the replicated configuration"],
       [
         "config_refused",

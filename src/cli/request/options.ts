@@ -158,6 +158,12 @@ export function parseName(text: string): string {
   return text;
 }
 
+/** The number of a version of the configuration. */
+export function parseVersion(text: string): number {
+  if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError("Give the number of a version; `pointsman config history` lists them.");
+}
+
 /** --days: for how long a certificate or a token is valid. */
 export function daysOption(description: string): Option {
   return new Option("--days <number>", description).argParser((text) => {

@@ -8,8 +8,9 @@ import { type LogOptions, withLogOptions } from "../foreground.js";
 import type { Cli } from "../terminal.js";
 
 interface RunOptions extends LogOptions {
-  readonly config: string;
-  readonly witness: string;
+  readonly config?: string;
+  readonly local?: string;
+  readonly witness?: string;
   readonly data: string;
   readonly agent?: string;
   readonly localActions?: boolean;
@@ -20,8 +21,15 @@ export function registerRun(program: Command, cli: Cli): void {
   const command = program
     .command("run")
     .description("run one witness")
-    .requiredOption("--config <file>", "the configuration of the cluster, the same file at every witness")
-    .requiredOption("--witness <id>", "which witness of the configuration this one is")
+    .option(
+      "--config <file>",
+      "the configuration of the cluster; after `config adopt` only a new witness needs it",
+    )
+    .option(
+      "--local <file>",
+      "this machine's own settings (default: pointsman-local.yaml beside --config, if it exists)",
+    )
+    .option("--witness <id>", "which witness of the configuration this one is, unless the local file says so")
     .requiredOption(
       "--data <directory>",
       "directory for its log; never copy it or share it with another witness",
@@ -32,12 +40,18 @@ export function registerRun(program: Command, cli: Cli): void {
       "let a browser on this machine act in the dashboard without a login; never use it behind a proxy",
     );
   withLogOptions(command).action(
-    async ({ config, witness, data, agent, localActions = false, logLevel, logFormat }: RunOptions) => {
+    async ({ config, local, witness, data, agent, localActions = false, logLevel, logFormat }: RunOptions) => {
+      if (local === undefined && (config === undefined || witness === undefined))
+        command.error(
+          `error: required option '${config === undefined ? "--config <file>" : "--witness <id>"}' not specified`,
+          { code: "commander.missingMandatoryOptionValue" },
+        );
       tuneEngine();
       // Loaded when used: the other verbs start three times as fast without the drivers.
       const { runWitness } = await import("../../main.js");
       const code = await runWitness({
         configFile: config,
+        localFile: local,
         witness,
         dataDir: data,
         ...(agent === undefined ? {} : { agentFile: agent }),

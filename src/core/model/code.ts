@@ -45,6 +45,10 @@ export const REFUSAL_CODES = {
   unknown_token: "there is no token of that name",
   config_changed: "somebody else has changed the configuration meanwhile; nothing was done",
   config_conflict: "the new configuration does not fit the cluster as it is now; nothing was done",
+  config_forbidden:
+    "the new configuration names a program or secret that a witness does not allow; nothing was done",
+  trial_failed:
+    "something that is new in the configuration failed when the witnesses tried it; nothing was done",
   config_in_files: "the cluster takes its configuration from the witnesses' files; nothing was done",
 } as const satisfies Record<string, string>;
 

@@ -83,3 +83,13 @@ export interface TrialFinding {
   readonly outcome: (typeof TRIAL_OUTCOMES)[number];
   readonly text: string;
 }
+
+/** The version that the sender has applied; a question asks for the same of the receiver. */
+export interface VersionMessage {
+  readonly kind: "config_version";
+  readonly version: number;
+  readonly isQuestion: boolean;
+}
+
+/** They decide nothing, so the process sends and answers them without the core. */
+export type ConfigMessage = TrialRequest | TrialAnswer | VersionMessage;

@@ -70,6 +70,7 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "records_finish",
     "refuse.code=config_changed",
     "refuse.code=config_conflict",
+    "refuse.code=config_forbidden",
     "refuse.code=config_in_files",
     "configure.config.groups[].sites[].records[].isWildcard",
     "configure.config.groups[].sites[].records[].isAbsent",
@@ -79,6 +80,7 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "notify_claim",
     "notify_result",
     "notify_warn",
+    "refuse.code=trial_failed",
   ],
 ];
 

@@ -9,7 +9,7 @@ import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/i
 import type { AdminRequest, AdminResponse, ExerciseRequest, WriteRequest } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { GroupConfig, ProbeSpec, TargetKey } from "../model/config.js";
-import type { TrialAnswer, TrialRequest } from "../model/config-change.js";
+import type { ConfigMessage } from "../model/config-change.js";
 import type {
   CredentialWarning,
   DeliveryKey,
@@ -78,11 +78,9 @@ export type PeerMessage =
    * disk. `no_member`: no member has its id.
    */
   | { readonly kind: "refused"; readonly code: "other_disk" | "no_member"; readonly message: string }
-  /** The trial of a new configuration. It decides nothing, so the process sends and answers these by itself. */
-  | TrialRequest
-  | TrialAnswer
   /** Asks the leader to write the command; repeated until the state shows it. */
   | { readonly kind: "notify"; readonly command: NotifyCommand }
+  | ConfigMessage
   /** A report of an agent, passed on to the leader. */
   | { readonly kind: "agent_report"; readonly report: AgentReport }
   /** The leader's reply to an agent, for the witness to pass on. */

@@ -203,11 +203,6 @@ export class Views {
     });
   }
 
-  /** The version of the configuration by which the witness made its newest view; null: none came. */
-  configVersionOf(witness: WitnessId): number | null {
-    return this.heard.get(witness)?.header.configVersion ?? null;
-  }
-
   /**
    * The command that brings the record of `witness` up to date, or null when it is. Not to be asked while the last one
    * is on its way. `sinceMonoMs`: when this leader began to listen; `targets`: those of the replicated configuration.

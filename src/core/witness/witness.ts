@@ -138,11 +138,6 @@ export class Witness {
     return this.leaderHeardAtMonoMs === null ? null : Math.max(0, monoMs - this.leaderHeardAtMonoMs);
   }
 
-  /** The version of the configuration by which that witness was last heard to work; null: it was not heard. */
-  configVersionOf(witness: WitnessId): number | null {
-    return witness === this.context.self ? this.detector.config.version : this.views.configVersionOf(witness);
-  }
-
   /** What a request `explain` is answered, read without a step; null: there is no such group, or no state yet. */
   explain(group: string): Explanation | null {
     const { replica, moment, monoMs } = this.context;
@@ -358,6 +353,7 @@ export class Witness {
         return this.notifier.onAsked(from, message.command);
       case "agent_reply":
         return context.emit({ kind: "agent_reply", reply: message.reply });
+      case "config_version":
       case "trial":
       case "trial_answer":
         return;

@@ -8,6 +8,7 @@
  */
 import type { ExecHook } from "../../core/model/config.js";
 import type { StepOutcome } from "../../core/model/state.js";
+import { commandRefusal } from "../allow/guard.js";
 import { baseEnvironment, type CommandResult, runCommand } from "../exec/run-command.js";
 import { type StartFault, startFault } from "../exec/start-fault.js";
 import { HOOK_OUTPUT_BYTES_MAX } from "../limits/host.js";
@@ -49,6 +50,8 @@ export interface HookCall {
   readonly environment: Readonly<Record<string, string>>;
   /** Where it has to be installed, for the message when it is not. */
   readonly whose: string;
+  /** It comes from an agent's own file, which needs no allowance. */
+  readonly isOfAgent?: true;
   readonly deadlineMs: number;
   readonly signal: AbortSignal;
 }
@@ -58,6 +61,7 @@ export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<St
   const timeoutMs = Math.max(1, Math.min(hook.timeoutMs, call.deadlineMs));
   const result = await runCommand({
     command: await bounded(hook.command, timeoutMs),
+    configured: call.isOfAgent === true ? null : hook.command,
     env: baseEnvironment(call.environment),
     stdinJson: call.facts,
     timeoutMs,
@@ -67,6 +71,8 @@ export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<St
     outputLimit: HOOK_OUTPUT_BYTES_MAX,
   });
   const program = hook.command[0] ?? "";
+  const refusal = result.spawnError === null || call.isOfAgent === true ? null : commandRefusal(hook.command);
+  if (refusal !== null) return failed("hook_not_started", refusal, true);
   const fault = result.spawnError === null ? null : await startFault(program);
   return judgeHook(program, { ...result, fault }, timeoutMs, call.whose);
 }

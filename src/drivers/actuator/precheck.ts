@@ -8,6 +8,7 @@
 import type { GroupConfig } from "../../core/model/config.js";
 import { secretOf } from "../../core/model/route.js";
 import type { StepName, StepOutcome } from "../../core/model/state.js";
+import { commandRefusal } from "../allow/guard.js";
 import { hooksOf } from "../config/commands.js";
 import { SecretError, type Secrets } from "../config/secret.js";
 import { startFault } from "../exec/start-fault.js";
@@ -54,6 +55,8 @@ export async function findObstacles(
   const obstacles: Obstacle[] = [];
   for (const { step, hook } of hooksOf(group)) {
     if (!steps.includes(step)) continue;
+    const refusal = commandRefusal(hook.command);
+    if (refusal !== null) obstacles.push({ step, code: "hook_not_started", message: refusal });
     const fault = await startFault(hook.command[0] ?? "");
     if (fault === null) continue;
     obstacles.push({ step, code: "hook_missing", message: `${fault.message}: ${fault.remedy}` });

@@ -15,7 +15,7 @@ import type {
   ZoneRoute,
 } from "../../core/model/route.js";
 import type { Routed, StepOutcome } from "../../core/model/state.js";
-import { SecretError, type Secrets } from "../config/secret.js";
+import { requireAllowed, SecretError, type Secrets } from "../config/secret.js";
 import { routesOf } from "../config/zone-names.js";
 import { DnsFormatError } from "../dns/error.js";
 import type { TsigKey } from "../dns/tsig.js";
@@ -200,6 +200,7 @@ export async function openZone(route: ProviderRoute, secrets: Secrets): Promise<
       return (await PROVIDERS.cloudflare()).cloudflareZone({ ...route, token: await secret(route.secret) });
     case "route53": {
       const { zone, key, hostedZoneId, url } = route;
+      if (key === null && url !== null) requireAllowed(route);
       const credentials =
         key === null ? null : { accessKeyId: key.id, secretAccessKey: await secret(key.secret) };
       return (await PROVIDERS.route53()).route53Zone({ zone, hostedZoneId, credentials, url });

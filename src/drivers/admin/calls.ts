@@ -9,6 +9,7 @@
 import {
   Metadata,
   type ServerDuplexStream,
+  type ServerReadableStream,
   type ServerUnaryCall,
   type ServerWritableStream,
   type sendUnaryData,
@@ -37,6 +38,7 @@ import type { WireObject } from "../protobuf/codec.js";
 import { formatDate } from "../tls/verify.js";
 import { callerOf } from "./authorize.js";
 import { serveBackup } from "./backup.js";
+import { configCalls } from "./config-calls.js";
 import { type Exercise, serveExercise } from "./exercise.js";
 import { type GrpcStatus, toGrpcStatus } from "./grpc-status.js";
 import { historyAnswer } from "./history.js";
@@ -54,6 +56,7 @@ import {
 import { askedBy } from "./roles.js";
 import { serveWatch, type Watch } from "./watch.js";
 import { answerCodec, historyPage } from "./wire.js";
+import type { ConfigBackend } from "./wire-config.js";
 import { notifyTestReport } from "./wire-notify.js";
 
 /** What the runtime gives: the witness behind the API. */
@@ -64,6 +67,8 @@ export interface AdminBackend {
   history(): readonly AuditRecord[];
   /** The replicated state as it is applied here; never mutated. */
   state(): State;
+  /** Absent: the calls about the configuration are refused. */
+  readonly config?: ConfigBackend;
   /** Calls the listener with every published event from now on; the returned function ends that. */
   subscribe(listener: (event: PublishedEvent) => void): () => void;
   /** Sends test messages from this witness. Absent: it cannot. */
@@ -78,14 +83,16 @@ export interface AdminLog {
   error(fields: object, message: string): void;
 }
 
-type UnaryHandler = (
-  call: ServerUnaryCall<WireObject, WireObject>,
-  callback: sendUnaryData<WireObject>,
-) => void;
+type UnaryCall = ServerUnaryCall<WireObject, WireObject>;
+type UploadCall = ServerReadableStream<WireObject, WireObject>;
+/** Of a call with one answer. */
+type UnaryHandler<Call = UnaryCall> = (call: Call, callback: sendUnaryData<WireObject>) => void;
 type StreamHandler = (call: ServerWritableStream<WireObject, WireObject>) => void;
 type DuplexHandler = (call: ServerDuplexStream<WireObject, WireObject>) => void;
 type StreamName = "Watch" | "Backup";
-type Handlers = Record<Exclude<AdminMethodName, StreamName | "Exercise">, UnaryHandler> &
+type UploadName = "TryConfig" | "ApplyConfig";
+type Handlers = Record<Exclude<AdminMethodName, StreamName | UploadName | "Exercise">, UnaryHandler> &
+  Record<UploadName, UnaryHandler<UploadCall>> &
   Record<StreamName, StreamHandler> & { Exercise: DuplexHandler };
 
 const STOPPING: Refusal = {
@@ -113,6 +120,7 @@ export class AdminCalls {
     this.backend = withFewQuestions(backend);
     this.log = log;
     this.greeting.set("pointsman-version", version);
+    const config = configCalls(backend.config, hasTls);
     this.handlers = {
       Status: this.request("Status"),
       Explain: this.request("Explain"),
@@ -130,6 +138,10 @@ export class AdminCalls {
       TransferLeader: this.request("TransferLeader"),
       Exercise: (call) => this.exercise(call),
       TestNotify: this.unary("TestNotify", (wire, _, caller) => this.testNotify(backend, wire, caller)),
+      GetConfig: this.unary("GetConfig", config.get),
+      TryConfig: this.answered<UploadCall>("TryConfig", config.try),
+      ApplyConfig: this.answered<UploadCall>("ApplyConfig", config.apply),
+      AdoptConfig: this.unary("AdoptConfig", config.adopt),
       ListAccess: this.request("ListAccess"),
       GrantAccess: this.request("GrantAccess"),
       RevokeAccess: this.request("RevokeAccess"),
@@ -170,6 +182,13 @@ export class AdminCalls {
     method: string,
     work: (wire: WireObject, signal: AbortSignal, caller: string) => Promise<WireObject | Refusal>,
   ): UnaryHandler {
+    return this.answered<UnaryCall>(method, (call, signal, caller) => work(call.request, signal, caller));
+  }
+
+  private answered<Call extends UnaryCall | UploadCall>(
+    method: string,
+    work: (call: Call, signal: AbortSignal, caller: string) => Promise<WireObject | Refusal>,
+  ): UnaryHandler<Call> {
     return (call, callback) => {
       const refusal = this.refusal(this.active >= UNARY_CALLS_MAX);
       if (refusal !== null) return callback(toGrpcStatus(refusal));
@@ -184,7 +203,7 @@ export class AdminCalls {
         // After a cancellation grpc-js drops what is sent; nothing is left to tell the client.
         answer();
       };
-      work(call.request, gone.signal, callerOf(call.metadata)).then(
+      work(call, gone.signal, callerOf(call.metadata)).then(
         (answer) =>
           finish(() => (isRefusal(answer) ? callback(toGrpcStatus(answer)) : callback(null, answer))),
         (error: unknown) => finish(() => callback(this.fault(error, method))),

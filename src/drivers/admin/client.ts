@@ -42,6 +42,18 @@ import {
   type WatchMessage,
   watchMessage,
 } from "./wire.js";
+import {
+  type ConfigAdoption,
+  type ConfigProposal,
+  type ConfigQuery,
+  type ConfigReport,
+  type ConfigTrial,
+  configAdoption,
+  configProposal,
+  configQuery,
+  configReport,
+  configTrial,
+} from "./wire-config.js";
 import { notifyTestReport } from "./wire-notify.js";
 
 /** Stable codes of a call that got no word from the witness; docs/errors.md explains each. */
@@ -95,8 +107,15 @@ export interface AdminConnection {
   exercise(entries: readonly Uint8Array[], timeoutMs: number): Promise<readonly ExerciseAnswer[] | Refusal>;
   /** Has the witness send test messages. Throws `AdminClientError` when it gives no word. */
   testNotify(query: NotifyTestQuery, timeoutMs: number): Promise<NotifyTestReport | Refusal>;
+  getConfig(query: ConfigQuery, timeoutMs: number): Promise<ConfigReport | Refusal>;
+  tryConfig(proposal: ConfigProposal, timeoutMs: number): Promise<ConfigTrial | Refusal>;
+  applyConfig(proposal: ConfigProposal, timeoutMs: number): Promise<AdminResponse>;
+  adoptConfig(adoption: ConfigAdoption, timeoutMs: number): Promise<AdminResponse>;
   close(): void;
 }
+
+/** Of a document; well below what a witness takes in one message. Unit: bytes. */
+const PIECE_BYTES = 32 * 1024;
 
 const CHANNEL_OPTIONS = {
   "grpc.enable_http_proxy": 0,
@@ -250,20 +269,59 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
     });
   }
 
+  /** The document goes in pieces, and all else with the first one. */
+  function propose(
+    name: AdminMethodName,
+    proposal: ConfigProposal,
+    timeoutMs: number,
+  ): Promise<WireObject | ServiceError> {
+    const method = adminMethod(name);
+    const document = Buffer.from(proposal.document);
+    return new Promise((resolve) => {
+      const call = client.makeClientStreamRequest(
+        method.path,
+        method.requestSerialize,
+        method.responseDeserialize,
+        metadata,
+        { deadline: Date.now() + timeoutMs },
+        (error, answer) => resolve(error ?? answer ?? {}),
+      );
+      for (let at = 0; at === 0 || at < document.length; at += PIECE_BYTES)
+        call.write({
+          ...(at === 0 ? configProposal.encode(proposal) : {}),
+          document: document.subarray(at, at + PIECE_BYTES),
+        });
+      call.end();
+    });
+  }
+
+  /** `writeMs`: the time that a write had; null: it is a read. */
+  function read<T>(answer: WireObject | ServiceError, codec: Codec<T>, writeMs: number | null): T | Refusal {
+    if (!(answer instanceof Error)) return readAnswer(address, codec, answer);
+    const refusal = fromGrpcStatus(answer);
+    if (refusal !== null) return refusal;
+    if (writeMs !== null && answer.code !== status.UNIMPLEMENTED) return lostWrite(answer, address, writeMs);
+    throw noWord(answer, address);
+  }
+
   return {
     address,
     close: () => client.close(),
 
+    getConfig: async (query, ms) =>
+      read(await unary("GetConfig", configQuery.encode(query), ms), configReport, null),
+    tryConfig: async (proposal, ms) => read(await propose("TryConfig", proposal, ms), configTrial, null),
+    applyConfig: async (proposal, ms) =>
+      read(await propose("ApplyConfig", proposal, ms), answerCodec("accepted"), ms),
+    adoptConfig: async (adoption, ms) =>
+      read(await unary("AdoptConfig", configAdoption.encode(adoption), ms), answerCodec("accepted"), ms),
+
     async request(request, timeoutMs) {
       const { method, wire } = writeRequest(request);
       const answer = await unary(method, wire, timeoutMs);
-      if (!(answer instanceof Error))
-        return readAnswer(address, answerCodec(isWrite(request) ? "accepted" : request.kind), answer);
-      const refusal = fromGrpcStatus(answer);
-      if (refusal !== null) return refusal;
-      if (isWrite(request) && answer.code !== status.UNIMPLEMENTED)
-        return lostWrite(answer, address, timeoutMs);
-      throw noWord(answer, address);
+      return isWrite(request)
+        ? read(answer, answerCodec("accepted"), timeoutMs)
+        : read(answer, answerCodec(request.kind), null);
     },
 
     async history(query, timeoutMs) {

@@ -48,6 +48,8 @@ export const GRPC_STATUS: Readonly<Record<RefusalCode, status>> = {
   unknown_token: status.NOT_FOUND,
   config_changed: status.FAILED_PRECONDITION,
   config_conflict: status.FAILED_PRECONDITION,
+  config_forbidden: status.FAILED_PRECONDITION,
+  trial_failed: status.FAILED_PRECONDITION,
   config_in_files: status.FAILED_PRECONDITION,
 };
 

@@ -33,6 +33,10 @@ export type AdminMethodName =
   | "PromoteMember"
   | "RemoveMember"
   | "ReplaceMember"
+  | "GetConfig"
+  | "TryConfig"
+  | "ApplyConfig"
+  | "AdoptConfig"
   | "ListAccess"
   | "GrantAccess"
   | "RevokeAccess";

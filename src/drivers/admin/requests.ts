@@ -152,6 +152,9 @@ const session = optional(
   }),
 );
 
+/** Who asks for a write and why, in calls that have no table. */
+export const AUTHOR_FIELDS = { by: line("say who asks"), reason: line(null), session };
+
 const globs = list(
   strict((value) => {
     if (isGlob(value)) return value;
@@ -179,7 +182,10 @@ const statusFilter = message<StatusFilter>({
 type Kind = Exclude<AdminRequest, ConfigWrite>["kind"];
 type Fields<K extends Kind> = Omit<Extract<AdminRequest, { kind: K }>, "kind">;
 /** The calls of the service that carry an `AdminRequest`. */
-export type RequestMethod = Exclude<AdminMethodName, "History" | "Watch" | "Backup" | "Exercise">;
+export type RequestMethod = Exclude<
+  AdminMethodName,
+  "History" | "Watch" | "Backup" | "Exercise" | `${string}Config`
+>;
 
 function write<K extends Exclude<keyof WriteTables, "transfer">>(kind: K): MessageCodec<Fields<K>> {
   return message({ ...tables[kind], session } as never);

@@ -3,6 +3,6 @@ import { text } from "node:stream/consumers";
 import { serialize } from "node:v8";
 import { type ConfigFiles, parseHere } from "./load-in-child.js";
 
-const [, , kind, path] = process.argv as [string, string, keyof ConfigFiles, string];
+const [, , kind, path, version] = process.argv as [string, string, keyof ConfigFiles, string, string];
 // A value that is refused may be no JSON (`.nan`).
-process.stdout.write(serialize(await parseHere(kind, await text(process.stdin), path)));
+process.stdout.write(serialize(await parseHere(kind, await text(process.stdin), path, Number(version))));

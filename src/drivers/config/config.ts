@@ -6,6 +6,7 @@
  */
 import { createHash } from "node:crypto";
 import type { ClusterConfig, EmbeddedDnsConfig, GroupConfig } from "../../core/model/config.js";
+import { isObject } from "../../core/model/shape.js";
 import type { Advice } from "./advice-codes.js";
 import { adviseConfig } from "./advise.js";
 import { buildDns, buildGroup, buildSites, buildTimings, buildWitnesses } from "./build.js";
@@ -61,12 +62,19 @@ export async function loadConfig(path: string, use: ConfigUse = "check"): Promis
   return typeof text === "string" ? parseConfig(text, path, use) : { kind: "refused", errors: [text] };
 }
 
-/** Judges the text of a configuration. `file` is only a name for messages. Never throws. */
-export function parseConfig(text: string, file: string, use: ConfigUse = "check"): ConfigResult {
-  const document = readDocument(text, file, (value) => readConfig(value, []));
+/** Judges the text of a configuration. `file` is only a name for messages; `version` replaces its own. Never throws. */
+export function parseConfig(
+  text: string,
+  file: string,
+  use: ConfigUse = "check",
+  version?: number,
+): ConfigResult {
+  const numbered = (value: unknown): unknown =>
+    version !== undefined && isObject(value) ? { ...value, version } : value;
+  const document = readDocument(text, file, (value) => readConfig(numbered(value), []));
   if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };
   const findings = [...document.doubts];
-  const config = readConfig(document.value, findings);
+  const config = readConfig(numbered(document.value), findings);
   if (config !== null) findings.push(...checkReplicatedSize(config));
   if (config === null || findings.some((finding) => isError(finding, use)))
     return { kind: "refused", errors: inOrder(withPlacesOfKeys(findings, rootSchema).map(document.locate)) };

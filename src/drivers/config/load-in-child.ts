@@ -17,6 +17,7 @@ import {
 } from "../limits/files.js";
 import type { AgentConfigResult } from "./agent-file.js";
 import type { ConfigResult } from "./config.js";
+import type { LocalConfigResult } from "./local-file.js";
 import type { ConfigProblem } from "./problem.js";
 import { readConfigText } from "./read-file.js";
 
@@ -24,6 +25,9 @@ import { readConfigText } from "./read-file.js";
 export interface ConfigFiles {
   readonly cluster: ConfigResult;
   readonly agent: AgentConfigResult;
+  readonly local: LocalConfigResult;
+  /** A document for `config apply`: judged as `config check` does, and given a version. */
+  readonly change: ConfigResult;
 }
 
 const CHILD = fileURLToPath(new URL("./child.js", import.meta.url));
@@ -41,10 +45,23 @@ export async function loadInChild<K extends keyof ConfigFiles>(
 ): Promise<ConfigFiles[K]> {
   const text = await readConfigText(path);
   if (typeof text !== "string") return { kind: "refused", errors: [text] };
+  return parseInChild(kind, text, path, { patienceMs });
+}
+
+/** The same for a text; `path` is only a name for messages. `version`: of a "change". */
+export async function parseInChild<K extends keyof ConfigFiles>(
+  kind: K,
+  text: string,
+  path: string,
+  {
+    patienceMs = JUDGE_MS_MAX,
+    version = 1,
+  }: { readonly patienceMs?: readonly number[]; readonly version?: number } = {},
+): Promise<ConfigFiles[K]> {
   for (const timeoutMs of patienceMs) {
-    const end = await askChild(kind, text, path, timeoutMs);
+    const end = await askChild(kind, text, [path, String(version)], timeoutMs);
     if (end.kind === "answer") return end.result;
-    if (end.kind === "absent") return await parseHere(kind, text, path);
+    if (end.kind === "absent") return await parseHere(kind, text, path, version);
     if (end.kind === "too_costly") return { kind: "refused", errors: [refusal(path, end.what)] };
   }
   const seconds = patienceMs.map((ms) => ms / 1000).join(" and ");
@@ -70,7 +87,7 @@ type End<Result> =
 function askChild<K extends keyof ConfigFiles>(
   kind: K,
   text: string,
-  path: string,
+  words: readonly string[],
   timeoutMs: number,
 ): Promise<End<ConfigFiles[K]>> {
   return new Promise((resolve) => {
@@ -82,7 +99,7 @@ function askChild<K extends keyof ConfigFiles>(
       // What the operator has Node load or open for a witness is not for two, and may write where the answer belongs.
       env: { ...process.env, NODE_OPTIONS: `--max-old-space-size=${JUDGE_HEAP_MIB_MAX}` },
     } as const;
-    const args = ["-c", LIMITED, process.execPath, CHILD, kind, path];
+    const args = ["-c", LIMITED, process.execPath, CHILD, kind, ...words];
     const child = execFile("/bin/sh", args, options, (error, answer) => {
       if (error !== null) return resolve(endOf(error));
       try {
@@ -110,10 +127,13 @@ export async function parseHere<K extends keyof ConfigFiles>(
   kind: K,
   text: string,
   path: string,
+  version: number,
 ): Promise<ConfigFiles[K]> {
   const parsers: { readonly [Kind in keyof ConfigFiles]: () => Promise<ConfigFiles[Kind]> } = {
     cluster: async () => (await import("./config.js")).parseConfig(text, path, "start"),
     agent: async () => (await import("./agent-file.js")).parseAgentConfig(text, path, "start"),
+    local: async () => (await import("./local-file.js")).parseLocalConfig(text, path),
+    change: async () => (await import("./config.js")).parseConfig(text, path, "check", version),
   };
   return parsers[kind]();
 }

@@ -65,6 +65,14 @@ export async function readConfigText(path: string): Promise<string | ConfigProbl
   return bytes.toString("utf8");
 }
 
+/** Whether nothing stands at that path, as far as this user can see. */
+export function isMissing(path: string): Promise<boolean> {
+  return stat(path).then(
+    () => false,
+    () => true,
+  );
+}
+
 const READ_ERRORS: Record<string, readonly [string, string]> = {
   ENOENT: ["does not exist", "Give the path of a file that is there."],
   EACCES: ["may not be read by this user", "Check its owner and mode."],

@@ -9,6 +9,7 @@
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
 import type { SecretRef } from "../../core/model/route.js";
+import { secretRefusal } from "../allow/guard.js";
 import { SECRET_FILE_BYTES_MAX } from "../limits/files.js";
 import { protectSecret } from "../log/redact.js";
 import { withoutSecrets } from "./problem.js";
@@ -48,12 +49,19 @@ export type SecretForm = "base64" | "text" | "url" | "password";
 /** Fetches a secret, by default a base64 one; rejects with `SecretError`. */
 export type Secrets = (ref: SecretRef, form?: SecretForm) => Promise<Buffer>;
 
+/** Throws `SecretError` unless this witness lets the secret go where the configuration sends it (allow/guard.ts). */
+export function requireAllowed(ref: object): void {
+  const refusal = secretRefusal(ref);
+  if (refusal !== null) throw new SecretError("secret_unreadable", refusal);
+}
+
 /** The bytes of a secret. Rejects with `SecretError`. */
 export async function resolveSecret(
   ref: SecretRef,
   env: NodeJS.ProcessEnv = process.env,
   form: SecretForm = "base64",
 ): Promise<ResolvedSecret> {
+  requireAllowed(ref);
   const decode = { base64: decodeBase64, text: decodeText, url: decodeUrl, password: decodePassword }[form];
   if (ref.kind === "env") {
     const value = env[ref.name];

@@ -12,11 +12,17 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Readable } from "node:stream";
+import { commandRefusal } from "../allow/guard.js";
 import { OUTPUT_BURST } from "../limits/host.js";
 
 export interface CommandOptions {
   /** Program and arguments, at least the program. Looked up in the PATH of `env`. */
   readonly command: readonly string[];
+  /**
+   * What has to be allowed (allow/guard.ts) where `command` wraps it. Null: nothing, because it comes from no
+   * replicated configuration. Default: `command`.
+   */
+  readonly configured?: readonly string[] | null;
   /** The whole environment of the command; `baseEnvironment()` is a start. */
   readonly env: Readonly<Record<string, string>>;
   /** Written to its standard input as one line of JSON; left out: the input is empty. */
@@ -113,6 +119,12 @@ class Run {
     }
     if (program === undefined) {
       this.#finish({ code: "EINVAL", message: "the command is empty" });
+      return;
+    }
+    const { configured = command } = this.#options;
+    const refusal = configured === null ? null : commandRefusal(configured);
+    if (refusal !== null) {
+      this.#finish({ code: "EPERM", message: refusal });
       return;
     }
     let child: ChildProcess;

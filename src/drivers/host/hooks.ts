@@ -48,6 +48,7 @@ export async function runAgentHook(
       POINTSMAN_SITE: facts.site,
     },
     whose: `the host of agent ${config.agent}`,
+    isOfAgent: true,
     deadlineMs: order.deadlineMs,
     signal,
   });

@@ -22,6 +22,7 @@ export type Tool = keyof typeof TOOL_PACKAGES;
 export async function runTool(tool: Tool, args: readonly string[], stdinText = ""): Promise<CommandResult> {
   const result = await runCommand({
     command: [tool, ...args],
+    configured: null,
     env: baseEnvironment({ LC_ALL: "C" }),
     stdinText,
     timeoutMs: TOOL_MS_MAX,

@@ -35,3 +35,7 @@ export const GROUP_ORDERS_MAX = 16;
 
 /** Most findings of one witness in the trial of a configuration. */
 export const TRIAL_FINDINGS_MAX = 2000;
+/** Trials that run at once at one witness: those for its own clients, and as many for other witnesses. */
+export const TRIALS_MAX = 4;
+/** The longest that a witness tries a configuration. Unit: ms. */
+export const TRIAL_MS_MAX = 30_000;

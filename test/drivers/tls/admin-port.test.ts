@@ -174,7 +174,7 @@ test("an expired witness is asked, and a certificate that is some hours early is
 
 test("every call of the proto file is tried with every role", async (t) => {
   const { call, scrape } = await start(t);
-  const viewer = ["Status", "Explain", "History", "Moves", "Watch", "Plan", "Members", "Backup"];
+  const viewer = ["Status", "Explain", "History", "Moves", "Watch", "Plan", "Members", "Backup", "GetConfig"];
   const operator = [
     ...viewer,
     "Switchover",

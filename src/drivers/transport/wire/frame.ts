@@ -126,6 +126,7 @@ const peerMessage = union<PeerMessage>(
     view_request: only("request", viewRequest),
     forward,
     forwarded,
+    config_version: message<Of<"config_version">>({ version: count, isQuestion: flag }),
     trial: trialRequest,
     trial_answer: trialAnswer,
     refused: message<Of<"refused">>({ code: oneOf(["other_disk", "no_member"]), message: text }),

@@ -466,6 +466,8 @@ function checkFrame({ seq, sentMs: at, body }: Frame): void {
     case "refused":
       assert.ok(["other_disk", "no_member"].includes(body.message.code));
       return checkStrings(body.message);
+    case "config_version":
+      return assert.ok(isCount(body.message.version));
     case "trial":
     case "trial_answer":
       return assert.ok(body.message.id.length > 0);

@@ -1,0 +1,31 @@
+# Tries the configuration for each merge request, and applies it on the default branch.
+#
+# The runner needs the `pointsman` command and a way to the witnesses' admin ports.
+# POINTSMAN_IDENTITY is a CI/CD variable of the type "File", with the output of `pointsman tls issue admin pipeline`.
+# The trial runs the document's programs on the witnesses, so give that variable only to protected branches.
+variables:
+  POINTSMAN_ADDRESS: 10.1.0.5:7401,10.2.0.5:7401,10.3.0.5:7401
+
+check:
+  stage: test
+  script:
+    - pointsman config check pointsman.yaml
+
+try:
+  stage: test
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "merge_request_event" && $POINTSMAN_IDENTITY
+  script:
+    - pointsman config apply pointsman.yaml --dry-run
+
+apply:
+  stage: deploy
+  resource_group: pointsman
+  rules:
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
+  script:
+    - pointsman config apply pointsman.yaml --yes --by "$GITLAB_USER_LOGIN" --reason "$CI_COMMIT_SHORT_SHA $CI_COMMIT_TITLE"
+  # Exit code 3: no witness or no leader answered, and nothing was done.
+  retry:
+    max: 2
+    exit_codes: 3

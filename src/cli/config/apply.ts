@@ -1,0 +1,175 @@
+/** The course of `config apply`: try, show, ask, apply, and wait until it has arrived everywhere. */
+import { createInterface } from "node:readline/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { AdminClient } from "../../client/admin-client.js";
+import { AdminError } from "../../client/error.js";
+import { listed } from "../../client/words.js";
+import type { ConfigTrial } from "../../drivers/admin/wire-config.js";
+import { formatProblem } from "../../drivers/config/problem.js";
+import { Deadline } from "../../drivers/net/deadline.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { renderTrial, renderVersion } from "../render/config-change.js";
+import { withClient } from "../request/ask.js";
+import type { WriteOptions } from "../request/options.js";
+import type { Cli } from "../terminal.js";
+import { readOrEnd } from "./read.js";
+
+export interface ApplyOptions extends WriteOptions {
+  readonly dryRun: boolean;
+  readonly yes: boolean;
+  readonly despiteTrial: boolean;
+  readonly ifVersion?: number;
+  /** Unit: ms. */
+  readonly wait: number;
+  readonly by: string;
+  readonly reason?: string;
+}
+
+const LOOK_EVERY_MS = 100;
+
+export async function applyFile(file: string, options: ApplyOptions, cli: Cli): Promise<void> {
+  requireAnswer(options, file === "-");
+  const document = await readOrEnd(file);
+  await withClient(options, cli.note, (client) => apply(client, document, file, options, cli));
+}
+
+export async function applyVersion(version: number, options: ApplyOptions, cli: Cli): Promise<void> {
+  requireAnswer(options, false);
+  const { fetchDocument } = await import("./documents.js");
+  const reason =
+    `back to version ${version}${options.reason === undefined ? "" : `: ${options.reason}`}`.slice(0, 500);
+  await withClient(options, cli.note, async (client) => {
+    const { document } = await fetchDocument(client, version);
+    await apply(client, document, `version ${version}`, { ...options, reason }, cli);
+  });
+}
+
+function requireAnswer({ yes, dryRun, json }: ApplyOptions, readsInput: boolean): void {
+  if (yes || dryRun || (process.stdin.isTTY && !json && !readsInput)) return;
+  throw new CliError(
+    EXIT.usage,
+    "usage",
+    "nobody can be asked here: add --yes to apply it, or --dry-run to only try it",
+  );
+}
+
+async function apply(
+  client: AdminClient,
+  document: string,
+  file: string,
+  options: ApplyOptions,
+  cli: Cli,
+): Promise<void> {
+  const { by, reason, despiteTrial, ifVersion = null, json } = options;
+  const say = (text: string): void => (json ? undefined : cli.out(text));
+  const request = { document, by, reason, despiteTrial };
+  const trial = await client.tryConfig({ ...request, baseVersion: ifVersion });
+  if (trial.errors.length > 0) {
+    const errors = trial.errors.map((problem) => ({ ...problem, file }));
+    throw new CliError(EXIT.config, errors[0]?.code ?? "invalid", errors.map(formatProblem).join("\n"), {
+      errors,
+    });
+  }
+  const { baseVersion, refusal } = trial;
+  const inForce = (await client.getConfig()).versions.find(({ version }) => version === baseVersion);
+  say(renderTrial(trial, inForce, cli.paint));
+  // Whether it would work is worth knowing before `config adopt` too.
+  const isOnlyInFiles = refusal?.code === "config_in_files" && options.dryRun;
+  if (refusal !== null && !isOnlyInFiles) throw refusalError(refusal, trial);
+  if (trial.unchanged || options.dryRun) {
+    if (json) cli.json({ changed: false, version: baseVersion, trial });
+    else
+      say(
+        trial.unchanged
+          ? "nothing to apply"
+          : `dry run: nothing was changed${isOnlyInFiles ? `; ${refusal.message}` : ""}`,
+      );
+    return;
+  }
+  const version = baseVersion + 1;
+  if (!options.yes && !(await confirmed(`Apply this as version ${version}? [y/N] `)))
+    throw new CliError(EXIT.unfinished, "called_off", "nothing was changed");
+  const { index } = await client.applyConfig({ ...request, baseVersion }).catch(async (error: unknown) => {
+    if (!(error instanceof AdminError) || error.code !== "config_changed") throw error;
+    const since = (await client.getConfig({ linearizable: true })).versions.filter(
+      (one) => one.version > baseVersion,
+    );
+    const lines = since.map((one) => renderVersion(one, cli.paint));
+    const message = [error.message, ...lines, "Take that change into your file, and apply it again."].join(
+      "\n",
+    );
+    throw new CliError(EXIT.refused, error.code, message, { since });
+  });
+  say(`version ${version} is in force`);
+  const behind = await waitForAll(client, version, trial, options.wait);
+  const result = { changed: true, version, index, ...behind, trial };
+  if (trial.needsRestart.length > 0)
+    say(`restart the witnesses one by one for ${listed(trial.needsRestart)}`);
+  const open = [
+    ...(behind.witnessesBehind.length === 0
+      ? []
+      : [`not heard from with it yet: ${listed(behind.witnessesBehind)}`]),
+    ...behind.recordsBehind
+      .slice(0, 5)
+      .map(({ group, why }) => `the records of ${group} are not written yet: ${why}`),
+  ];
+  if (open.length > 0)
+    throw new CliError(
+      EXIT.unknown,
+      "still_running",
+      `version ${version} is in force, but ${open.join("; ")}`,
+      result,
+    );
+  if (json) cli.json(result);
+  else say("every witness works by it, and the names say what it says");
+}
+
+function refusalError({ code, message }: NonNullable<ConfigTrial["refusal"]>, trial: ConfigTrial): CliError {
+  const remedy = code === "trial_failed" ? ". Correct that, or add --despite-trial if it is expected" : "";
+  return new CliError(EXIT.refused, code, `${message}${remedy}`, { trial });
+}
+
+async function confirmed(question: string): Promise<boolean> {
+  const lines = createInterface({ input: process.stdin, output: process.stderr });
+  const closed = new Promise<string>((resolve) => lines.once("close", () => resolve("")));
+  const answer = await Promise.race([lines.question(question).catch(() => ""), closed]);
+  lines.close();
+  return /^y(es)?$/i.test(answer.trim());
+}
+
+interface Behind {
+  readonly witnessesBehind: readonly string[];
+  readonly recordsBehind: readonly { readonly group: string; readonly why: string }[];
+}
+
+/** Who and what does not have the version when all have it that answered in the trial, or when the time is over. */
+async function waitForAll(
+  client: AdminClient,
+  version: number,
+  { silent }: ConfigTrial,
+  waitMs: number,
+): Promise<Behind> {
+  const deadline = Deadline.in(waitMs);
+  let behind: Behind = { witnessesBehind: ["any witness"], recordsBehind: [] };
+  for (;;) {
+    try {
+      const report = await client.getConfig();
+      const witnessesBehind = report.witnesses
+        .filter((one) => (one.version ?? 0) < version)
+        .map(({ witness }) => witness);
+      const recordsBehind = report.outdated.map(({ group, problem }) => ({
+        group,
+        why: problem ?? "the leader is still at it",
+      }));
+      behind = { witnessesBehind, recordsBehind };
+      const isThere =
+        report.version >= version && witnessesBehind.every((witness) => silent.includes(witness));
+      if (isThere && recordsBehind.length === 0) return behind;
+    } catch (error) {
+      // The change is made. Whoever was asked may come back.
+      if (!(error instanceof AdminError)) throw error;
+    }
+    if (deadline.leftMs === 0) return behind;
+    await sleep(LOOK_EVERY_MS);
+  }
+}

@@ -1,0 +1,87 @@
+/** Documents as the cluster keeps them, made ready to be edited, compared and applied again. */
+import { parseDocument } from "yaml";
+import type { AdminClient } from "../../client/admin-client.js";
+import type { ClusterConfig } from "../../core/model/config.js";
+import { isObject } from "../../core/model/shape.js";
+import type { ConfigReport } from "../../drivers/admin/wire-config.js";
+import { parseConfig } from "../../drivers/config/config.js";
+import { type Difference, differencesOf, isSame } from "../../drivers/config/difference.js";
+import { withVersionLine } from "../../drivers/config/kept-text.js";
+import { formatProblem } from "../../drivers/config/problem.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { readOrEnd } from "./read.js";
+
+/**
+ * The document of that version (null: the one in force) with its own number, and with the witnesses of today: those
+ * change by `pointsman members`, and no document can bring former ones back.
+ */
+export async function fetchDocument(
+  client: AdminClient,
+  version: number | null,
+): Promise<{ readonly document: string; readonly report: ConfigReport }> {
+  const report = await client.getConfig({ version, withDocument: true });
+  const wanted = version ?? report.version;
+  if (report.document === null)
+    throw new CliError(EXIT.refused, "unknown_version", whyNotKept(report, wanted));
+  const { witnesses } = settingsOf(report);
+  const written = configOf(report.document, `version ${wanted}`).witnesses;
+  const places = (all: typeof witnesses): unknown => all.map(({ id, peers }) => [id, peers]);
+  const areOthers = !isSame(places(written), places(witnesses));
+  const numbered = withVersionLine(report.document, wanted);
+  if (numbered !== null && !areOthers) return { document: numbered, report };
+  const yaml = parseDocument(report.document);
+  yaml.set("version", wanted);
+  if (areOthers) {
+    const section = witnesses.map(({ id, site, peers, admin, dns, metrics }) => {
+      const kept = metrics ?? written.find((old) => old.id === id && isSame(old.peers, peers))?.metrics;
+      const peer = peers.length === 1 ? peers[0] : peers;
+      return [id, { site: site ?? undefined, peer, admin, dns: dns ?? undefined, metrics: kept }];
+    });
+    yaml.set("witnesses", yaml.createNode(Object.fromEntries(section)));
+  }
+  if (yaml.errors.length === 0) return { document: yaml.toString({ lineWidth: 0 }), report };
+  throw new CliError(
+    EXIT.refused,
+    "unknown_version",
+    `version ${wanted} cannot be rewritten: ${yaml.errors[0]?.message}`,
+  );
+}
+
+function whyNotKept({ witness, version, versions }: ConfigReport, wanted: number): string {
+  if (wanted === version)
+    return `version ${version} came from a file, and ${witness} was started with another one: ask a witness that has it`;
+  const kept = versions.filter(({ hasDocument }) => hasDocument).map((one) => one.version);
+  return `the document of version ${wanted} is not kept; ${kept.length === 0 ? "none is, because the cluster runs by files" : `these are: ${kept.join(", ")}`}`;
+}
+
+/** Each is a file or the number of a version. Without `to`: from the configuration in force to `from`. */
+export async function compare(
+  client: AdminClient,
+  from: string,
+  to: string | undefined,
+): Promise<Difference[]> {
+  const read = async (name: string): Promise<ClusterConfig> =>
+    /^\d{1,15}$/.test(name)
+      ? configOf((await fetchDocument(client, Number(name))).document, `version ${name}`)
+      : configOf(await readOrEnd(name), name);
+  if (to !== undefined) return differencesOf(await read(from), await read(to));
+  const next = await read(from);
+  return differencesOf(settingsOf(await client.getConfig({ withDocument: true })), next);
+}
+
+function settingsOf({ settings }: ConfigReport): ClusterConfig {
+  const value: unknown = JSON.parse(settings ?? "null");
+  if (!isObject(value)) throw new Error("the witness sent no settings");
+  return value as unknown as ClusterConfig;
+}
+
+function configOf(text: string, name: string): ClusterConfig {
+  const read = parseConfig(text, name, "start", 1);
+  if (read.kind === "accepted") return read.config;
+  throw new CliError(
+    EXIT.config,
+    read.errors[0]?.code ?? "invalid",
+    read.errors.map(formatProblem).join("\n"),
+    { errors: read.errors },
+  );
+}

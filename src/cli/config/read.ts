@@ -1,0 +1,11 @@
+/** Reads a document for a command that leaves judging it to others. */
+import { formatProblem } from "../../drivers/config/problem.js";
+import { readConfigText } from "../../drivers/config/read-file.js";
+import { CliError, EXIT } from "../exit-codes.js";
+
+/** Throws `CliError` when the file cannot be read. */
+export async function readOrEnd(file: string): Promise<string> {
+  const text = await readConfigText(file);
+  if (typeof text === "string") return text;
+  throw new CliError(EXIT.config, text.code, formatProblem(text), { errors: [text] });
+}

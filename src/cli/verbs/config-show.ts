@@ -1,0 +1,57 @@
+/**
+ * `pointsman config show`, `diff` and `history`: the configuration of a running cluster, and its earlier versions.
+ */
+import { Argument, type Command } from "commander";
+import { EXIT } from "../exit-codes.js";
+import { renderDifferences, renderVersions } from "../render/config-change.js";
+import { withClient } from "../request/ask.js";
+import { type ClientOptions, parseVersion, withClientOptions } from "../request/options.js";
+import type { Cli } from "../terminal.js";
+
+/** Adds these to the verb `config`. */
+export function registerConfigShow(config: Command, cli: Cli): void {
+  const show = config
+    .command("show")
+    .description("print the configuration in force, as it was written")
+    .addArgument(new Argument("[version]", "an earlier version instead").argParser(parseVersion));
+  withClientOptions(show).action(async (version: number | undefined, options: ClientOptions) => {
+    const { fetchDocument } = await import("../config/documents.js");
+    const { document, report } = await withClient(options, cli.note, (client) =>
+      fetchDocument(client, version ?? null),
+    );
+    if (options.json) cli.json({ version: version ?? report.version, source: report.source, document });
+    else cli.out(document.replace(/\n$/, ""));
+  });
+
+  const diff = config
+    .command("diff")
+    .description("show what a file would change, or what differs between two versions; tries nothing")
+    .addArgument(
+      new Argument(
+        "<from>",
+        "alone: a file (- for standard input) or version to compare with the one in force",
+      ),
+    )
+    .addArgument(new Argument("[to]", "with both: the differences from the first to the second"))
+    .option("--exit-code", "end with 1 if there are differences", false);
+  withClientOptions(diff).action(
+    async (from: string, to: string | undefined, options: ClientOptions & { exitCode: boolean }) => {
+      const { compare } = await import("../config/documents.js");
+      const differences = await withClient(options, cli.note, (client) => compare(client, from, to));
+      if (options.json) cli.json({ differences });
+      else
+        cli.out(differences.length === 0 ? "no differences" : renderDifferences(differences, Infinity, ""));
+      if (options.exitCode && differences.length > 0) cli.finish(EXIT.refused);
+    },
+  );
+
+  const history = config
+    .command("history")
+    .description("list the last versions: who changed what, when and why");
+  withClientOptions(history).action(async (options: ClientOptions) => {
+    const report = await withClient(options, cli.note, (client) => client.getConfig());
+    const { document: _, settings: __, ...listed } = report;
+    if (options.json) cli.json(listed);
+    else cli.out(renderVersions(report, cli.paint));
+  });
+}

@@ -1,0 +1,77 @@
+/** What speaks against a new configuration beyond what the core refuses: the trial, and what needs a restart. */
+import { allTargets, type ClusterConfig, majority } from "../../core/model/config.js";
+import { lookup } from "../../core/model/group.js";
+import type { State } from "../../core/model/state.js";
+import type { ConfigTrial, TrialItem } from "../../drivers/admin/wire-config.js";
+import { isSame } from "../../drivers/config/difference.js";
+import type { TrialResults } from "./trials.js";
+import { checkSubject } from "./try-here.js";
+
+/**
+ * The findings by subject, what blocks first. A check blocks as it would count later: when it fails, no majority sees
+ * it pass, and its site needs it. Everything else blocks when it fails at one witness, since any of them may lead.
+ */
+export function itemsOf(state: State, config: ClusterConfig, results: TrialResults): readonly TrialItem[] {
+  const bySubject = new Map<string, TrialItem["results"][number][]>();
+  for (const [witness, findings] of results)
+    for (const { subject, outcome, text } of findings ?? [])
+      bySubject.set(subject, [...(bySubject.get(subject) ?? []), { witness, outcome, text }]);
+  const checks = new Map(allTargets(config).map((check) => [checkSubject(check.key), check]));
+  // Who reports nothing of a check has seen it pass, unless it has tried nothing.
+  const tried = [...results.values()].filter((all) =>
+    all?.every(({ outcome }) => outcome !== "forbidden"),
+  ).length;
+  const items = [...bySubject].map(([subject, found]) => {
+    const failed = found.filter(({ outcome }) => outcome !== "passed").length;
+    const check = checks.get(subject);
+    if (check === undefined || failed === 0) return { subject, blocks: failed > 0, results: found };
+    const isPrimary = lookup(state.groups, check.group.id)?.ticket.site === check.site;
+    const isNeeded = check.target.required || (check.target.forPromotion === true && !isPrimary);
+    return { subject, blocks: isNeeded && tried - failed < majority(config), results: found };
+  });
+  const rank = ({ blocks, results: found }: TrialItem): number =>
+    blocks ? 0 : found.some(({ outcome }) => outcome !== "passed") ? 1 : 2;
+  return items.sort((one, other) => rank(one) - rank(other));
+}
+
+/** Null: nothing blocks. */
+export function refusalOfItems(items: readonly TrialItem[], despiteTrial: boolean): ConfigTrial["refusal"] {
+  const forbidden = items.flatMap(({ results }) => results).find(({ outcome }) => outcome === "forbidden");
+  if (forbidden !== undefined)
+    return { code: "config_forbidden", message: `at ${forbidden.witness}, ${forbidden.text}` };
+  const [first, ...others] = items.filter(({ blocks }) => blocks);
+  if (first === undefined || despiteTrial) return null;
+  const failed = first.results.filter(({ outcome }) => outcome === "failed");
+  const more = others.length === 0 ? "" : `, and ${others.length} more`;
+  const message = `${first.subject} fails at ${failed.map(({ witness }) => witness).join(", ")} (${failed[0]?.text})${more}`;
+  return { code: "trial_failed", message };
+}
+
+/** The settings that differ, and that a witness reads only when it starts. */
+export function restartSettings(before: ClusterConfig, after: ClusterConfig): readonly string[] {
+  const timings = ["tickMs", "heartbeatMs", "electionMinMs", "electionMaxMs", "viewIntervalMs"] as const;
+  return [
+    ...timings
+      .filter((key) => before.timings[key] !== after.timings[key])
+      .map((key) => `timings.${key.slice(0, -2)}`),
+    ...(isSame(before.tls, after.tls) ? [] : ["tls"]),
+    ...after.witnesses.flatMap((witness) => {
+      const old = before.witnesses.find(({ id }) => id === witness.id);
+      const isKept = isSame({ ...old, site: null }, { ...witness, site: null });
+      return isKept ? [] : [`the addresses of ${witness.id}`];
+    }),
+  ];
+}
+
+/** Why witnesses that have not been restarted yet could not work by `after`; null: they could. */
+export function runningRefusal(before: ClusterConfig, after: ClusterConfig): string | null {
+  for (const { id, peers } of before.witnesses) {
+    const next = after.witnesses.find((witness) => witness.id === id);
+    if (next !== undefined && !next.peers.some((address) => peers.includes(address)))
+      return `nobody could reach ${id} at its new peer address before it restarts: add the new address beside the old one first, or use \`pointsman members replace\``;
+  }
+  return after.timings.viewTimeoutMs <
+    Math.min(before.timings.viewTimeoutMs, 2 * before.timings.viewIntervalMs)
+    ? "the new viewTimeout is too short for witnesses that still send their views at the old pace: lower timings.viewInterval first, and restart them"
+    : null;
+}

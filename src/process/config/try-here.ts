@@ -1,0 +1,209 @@
+/**
+ * One witness tries what is new in a configuration, and changes nothing: it runs each new check, and the preflight
+ * check of each group whose way of switching differs. What its local file does not allow is not tried.
+ */
+import {
+  allTargets,
+  type ClusterConfig,
+  findGroup,
+  type GroupConfig,
+  type TargetConfig,
+} from "../../core/model/config.js";
+import type { TrialFinding } from "../../core/model/config-change.js";
+import { lookup } from "../../core/model/group.js";
+import type { ProbeResult } from "../../core/model/observation.js";
+import type { State } from "../../core/model/state.js";
+import { withChangedRecords } from "../../core/state-machine/apply-records.js";
+import { usesIn } from "../../drivers/allow/uses.js";
+import { isSame } from "../../drivers/config/difference.js";
+import { secretOfReceiver } from "../../drivers/config/notify-secret.js";
+import { resolveSecret, SecretError } from "../../drivers/config/secret.js";
+import { startFault } from "../../drivers/exec/start-fault.js";
+import { TRIAL_FINDINGS_MAX, TRIAL_MS_MAX } from "../../drivers/limits/peers.js";
+import { oneLine } from "../../drivers/log/printable.js";
+import type { Prober } from "../../drivers/probe/probe.js";
+import { Preflights, subjectOf } from "../../drivers/readiness/preflight.js";
+import type { LocalRules } from "./local.js";
+
+export interface TrialTools {
+  readonly witness: string;
+  readonly rules: Pick<LocalRules, "refresh" | "forbiddenIn">;
+  readonly prober: Pick<Prober, "run">;
+}
+
+/** The witness has its own work to do meanwhile. */
+const AT_ONCE = 16;
+/** A probe without an answer is repeated: one lost packet must not refuse a change. */
+const PROBE_TRIES = 3;
+/** Of what passed so much is reported. */
+const PASSED_MAX = 50;
+const TEXT_MAX = 500;
+
+/** The subject of a check's findings. */
+export function checkSubject(key: string): string {
+  return `check ${key}`;
+}
+
+/** What is forbidden first, then what failed, then some of what passed. Never rejects for what the world does. */
+export async function tryHere(
+  state: () => State,
+  config: ClusterConfig,
+  tools: TrialTools,
+): Promise<readonly TrialFinding[]> {
+  await tools.rules.refresh();
+  const forbidden = tools.rules.forbiddenIn(config);
+  if (forbidden.length > 0)
+    return forbidden
+      .slice(0, TRIAL_FINDINGS_MAX)
+      .map((text) => finding("programs and secrets", "forbidden", text));
+  const before = state().config ?? { ...config, groups: [] };
+  // Its own, so that nothing is remembered from before, or afterwards.
+  const preflights = new Preflights({ witness: tools.witness });
+  const jobs = [
+    ...ofChecks(before, config, tools),
+    ...ofGroups(before, config, state, preflights),
+    ...ofOthers(before, config),
+    ...ofReceivers(before, config),
+  ];
+  const findings: TrialFinding[] = [];
+  let [begun, ended] = [0, 0];
+  let timer: NodeJS.Timeout | undefined;
+  const work = async (): Promise<void> => {
+    for (let job = jobs[begun++]; job !== undefined; job = jobs[begun++]) {
+      findings.push(await job());
+      ended++;
+    }
+  };
+  await Promise.race([
+    Promise.all(Array.from({ length: AT_ONCE }, work)),
+    new Promise((resolve) => {
+      timer = setTimeout(resolve, TRIAL_MS_MAX);
+    }),
+  ]).finally(() => clearTimeout(timer));
+  begun = jobs.length;
+  preflights.close();
+  const failed = findings.filter(({ outcome }) => outcome !== "passed");
+  const room = TRIAL_FINDINGS_MAX - PASSED_MAX - 1;
+  const open = jobs.length - ended + Math.max(0, failed.length - room);
+  return [
+    ...failed.slice(0, room),
+    ...(open === 0
+      ? []
+      : [finding("the rest", "failed", `${open} more things failed, or were not tried in time`)]),
+    ...findings.filter(({ outcome }) => outcome === "passed").slice(0, PASSED_MAX),
+  ];
+}
+
+type Job = () => Promise<TrialFinding>;
+
+function finding(subject: string, outcome: TrialFinding["outcome"], text: string): TrialFinding {
+  return { subject, outcome, text: oneLine(text, TEXT_MAX) };
+}
+
+/** Checks that ask something else, have less time for it, or count for something else. */
+function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: TrialTools): Job[] {
+  const meaning = ({ probe, required, forPromotion, passesAt }: TargetConfig) => [
+    probe,
+    required,
+    forPromotion,
+    passesAt,
+  ];
+  const known = new Map(allTargets(before).map(({ key, target }) => [key, target]));
+  // Many groups often ask the same. A program is told for which check it runs, so it may answer differently.
+  const results = new Map<string, Promise<ProbeResult>>();
+  const ask = async ({ probe, timeoutMs }: TargetConfig, key: string): Promise<ProbeResult> => {
+    for (let tries = 1; ; tries++) {
+      const result = await prober.run(probe, timeoutMs, key);
+      if (result.kind !== "ambiguous" || tries === PROBE_TRIES) return result;
+    }
+  };
+  return allTargets(config).flatMap(({ key, target }) => {
+    const old = known.get(key);
+    if (old !== undefined && old.timeoutMs <= target.timeoutMs && isSame(meaning(old), meaning(target)))
+      return [];
+    return async () => {
+      const question = target.probe.kind === "exec" ? key : JSON.stringify([target.probe, target.timeoutMs]);
+      const asked = results.get(question) ?? ask(target, key);
+      results.set(question, asked);
+      const { kind, text } = await asked;
+      return finding(checkSubject(key), kind === "ok" ? "passed" : "failed", text);
+    };
+  });
+}
+
+/** The group without what only says when it switches. */
+function meansOf(group: GroupConfig): object {
+  const when = {
+    mode: 0,
+    approveWithinMs: 0,
+    priority: 0,
+    stabilityMs: 0,
+    holdDownMs: 0,
+    budget: 0,
+    failback: 0,
+  };
+  const means = Object.entries(group).filter(([key]) => !Object.hasOwn(when, key) && key !== "sites");
+  return [means, group.sites.map((at) => ({ ...at, targets: [] }))];
+}
+
+function ofGroups(
+  before: ClusterConfig,
+  config: ClusterConfig,
+  state: () => State,
+  preflights: Preflights,
+): Job[] {
+  const check = async (group: GroupConfig, triesLeft: number): Promise<TrialFinding> => {
+    const now = state();
+    const current = lookup(now.groups, group.id);
+    const old = now.config === null ? undefined : findGroup(now.config, group.id);
+    const formerRecords = (current && withChangedRecords(current, old, group).outdated?.former) ?? [];
+    const found = await preflights.routine({ ...subjectOf(config, group, now), formerRecords });
+    const subject = `a switch of ${group.id}`;
+    if (found === null) return finding(subject, "passed", "not checked, to spare the provider's rate limit");
+    const isFailed = found.some(({ stops }) => stops !== "nobody");
+    // The names of a group that has just moved look like a stranger's.
+    if (isFailed && triesLeft > 0 && lookup(state().groups, group.id)?.lastEpoch !== current?.lastEpoch)
+      return check(group, triesLeft - 1);
+    const text = found.map(({ step, message }) => `${step}: ${message}`).join("; ");
+    return finding(subject, isFailed ? "failed" : "passed", text || "nothing would stop it");
+  };
+  return config.groups.flatMap((group) => {
+    const old = findGroup(before, group.id);
+    return old !== undefined && isSame(meansOf(old), meansOf(group)) ? [] : [() => check(group, 2)];
+  });
+}
+
+/** New programs outside of the groups, such as those of notifications: whether they could be started. */
+function ofOthers(before: ClusterConfig, config: ClusterConfig): Job[] {
+  const programs = (of: ClusterConfig): Set<string> =>
+    new Set(
+      usesIn({ ...of, groups: [] }).flatMap((use) => (use.kind === "program" ? use.command.slice(0, 1) : [])),
+    );
+  const known = programs(before);
+  return [...programs(config)]
+    .filter((program) => !known.has(program))
+    .map((program) => async () => {
+      const fault = await startFault(program);
+      return fault === null
+        ? finding(`program ${program}`, "passed", "it can be started")
+        : finding(`program ${program}`, "failed", `${fault.message}: ${fault.remedy}`);
+    });
+}
+
+/** Whether the secrets of new receivers can be read. No message is sent: people would be called. */
+function ofReceivers(before: ClusterConfig, config: ClusterConfig): Job[] {
+  return (config.notify ?? []).flatMap((receiver) => {
+    const place = secretOfReceiver(receiver);
+    if (place === null || before.notify?.some(({ channel }) => isSame(channel, receiver.channel))) return [];
+    return async () => {
+      const subject = `the secret of receiver ${receiver.id}`;
+      try {
+        await resolveSecret(place.secret, process.env, place.form);
+        return finding(subject, "passed", "it can be read");
+      } catch (error) {
+        if (!(error instanceof SecretError)) throw error;
+        return finding(subject, "failed", error.message);
+      }
+    };
+  });
+}

@@ -1,0 +1,56 @@
+/** Finds out which version of the configuration each witness has applied, by asking them. */
+import type { WitnessId } from "../../core/base/ids.js";
+import type { VersionMessage } from "../../core/model/config-change.js";
+import { lookup } from "../../core/model/group.js";
+import { logVersionOf } from "../../core/model/log-version.js";
+import type { State } from "../../core/model/state.js";
+
+/** So long an answer is waited for; a later one counts for the next question. Unit: ms. */
+const ANSWER_MS = 500;
+
+export class Versions {
+  readonly #self: WitnessId;
+  readonly #state: () => State;
+  readonly #send: (to: WitnessId, message: VersionMessage) => void;
+  readonly #heard = new Map<WitnessId, number>();
+  readonly #waiting = new Set<() => void>();
+
+  constructor(self: WitnessId, state: () => State, send: (to: WitnessId, message: VersionMessage) => void) {
+    this.#self = self;
+    this.#state = state;
+    this.#send = send;
+  }
+
+  /** What each voter said last; null: nothing. Only those are asked that were not heard with this one's version. */
+  async ofAll(): Promise<readonly { readonly witness: WitnessId; readonly version: number | null }[]> {
+    const state = this.#state();
+    const { witnesses = [], version = 0 } = state.config ?? {};
+    this.#heard.set(this.#self, version);
+    const isBehind = (witness: WitnessId): boolean => (this.#heard.get(witness) ?? 0) < version;
+    // An older release cannot read the question.
+    const asked = logVersionOf(state) < 5 ? [] : witnesses.map(({ id }) => id).filter(isBehind);
+    for (const to of asked) this.#send(to, { kind: "config_version", version, isQuestion: true });
+    const awaited = asked.filter((witness) => lookup(state.witnesses, witness)?.stale === false);
+    await new Promise<void>((resolve) => {
+      const end = (): void => {
+        clearTimeout(timer);
+        this.#waiting.delete(look);
+        resolve();
+      };
+      const look = (): void => (awaited.some(isBehind) ? undefined : end());
+      const timer = setTimeout(end, ANSWER_MS);
+      this.#waiting.add(look);
+      look();
+    });
+    return witnesses.map(({ id }) => ({ witness: id, version: this.#heard.get(id) ?? null }));
+  }
+
+  onMessage(from: WitnessId, { version, isQuestion }: VersionMessage): void {
+    const { members, config } = this.#state();
+    if (!members.some(({ witness }) => witness === from)) return;
+    this.#heard.set(from, version);
+    for (const look of this.#waiting) look();
+    if (isQuestion)
+      this.#send(from, { kind: "config_version", version: config?.version ?? 0, isQuestion: false });
+  }
+}
