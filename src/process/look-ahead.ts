@@ -3,6 +3,7 @@
  * preflight check. If it could not carry out all steps, it hands the lead to a witness that may be able to, and has the
  * client ask again; when all have had their turn, it refuses. `plan` tells the same of whichever witness is asked.
  */
+
 import type { WitnessId } from "../core/base/ids.js";
 import type {
   AdminRequest,
@@ -14,14 +15,14 @@ import type {
 import type { RefusalCode } from "../core/model/code.js";
 import { findGroup } from "../core/model/config.js";
 import { isLastPlanFailed, lookup } from "../core/model/group.js";
-import { cutFaultText, type PreflightResult } from "../core/model/readiness.js";
+import { cutFaultText, type Fault, type PreflightResult } from "../core/model/readiness.js";
 import type { State } from "../core/model/state.js";
 import type { PeerMessage } from "../core/witness/contract.js";
 import type { Actuator } from "../drivers/actuator/actuator.js";
 import { describeObstacles } from "../drivers/actuator/precheck.js";
-import type { Finding, Subject } from "../drivers/readiness/check.js";
+import type { Subject } from "../drivers/readiness/check.js";
 import { isMissingFile, obstaclesOf } from "../drivers/readiness/planned-move.js";
-import { faultsOf, subjectOf, type Urgency } from "../drivers/readiness/preflight.js";
+import { subjectOf, type Urgency } from "../drivers/readiness/preflight.js";
 import type { Runtime } from "../drivers/runtime/runtime.js";
 
 type Forward = Extract<PeerMessage, { readonly kind: "forward" }>;
@@ -151,17 +152,17 @@ async function findObstacles(
   { to, steps }: PlanPreview,
   urgency: Urgency,
   { actuator, state, report }: LookAhead,
-): Promise<readonly Finding[]> {
+): Promise<readonly Fault[]> {
   const { group, config, epoch, routed, primary } = subject;
   const findings = await actuator.lookAhead(subject, urgency);
   if (urgency !== DESPITE_CHECKS)
-    report({ group: group.id, epoch, configVersion: config.version, faults: faultsOf(findings) });
+    report({ group: group.id, epoch, configVersion: config.version, faults: findings });
   const current = lookup(state().groups, group.id);
   const isRepair = routed?.site !== primary || (current !== undefined && isLastPlanFailed(current));
   return obstaclesOf(findings, { group, to, steps: steps.map(({ step }) => step), isRepair });
 }
 
-function refusalFor(obstacles: readonly Finding[], witness: string): Required<PlanRefusal> {
+function refusalFor(obstacles: readonly Fault[], witness: string): Required<PlanRefusal> {
   const who = obstacles.some(({ stops }) => stops === "any_witness")
     ? "it would fail"
     : `${witness} leads and cannot carry it out`;
@@ -212,7 +213,7 @@ async function judgeForwarded({ request, write }: Forward, look: LookAhead): Pro
  */
 async function giveAway(
   group: string,
-  obstacles: readonly Finding[],
+  obstacles: readonly Fault[],
   { gaveAway, others, ask, state }: LookAhead,
 ): Promise<WitnessId | null> {
   const now = performance.now();

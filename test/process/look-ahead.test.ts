@@ -1,16 +1,16 @@
 /** A leader that could not carry out a switchover refuses it; the core is not asked. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex, siteId, term, witnessId } from "../../src/core/base/ids.js";
 import type { AdminResponse, PlanPreview } from "../../src/core/model/admin.js";
-import type { PreflightResult } from "../../src/core/model/readiness.js";
-import type { Finding } from "../../src/drivers/readiness/check.js";
+import type { Fault, PreflightResult } from "../../src/core/model/readiness.js";
 import { answerWithLook, type LookAhead, refuseForwarded } from "../../src/process/look-ahead.js";
 import { withPrimary } from "../core/model/fixture.js";
 
 const B = siteId("b");
 const STEP = { step: "promote", what: "", deadlineMs: 1, longestMs: 1, usualMs: null, runs: 0 } as const;
-const OBSTACLE: Finding = {
+const OBSTACLE: Fault = {
   step: "promote",
   site: null,
   stops: "this_witness",
@@ -28,7 +28,7 @@ async function ask(
   {
     findings = [OBSTACLE],
     despiteChecks = false,
-  }: { findings?: readonly Finding[]; despiteChecks?: boolean } = {},
+  }: { findings?: readonly Fault[]; despiteChecks?: boolean } = {},
 ) {
   const asked: string[] = [];
   const reported: PreflightResult[] = [];
@@ -100,7 +100,7 @@ test("a switchover that a follower forwards is looked at as well", async () => {
   const write = { kind: "switchover", group: "shop", to: B, by: "ann", reason: "" } as const;
   const forward = { kind: "forward", request: "w-b-1", term: term(3), write } as const;
   const refusalWith = (
-    obstacles: readonly Finding[],
+    obstacles: readonly Fault[],
     leads = true,
     forwarded: LookAhead["forwarded"] = new Map(),
   ) =>
@@ -128,9 +128,9 @@ test("a switchover that a follower forwards is looked at as well", async () => {
   assert.equal(await refusalWith([OBSTACLE], false), null);
 });
 
-const EDITED: Finding = { ...OBSTACLE, stops: "any_witness", code: "foreign_change", message: "edited" };
+const EDITED: Fault = { ...OBSTACLE, stops: "any_witness", code: "foreign_change", message: "edited" };
 
-function askWith(kind: "plan" | "switchover", leads: boolean, finding: Finding, despiteChecks = false) {
+function askWith(kind: "plan" | "switchover", leads: boolean, finding: Fault, despiteChecks = false) {
   return ask(kind, leads, null, ["w-c"], new Map(), { findings: [finding], despiteChecks });
 }
 
@@ -151,7 +151,7 @@ test("--despite-checks gets past a server's fault, but not past a missing progra
 });
 
 test("a switchover is refused only for what it would meet", async () => {
-  const passes = async (change: Partial<Finding>): Promise<boolean> =>
+  const passes = async (change: Partial<Fault>): Promise<boolean> =>
     (await askWith("switchover", true, { ...EDITED, ...change })).asked.endsWith("switchover");
   assert.ok(await passes({ site: siteId("a") }), "of the site that it leaves");
   assert.ok(await passes({ step: "drain" }), "of a step that it does not have");

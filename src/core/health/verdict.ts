@@ -24,7 +24,7 @@ import {
 import { lookup } from "../model/group.js";
 import { agentsAt, agentTarget } from "../model/lease.js";
 import type { Opinion, SiteVerdict, TargetVerdict } from "../model/observation.js";
-import { stopsFailover } from "../model/readiness.js";
+import { type Fault, stopsFailover, stopsPlanned } from "../model/readiness.js";
 import type { GroupState, State } from "../model/state.js";
 
 type Records = State["witnesses"];
@@ -108,17 +108,29 @@ export function judgeGroup(
   witnesses: Records,
   current?: GroupState,
 ): readonly SiteVerdict[] {
-  const faults = config.witnesses.flatMap(({ id }) => {
-    const { stale = true, preflights } = witnesses[id] ?? {};
-    return stale || preflights === undefined ? [] : (lookup(preflights, group.id)?.faults ?? []);
+  const verdicts = group.sites.map(({ site }) => judgeSite(config, group, site, witnesses, current));
+  const reports = config.witnesses.flatMap(({ id }) => {
+    const { stale = true, preflights = {} } = witnesses[id] ?? {};
+    return stale ? [] : [lookup(preflights, group.id)?.faults ?? []];
   });
-  return group.sites.map(({ site }) => {
-    const verdict = judgeSite(config, group, site, witnesses, current);
-    const fault = faults.find(
-      (one) => one.site === site && one.stops === "any_witness" && stopsFailover(group, one),
-    );
-    return fault === undefined ? verdict : { ...verdict, fault: fault.message };
-  });
+  if (reports.every((faults) => faults.length === 0)) return verdicts;
+  return verdicts.map((verdict) => ({ ...verdict, ...faultsAt(group, verdict.site, reports) }));
+}
+
+/** `reports`: the faults of each witness that is heard. */
+function faultsAt(
+  group: GroupConfig,
+  site: SiteId,
+  reports: readonly (readonly Fault[])[],
+): Pick<SiteVerdict, "fault" | "plannedFault"> {
+  const isForAll = ({ stops }: Fault): boolean => stops === "any_witness";
+  const own = reports.flat().find((one) => one.site === site && isForAll(one) && stopsFailover(group, one));
+  const met = reports.map((faults) =>
+    faults.filter((one) => (one.site ?? site) === site && stopsPlanned(group, one)),
+  );
+  const planned =
+    met.flat().find(isForAll) ?? (met.every((faults) => faults.length > 0) ? met[0]?.[0] : undefined);
+  return { ...(own && { fault: own.message }), ...(planned && { plannedFault: planned.message }) };
 }
 
 function sinceOf(targets: readonly TargetVerdict[]): number[] {

@@ -345,6 +345,7 @@ const preflight = shape<Preflight>({
       step: stepName,
       site: orNull(text),
       stops: oneOf(...FAULT_SCOPES),
+      stopsPlannedMove: optional(flag),
       code: text,
       message: text,
     }),

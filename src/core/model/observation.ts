@@ -150,4 +150,6 @@ export interface SiteVerdict {
   readonly targets: readonly TargetVerdict[];
   /** The fault that a switch to this site would meet, by the preflight checks; absent: none. It changes no verdict. */
   readonly fault?: string;
+  /** The same for a planned move, whoever leads it. It also counts faults that concern every site. */
+  readonly plannedFault?: string;
 }

@@ -6,7 +6,7 @@
  */
 import type { Epoch, SiteId, WitnessId } from "../base/ids.js";
 import type { GroupConfig } from "./config.js";
-import type { StepName } from "./step.js";
+import { isSkippable, type StepName } from "./step.js";
 
 /**
  * Who is stopped by a fault. `this_witness`: another witness may succeed (a key, a program, a line). `any_witness`: the
@@ -21,6 +21,8 @@ export interface Fault {
   /** It concerns only a switch to this site; null: any switch. */
   readonly site: SiteId | null;
   readonly stops: (typeof FAULT_SCOPES)[number];
+  /** A failover passes over the server, but a planned move needs every one. */
+  readonly stopsPlannedMove?: true;
   /** The code with which the step would fail. */
   readonly code: string;
   /** Names what is broken, and the remedy; no full stop. The same text for as long as the fault lasts. */
@@ -61,6 +63,13 @@ export function stopsFailover(group: GroupConfig, { step, stops }: Fault): boole
   return step === "announce" ? onFailure === "wait" : !(step === "verify" && onFailure === "skip");
 }
 
+/** Whether a switchover or failback that meets the fault fails, if it has that step. */
+export function stopsPlanned(group: GroupConfig, { step, stops, stopsPlannedMove }: Fault): boolean {
+  const onFailure = group.steps?.[step]?.onFailure;
+  if (step === "announce" ? onFailure !== "wait" : onFailure === "skip" && isSkippable(step)) return false;
+  return stops !== "nobody" || stopsPlannedMove === true;
+}
+
 /** The end of one preflight check of a witness, and the state for which it was made. */
 export interface PreflightResult {
   readonly group: string;
@@ -91,12 +100,13 @@ export function isSamePreflight(one = UNCHECKED, other = UNCHECKED): boolean {
     one.checked === other.checked &&
     one.epoch === other.epoch &&
     one.faults.length === other.faults.length &&
-    one.faults.every(({ step, site, stops, code, message }, at) => {
+    one.faults.every(({ step, site, stops, stopsPlannedMove, code, message }, at) => {
       const twin = other.faults[at];
       return (
         twin?.step === step &&
         twin.site === site &&
         twin.stops === stops &&
+        twin.stopsPlannedMove === stopsPlannedMove &&
         twin.code === code &&
         twin.message === message
       );

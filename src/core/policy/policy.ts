@@ -400,9 +400,7 @@ function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
     return stay(input, "primary_up", `site ${primary} is primary and up`);
   }
   const upForMs = Math.max(failback.afterMs, input.group.stabilityMs);
-  const ready = better.find(
-    (site) => (whyNotCandidate(input, site, upForMs) ?? whyUnable(input, site)) === null,
-  );
+  const ready = better.find((site) => whyNoFailback(input, site, upForMs) === null);
   if (ready !== undefined && holdDownLeftMs(input) === 0 && budgetLeftMs(input) === 0) {
     return switchTo(
       input,
@@ -418,12 +416,28 @@ function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
   );
 }
 
+/**
+ * Why there is no failback to `site` now, as the end of a sentence that begins with its name; null: there may be one.
+ * One that failed in its precheck blames no site, so without a pause it would be repeated without end.
+ */
+function whyNoFailback(input: PolicyInput, site: SiteId, upForMs: number): string | null {
+  const { group, state, nowMs } = input;
+  const { plannedFault } = verdictOn(input, site);
+  const pauseMs =
+    state.plan?.kind === "rollback" ? (state.plan.endedAtMs ?? 0) + group.holdDownMs - nowMs : 0;
+  return (
+    whyNotCandidate(input, site, upForMs) ??
+    (plannedFault === undefined ? null : `cannot be switched to (${plannedFault})`) ??
+    (pauseMs > 0 ? `has to wait ${duration(pauseMs)} more, since the last switch was rolled back` : null)
+  );
+}
+
 /** Why no failback from `primary` happens now, one line each. */
 function failbackObstacles(input: PolicyInput, primary: SiteId): string[] {
   const { failback, stabilityMs } = input.group;
   const upForMs = failback.kind === "automatic" ? Math.max(failback.afterMs, stabilityMs) : 0;
   const lines = betterSites(input, primary).flatMap((site) => {
-    const why = whyNotCandidate(input, site, upForMs) ?? whyUnable(input, site);
+    const why = whyNoFailback(input, site, upForMs);
     return why === null ? [] : [`site ${site} ${why}`];
   });
   const leftMs = holdDownLeftMs(input);

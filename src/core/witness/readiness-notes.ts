@@ -70,7 +70,8 @@ export class ReadinessNotes {
     if (readiness.state === "pending") return {};
     const [worst] = readiness.obstacles;
     const code = worst?.code ?? null;
-    if (code === (current.notReady ?? null)) return null;
+    // A spent budget is the one lasting obstacle that ends without an event.
+    if (code === (current.notReady ?? null)) return code === "budget_spent" ? {} : null;
     const key = `readiness ${id}`;
     if (code === seen && !this.context.isProposed(key)) {
       const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";

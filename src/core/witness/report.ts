@@ -34,7 +34,7 @@ function groupReport(
   const input = { config, group, state: current, verdicts, nowMs, heard };
   return {
     group: withoutMoves,
-    sites: verdicts,
+    sites: verdicts.map(({ plannedFault: _, ...verdict }) => verdict),
     fence: group.fence.kind,
     standing: standing(input),
     readiness: readinessOf(state, input),
@@ -72,13 +72,14 @@ export function explain(
   const current = state.groups[groupId];
   if (config === null || group === undefined || current === undefined) return null;
   const report = groupReport(state, config, group, current, nowMs, heard);
+  const verdicts = judgeGroup(config, group, state.witnesses, current);
   return {
     group: groupId,
     report,
     recent: state.history
       .filter((record) => record.group === groupId || record.group === null)
       .slice(-RECENT_MAX),
-    missing: explainMissing({ config, group, state: current, verdicts: report.sites, nowMs, heard }),
+    missing: explainMissing({ config, group, state: current, verdicts, nowMs, heard }),
     asOfIndex: state.appliedIndex,
     configRefusal,
   };

@@ -16,9 +16,9 @@ import type { GroupState, Plan, Routed, StepKey, StepName, StepOutcome } from ".
 import { resolveSecret, type Secrets } from "../config/secret.js";
 import { stepBindings } from "../log/log.js";
 import { Deadline } from "../net/deadline.js";
-import type { Finding, Subject } from "../readiness/check.js";
+import type { Subject } from "../readiness/check.js";
 import { obstaclesOf } from "../readiness/planned-move.js";
-import { faultsOf, Preflights, type Urgency } from "../readiness/preflight.js";
+import { Preflights, type Urgency } from "../readiness/preflight.js";
 import { announceFailure, announceStep } from "./announce-step.js";
 import { CompletedRoutes } from "./completed-routes.js";
 import { routeDns } from "./dns-route.js";
@@ -64,7 +64,7 @@ export interface Actuator {
   /** The routine preflight check of a group; null: it has no result yet. Never rejects. */
   preflight(subject: Omit<Subject, "config">): Promise<readonly Fault[] | null>;
   /** A fresh preflight check, for somebody who waits for it. Never rejects. */
-  lookAhead(subject: Subject, urgency: Urgency): Promise<readonly Finding[]>;
+  lookAhead(subject: Subject, urgency: Urgency): Promise<readonly Fault[]>;
   /** The group's switchover to `to`, in the epoch after the subject's, has just been checked or needs no check. */
   admit(subject: Subject, to: SiteId): void;
   /** Stops what runs for that key, as far as it can be stopped; its outcome is `unknown`. */
@@ -296,7 +296,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
     async preflight(subject) {
       const config = options.config();
       const findings = isClosed || config === null ? null : await preflights.routine({ ...subject, config });
-      return findings === null || isClosed ? null : faultsOf(findings);
+      return isClosed ? null : findings;
     },
     look(group) {
       // It is asked for again every few seconds, also while it waits for its turn.

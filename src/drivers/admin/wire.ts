@@ -218,7 +218,7 @@ const targetVerdict = message<TargetVerdict>({
   reasons: list(message<TargetVerdict["reasons"][number]>({ witness, text: string })),
 });
 
-const siteVerdict = message<SiteVerdict>({
+const siteVerdict = message<Omit<SiteVerdict, "plannedFault">>({
   site,
   verdict: opinion,
   sinceMs: nullable(millis),

@@ -1,17 +1,18 @@
 /** The preflight check of a `haproxy` route: at each instance the socket, its level, the backend and its servers. */
+import type { Fault } from "../../core/model/readiness.js";
 import type { HaproxyRoute } from "../../core/model/route.js";
 import { judgeBackend } from "../actuator/haproxy-step.js";
 import { ProviderError } from "../provider/error.js";
 import { askHaproxy, type HaproxyServer, type HaproxyView } from "../provider/haproxy.js";
-import { type Check, EXCHANGE_MS, type Finding, findingOf, ONE_ROUND, standbysOf } from "./check.js";
+import { type Check, EXCHANGE_MS, findingOf, ONE_ROUND, standbysOf } from "./check.js";
 import { asForecast } from "./names.js";
 
 /** Never rejects for what the world does. */
-export async function checkBalancers(route: HaproxyRoute, check: Check): Promise<Finding[]> {
+export async function checkBalancers(route: HaproxyRoute, check: Check): Promise<Fault[]> {
   const views = await Promise.all(route.sockets.map((socket) => look(socket, route, check)));
   const isSilent = (view: HaproxyView | ProviderError): boolean =>
     view instanceof ProviderError && view.isSilent;
-  return views.flatMap((view, at): Finding[] => {
+  return views.flatMap((view, at): Fault[] => {
     if (!(view instanceof ProviderError)) return judgeView(route.sockets[at] ?? "", route, view, check);
     const finding = findingOf(view);
     if (!view.isSilent) return [finding];
@@ -50,7 +51,7 @@ async function look(socket: string, route: HaproxyRoute, check: Check): Promise<
   return silence ?? own ?? pacer.runAt(route, ask);
 }
 
-function judgeView(socket: string, route: HaproxyRoute, view: HaproxyView, check: Check): Finding[] {
+function judgeView(socket: string, route: HaproxyRoute, view: HaproxyView, check: Check): Fault[] {
   const standbys = standbysOf(check).map(({ site }) => site);
   const mark = { epoch: check.epoch + 1, site: standbys[0] ?? "", group: check.group.id };
   const problem = judgeBackend(route, mark, view);

@@ -38,11 +38,6 @@ export interface Check extends Subject {
   readonly signal: AbortSignal;
 }
 
-export interface Finding extends Fault {
-  /** A failover passes over the server, but a planned move needs every one. */
-  readonly stopsPlannedMove?: true;
-}
-
 /** A server has so long for one exchange: as long as a step waits before it passes over a silent one. Unit: ms. */
 export const EXCHANGE_MS = 3000;
 
@@ -59,7 +54,7 @@ export function standbysOf({ group, primary }: Subject): readonly GroupSite[] {
 }
 
 /** A failure of a server, a line or a key, as the route step would report it. Throws any other error again. */
-export function findingOf(error: unknown, where = ""): Finding {
+export function findingOf(error: unknown, where = ""): Fault {
   const isKnown =
     error instanceof DnsError ||
     error instanceof DnsFormatError ||
@@ -69,5 +64,7 @@ export function findingOf(error: unknown, where = ""): Finding {
   const message = where === "" ? error.message : `${where}: ${error.message}`;
   if (error instanceof DnsFormatError)
     return { step: "route", site: null, stops: "any_witness", code: "dns_invalid_request", message };
-  return { step: "route", site: null, stops: "this_witness", code: error.code, message };
+  // The step waits for a provider that is busy, and has priority over checks there.
+  const stops = error.code === "api_busy" ? "nobody" : "this_witness";
+  return { step: "route", site: null, stops, code: error.code, message };
 }

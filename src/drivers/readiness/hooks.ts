@@ -1,12 +1,15 @@
 /** The preflight check of what a witness needs on its own machine: programs, secrets, and the hooks' rehearsals. */
+
 import type { GroupSite } from "../../core/model/config.js";
+import type { Fault } from "../../core/model/readiness.js";
 import { STEP_ORDER } from "../../core/model/step.js";
 import { hookEnvironment, runHookProgram } from "../actuator/hook-step.js";
 import { findObstacles } from "../actuator/precheck.js";
 import type { StepDescription } from "../actuator/step-context.js";
 import { hooksOf, type StepHook } from "../config/commands.js";
 import { oneLine } from "../log/printable.js";
-import { type Check, type Finding, ONE_ROUND, standbysOf } from "./check.js";
+import { protectedSecrets, scrubLine } from "../log/redact.js";
+import { type Check, ONE_ROUND, standbysOf } from "./check.js";
 
 /** A whole check ends within 10 s. Unit: ms. */
 const REHEARSAL_MS = 8000;
@@ -14,13 +17,13 @@ const REHEARSAL_MS = 8000;
 const OUTPUT_SHOWN_MAX = 200;
 
 /** Hooks that cannot start, and secrets that cannot be read. */
-export async function checkFiles({ group, secrets }: Check): Promise<Finding[]> {
+export async function checkFiles({ group, secrets }: Check): Promise<Fault[]> {
   const obstacles = await findObstacles(group, STEP_ORDER, secrets);
   return obstacles.map((one) => ({ ...one, site: null, stops: "this_witness" }));
 }
 
 /** Runs the rehearsals: those of `promote` and `route` for each standby, the others once. */
-export async function checkRehearsals(check: Check): Promise<Finding[]> {
+export async function checkRehearsals(check: Check): Promise<Fault[]> {
   const standbys = standbysOf(check);
   const found = hooksOf(check.group).flatMap((one) =>
     (isForTarget(one) ? standbys : standbys.slice(0, 1)).map((target) => rehearse(one, target, check)),
@@ -32,7 +35,7 @@ function isForTarget({ step }: StepHook): boolean {
   return step === "promote" || step === "route";
 }
 
-async function rehearse(one: StepHook, target: GroupSite, check: Check): Promise<Finding[]> {
+async function rehearse(one: StepHook, target: GroupSite, check: Check): Promise<Fault[]> {
   const { step, at, hook } = one;
   const { group, primary, epoch, memory, pacer, maxAgeMs, signal } = check;
   const command = hook.rehearse;
@@ -71,7 +74,10 @@ async function rehearse(one: StepHook, target: GroupSite, check: Check): Promise
       pacer.run(`program ${command[0]}`, () => runHookProgram({ command, timeoutMs: hook.timeoutMs }, call)),
   );
   if (outcome.kind === "done") return [];
-  const said = oneLine(outcome.detail.split("\n").at(-1) ?? "", OUTPUT_SHOWN_MAX);
+  const said = oneLine(
+    scrubLine(outcome.detail.split("\n").at(-1) ?? "", protectedSecrets()),
+    OUTPUT_SHOWN_MAX,
+  );
   // The hook's own message ends with advice for a real switch.
   const how =
     outcome.code === "hook_not_started"

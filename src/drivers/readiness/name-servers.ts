@@ -5,7 +5,9 @@
  * Knot and PowerDNS check the key, the access rules and the state of the zone first, so YXRRSET means that all of these
  * are in order.
  */
+
 import type { SiteId } from "../../core/base/ids.js";
+import type { Fault } from "../../core/model/readiness.js";
 import type { Rfc2136Route } from "../../core/model/route.js";
 import { epochRecordName } from "../actuator/dns-epoch.js";
 import { readNames } from "../actuator/dns-route.js";
@@ -25,7 +27,6 @@ import { Deadline } from "../net/deadline.js";
 import {
   type Check,
   EXCHANGE_MS,
-  type Finding,
   findingOf,
   ONE_ROUND,
   PROOF,
@@ -55,13 +56,13 @@ export async function checkNameServers(route: Rfc2136Route, check: Check): Promi
   );
   // The step goes on to the next server after any failure, but not after records that it may not overwrite.
   const states = results.find((result) => result.states !== null)?.states ?? null;
-  const isAvoided = ({ site }: Finding): boolean =>
+  const isAvoided = ({ site }: Fault): boolean =>
     results.some(({ findings }) =>
       findings.every((other) => other.site !== null && site !== null && other.site !== site),
     );
   const failures = results
     .flatMap(({ findings }) => findings)
-    .map((one): Finding => (isAvoided(one) ? { ...one, stops: "nobody" } : one));
+    .map((one): Fault => (isAvoided(one) ? { ...one, stops: "nobody" } : one));
   return { states, findings: [...(states === null ? [] : judgeNames(route, check, states)), ...failures] };
 }
 
@@ -123,7 +124,7 @@ export function serialIn(answer: DnsMessage, zone: string): number | null {
 }
 
 /** One proof for all sites that need the same names and types. */
-async function proveUpdates(access: Access, states: readonly NameState[], check: Check): Promise<Finding[]> {
+async function proveUpdates(access: Access, states: readonly NameState[], check: Check): Promise<Fault[]> {
   const { route, id } = access;
   const { memory, pacer, maxAgeMs, group } = check;
   const proofs = new Map<string, { readonly changes: ResourceRecord[]; readonly sites: SiteId[] }>();
@@ -132,7 +133,7 @@ async function proveUpdates(access: Access, states: readonly NameState[], check:
     const rights = [...new Set(changes.map(({ name, type }) => `${name} ${type}`))].sort().join();
     proofs.set(rights, { changes, sites: [...(proofs.get(rights)?.sites ?? []), target.site] });
   }
-  const found = [...proofs].map(async ([rights, { changes, sites }]): Promise<Finding[]> => {
+  const found = [...proofs].map(async ([rights, { changes, sites }]): Promise<Fault[]> => {
     try {
       await memory.recall({ key: ["proof", id, group.id, rights], life: PROOF, maxAgeMs }, () =>
         pacer.runAt(route, () => converse(access, check, (context) => prove(route.zone, changes, context))),

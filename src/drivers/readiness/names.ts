@@ -1,5 +1,7 @@
 /** What the records of a group mean for its next switch, whichever server or provider they were read from. */
+
 import type { GroupSite } from "../../core/model/config.js";
+import type { Fault } from "../../core/model/readiness.js";
 import type { ProviderRoute, Rfc2136Route } from "../../core/model/route.js";
 import { epochRecordName } from "../actuator/dns-epoch.js";
 import {
@@ -12,13 +14,13 @@ import {
   showSets,
 } from "../actuator/dns-switch.js";
 import { knownRecords, recordsOf } from "../actuator/route-step.js";
-import { type Check, type Finding, standbysOf } from "./check.js";
+import { type Check, standbysOf } from "./check.js";
 
 type WrittenRoute = Rfc2136Route | ProviderRoute;
 
 /** What the check of one route found. */
 export interface RouteResult {
-  readonly findings: readonly Finding[];
+  readonly findings: readonly Fault[];
   /** Null: the names could not be read. */
   readonly states: readonly NameState[] | null;
 }
@@ -41,9 +43,9 @@ export function nextOrder(
 }
 
 /** What the route step would refuse to overwrite; or a warning if the names are not as they were written last. */
-export function judgeNames(route: WrittenRoute, check: Check, states: readonly NameState[]): Finding[] {
+export function judgeNames(route: WrittenRoute, check: Check, states: readonly NameState[]): Fault[] {
   const { group, routed, epoch, formerRecords = [] } = check;
-  const stop = (code: string, message: string): Finding[] => [
+  const stop = (code: string, message: string): Fault[] => [
     { step: "route", site: null, stops: "any_witness", code, message },
   ];
   const judgement = judgeState(nextOrder(route, check), states);

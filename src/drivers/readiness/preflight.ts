@@ -16,7 +16,7 @@ import { nameOf } from "../actuator/route-step.js";
 import { isAnswered } from "../actuator/verify-step.js";
 import { resolveSecret, SecretError, type Secrets } from "../config/secret.js";
 import { checkBalancers } from "./balancers.js";
-import { type Check, type Finding, findingOf, type Subject } from "./check.js";
+import { type Check, findingOf, type Subject } from "./check.js";
 import { checkFiles, checkRehearsals } from "./hooks.js";
 import { Memory } from "./memory.js";
 import { checkNameServers } from "./name-servers.js";
@@ -53,7 +53,7 @@ export interface Urgency {
 interface Part {
   readonly ended: Promise<void>;
   /** Null: not yet, or it has to wait for a later round. */
-  findings: readonly Finding[] | null;
+  findings: readonly Fault[] | null;
 }
 
 /** No check takes longer. Unit: ms. */
@@ -68,7 +68,7 @@ export class Preflights {
   readonly #tools: Pick<Check, "witness" | "secrets" | "memory" | "pacer" | "budget">;
   readonly #options: PreflightOptions;
   /** What each part found last, by group and position. */
-  readonly #last = new WeakMap<GroupConfig, Map<number, readonly Finding[]>>();
+  readonly #last = new WeakMap<GroupConfig, Map<number, readonly Fault[]>>();
   readonly #running = new Set<AbortController>();
   /** The fresh checks that run: people who ask at the same time share one. */
   readonly #fresh = new Map<string, readonly Part[]>();
@@ -86,7 +86,7 @@ export class Preflights {
   }
 
   /** Null: a provider's rate limit has not yet allowed the group's first check. Never rejects. */
-  async routine(subject: Subject): Promise<readonly Finding[] | null> {
+  async routine(subject: Subject): Promise<readonly Fault[] | null> {
     const parts = this.#start(subject, Number.POSITIVE_INFINITY);
     await Promise.all(parts.map(({ ended }) => ended));
     const found = parts.map((part, at) => part.findings ?? this.#lastOf(subject).get(at) ?? null);
@@ -95,7 +95,7 @@ export class Preflights {
   }
 
   /** Includes the proof of the right to write and the rehearsals. Never rejects. */
-  async fresh(subject: Subject, { maxAgeMs, waitMs }: Urgency): Promise<readonly Finding[]> {
+  async fresh(subject: Subject, { maxAgeMs, waitMs }: Urgency): Promise<readonly Fault[]> {
     const key = `${subject.group.id} ${subject.epoch} ${subject.config.version} ${maxAgeMs}`;
     let parts = this.#fresh.get(key);
     if (parts === undefined) {
@@ -112,8 +112,8 @@ export class Preflights {
     for (const controller of this.#running) controller.abort("closed");
   }
 
-  #lastOf({ group }: Subject): Map<number, readonly Finding[]> {
-    const last = this.#last.get(group) ?? new Map<number, readonly Finding[]>();
+  #lastOf({ group }: Subject): Map<number, readonly Fault[]> {
+    const last = this.#last.get(group) ?? new Map<number, readonly Fault[]>();
     this.#last.set(group, last);
     return last;
   }
@@ -129,10 +129,10 @@ export class Preflights {
       timer = setTimeout(resolve, CHECK_MS, "late");
     });
     const parts = partsOf(check, this.#options.routesOnly === true).map(({ name, step, work }, at): Part => {
-      const fault = (code: string, what: string): Finding[] => [
+      const fault = (code: string, what: string): Fault[] => [
         { step, site: null, stops: "this_witness", code, message: `the check of ${name} ${what}` },
       ];
-      const run = async (): Promise<readonly Finding[] | null> => {
+      const run = async (): Promise<readonly Fault[] | null> => {
         try {
           const found = await Promise.race([work, late]);
           return found === "late"
@@ -186,7 +186,7 @@ export async function checkAfresh(
     pacer.run("", async (): Promise<[string, readonly Fault[]]> => {
       const findings = (await preflights.routine(subjectOf(config, group, state))) ?? [];
       const isOfRecords = ({ code }: Fault): boolean => code === "foreign_change" || code === "stale_epoch";
-      return [group.id, faultsOf(findings).filter((fault) => state !== null || !isOfRecords(fault))];
+      return [group.id, findings.filter((fault) => state !== null || !isOfRecords(fault))];
     }),
   );
   return new Map(await Promise.all(found));
@@ -216,15 +216,10 @@ export function subjectOf(
   };
 }
 
-/** As the core takes them. */
-export function faultsOf(findings: readonly Finding[]): Fault[] {
-  return findings.map(({ stopsPlannedMove: _, ...fault }) => fault);
-}
-
 interface Work {
   readonly name: string;
   readonly step: StepName;
-  readonly work: Promise<readonly Finding[]>;
+  readonly work: Promise<readonly Fault[]>;
 }
 
 function partsOf(check: Check, routesOnly: boolean): Work[] {
@@ -237,7 +232,7 @@ function partsOf(check: Check, routesOnly: boolean): Work[] {
   const answered = routes.filter(isZoneRoute).filter(isAnswered);
   const ofZones = [...new Set(answered.map(({ zone }) => zone))].map((zone): Work => {
     const own = answered.filter((route) => route.zone === zone);
-    const verify = async (): Promise<readonly Finding[]> => {
+    const verify = async (): Promise<readonly Fault[]> => {
       const states = (await results.find(({ route }) => route === own[0])?.result)?.states ?? null;
       // Where the zone cannot be read, that is the fault to report.
       return states === null ? [] : checkVerifyServers(zone, own, states, check);
@@ -277,7 +272,7 @@ async function checkRoute(route: RouteConfig, check: Check): Promise<RouteResult
 const CODES_WITH_FIGURES: readonly string[] = ["dns_badtime", "api_busy", "rehearsal_failed"];
 
 /** Each new text is a write to the log, and witnesses that report the same text share a line in `status`. */
-function withStableText(finding: Finding, before: readonly Finding[]): Finding {
+function withStableText(finding: Fault, before: readonly Fault[]): Fault {
   const message = finding.message.replaceAll(/ (within|after) \d+ ms/g, " in time");
   const words = (text: string): string => text.replaceAll(/\d+/g, "");
   const same = CODES_WITH_FIGURES.includes(finding.code)

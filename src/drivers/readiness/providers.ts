@@ -1,5 +1,7 @@
 /** The preflight check of a zone that is changed through an API: the group's names, and the right to change them. */
+
 import type { ClusterConfig } from "../../core/model/config.js";
+import type { Fault } from "../../core/model/readiness.js";
 import { type ProviderRoute, secretOf } from "../../core/model/route.js";
 import { epochRecordName } from "../actuator/dns-epoch.js";
 import { findSecondariesFault } from "../actuator/dns-secondaries.js";
@@ -11,7 +13,6 @@ import type { ZoneApi } from "../provider/zone-api.js";
 import {
   type Check,
   EXCHANGE_MS,
-  type Finding,
   findingOf,
   ONE_ROUND,
   PROOF,
@@ -42,7 +43,7 @@ export async function checkProvider(route: ProviderRoute, check: Check): Promise
     return memory.recall({ ...question, maxAgeMs, beforeWork }, () => request(route, check, work));
   };
   let states: readonly NameState[] | null = null;
-  const findings: Finding[] = [];
+  const findings: Fault[] = [];
   try {
     const order = nextOrder(route, check);
     const names = order.names.flatMap(({ name }) => [name, epochRecordName(name)]);
@@ -106,7 +107,7 @@ function pacedLife(route: ProviderRoute, { groups }: ClusterConfig): Life {
   return { okMs: Math.max(ONE_ROUND.okMs, ms), failedMs: ms };
 }
 
-async function checkSecondaries(route: ProviderRoute, id: unknown, check: Check): Promise<Finding[]> {
+async function checkSecondaries(route: ProviderRoute, id: unknown, check: Check): Promise<Fault[]> {
   const { group, memory, maxAgeMs, secrets, signal } = check;
   const message = await memory.recall<string | null>(
     {

@@ -4,6 +4,7 @@
  * All groups of a zone share one question for the SOA at each server. A group asks for its own epoch record only after
  * a switch, and while the serial numbers differ: they may, for example behind a server that signs the zone.
  */
+import type { Fault } from "../../core/model/readiness.js";
 import type { ZoneRoute } from "../../core/model/route.js";
 import { askOnce, isSilence, ZoneQuestions } from "../actuator/dns-ask.js";
 import { discover, type ZoneServersRequest } from "../actuator/dns-discover.js";
@@ -17,7 +18,7 @@ import { TYPE } from "../dns/rdata.js";
 import type { TsigKey } from "../dns/tsig.js";
 import { type QueryAnswer, recordSet } from "../dns-client/query.js";
 import { Deadline } from "../net/deadline.js";
-import { type Check, EXCHANGE_MS, type Finding, ONE_ROUND, UNTIL_SERIAL_CHANGES } from "./check.js";
+import { type Check, EXCHANGE_MS, ONE_ROUND, UNTIL_SERIAL_CHANGES } from "./check.js";
 import { fingerprint } from "./memory.js";
 import { serialIn } from "./name-servers.js";
 
@@ -52,7 +53,7 @@ export async function checkVerifyServers(
   routes: readonly ZoneRoute[],
   states: readonly NameState[],
   check: Check,
-): Promise<Finding[]> {
+): Promise<Fault[]> {
   const { memory, maxAgeMs, group } = check;
   const whom = whomToAsk(zone, routes, { ...check, deadlineMs: 0 });
   if (routes.some(({ kind }) => kind === "embedded")) return checkEmbedded(zone, whom.authoritative, check);
@@ -88,7 +89,7 @@ export async function checkVerifyServers(
           },
           () => findOutdated(servers, marked, keys, check.signal),
         );
-  return replies.flatMap((reply): Finding[] => {
+  return replies.flatMap((reply): Fault[] => {
     const { server, role, isSilent, behindSinceMs } = reply;
     const isBehind = atMs - (behindSinceMs ?? atMs) > group.verify.timeoutMs;
     const problem = reply.problem ?? (isBehind || outdated.includes(server) ? BEHIND : null);
@@ -106,7 +107,7 @@ export async function checkVerifyServers(
 }
 
 /** One witness that answers is enough for the step, and a witness that is lost is reported elsewhere. */
-async function checkEmbedded(zone: string, servers: readonly string[], check: Check): Promise<Finding[]> {
+async function checkEmbedded(zone: string, servers: readonly string[], check: Check): Promise<Fault[]> {
   const { memory, maxAgeMs, signal } = check;
   const answers = async (server: string): Promise<void> => {
     const limits = { recursion: false, deadline: Deadline.in(EXCHANGE_MS), signal };

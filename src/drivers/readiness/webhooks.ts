@@ -1,11 +1,12 @@
 /** The preflight check of a `webhook` route: it connects, and sends no request, which could be taken for an order. */
+import type { Fault } from "../../core/model/readiness.js";
 import type { WebhookRoute } from "../../core/model/route.js";
 import { showUrl } from "../actuator/webhook.js";
 import { connectHttp } from "../provider/http.js";
-import { type Check, EXCHANGE_MS, type Finding, findingOf, ONE_ROUND } from "./check.js";
+import { type Check, EXCHANGE_MS, findingOf, ONE_ROUND } from "./check.js";
 
 /** Never rejects for what the world does. */
-export async function checkWebhook({ url, caFile }: WebhookRoute, check: Check): Promise<Finding[]> {
+export async function checkWebhook({ url, caFile }: WebhookRoute, check: Check): Promise<Fault[]> {
   const { memory, maxAgeMs, signal } = check;
   const product = `webhook ${showUrl(url)}`;
   try {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, type WitnessId } from "../../../src/core/base/ids.js";
 import { judgeGroup } from "../../../src/core/health/health.js";
+import type { Command } from "../../../src/core/model/command.js";
 import type { GroupConfig } from "../../../src/core/model/config.js";
 import { allWatched } from "../../../src/core/model/lease.js";
 import type { Fault, Readiness } from "../../../src/core/model/readiness.js";
@@ -10,6 +11,7 @@ import { decide, judgeSwitchover, type PolicyInput } from "../../../src/core/pol
 import type { Effect } from "../../../src/core/witness/contract.js";
 import { Preflights } from "../../../src/core/witness/preflights.js";
 import { readinessOf } from "../../../src/core/witness/readiness.js";
+import { ReadinessNotes } from "../../../src/core/witness/readiness-notes.js";
 import { A, B, C, config, decideCommand, group, type Log, runToEnd, started, W } from "../model/fixture.js";
 
 const KEY: Fault = {
@@ -124,6 +126,68 @@ test("an automatic failback waits for the site's fault to be repaired", () => {
     JSON.stringify(decide(inputOf(report(log, W, [{ ...NO_INTERFACE, site: A }])))),
     /failback_waits.*no eth1/,
   );
+});
+
+test("an automatic failback does not begin when it would fail, and is not repeated at once when it has", () => {
+  const log = settled({ failback: { kind: "automatic", afterMs: 1000 } });
+  const steps = ["precheck", "route"] as const;
+  log.must(decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B, steps }));
+  runToEnd(log);
+  log.nowMs += 100_000;
+  const kind = (): string => decide(inputOf(log)).kind;
+  for (const fault of [
+    KEY,
+    { ...KEY, step: "drain" },
+    { ...SILENT, stops: "nobody", stopsPlannedMove: true },
+  ] as const) {
+    report(report(log, W, [fault]), [W[1]], []);
+    assert.equal(kind(), "switch", "one witness can lead it");
+    report(log, W, [fault]);
+    assert.equal(kind(), "stay", fault.code);
+  }
+  report(report(log, W, []), [W[1]], [EDITED]);
+  assert.equal(kind(), "stay");
+  report(log, W, []).must(decideCommand({ epoch: epoch(3), plan: "failback", from: B, to: A, steps }));
+  log.must({
+    kind: "close",
+    group: "shop",
+    epoch: epoch(3),
+    status: "rolled_back",
+    reason: "precheck",
+    hold: null,
+  });
+  log.must(decideCommand({ epoch: epoch(4), plan: "rollback", from: null, to: B, steps }));
+  runToEnd(log);
+  assert.equal(kind(), "stay");
+  log.nowMs += 60_000;
+  assert.equal(kind(), "switch");
+});
+
+test("the log hears when a spent budget ends by itself", () => {
+  const log = settled({ budget: { switches: 1, withinMs: 600_000 } });
+  log.must(
+    decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B, steps: ["precheck", "route"] }),
+  );
+  runToEnd(report(log, W, []));
+  const notes = new ReadinessNotes({
+    get state() {
+      return log.state;
+    },
+    get moment() {
+      return { monoMs: log.nowMs, nowMs: log.nowMs };
+    },
+    preflightMs: 30_000,
+    isProposed: () => false,
+    propose: (_: string, command: Command) => log.must(command).accepted,
+  });
+  notes.update([{ id: "shop" }]);
+  const seen = new Set<string | undefined>();
+  for (let second = 0; second < 620; second++) {
+    log.nowMs += 1000;
+    notes.update([]);
+    seen.add(log.group.notReady);
+  }
+  assert.deepEqual([[...seen], log.group.notReady], [[undefined, "budget_spent"], undefined]);
 });
 
 test("the expected outage is the detection by the document and the switch by the last move", () => {

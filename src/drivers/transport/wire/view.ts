@@ -66,6 +66,7 @@ const preflight = message<Preflight>({
       step: oneOf(STEP_ORDER),
       site: nullable(site),
       stops: oneOf(FAULT_SCOPES),
+      stopsPlannedMove: { encode: (value) => value, decode: (wire) => flag.decode(wire) || undefined },
       code: text,
       message: text,
     }),
