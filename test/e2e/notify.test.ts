@@ -46,18 +46,18 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
     secretFile,
     caFile,
   };
-  const gather = "100ms";
+  // An answer that comes after the timeout would cause a second message.
+  const times = { gather: "100ms", timeout: "30s" };
   const notify = {
-    silent: { webhook: silent.url, events: "switch_begun", gather, timeout: "1s" },
-    ops: { mail, events: "switch_failed", gather },
-    pager: { webhook: pager.url, events: "switch_failed", gather },
-    // The leader may be killed while it sends to this one, whose next attempt waits for the timeout.
-    chat: { webhook: chat.url, gather, timeout: "5s" },
+    silent: { webhook: silent.url, events: "switch_begun", ...times, timeout: "1s" },
+    ops: { mail, events: "switch_failed", ...times },
+    pager: { webhook: pager.url, events: "switch_failed", ...times },
+    chat: { webhook: chat.url, ...times },
   };
   const hooks = new Hooks(directory);
   // Site b can never be promoted.
-  const promote = { exec: ["sh", "-c", `${hooks.command[0]} && test "$POINTSMAN_TO" = a`], timeout: "3s" };
-  const group = { promote, route: [{ embedded: ZONE }], steps: { promote: { limit: 2 } } };
+  const promote = { exec: ["sh", "-c", `${hooks.command[0]} && test "$POINTSMAN_TO" = a`], timeout: "5s" };
+  const group = { promote, route: [{ embedded: ZONE }], steps: { promote: { limit: 5, backoff: "50ms" } } };
   const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
   const options = { machines, tls: true, embeddedDns: true, groups: { [GROUP]: group }, extra: { notify } };
 

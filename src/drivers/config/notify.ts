@@ -54,6 +54,7 @@ function withSecret<Shape extends z.ZodRawShape>(shape: Shape) {
           code: "literal_secret",
           hide: true,
         }),
+      { not: {} },
     ),
     z.strictObject(shape).superRefine(exactlyOne(SECRET_PLACES), always),
   );
