@@ -99,7 +99,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
         name: role,
         role,
         sha256: hashToken(tokens[role]),
-        expiresWallMs: Date.now() + 7 * 86_400_000,
+        expiresWallMs: Date.now() + 300 * 86_400_000,
       };
       const session = { id: `grant-of-the-${role}`, sequence: 1 };
       await until(
@@ -263,8 +263,14 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     );
   });
 
-  test("approves what is proposed, and resumes a group after its repair", async () => {
+  test("rejects and approves what is proposed, and resumes a group after its repair", async () => {
     await open("/groups/billing");
+    await button("Reject…").click();
+    await sees("billing stays at a, which is down");
+    assert.equal(await button("Reject the move to b").isDisabled(), true, "it needs a reason");
+    await page.getByLabel(/^Reason/).fill("not yet");
+    await button("Reject the move to b").click();
+    await sees("was rejected by token operator (not yet)");
     await button("Approve…").click();
     await sees("pointsman approve billing --to b");
     await button("Approve: move billing to b").click();
@@ -343,6 +349,18 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     assert.equal(await lastEpoch(), epoch);
     await page.keyboard.press("Escape");
     await closed();
+  });
+
+  test("aborts a switchover, and the group goes back", async () => {
+    losesRequests = true;
+    scene.hooks.hold("promote");
+    await cluster.switchover(SEEN, "b", "by mistake");
+    await button("Abort…").click();
+    await sees("shop goes back to a");
+    await button("Abort the move of shop").click();
+    await closed();
+    scene.hooks.release("promote");
+    assert.equal((await cluster.settled(SEEN, "a")).plan?.kind, "rollback");
   });
 
   test("turns grey when a relay stops passing data, and recovers by itself", async (t) => {
