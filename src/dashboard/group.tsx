@@ -5,7 +5,7 @@ import { listed, span } from "../client/words.js";
 import type { Bar, GroupView, MoveView, SiteView, Tone } from "../drivers/dashboard/view.js";
 import { ActionButtons } from "./dialog.js";
 import { type Data, page, setFilter } from "./live.js";
-import { clock, fullTime, groupLink, Headline, Icon, Panel, Points, Records } from "./parts.js";
+import { clock, Download, fullTime, groupLink, Headline, Icon, Panel, Points, Records } from "./parts.js";
 
 const RANGE_MS: Readonly<Record<string, number>> = { hour: 3_600_000, day: 86_400_000 };
 
@@ -144,13 +144,11 @@ export function MovePage({
           <button type="button" class="button" onClick={() => print()}>
             Print
           </button>
-          <a
-            class="button"
-            href={`api/move?group=${group.id}&move=${epoch}`}
-            download={`${group.id}-move-${epoch}.md`}
-          >
-            Export as Markdown
-          </a>
+          <Download
+            path={`api/move?group=${group.id}&move=${epoch}`}
+            name={`${group.id}-move-${epoch}.md`}
+            label="Export as Markdown"
+          />
         </div>
       </Headline>
       <Panel title="Why">

@@ -3,7 +3,7 @@ import { Fragment, h, type VNode } from "preact";
 import { plural, span } from "../client/words.js";
 import type { Attention, ClusterView, GroupCondition, Row, Tone } from "../drivers/dashboard/view.js";
 import { type Data, isWall, page, setFilter } from "./live.js";
-import { groupLink, Headline, Icon, OtherWitnesses, Panel, Points, Records } from "./parts.js";
+import { Download, groupLink, Headline, Icon, OtherWitnesses, Panel, Points, Records } from "./parts.js";
 
 /** Beyond so many rows, groups without problems are folded. */
 const ROWS_MAX = 50;
@@ -451,13 +451,11 @@ export function EventsPage({ data }: { readonly data: Data }): VNode {
               </option>
             ))}
           </select>
-          <a
-            class="button"
-            href={`api/history?${new URLSearchParams({ group, limit: "2000" })}`}
-            download="pointsman-events.json"
-          >
-            Download as JSON
-          </a>
+          <Download
+            path={`api/history?${new URLSearchParams({ group, limit: "2000" })}`}
+            name="pointsman-events.json"
+            label="Download as JSON"
+          />
         </div>
         <Records records={records ?? []} />
         <p class="more">

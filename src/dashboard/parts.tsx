@@ -169,6 +169,27 @@ export function OtherWitnesses({
   );
 }
 
+/** The page fetches the file itself: a browser's own download may fail on a certificate that the page has accepted. */
+export function Download(props: {
+  readonly path: string;
+  readonly name: string;
+  readonly label: string;
+}): VNode {
+  const save = async (): Promise<void> => {
+    const response = await fetch(props.path).catch(() => null);
+    // The browser then shows what is wrong.
+    if (response?.ok !== true) return location.assign(props.path);
+    const href = URL.createObjectURL(await response.blob());
+    Object.assign(document.createElement("a"), { href, download: props.name }).click();
+    setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  };
+  return (
+    <button type="button" class="button" onClick={() => void save()}>
+      {props.label}
+    </button>
+  );
+}
+
 export function groupLink(group: string, epoch?: number): string {
   return `#/groups/${encodeURIComponent(group)}${epoch === undefined ? "" : `/moves/${epoch}`}`;
 }

@@ -303,6 +303,9 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await open("/events?group=mail&find=img");
     await sees(`no space left ${MARKUP}`);
     assert.equal(await page.locator("img").count(), 0);
+    const [download] = await Promise.all([page.waitForEvent("download"), button("Download as JSON").click()]);
+    const { records } = JSON.parse(readFileSync(await download.path(), "utf8")) as { records: unknown };
+    assert.ok(JSON.stringify(records).includes(`no space left ${MARKUP}`));
     await open(`/groups/${encodeURIComponent(MARKUP)}`);
     await sees(`group ${MARKUP} is not configured`);
   });
