@@ -141,7 +141,13 @@ function heal(
     demand(world, "S2 RecordsFollow", SETTLED_WITHIN_MS, `the names of ${group} say what is configured`, () =>
       areRecordsCurrent(world, core, group),
     );
-    if (sharedCause === true) checkSharedCause(world, core, group);
+    if (sharedCause === true) {
+      checkSharedCause(world, core, group);
+      // A failback may have begun meanwhile, and what follows is about a primary that serves.
+      demand(world, "S6 EveryPlanEnds", SETTLED_WITHIN_MS, `${group} is not moving`, () => {
+        return groupOf(core, group)?.plan?.status !== "running";
+      });
+    }
     const failed = siteOf(core, group);
     const epoch = groupOf(core, group)?.lastEpoch;
     const judgeAgain = unjudged === true ? [...unjudge(world, group, failed, spared)] : [];
