@@ -120,7 +120,11 @@ export async function answerWithLook(
       isForLeaderToo && refusal === null
         ? { refusal: refusalFor(obstacles, witness) }
         : { obstacle: `${witness}: ${describeObstacles(obstacles)}` };
-    return { kind: "plan", preview: { ...preview, ...told } };
+    // The readiness is from before this check, and out of date if it does not know what was found.
+    const { readiness, ...rest } = preview;
+    const named = [...(readiness?.obstacles ?? []), ...(readiness?.warnings ?? [])].map(({ code }) => code);
+    const isCurrent = obstacles.every(({ code }) => named.includes(code));
+    return { kind: "plan", preview: { ...(isCurrent ? preview : rest), ...told } };
   }
   const isDespite = request.despiteChecks === true;
   // Whatever else speaks against it is for the core to say; it also knows a write that is repeated.

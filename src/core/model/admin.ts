@@ -396,7 +396,7 @@ export interface PlanPreview {
   readonly refusal: PlanRefusal | null;
   /** Why the witness that was asked could not carry it out if it led; another one leads, and may be able to. */
   readonly obstacle?: string;
-  /** Of a failover, whatever `to` is. Absent in the answer of an older release. */
+  /** Of a failover, whatever `to` is. Absent if a new fault has just been found, or from an older release. */
   readonly readiness?: Readiness;
 }
 
