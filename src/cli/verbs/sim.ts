@@ -13,7 +13,7 @@ import { type Cli, printable } from "../terminal.js";
 
 interface SimOptions {
   readonly config?: string;
-  readonly scenario?: readonly string[];
+  readonly scenario?: string;
   readonly replay?: string;
   readonly seed: number;
   readonly seeds?: number;
@@ -34,11 +34,9 @@ export function registerSim(program: Command, cli: Cli): void {
   program
     .command("sim")
     .description("rehearse a disaster with your configuration, in virtual time; touches nothing")
+    .argument("[more...]", "further scenarios, as in --scenario disasters/*.txt")
     .option("--config <file>", "your configuration")
-    .option(
-      "--scenario <file...>",
-      "what happens, one event a line (--verbs lists them); one file or several",
-    )
+    .option("--scenario <file>", "what happens, one event a line; --verbs lists the events")
     .option("--replay <file>", "instead of these two: replay a fault plan of the developers' simulator")
     .option("--seed <n>", "another number gives other random losses and delays", wholeNumber, 1)
     .option(
@@ -50,7 +48,13 @@ export function registerSim(program: Command, cli: Cli): void {
     .option("--junit <file>", "also write a report for CI systems (JUnit XML)")
     .option("--verbs", "list the events that a scenario can have")
     .option("--json", "print one JSON document for each scenario", false)
-    .action(async (options: SimOptions & { readonly verbs?: true }) => {
+    .action(async (more: readonly string[], options: SimOptions & { readonly verbs?: true }) => {
+      if (more.length > 0 && options.scenario === undefined)
+        throw new CliError(
+          EXIT.usage,
+          "usage",
+          `${more[0]} belongs to no option: write --scenario before it`,
+        );
       if (options.verbs === true) return await printVerbs(cli);
       if (options.replay !== undefined && options.junit !== undefined)
         throw new CliError(EXIT.usage, "usage", "--junit reports on scenarios: leave it out with --replay");
@@ -61,7 +65,7 @@ export function registerSim(program: Command, cli: Cli): void {
           "usage",
           "give --config and --scenario; or --replay; or --verbs for the events of a scenario",
         );
-      await play(options.config, options.scenario, options, cli);
+      await play(options.config, [options.scenario, ...more], options, cli);
     });
 }
 
