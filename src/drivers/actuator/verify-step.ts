@@ -17,7 +17,7 @@ import type { StepOutcome } from "../../core/model/state.js";
 import { SecretError } from "../config/secret.js";
 import type { TsigKey } from "../dns/tsig.js";
 import { probeAddress } from "./address-probe.js";
-import { type EpochMark, epochRecordName, formatEpochMark } from "./dns-epoch.js";
+import type { EpochMark } from "./dns-epoch.js";
 import { findSecondariesFault } from "./dns-secondaries.js";
 import type { DnsVerifyOutcome, DnsVerifyReport, DnsVerifyRequest, ExpectedSet } from "./dns-verify.js";
 import { verifyBalancer } from "./haproxy-step.js";
@@ -31,6 +31,7 @@ import {
   routeProvider,
 } from "./route-step.js";
 import { isPlannedMove, missingTarget, type StepContext, targetSite } from "./step-context.js";
+import { asRouted, expectedOf, markAt } from "./written-records.js";
 
 /** The verification of one zone: `verifyDns` of dns-verify.ts. */
 export type VerifyDns = (
@@ -52,9 +53,12 @@ export async function verifyStep(
   verifyDns: VerifyDns,
   tools: RouteTools,
 ): Promise<StepOutcome> {
-  const target = targetSite(context);
-  if (target === undefined) return missingTarget(context);
+  const configured = targetSite(context);
+  if (configured === undefined) return missingTarget(context);
   const { route } = context.group;
+  // Records that have changed since the route step are written after the plan; only embedded zones have them at once.
+  const target = asRouted(configured, context);
+  const hasChanged = target !== configured || (context.formerRecords ?? []).length > 0;
   const startedAtMs = performance.now();
   // Where nothing compares, an order from the past may have won since: what it did is put right before all are asked.
   // What the provider itself says then counts where the answers are not right.
@@ -73,22 +77,30 @@ export async function verifyStep(
   // It ends by itself, before it is ended: what it has seen by then is its outcome.
   const leftMs = Math.max(0, context.deadlineMs - (performance.now() - startedAtMs) - SPARE_MS);
   const zones = new Map<string, ZoneRoute[]>();
-  for (const one of route.filter(isZoneRoute).filter(isAnswered))
-    zones.set(one.zone, [...(zones.get(one.zone) ?? []), one]);
+  for (const one of route.filter(isZoneRoute).filter(isAnswered)) {
+    const key = hasChanged && one.kind === "embedded" ? `embedded ${one.zone}` : one.zone;
+    zones.set(key, [...(zones.get(key) ?? []), one]);
+  }
   const balancers = route.flatMap((one) =>
     one.kind !== "haproxy"
       ? []
       : [partOf(nameOfRoute(one), tools, () => verifyBalancer(one, context, context.group.verify.timeoutMs))],
   );
-  const parts = [...zones].map(([zone, routes]): Promise<Part> => {
-    const first = routes[0];
-    const records = first === undefined ? [] : recordsOf(target, first, route);
+  const parts = [...zones.values()].flatMap((routes): Promise<Part> | [] => {
+    const [first] = routes;
+    if (first === undefined) return [];
+    const { zone } = first;
     const mark = { epoch: context.key.epoch, site: target.site, group: context.group.id };
+    const records =
+      first.kind === "embedded"
+        ? recordsOf(configured, first, route)
+        : expectedOf(recordsOf(target, first, route), mark, context);
+    if (hasChanged && records.length === 0) return [];
     const asked: Omit<DnsVerifyRequest, "keys"> = {
       zone,
       isPrivate: hidden.has(zone),
       records:
-        first?.kind === "cloudflare"
+        first.kind === "cloudflare"
           ? records.filter((set) => !isBesideCname(set, records)).map((set) => withMark(set, mark))
           : records,
       ...whomToAsk(zone, routes, { ...context, deadlineMs: leftMs }),
@@ -155,11 +167,7 @@ function isBesideCname({ name, isAbsent }: DnsRecordSet, records: readonly DnsRe
 
 /** Cloudflare may show the addresses behind a CNAME in its place; the epoch record beside it is moved with it. */
 function withMark(set: DnsRecordSet, mark: EpochMark): ExpectedSet {
-  if (set.type !== "CNAME") return set;
-  return {
-    ...set,
-    orElse: { name: epochRecordName(set.name), type: "TXT", values: [formatEpochMark(mark)] },
-  };
+  return set.type === "CNAME" ? { ...set, orElse: markAt(set.name, mark) } : set;
 }
 
 /**
