@@ -35,6 +35,7 @@ import {
   WATCHES_MAX,
 } from "../limits/tcp-ports.js";
 import type { WireObject } from "../protobuf/codec.js";
+import type { TlsEndpoint } from "../tls/endpoint.js";
 import { formatDate } from "../tls/verify.js";
 import { callerOf } from "./authorize.js";
 import { serveBackup } from "./backup.js";
@@ -115,12 +116,18 @@ export class AdminCalls {
   private isDraining = false;
   private onIdle: (() => void) | null = null;
 
-  constructor(backend: AdminBackend, log: AdminLog, version: string, hasTls = false) {
+  constructor(
+    backend: AdminBackend,
+    log: AdminLog,
+    version: string,
+    tlsMode: TlsEndpoint["mode"] | null = null,
+  ) {
+    const hasTls = tlsMode !== null;
     this.hasTls = hasTls;
     this.backend = withFewQuestions(backend);
     this.log = log;
     this.greeting.set("pointsman-version", version);
-    const config = configCalls(backend.config, hasTls);
+    const config = configCalls(backend.config, hasTls, tlsMode !== "require");
     this.handlers = {
       Status: this.request("Status"),
       Explain: this.request("Explain"),

@@ -31,9 +31,14 @@ export interface ConfigCalls {
 
 const NO_BACKEND = refuse("not_ready", "this server keeps no configuration");
 
-export function configCalls(backend: ConfigBackend | undefined, hasTls: boolean): ConfigCalls {
+/** `isOpen`: callers without a login are let in. */
+export function configCalls(
+  backend: ConfigBackend | undefined,
+  hasTls: boolean,
+  isOpen: boolean,
+): ConfigCalls {
   const proposalOf = async (stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string) => {
-    const read = refusalOfCaller(caller) ?? (await readProposal(stream, signal));
+    const read = refusalOfCaller(caller, isOpen) ?? (await readProposal(stream, signal));
     return isRefusal(read) ? read : { ...read, by: askedBy(caller, read.by, hasTls) };
   };
   return {
@@ -52,7 +57,7 @@ export function configCalls(backend: ConfigBackend | undefined, hasTls: boolean)
       return isRefusal(proposal) ? proposal : encoded(await backend?.apply(proposal, signal));
     },
     async adopt(wire, signal, caller) {
-      const read = refusalOfCaller(caller) ?? readQuery(configAdoption, wire);
+      const read = refusalOfCaller(caller, isOpen) ?? readQuery(configAdoption, wire);
       if (isRefusal(read)) return read;
       return encoded(await backend?.adopt({ ...read, by: askedBy(caller, read.by, hasTls) }, signal));
     },
@@ -64,7 +69,12 @@ function encoded(response: AdminResponse = NO_BACKEND): WireObject | Refusal {
 }
 
 /** A document names programs to run. Without TLS, whoever reaches the port could do everything else, but not this. */
-function refusalOfCaller(caller: string): Refusal | null {
+function refusalOfCaller(caller: string, isOpen: boolean): Refusal | null {
+  if (isOpen && caller.startsWith("token "))
+    return refuse(
+      "not_allowed",
+      "in TLS mode prefer anybody can create a token, so a token cannot change the configuration: use the certificate of an admin, or run the command with sudo on the machine of a witness",
+    );
   if (!caller.startsWith("unproven from ")) return null;
   return refuse(
     "not_allowed",

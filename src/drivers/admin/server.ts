@@ -91,7 +91,7 @@ export async function startAdminServer(options: {
     tls: endpoint === null ? undefined : { files: endpoint.files, protocol: "h2", minVersion: "TLSv1.2" },
     serve: (socket) => serveRemote(socket),
   });
-  const calls = new AdminCalls(backend, log, version, endpoint !== null);
+  const calls = new AdminCalls(backend, log, version, endpoint?.mode ?? null);
   const health = new HealthImplementation({ "": "NOT_SERVING", [ADMIN_SERVICE]: "NOT_SERVING" });
   const reflection = new ReflectionService(describedFiles(adminPackage(), loadSync(healthProtoPath)));
   const servers: Server[] = [];
