@@ -36,3 +36,5 @@ export const SECRET_FILE_BYTES_MAX = 4096;
 
 /** A file with a key, certificates or a token; a certificate has less than 2 KiB. Unit: bytes. */
 export const TLS_FILE_BYTES_MAX = 64 * 1024;
+/** A `caFile`; the bundle of a whole system has less than 1 MiB. Unit: bytes. */
+export const CA_FILE_BYTES_MAX = 4 * 1024 * 1024;

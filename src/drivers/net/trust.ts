@@ -4,8 +4,10 @@
  *
  * node by itself knows only its own, and the system's when the process was started for that.
  */
-import { readFile } from "node:fs/promises";
+import { constants } from "node:fs";
+import { open, readFile } from "node:fs/promises";
 import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
+import { CA_FILE_BYTES_MAX } from "../limits/files.js";
 
 /** Where systems keep them, all in one file; the first that is there counts. */
 const SYSTEM_FILES = [
@@ -46,10 +48,25 @@ export async function trustOf(caFile: string | null): Promise<SecureContext> {
 
 async function readOwn(caFile: string, last: Promise<Trust> | undefined): Promise<Trust> {
   try {
-    const text = await readFile(caFile, "utf8");
+    const text = await readCaFile(caFile);
     return await renew(text, last, () => createSecureContext({ ca: text }));
   } catch (error) {
     throw new CaFileError(`cannot use the CA file: ${(error as Error).message}`);
+  }
+}
+
+async function readCaFile(path: string): Promise<string> {
+  // Non-blocking: opening a FIFO that nobody writes to would wait for ever.
+  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    const stat = await file.stat();
+    if (!stat.isFile()) throw new Error(`${path} is not a regular file`);
+    if (stat.size > CA_FILE_BYTES_MAX)
+      throw new Error(`${path} is ${stat.size} bytes long, and the limit is ${CA_FILE_BYTES_MAX}`);
+    // Files under /proc claim to be empty, and some of them never end.
+    return stat.size === 0 ? "" : await file.readFile("utf8");
+  } finally {
+    await file.close();
   }
 }
 
