@@ -200,7 +200,7 @@ export async function openZone(route: ProviderRoute, secrets: Secrets): Promise<
       return (await PROVIDERS.cloudflare()).cloudflareZone({ ...route, token: await secret(route.secret) });
     case "route53": {
       const { zone, key, hostedZoneId, url } = route;
-      if (key === null && url !== null) requireAllowed(route);
+      if (key === null) requireAllowed(route);
       const credentials =
         key === null ? null : { accessKeyId: key.id, secretAccessKey: await secret(key.secret) };
       return (await PROVIDERS.route53()).route53Zone({ zone, hostedZoneId, credentials, url });

@@ -3,7 +3,7 @@
  * configuration file does already.
  */
 import { normalize } from "node:path/posix";
-import type { Use } from "./uses.js";
+import { AWS_CREDENTIALS, type Use } from "./uses.js";
 
 /** The section `allow` of the local file. */
 export interface AllowLists {
@@ -59,6 +59,8 @@ export class Allowance {
     const others = destinations.filter((to) => allowed?.has(lowerCase(to)) !== true);
     if (allowed !== undefined && others.length === 0) return null;
     const what = others.length === 0 ? "may not be used" : `may not be sent to ${others.join(", ")}`;
+    if (place === AWS_CREDENTIALS)
+      return `${place} ${what}: list \`awsCredentials: true\` under allow.secrets in ${this.#file}`;
     return `the secret in ${place} ${what}: list it under allow.secrets in ${this.#file}`;
   }
 }

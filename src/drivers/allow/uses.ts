@@ -28,7 +28,7 @@ export interface SecretUse {
 export type Use = ProgramUse | SecretUse;
 
 /** What the AWS client finds by itself. It signs with them, and sends the token of their session along. */
-const AWS_CREDENTIALS = "the AWS credentials of this machine";
+export const AWS_CREDENTIALS = "the AWS credentials of this machine";
 const ROUTE53 = "https://route53.amazonaws.com";
 
 /** Those of a whole configuration, or of any part of one. */
@@ -46,7 +46,7 @@ export function usesIn(part: ClusterConfig | object): Use[] {
       uses.push({ kind: "secret", place, destinations: destinationsOf(holder), ref: value });
       return;
     }
-    if (value["kind"] === "route53" && value["key"] === null && value["url"] !== null)
+    if (value["kind"] === "route53" && value["key"] === null)
       uses.push({ kind: "secret", place: AWS_CREDENTIALS, destinations: destinationsOf(value), ref: value });
     for (const inner in value) visit(value[inner], inner, "kind" in value ? value : holder);
   };

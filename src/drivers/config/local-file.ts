@@ -4,6 +4,7 @@
  */
 import { z } from "zod";
 import type { AllowLists } from "../allow/allowance.js";
+import { AWS_CREDENTIALS } from "../allow/uses.js";
 import { always, exactlyOne, listOf, oneOrMore } from "./combine.js";
 import { readDocument } from "./document.js";
 import { parseSection } from "./finding.js";
@@ -44,6 +45,7 @@ const localFileSchema = z.strictObject({
       admin: hostPort().optional(),
       dns: hostPort(53).optional(),
       metrics: hostPort().optional(),
+      dashboard: hostPort().optional(),
     })
     .optional(),
   tls: z.strictObject({ directory: filePath }).optional(),
@@ -55,9 +57,10 @@ const localFileSchema = z.strictObject({
           .strictObject({
             secretFile: filePath.optional(),
             secretEnv: envName.optional(),
+            awsCredentials: z.literal(true).optional(),
             to: oneOrMore(destination).optional(),
           })
-          .superRefine(exactlyOne(["secretFile", "secretEnv"]), always),
+          .superRefine(exactlyOne(["secretFile", "secretEnv", "awsCredentials"]), always),
       ).optional(),
     })
     .optional(),
@@ -75,7 +78,7 @@ export function parseLocalConfig(text: string, file: string): LocalConfigResult 
     return { kind: "refused", errors: inOrder(findings.map(document.locate)) };
   const { allow, ...rest } = read;
   const secrets = (allow?.secrets ?? []).map(({ secretFile, secretEnv, to = [] }) => ({
-    place: secretFile ?? `$${secretEnv}`,
+    place: secretFile ?? (secretEnv === undefined ? AWS_CREDENTIALS : `$${secretEnv}`),
     to,
   }));
   const lists = allow === undefined ? null : { programs: allow.programs ?? [], secrets };

@@ -203,3 +203,14 @@ test("the local files in the manual and the examples are accepted", () => {
   for (const text of [manual, playbook])
     assert.equal(parseLocalConfig(text ?? "?", "local.yaml").kind, "accepted", text);
 });
+
+test("the machine's AWS credentials are used only where they are listed", () => {
+  const route = { kind: "route53", url: null, key: null };
+  assert.match(allowanceOf("witness: w-a")(route)[0] ?? "", /awsCredentials: true/);
+  assert.deepEqual(allowanceOf("witness: w-a", route)(route), [null]);
+  const judge = allowanceOf(
+    "allow: { secrets: [{ awsCredentials: true, to: https://route53.amazonaws.com }] }",
+  );
+  assert.deepEqual(judge(route), [null]);
+  assert.match(judge({ ...route, url: "https://api.example.com" })[0] ?? "", /may not be sent/);
+});
