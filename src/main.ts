@@ -35,6 +35,7 @@ import type { StartupState } from "./format/startup-state.js";
 import { warnOfCommands } from "./process/command-warnings.js";
 import { keptConfig } from "./process/config/kept.js";
 import { defaultLocalFile, LocalFile, LocalRules } from "./process/config/local.js";
+import { listeningOf } from "./process/config/own-settings.js";
 import { takeConfigChanges } from "./process/config/wiring.js";
 import { watchCredentials } from "./process/credential-warnings.js";
 import { tuneEngineForProbes } from "./process/engine.js";
@@ -44,7 +45,7 @@ import { announceFailures } from "./process/failure-announcer.js";
 import { lookAheadOf, refuseForwarded } from "./process/look-ahead.js";
 import { Notifications } from "./process/notifications.js";
 import { reconcileRoutes } from "./process/route-reconciler.js";
-import { startServers } from "./process/servers.js";
+import { type Served, startServers } from "./process/servers.js";
 import { type Closer, closeAll, onStopSignal } from "./process/stop.js";
 import { reportTls, watchFiles } from "./process/tls.js";
 import { WitnessWorld } from "./process/world.js";
@@ -71,7 +72,7 @@ interface Loaded {
   readonly localFile: LocalFile;
   readonly local: LocalConfig;
   /** The configuration file; null: none was given. */
-  readonly own: (Settings & { readonly text: string }) | null;
+  readonly own: (Pick<Settings, "config" | "hash"> & { readonly text: string }) | null;
   /** The agent that lives in this process, or null. */
   readonly agent: AgentConfig | null;
 }
@@ -82,6 +83,7 @@ interface Settings {
   readonly hash: string;
   /** With the addresses at which it listens. */
   readonly self: WitnessConfig;
+  readonly applied: Served["applied"];
   /** Absent: the configuration has no `tls`. */
   readonly files: TlsFiles | undefined;
 }
@@ -137,7 +139,7 @@ async function load(
     return refuse("does not say which witness this is: add `witness`, or give --witness");
   if ((local.witness ?? witness) !== witness)
     return refuse(`is that of ${local.witness}, and --witness is ${witness}`);
-  const own = configFile === undefined ? undefined : await loadOwn(configFile, witness, local, log);
+  const own = configFile === undefined ? undefined : await loadOwn(configFile, witness, log);
   if (own === null) return null;
   const cluster = own?.config.cluster ?? local.cluster;
   if (cluster === undefined) return refuse("does not name the cluster: add `cluster`, or give --config");
@@ -154,12 +156,7 @@ async function load(
 }
 
 /** The configuration file; null as with `load`. */
-async function loadOwn(
-  configFile: string,
-  witness: string,
-  local: LocalConfig,
-  log: Log,
-): Promise<Loaded["own"]> {
+async function loadOwn(configFile: string, witness: string, log: Log): Promise<Loaded["own"]> {
   const text = await readConfigText(configFile);
   if (typeof text !== "string") {
     log.error({ code: text.code }, formatProblem(text));
@@ -184,8 +181,7 @@ async function loadOwn(
     );
     return null;
   }
-  const settings = await settingsOf(cluster, witness, local, log);
-  return settings && { ...settings, text };
+  return { config: cluster.config, hash: cluster.hash, text };
 }
 
 /** By the data directory where the cluster keeps the configuration, otherwise by the file; null as with `load`. */
@@ -194,42 +190,45 @@ async function settingsAtStart(
   restored: StartupState,
   log: Log,
 ): Promise<Settings | null> {
-  const kept = keptConfig(restored, identity.witness, own !== null);
+  const kept = keptConfig(restored, identity.witness, own?.config ?? null);
   if (kept === null && own === null)
     log.error(
       { code: "local_file" },
       "the data directory has no configuration with this witness yet: give --config for this start",
     );
-  if (kept === null) return own;
+  if (kept === null) return own && settingsOf(own, identity.witness, local, log);
   if (own !== null && own.hash !== kept.hash)
     log.info(
       {},
       `the cluster keeps the configuration: version ${kept.config.version} is used, and not the file`,
     );
-  return settingsOf(kept, identity.witness, local, log);
+  const settings = await settingsOf(kept, identity.witness, local, log);
+  if (settings === null) return null;
+  const servers = ["metrics", "dashboard"] as const;
+  const inFile = own?.config.witnesses.find(({ id }) => id === identity.witness);
+  for (const key of servers.filter((one) => inFile?.[one] !== undefined && settings.self[one] === undefined))
+    log.warn(
+      { code: "config_differs" },
+      `the file gives this witness a ${key} address, but the configuration in force does not: to use it, add it with \`pointsman config apply\``,
+    );
+  return { ...settings, applied: servers.filter((key) => local.listen?.[key] === undefined) };
 }
 
 /** Null, and the log says why, when the certificates cannot be used. */
 async function settingsOf(
   { config, hash }: Pick<Settings, "config" | "hash">,
   witness: string,
-  { listen = {}, tls }: LocalConfig,
+  { listen, tls }: LocalConfig,
   log: Log,
 ): Promise<Settings | null> {
   const listed = config.witnesses.find(({ id }) => id === witness);
   assert(listed !== undefined, "a witness starts by a configuration that has it");
-  const {
-    peer: peers = listed.peers,
-    admin = listed.admin,
-    dns = listed.dns,
-    metrics = listed.metrics,
-  } = listen;
-  const self = { ...listed, peers, admin, dns, ...(metrics === undefined ? {} : { metrics }) };
+  const self = listeningOf(listed, listen);
   const directory = tls?.directory ?? config.tls?.directory ?? "";
   const files =
     config.tls && new TlsFiles({ directory, kind: "witness", id: self.id, isOptional: false, log });
   await files?.read();
-  return files?.current === null ? null : { config, hash, self, files };
+  return files?.current === null ? null : { config, hash, self, applied: [], files };
 }
 
 /**
@@ -264,7 +263,7 @@ async function run(
   logRepairs(restored, log);
   const settings = await settingsAtStart(loaded, restored, log);
   if (settings === null) return EXIT_CONFIG;
-  const { config, hash, self, files } = settings;
+  const { config, hash, self, applied, files } = settings;
   const open = modeWarning(config);
   // Scripts that set up clusters go on working, but nobody should begin without TLS unawares.
   if (open?.code === "no_tls" && restored.hardState.term === 0)
@@ -347,12 +346,25 @@ async function run(
     log,
   );
   const { onMessage: onConfigMessage, changes } = takeConfigChanges(
-    { self: self.id, own, rules, runtime, drivers },
+    { self: self.id, own, started: { config, self }, rules, runtime, drivers },
     closers,
   );
   const logins = new Logins(tls ?? null, log);
   await startServers(
-    { config, dataDir, localActions, logins, self, witness, runtime, drivers, lookAhead, changes, monoMs },
+    {
+      config,
+      dataDir,
+      localActions,
+      logins,
+      self,
+      applied,
+      witness,
+      runtime,
+      drivers,
+      lookAhead,
+      changes,
+      monoMs,
+    },
     closers,
   );
 

@@ -10,6 +10,7 @@ import type { Witness } from "../core/witness/witness.js";
 import type { AdminBackend } from "../drivers/admin/calls.js";
 import { startAdminServer } from "../drivers/admin/server.js";
 import type { ConfigBackend } from "../drivers/admin/wire-config.js";
+import type { Log } from "../drivers/log/log.js";
 import { startMetricsServer } from "../drivers/metrics/server.js";
 import { type DnsServer, startDnsServer } from "../drivers/name-server/server.js";
 import { ZoneView } from "../drivers/name-server/zone-data.js";
@@ -18,6 +19,7 @@ import type { Logins } from "../drivers/tls/logins.js";
 import { parseAddress } from "../drivers/transport/address.js";
 import type { Transport } from "../drivers/transport/transport.js";
 import { packageVersion } from "../version.js";
+import { codeOf, messageOf } from "./failure.js";
 import { answerWithLook, type LookAhead } from "./look-ahead.js";
 import type { Closer } from "./stop.js";
 import { reportTls } from "./tls.js";
@@ -28,6 +30,8 @@ export interface Served {
   /** What this witness was started with. */
   readonly config: ClusterConfig;
   readonly self: WitnessConfig;
+  /** Whose addresses come from an applied document. A wrong one must not keep the witness from starting. */
+  readonly applied: readonly ("metrics" | "dashboard")[];
   readonly dataDir: string;
   /** As in `RunOptions`. */
   readonly localActions: boolean;
@@ -44,8 +48,23 @@ export interface Served {
 export async function startServers(served: Served, closers: Closer[]): Promise<void> {
   const backend = await startAdmin(served, closers);
   const dns = await startNameServer(served, closers);
-  await startMetrics(served, dns, closers);
-  await startDashboard(served, backend, closers);
+  await startMetrics(served, dns, closers).catch(goOnWithout("metrics", served.applied, served.drivers.log));
+  await startDashboard(served, backend, closers).catch(
+    goOnWithout("dashboard", served.applied, served.drivers.log),
+  );
+}
+
+/** Logs that a server cannot listen at an applied address; throws every other error again. */
+export function goOnWithout(
+  server: Served["applied"][number],
+  applied: Served["applied"],
+  log: Pick<Log, "error">,
+): (thrown: unknown) => void {
+  return (thrown) => {
+    const code = codeOf(thrown);
+    if (code !== `${server}_listen` || !applied.includes(server)) throw thrown;
+    log.error({ code }, `${messageOf(thrown)}, and restart it. Until then it runs without the ${server}`);
+  };
 }
 
 async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBackend> {

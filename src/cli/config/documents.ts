@@ -32,10 +32,11 @@ export async function fetchDocument(
   const yaml = parseDocument(report.document);
   yaml.set("version", wanted);
   if (areOthers) {
-    const section = witnesses.map(({ id, site, peers, admin, dns, metrics }) => {
-      const kept = metrics ?? written.find((old) => old.id === id && isSame(old.peers, peers))?.metrics;
+    const section = witnesses.map(({ id, site, peers, admin, dns, metrics, dashboard }) => {
+      const old = written.find((one) => one.id === id && isSame(one.peers, peers));
+      const served = { metrics: metrics ?? old?.metrics, dashboard: dashboard ?? old?.dashboard };
       const peer = peers.length === 1 ? peers[0] : peers;
-      return [id, { site: site ?? undefined, peer, admin, dns: dns ?? undefined, metrics: kept }];
+      return [id, { site: site ?? undefined, peer, admin, dns: dns ?? undefined, ...served }];
     });
     yaml.set("witnesses", yaml.createNode(Object.fromEntries(section)));
   }

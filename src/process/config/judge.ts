@@ -4,8 +4,16 @@ import { lookup } from "../../core/model/group.js";
 import type { State } from "../../core/model/state.js";
 import type { ConfigTrial, TrialItem } from "../../drivers/admin/wire-config.js";
 import { isSame } from "../../drivers/config/difference.js";
+import type { Started } from "./own-settings.js";
 import type { TrialResults } from "./trials.js";
-import { checkSubject } from "./try-here.js";
+
+/** The subject of a finding by `startedRefusal`. */
+export const RUNNING_SUBJECT = "settings that need a restart first";
+
+/** The subject of a check's findings. */
+export function checkSubject(key: string): string {
+  return `check ${key}`;
+}
 
 /**
  * The findings by subject, what blocks first. A check blocks as it would count later: when it fails, no majority sees
@@ -36,9 +44,11 @@ export function itemsOf(state: State, config: ClusterConfig, results: TrialResul
 
 /** Null: nothing blocks. */
 export function refusalOfItems(items: readonly TrialItem[], despiteTrial: boolean): ConfigTrial["refusal"] {
-  const forbidden = items.flatMap(({ results }) => results).find(({ outcome }) => outcome === "forbidden");
-  if (forbidden !== undefined)
-    return { code: "config_forbidden", message: `at ${forbidden.witness}, ${forbidden.text}` };
+  for (const { subject, results } of items) {
+    const forbidden = results.find(({ outcome }) => outcome === "forbidden");
+    const code = subject === RUNNING_SUBJECT ? "config_conflict" : "config_forbidden";
+    if (forbidden !== undefined) return { code, message: `at ${forbidden.witness}, ${forbidden.text}` };
+  }
   const [first, ...others] = items.filter(({ blocks }) => blocks);
   if (first === undefined || despiteTrial) return null;
   const failed = first.results.filter(({ outcome }) => outcome === "failed");
@@ -70,8 +80,33 @@ export function runningRefusal(before: ClusterConfig, after: ClusterConfig): str
     if (next !== undefined && !next.peers.some((address) => peers.includes(address)))
       return `nobody could reach ${id} at its new peer address before it restarts: add the new address beside the old one first, or use \`pointsman members replace\``;
   }
-  return after.timings.viewTimeoutMs <
-    Math.min(before.timings.viewTimeoutMs, 2 * before.timings.viewIntervalMs)
+  return isTooShort(after, before)
     ? "the new viewTimeout is too short for witnesses that still send their views at the old pace: lower timings.viewInterval first, and restart them"
     : null;
+}
+
+/**
+ * Why this witness, which still runs with the settings of its start, could not work by `after`; null: it could. What
+ * `after` leaves as it is `inForce` is not held against it.
+ */
+export function startedRefusal(
+  { config, self }: Started,
+  inForce: ClusterConfig,
+  after: ClusterConfig,
+): string | null {
+  const peersIn = ({ witnesses }: ClusterConfig): readonly string[] =>
+    witnesses.find(({ id }) => id === self.id)?.peers ?? [];
+  const isReached = (by: ClusterConfig): boolean =>
+    peersIn(by).some((address) => peersIn(config).includes(address));
+  if (isReached(inForce) && !isReached(after))
+    return `the witness still listens only at ${peersIn(config).join(", ")}: restart it before you remove that address`;
+  const isShorter = after.timings.viewTimeoutMs < inForce.timings.viewTimeoutMs;
+  return isShorter && isTooShort(after, config)
+    ? `the witness still sends its view every ${config.timings.viewIntervalMs} ms: restart it before you lower timings.viewTimeout`
+    : null;
+}
+
+/** Whether the `viewTimeout` of `after` is too short for a witness that was started with `started`. */
+function isTooShort(after: ClusterConfig, { timings: started }: ClusterConfig): boolean {
+  return after.timings.viewTimeoutMs < Math.min(started.viewTimeoutMs, 2 * started.viewIntervalMs);
 }

@@ -8,13 +8,14 @@ import type { StartupState } from "../../format/startup-state.js";
 
 /**
  * What was committed last, with `witness` among the witnesses. Null: there is none, it does not know the witness, or
- * the witness `hasFile` and the cluster runs by files.
+ * the witness has a `file` and the cluster runs by files.
  */
 export function keptConfig(
-  { snapshot, entries, hardState }: StartupState,
+  { snapshot, entries, hardState, diskId }: StartupState,
   witness: string,
-  hasFile: boolean,
+  file: ClusterConfig | null,
 ): { readonly config: ClusterConfig; readonly hash: string } | null {
+  const hasFile = file !== null;
   const first = snapshot?.data ?? EMPTY_STATE;
   const committed = entries.filter(({ index }) => index <= hardState.commit);
   const adopts = ({ data }: (typeof entries)[number]): boolean =>
@@ -24,11 +25,23 @@ export function keptConfig(
   const state = replayLog(first, committed);
   if ("error" in state || state.config === null || (hasFile && configSourceOf(state) === "files"))
     return null;
-  const { config, configHash: hash, members } = state;
-  const member = members.findLast((one) => one.witness === witness);
+  const { config, configHash: hash, members, history } = state;
+  // While a witness is replaced under its own name, two members have that name.
+  const named = members.filter((one) => one.witness === witness);
+  const member = named.findLast(({ disk }) => disk === diskId) ?? named.at(-1);
   if (member === undefined) return null;
-  if (member.role === "voter") return { config, hash };
+  const applied = history.findLast(({ kind, group }) => kind === "config" && group === null) ?? history[0];
+  // One that was replaced at the same addresses counts as `inDocument` at once.
+  const isNew = !member.inDocument || member.sinceMs > (applied?.atMs ?? Number.POSITIVE_INFINITY);
+  if (member.role === "voter" && !isNew) return { config, hash };
+  // `members add` and `replace` do not carry these two addresses, so the file's count until a document has the witness.
+  const { metrics, dashboard } = file?.witnesses.find(({ id }) => id === witness) ?? {};
+  const served = { ...(metrics && { metrics }), ...(dashboard && { dashboard }) };
+  if (member.role === "voter") {
+    const witnesses = config.witnesses.map((one) => (one.id === witness ? { ...served, ...one } : one));
+    return { config: { ...config, witnesses }, hash };
+  }
   // A learner is in no configuration yet, or stands there with the addresses of the voter that it replaces.
   const others = config.witnesses.filter(({ id }) => id !== witness);
-  return { config: { ...config, witnesses: [...others, witnessConfigOf(member)] }, hash };
+  return { config: { ...config, witnesses: [...others, { ...served, ...witnessConfigOf(member) }] }, hash };
 }

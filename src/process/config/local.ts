@@ -44,6 +44,7 @@ export class LocalRules implements Guard {
   readonly #own: readonly Use[];
   readonly #state: () => State | null;
   readonly #log: Log;
+  #local: LocalConfig;
   #lists: AllowLists | null;
   #allowance: Allowance;
   /** What is wrong with the file, as it was last logged; empty: nothing. */
@@ -63,8 +64,14 @@ export class LocalRules implements Guard {
     this.#own = own === null ? [] : usesIn(own);
     this.#state = state;
     this.#log = log;
+    this.#local = first;
     this.#lists = first.allow;
     this.#allowance = new Allowance(first.allow, this.#own, file.path);
+  }
+
+  /** The file as it was last read without errors. */
+  get local(): LocalConfig {
+    return this.#local;
   }
 
   /** Takes up the lists as the file has them now. If it has errors, the old lists stay. Never rejects. */
@@ -74,6 +81,7 @@ export class LocalRules implements Guard {
     if (problem !== "" && problem !== this.#problem)
       this.#log.error({ code: "local_file" }, `the lists that were read before stay in use: ${problem}`);
     this.#problem = problem;
+    if (read.kind === "accepted") this.#local = read.config;
     if (read.kind === "refused" || read.config.allow === this.#lists) return;
     this.#lists = read.config.allow;
     this.#allowance = new Allowance(this.#lists, this.#own, this.#file.path);

@@ -23,11 +23,14 @@ import { TRIAL_FINDINGS_MAX, TRIAL_MS_MAX } from "../../drivers/limits/peers.js"
 import { oneLine } from "../../drivers/log/printable.js";
 import type { Prober } from "../../drivers/probe/probe.js";
 import { Preflights, subjectOf } from "../../drivers/readiness/preflight.js";
+import { checkSubject, RUNNING_SUBJECT, startedRefusal } from "./judge.js";
 import type { LocalRules } from "./local.js";
+import { type Started, trialsOfOwnSettings } from "./own-settings.js";
 
 export interface TrialTools {
   readonly witness: string;
-  readonly rules: Pick<LocalRules, "refresh" | "forbiddenIn">;
+  readonly rules: Pick<LocalRules, "refresh" | "forbiddenIn" | "local">;
+  readonly started: Started;
   readonly prober: Pick<Prober, "run">;
 }
 
@@ -38,11 +41,6 @@ const PROBE_TRIES = 3;
 /** Of what passed so much is reported. */
 const PASSED_MAX = 50;
 const TEXT_MAX = 500;
-
-/** The subject of a check's findings. */
-export function checkSubject(key: string): string {
-  return `check ${key}`;
-}
 
 /** What is forbidden first, then what failed, then some of what passed. Never rejects for what the world does. */
 export async function tryHere(
@@ -57,9 +55,15 @@ export async function tryHere(
       .slice(0, TRIAL_FINDINGS_MAX)
       .map((text) => finding("programs and secrets", "forbidden", text));
   const before = state().config ?? { ...config, groups: [] };
+  const conflict = startedRefusal(tools.started, before, config);
+  if (conflict !== null) return [finding(RUNNING_SUBJECT, "forbidden", conflict)];
   // Its own, so that nothing is remembered from before, or afterwards.
   const preflights = new Preflights({ witness: tools.witness });
   const jobs = [
+    ...trialsOfOwnSettings(before, config, tools.started, tools.rules.local).map((run) => async () => {
+      const { subject, outcome, text } = await run();
+      return finding(subject, outcome, text);
+    }),
     ...ofChecks(before, config, tools),
     ...ofGroups(before, config, state, preflights),
     ...ofOthers(before, config),

@@ -10,6 +10,7 @@ import type { Closer } from "../stop.js";
 import type { Drivers } from "../world.js";
 import { type ChangesOptions, ConfigChanges } from "./changes.js";
 import type { LocalRules } from "./local.js";
+import type { Started } from "./own-settings.js";
 import { Trials } from "./trials.js";
 import { tryHere } from "./try-here.js";
 import { Versions } from "./versions.js";
@@ -22,6 +23,7 @@ export function takeConfigChanges(
   parts: {
     readonly self: WitnessId;
     readonly own: ChangesOptions["own"];
+    readonly started: Started;
     readonly rules: LocalRules;
     readonly runtime: Runtime;
     readonly drivers: Drivers;
@@ -31,7 +33,7 @@ export function takeConfigChanges(
   readonly onMessage: (from: WitnessId, message: ConfigMessage) => void;
   readonly changes: ConfigChanges;
 } {
-  const { self, rules, runtime, drivers } = parts;
+  const { self, started, rules, runtime, drivers } = parts;
   const { transport, log } = drivers;
   // It stays for as long as the process lives: steps may still run while it stops.
   installGuard(rules);
@@ -54,7 +56,7 @@ export function takeConfigChanges(
     send,
     tryHere: async (config) => {
       try {
-        return await tryHere(() => runtime.state(), config, { ...drivers, witness: self, rules });
+        return await tryHere(() => runtime.state(), config, { ...drivers, witness: self, started, rules });
       } catch (error) {
         log.error(
           { err: error },
