@@ -25,7 +25,7 @@ const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
   not_eligible: "the message says what is missing; `pointsman explain GROUP` has details",
   not_held: "nothing",
   not_proposed: "`pointsman explain GROUP`; a manual switchover needs no proposal",
-  outdated: "read `pointsman status` again, and decide by what it says now",
+  outdated: "check `pointsman status`, and repeat the command if you still want it",
   no_plan: "nothing",
   too_late: "wait until it ends, then `pointsman switchover GROUP --to SITE`",
   invalid: "the message names field, value and remedy",
@@ -121,7 +121,7 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       [
         "drill_no_way_back",
         `${EXIT.refused} or ${EXIT.unfinished}`,
-        "`drill`: the old site could not take the group back, so it was not moved (1), or is still at the other site (5)",
+        "`drill`: the original site cannot take the group back. With exit code 1 the group was not moved; with 5 it is still at the other site",
       ],
       [
         "drill_overtaken",

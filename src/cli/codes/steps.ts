@@ -39,8 +39,8 @@ const DNS: Readonly<Record<DnsErrorCode, readonly [maybe: string, meaning: strin
   dns_badsig: ["no", "the server has a different secret or algorithm for this key: compare both sides"],
   dns_badkey: ["no", "the server knows no key of that name and algorithm for the zone"],
   dns_badtime: [
-    "only if this witness's own clock refused the answer",
-    "the clocks differ by more than TSIG allows: correct the wrong one; nothing else is needed",
+    "only if the witness, not the server, rejected the timestamp",
+    "the clocks of the witness and the name server differ by more than TSIG allows: correct the clock that is wrong",
   ],
   dns_badmode: ["no", "the key's definition at the server forbids this use"],
   dns_badtrunc: ["no", "the key's definition at the server forbids this use"],

@@ -125,8 +125,8 @@ export const WITNESS: readonly CodeTable[] = [
       ],
       [
         "dashboard_listen",
-        "the dashboard address of this witness cannot be listened on",
-        "the message has the system's words; correct `dashboard`",
+        "the witness cannot listen on its dashboard address",
+        "the message gives the cause; correct `dashboard`, or set `listen.dashboard` in the [local file](changing.md#the-local-file)",
       ],
       ...explained(TRANSPORT),
       [
@@ -194,7 +194,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       [
         "config_forbidden",
-        "the configuration in force names a program or secret that its local file does not allow; it does not use it",
+        "the configuration names a program or secret that this witness's local file does not allow, so the witness will not run or send it",
       ],
       ["config_differs", "its configuration file differs from the replicated configuration"],
       [

@@ -83,7 +83,8 @@ export const POLICY_CODES = {
   awaits_approval: "a switch is proposed and waits for a person to approve it",
   rejected: "a person rejected the proposed switch, and its cause is still there",
   hold: "on hold; no action is needed anyway",
-  hold_blocks: "on hold, although something is wrong, or a switch would begin without the hold",
+  hold_blocks:
+    "the group is on hold and needs attention: something is wrong, or the hold is preventing a switch",
 } as const satisfies Record<string, string>;
 
 export type PolicyCode = keyof typeof POLICY_CODES;

@@ -37,7 +37,8 @@ export const ADVICE_CODES = {
   budget_never_spent: "the hold-down keeps switches so far apart that the budget never stops one",
   enterprise_ttl: "Cloudflare refuses every move unless the zone has an Enterprise plan",
   hold_down_below_ttl: "a second switch may come before caches know of the first",
-  verify_below_ttl: "a plan ends before resolvers can agree: announced, not observed",
+  verify_below_ttl:
+    "`verify.timeout` is not longer than the TTL, so a switch may end while resolvers still return the old records",
   no_resolvers: "nothing verifies what clients' resolvers return",
   unsigned_update: "anyone who can send from an allowed address may change the zone",
   cannot_compare: "the target cannot refuse an [outdated order](routes.md#outdated-orders) by itself",
