@@ -2,6 +2,7 @@
  * One witness tries what is new in a configuration, and changes nothing: it runs each new check, and the preflight
  * check of each group whose way of switching differs. What its local file does not allow is not tried.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   allTargets,
   type ClusterConfig,
@@ -10,7 +11,7 @@ import {
   type TargetConfig,
 } from "../../core/model/config.js";
 import type { TrialFinding } from "../../core/model/config-change.js";
-import { lookup } from "../../core/model/group.js";
+import { lookup, runningPlan } from "../../core/model/group.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import type { State } from "../../core/model/state.js";
 import { withChangedRecords } from "../../core/state-machine/apply-records.js";
@@ -38,6 +39,10 @@ export interface TrialTools {
 const AT_ONCE = 16;
 /** A probe without an answer is repeated: one lost packet must not refuse a change. */
 const PROBE_TRIES = 3;
+/** A group that moved during its check is checked again, after a pause and without remembered results. */
+const GROUP_TRIES = 4;
+const SETTLE_MS = 500;
+const FRESH = { maxAgeMs: 0, waitMs: 10_000 };
 /** Of what passed so much is reported. */
 const PASSED_MAX = 50;
 const TEXT_MAX = 500;
@@ -156,24 +161,29 @@ function ofGroups(
   state: () => State,
   preflights: Preflights,
 ): Job[] {
-  const check = async (group: GroupConfig, triesLeft: number): Promise<TrialFinding> => {
+  const check = async (group: GroupConfig, tries: number): Promise<TrialFinding> => {
     const now = state();
     const current = lookup(now.groups, group.id);
     const old = now.config === null ? undefined : findGroup(now.config, group.id);
     const formerRecords = (current && withChangedRecords(current, old, group).outdated?.former) ?? [];
-    const found = await preflights.routine({ ...subjectOf(config, group, now), formerRecords });
+    const asked = { ...subjectOf(config, group, now), formerRecords };
+    const found = await (tries === 1 ? preflights.routine(asked) : preflights.fresh(asked, FRESH));
     const subject = `a switch of ${group.id}`;
     if (found === null) return finding(subject, "passed", "not checked, to spare the provider's rate limit");
     const isFailed = found.some(({ stops }) => stops !== "nobody");
-    // The names of a group that has just moved look like a stranger's.
-    if (isFailed && triesLeft > 0 && lookup(state().groups, group.id)?.lastEpoch !== current?.lastEpoch)
-      return check(group, triesLeft - 1);
+    // Names that change while they are read look like a stranger's, or like a server that does not follow.
+    if (isFailed && tries < GROUP_TRIES && current !== undefined) {
+      await sleep(SETTLE_MS);
+      const later = lookup(state().groups, group.id);
+      const wasMoving = runningPlan(current) !== null || current.outdated !== undefined;
+      if (wasMoving || later?.lastEpoch !== current.lastEpoch) return check(group, tries + 1);
+    }
     const text = found.map(({ step, message }) => `${step}: ${message}`).join("; ");
     return finding(subject, isFailed ? "failed" : "passed", text || "nothing would stop it");
   };
   return config.groups.flatMap((group) => {
     const old = findGroup(before, group.id);
-    return old !== undefined && isSame(meansOf(old), meansOf(group)) ? [] : [() => check(group, 2)];
+    return old !== undefined && isSame(meansOf(old), meansOf(group)) ? [] : [() => check(group, 1)];
   });
 }
 
