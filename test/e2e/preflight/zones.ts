@@ -1,4 +1,4 @@
-/** A real BIND and a real Knot with many zones, each with a key of its own, whose rules can be changed while they run. */
+/** A real BIND and a real Knot with many zones, each with its own key, whose rules can be changed while they run. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdir, writeFile } from "node:fs/promises";
