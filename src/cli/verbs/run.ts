@@ -40,7 +40,16 @@ export function registerRun(program: Command, cli: Cli): void {
       "let a browser on this machine act in the dashboard without a login; never use it behind a proxy",
     );
   withLogOptions(command).action(
-    async ({ config, local, witness, data, agent, localActions = false, logLevel, logFormat }: RunOptions) => {
+    async ({
+      config,
+      local,
+      witness,
+      data,
+      agent,
+      localActions = false,
+      logLevel,
+      logFormat,
+    }: RunOptions) => {
       if (local === undefined && (config === undefined || witness === undefined))
         command.error(
           `error: required option '${config === undefined ? "--config <file>" : "--witness <id>"}' not specified`,

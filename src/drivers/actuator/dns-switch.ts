@@ -197,8 +197,8 @@ function judgeName(order: Switch, owned: OwnedName, state: NameState): Judgement
     return {
       kind: "foreign",
       message:
-        `${state.name} has ${showFound(state.sets)}, expected nothing, or ${shown.join(", or ")}. Pointsman has not written ` +
-        "this name yet, so nothing was overwritten. To have these records replaced, set `adoptRecords: true` in the group",
+        `${state.name} has ${showFound(state.sets)}, expected nothing, or ${shown.join(", or ")}, so nothing was ` +
+        "overwritten. To replace them, set `adoptRecords: true` in the group and repeat the switch",
     };
   }
   const [only] = state.epochData;
