@@ -90,7 +90,14 @@ test("after a restart of the host the gate can be laid shut before any agent run
   await until("the agent has begun", () => agent.output().includes("started"));
   // Each run of an agent lays the gate anew, with a mark of its own.
   await until("the gate is the agent's own", () => rules() !== first);
-  const laid = rules();
+  // It then shuts each group's gate, which changes the mark once more.
+  let laid = first;
+  const isSettled = (): boolean => {
+    const before = laid;
+    laid = rules();
+    return laid === before;
+  };
+  await until("the agent has shut the gate", isSettled, { everyMs: 1000 });
   const late = start("fence", "--lay");
   assert.equal(await late.exit, 0, late.output());
   assert.match(late.output(), /there already/);

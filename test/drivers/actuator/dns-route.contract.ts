@@ -231,8 +231,13 @@ export function routeContract(kind: NameServerKind): void {
       for (const outcome of outcomes)
         assert.ok(["ok", "stale_epoch", "dns_contended"].includes(outcome.code), outcome.code);
       const newest = Math.max(...epochs.filter((_, at) => outcomes[at]?.kind === "done"));
-      const site = newest % 2 === 0 ? "b" : "a";
-      assert.deepEqual(dig("_pointsman.race", "TXT"), [`"epoch=${newest} site=${site} group=shop"`]);
+      const marks = dig("_pointsman.race", "TXT");
+      const standing = Number(/epoch=(\d+)/.exec(marks.join())?.[1]);
+      // A slow update is sent twice, and its copy may be refused first: then its order ends as unknown.
+      const isUnknown = standing > newest && outcomes[epochs.indexOf(standing)]?.kind === "unknown";
+      assert.ok(standing === newest || isUnknown, `${marks.join()} after ${JSON.stringify(outcomes)}`);
+      const site = standing % 2 === 0 ? "b" : "a";
+      assert.deepEqual(marks, [`"epoch=${standing} site=${site} group=shop"`]);
       assert.deepEqual(dig("race"), [ADDRESS[site]]);
     });
 
