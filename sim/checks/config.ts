@@ -11,7 +11,7 @@ import type { State } from "../../src/core/model/state.js";
 import type { Effect } from "../../src/core/witness/contract.js";
 import type { Clients } from "../clients.js";
 import { Violation } from "../violation.js";
-import { UNKNOWN_RECORDS } from "../world/outside.js";
+import { contentOf, UNKNOWN_RECORDS } from "../world/outside.js";
 import type { Process, World } from "../world.js";
 
 const LOST = "S2 NoLostChange";
@@ -74,6 +74,8 @@ export function watchConfig(world: World, clients: Clients): void {
       judgeAuthor(state, latest);
       judgeSource(state, latest?.appliedIndex ?? 0);
       if (state.configVersions !== latest?.configVersions) judgeList(state);
+      if (state.groups !== latest?.groups && state.configVersions !== undefined)
+        judgeNames(world, state, latest);
       latest = state;
     },
     onEffect: (process, effect) => {
@@ -87,6 +89,27 @@ export function watchConfig(world: World, clients: Clients): void {
 
 function textOf({ groups, timings }: ClusterConfig): string {
   return JSON.stringify([groups, timings]);
+}
+
+/** Where the state has no records as outdated, the name server has those of the configuration. */
+function judgeNames({ outside }: World, { config, groups }: State, before: State | null): void {
+  for (const group of config?.groups ?? []) {
+    const current = groups[group.id];
+    if (
+      current === before?.groups[group.id] ||
+      current?.plan?.status !== "done" ||
+      current.outdated !== undefined
+    )
+      continue;
+    const [found, wanted] = [outside.content(group.id), contentOf(group, current.plan.to)].map((one) =>
+      JSON.stringify(one),
+    );
+    if (found !== undefined && found !== wanted)
+      throw new Violation(
+        "S2 RecordsFollow",
+        `the names of ${group.id} count as written, and say ${found}, not ${wanted}`,
+      );
+  }
 }
 
 function judgeList({ config, configVersions = [] }: State): void {
