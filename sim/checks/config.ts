@@ -10,6 +10,7 @@ import type { ClusterConfig } from "../../src/core/model/config.js";
 import type { State } from "../../src/core/model/state.js";
 import type { Effect } from "../../src/core/witness/contract.js";
 import type { Clients } from "../clients.js";
+import { isFirstRelease } from "../releases.js";
 import { Violation } from "../violation.js";
 import { contentOf, UNKNOWN_RECORDS } from "../world/outside.js";
 import type { Process, World } from "../world.js";
@@ -60,11 +61,12 @@ export function watchConfig(world: World, clients: Clients): void {
   };
 
   world.watch({
-    onState: ({ id, witness }) => {
+    onState: ({ id, witness, release }) => {
       const state = witness?.state;
       if (witness === null || state?.config == null) return;
       judgeVersion(id, state.config);
-      const { version } = witness["detector"].config;
+      // The first release does not show by which configuration it probes.
+      const { version } = isFirstRelease(release) ? state.config : witness["detector"].config;
       if (version !== state.config.version)
         throw new Violation(
           LOST,

@@ -171,7 +171,7 @@ export interface Outage {
   /** The part of both that the steps of the switch take. */
   readonly switchMs: number;
   /** From how many of the group's last moves `switchMs` is known; 0: from none, and it counts as 0. */
-  readonly moves: number;
+  readonly measuredMoves: number;
   /** DNS caches may keep the old answer for so much longer. */
   readonly cacheMs: number;
 }

@@ -12,7 +12,7 @@ const MOVES = 3;
 const NO_MOVES: readonly string[] = [];
 
 /** The median of the last moves that ended well. A first placement has no fence, so it counts only alone. */
-const measured = memoize((texts: readonly string[]): Pick<Outage, "switchMs" | "moves"> => {
+const measured = memoize((texts: readonly string[]): Pick<Outage, "switchMs" | "measuredMoves"> => {
   const times: number[] = [];
   for (let at = texts.length - 1; at >= 0 && times.length < MOVES; at--) {
     const move = readMove(texts[at] ?? "");
@@ -20,7 +20,7 @@ const measured = memoize((texts: readonly string[]): Pick<Outage, "switchMs" | "
     if (ms !== null) times.push(ms);
   }
   times.sort((a, b) => a - b);
-  return { switchMs: times[Math.floor(times.length / 2)] ?? 0, moves: times.length };
+  return { switchMs: times[Math.floor(times.length / 2)] ?? 0, measuredMoves: times.length };
 });
 
 export function expectedOutage(

@@ -6,7 +6,7 @@ import { renderOutage, renderReadiness } from "../../../src/cli/render/readiness
 import { siteId, witnessId } from "../../../src/core/base/ids.js";
 import type { Readiness } from "../../../src/core/model/readiness.js";
 
-const OUTAGE = { serviceMs: 3700, siteMs: 6200, switchMs: 420, moves: 2, cacheMs: 30_000 };
+const OUTAGE = { serviceMs: 3700, siteMs: 6200, switchMs: 420, measuredMoves: 2, cacheMs: 30_000 };
 const READY: Readiness = {
   state: "ready",
   to: siteId("b"),
@@ -41,7 +41,7 @@ test("the expected outage says what it rests on, and what it leaves out", () => 
     /4 s if a service fails, or 6 s .*\n.*420 ms .* last 2 moves\n.*30 s longer$/,
   );
   assert.match(
-    renderOutage({ ...OUTAGE, moves: 0, cacheMs: 0 }).at(-1) ?? "",
+    renderOutage({ ...OUTAGE, measuredMoves: 0, cacheMs: 0 }).at(-1) ?? "",
     /not included.*pointsman drill/,
   );
 });

@@ -195,7 +195,7 @@ test("the expected outage is the detection by the document and the switch by the
   // Three refusals a second apart, a heartbeat, and the fixture's log, in which each command takes a millisecond.
   assert.deepEqual(
     { ...outage, siteMs: 0 },
-    { serviceMs: 2707, siteMs: 0, switchMs: 7, moves: 1, cacheMs: 5000 },
+    { serviceMs: 2707, siteMs: 0, switchMs: 7, measuredMoves: 1, cacheMs: 5000 },
   );
 });
 
