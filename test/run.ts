@@ -1,9 +1,10 @@
 /**
  * Runs the compiled tests with node's own runner: every `*.test.js` below `dist/test`, or those whose path contains
- * one of the words on the command line (`npm test -- storage dns`).
+ * one of the words on the command line (`npm test -- storage dns`). The files of `LONG` run only when a word names them,
+ * or with `--long`, which runs them alone.
  *
  * Three files run at a time: one that only computes, two that often wait. Those with several real processes (`e2e/`,
- * `upgrade/`) judge what happens in time, and mostly wait, so they come afterwards. A line for each file; what failed
+ * `upgrade/`) judge what happens in time, so they come afterwards, two at a time. A line for each file; what failed
  * stands once more at the end, whole, because the end is what people and builds keep.
  */
 import { readdirSync } from "node:fs";
@@ -18,6 +19,9 @@ const OUTPUT_MAX = 8000;
 const FILE_MS_MAX = 15 * 60_000;
 /** How many of the slowest files are named at the end of a long run. */
 const SLOWEST = 10;
+
+/** With these the gate would take more than its 30 minutes, so `.ci/long` runs them. */
+const LONG = /^(e2e.(hostile|leader-lost|members|package|restore|soak)|fuzz.readers)\.test/;
 
 /** What became of one file. */
 interface FileReport {
@@ -112,7 +116,11 @@ function summarize(reports: readonly FileReport[]): number {
 const words = process.argv.slice(2);
 const files = readdirSync(root, { recursive: true, encoding: "utf8" })
   .filter((file) => file.endsWith(".test.js"))
-  .filter((file) => words.length === 0 || words.some((word) => file.includes(word)))
+  .filter((file) =>
+    words.length === 0
+      ? !LONG.test(file)
+      : words.some((word) => (word === "--long" ? LONG.test(file) : file.includes(word))),
+  )
   .sort();
 if (files.length === 0) {
   console.error(`no test file matches ${words.join(" ")} below ${root}`);
@@ -129,7 +137,7 @@ const waits = (file: string): boolean => !computes(file) && !isReal(file);
 const reports = [
   ...(await Promise.all([runAll(files.filter(computes), 1), runAll(files.filter(waits), 2)])).flat(),
   // From the end: the longest ones are there.
-  ...(await runAll(files.filter((file) => isReal(file) && !isAlone(file)).reverse(), 3)),
+  ...(await runAll(files.filter((file) => isReal(file) && !isAlone(file)).reverse(), 2)),
   ...(await runAll(files.filter(isAlone), 1)),
 ];
 process.exit(summarize(reports) === 0 ? 0 : 1);

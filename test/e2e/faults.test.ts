@@ -232,7 +232,8 @@ async function insists(cluster: Cluster, group: string, why: RegExp): Promise<vo
   });
   await until(`a person moves ${group}`, async () => {
     const write = { kind: "switchover", group, to: siteId("a"), by: "e2e", reason: "" } as const;
-    return (await cluster.ask("w-a", write)).kind === "accepted";
+    // The preflight check knows that it will fail.
+    return (await cluster.ask("w-a", { ...write, despiteChecks: true })).kind === "accepted";
   });
 }
 

@@ -95,11 +95,13 @@ async function moveUntil(
 ): Promise<{ epoch: number; struck: WitnessName }> {
   const { cluster } = scene;
   const leader = await cluster.leader();
-  props.hold(step);
+  const isAtServers = step === "route" || step === "verify";
+  if (!isAtServers) props.hold(step);
   const observer = new Observer([cluster.place(leader).admin, ...cluster.adminAddresses]);
   observer.start();
   try {
-    const epoch = await cluster.switchover(leader, to, `to lose the leader in ${step}`);
+    const begin = () => cluster.switchover(leader, to, `to lose the leader in ${step}`);
+    const epoch = await (isAtServers ? spoilAfterPreflight(props, begin, () => props.hold(step)) : begin());
     if (step !== "precheck") {
       const begun = await observer.expect(`${step} begins`, 60_000, 0, (record) => {
         return record.kind === "step_begun" && record.epoch === epoch && record.step === step;
@@ -113,6 +115,20 @@ async function moveUntil(
   } finally {
     await observer.stop();
   }
+}
+
+/** A server that fails already would have the switchover refused, so `spoil` is called once it has begun. */
+async function spoilAfterPreflight(
+  props: Props,
+  begin: () => Promise<number>,
+  spoil: () => void,
+): Promise<number> {
+  props.hooks.hold("promote");
+  const epoch = await begin();
+  await until("promote is under way", () => isUnderWay(props, "promote", epoch));
+  spoil();
+  props.hooks.release("promote");
+  return epoch;
 }
 
 function isUnderWay(props: Props, step: StepName, epoch: number): boolean {
@@ -286,8 +302,10 @@ async function play(t: TestContext, scene: Scene, props: Props): Promise<void> {
       const [home, away] = [at, other(at)];
       const leader = await cluster.leader();
       const seen = refusals(props.proxy);
-      props.proxy.fate = () => "hold_answer";
-      const epoch = await cluster.switchover(leader, away, "to freeze the leader in route");
+      const begin = () => cluster.switchover(leader, away, "to freeze the leader in route");
+      const epoch = await spoilAfterPreflight(props, begin, () => {
+        props.proxy.fate = () => "hold_answer";
+      });
       await until("the leader has asked the name server", () => props.proxy.heldAnswers > 0);
       await sleep(200);
       cluster.signal(leader, "SIGSTOP");

@@ -67,8 +67,7 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
     const owed = async (witness: string, receiver: string): Promise<number | undefined> =>
       (await cluster.status(witness)).receivers?.find((one) => one.receiver === receiver)?.owed;
     await cluster.settled("w-c", "a");
-    const killed = await cluster.leader();
-    const other = WITNESSES.find((id) => id !== killed) ?? "w-a";
+    let other: string = "w-c";
     assert.equal((await ask(other, "access", "grant", "ci", "--days", "3")).exit, 0);
     await until("the token is told", () => eventsAt(chat).includes("credentials token ci"));
 
@@ -83,6 +82,9 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
             eventsAt(chat).includes(`switch_begun ${GROUP}`) && (await owed(other, "chat")) === 0;
           return isTold && hooks.entries(2).length > 0;
         });
+        // Only now: on a busy machine the leader may have changed.
+        const killed = await cluster.leader();
+        other = WITNESSES.find((id) => id !== killed) ?? "w-a";
         await cluster.kill(killed);
         hooks.release("promote");
         await until(
@@ -90,10 +92,14 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
           async () => (await cluster.group(other)).plan?.status === "failed",
         );
         const history = await cluster.history(other);
-        const leaders = ["decision", "plan_failed"].map(
-          (kind) => history.findLast((one) => one.kind === kind)?.leader,
+        const ended = history.findLast(({ kind }) => kind === "plan_failed")?.leader;
+        const began = history.flatMap(({ kind, epoch, leader }) =>
+          kind === "step_begun" && epoch === 2 ? [leader] : [],
         );
-        assert.ok(leaders[0] === killed && leaders[1] !== killed, `begun and ended by ${leaders}`);
+        assert.ok(
+          began.some((id) => id === killed) && ended !== killed,
+          `begun by ${began}, ended by ${ended}`,
+        );
         await until(
           "both are told",
           async () => (await owed(other, "ops")) === 0 && (await owed(other, "pager")) === 0,

@@ -12,7 +12,7 @@
  *   --results FILE   what was found, one line for each mutant (default test/mutants/results.jsonl)
  *   --resume         goes on from what FILE has, and keeps it; without it FILE is not touched
  *   --table          prints what FILE has as a table in Markdown, and hunts nothing
- *   --sample         ten mutants that few seeds of the simulator find, for CI
+ *   --sample         ten mutants that few seeds of the simulator find, for .ci/long
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

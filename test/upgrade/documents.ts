@@ -2,12 +2,13 @@
  * Documents and agents' files that the release starts with, and many small changes of them: whatever it took, this
  * build starts with, too, if only with a warning.
  */
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { execFileSync } from "node:child_process";
 import { parse, stringify } from "yaml";
 import type * as agentFiles from "../../src/drivers/config/agent-file.js";
 import type * as clusterFiles from "../../src/drivers/config/config.js";
 import { moduleOf } from "./contract.js";
+import { THIS } from "./packages.js";
+import { RELEASED } from "./released.js";
 
 /** What operators may write in the place of a value, by mistake or on purpose. */
 const OTHER_VALUES: readonly unknown[] = [
@@ -63,7 +64,7 @@ export interface Judged {
   readonly refused: readonly string[];
 }
 
-/** Judges the examples of the release in `before`, and changes of them, as at a start. */
+/** Judges the release's examples, and changes of them, as the builds in `before` and `now` would at a start. */
 export async function compareDocuments(before: string, now: string, changes = 1): Promise<Judged> {
   const judges = await Promise.all(
     [before, now].map(async (root) => {
@@ -72,14 +73,16 @@ export async function compareDocuments(before: string, now: string, changes = 1)
       return { cluster: parseConfig, agent: parseAgentConfig };
     }),
   );
-  const examples = join(before, "examples");
-  const files = readdirSync(examples, { recursive: true, encoding: "utf8" }).filter((name) =>
-    name.endsWith(".yaml"),
-  );
+  // The release's package has no examples.
+  const git = (...words: string[]): string =>
+    execFileSync("git", ["-C", THIS, ...words], { encoding: "utf8" });
+  const files = git("ls-tree", "-r", "--name-only", RELEASED, "examples")
+    .split("\n")
+    .filter((name) => name.endsWith(".yaml"));
   let taken = 0;
   const refused: string[] = [];
   for (const file of files) {
-    const text = readFileSync(join(examples, file), "utf8");
+    const text = git("show", `${RELEASED}:${file}`);
     const kind = file.includes("agent-") ? "agent" : "cluster";
     for (const each of [text, ...changesOf(parse(text), changes)]) {
       const [old, current] = judges.map((judge) => judge[kind](each, file, "start"));
