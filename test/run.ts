@@ -1,7 +1,7 @@
 /**
  * Runs the compiled tests with node's own runner: every `*.test.js` below `dist/test`, or those whose path contains
- * one of the words on the command line (`npm test -- storage dns`). The files of `LONG` run only when a word names them,
- * or with `--long`, which runs them alone.
+ * one of the words on the command line (`npm test -- storage dns`). The files of `LONG` run only when a word names
+ * them, or with `--long`, which runs them alone.
  *
  * Three files run at a time: one that only computes, two that often wait. Those with several real processes (`e2e/`,
  * `upgrade/`) judge what happens in time, so they come afterwards, two at a time. A line for each file; what failed

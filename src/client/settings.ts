@@ -81,11 +81,12 @@ export function settingsOf(options: AdminClientOptions): Settings {
       ? options
       : { identity: env["POINTSMAN_IDENTITY"], token: undefined, tokenFile: env["POINTSMAN_TOKEN_FILE"] };
   const caFile = options.caFile ?? env["POINTSMAN_CA_FILE"];
-  if ((token || tokenFile) && !caFile)
-    throw usage("a token needs caFile with the cluster's ca.crt, so that only a witness gets the token");
   const local = identity || token || tokenFile ? [DEFAULT_ADDRESS] : localAddresses();
+  const address = readAddresses(options.address ?? (env["POINTSMAN_ADDRESS"] || local));
+  if ((token || tokenFile) && !caFile && needsLogin(address))
+    throw usage("a token needs caFile with the cluster's ca.crt, so that only a witness gets the token");
   return {
-    address: readAddresses(options.address ?? (env["POINTSMAN_ADDRESS"] || local)),
+    address,
     identity,
     token,
     tokenFile,
@@ -96,6 +97,11 @@ export function settingsOf(options: AdminClientOptions): Settings {
     note: options.onNote ?? (() => undefined),
     warn: options.onWarning ?? ((text) => process.emitWarning(text)),
   };
+}
+
+/** False for local sockets, which ignore a login. */
+export function needsLogin(addresses: readonly string[]): boolean {
+  return addresses.some((one) => !one.startsWith("unix:"));
 }
 
 /** Callers in JavaScript have no compiler, and a misspelt `address` would reach another cluster. */

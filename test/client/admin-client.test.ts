@@ -111,6 +111,10 @@ test("wrong options and requests are refused before anything is sent", async () 
     ["192.0.2.1:7401", /not an object/],
   ] as const)
     assert.throws(() => new AdminClient(options as never), failure("usage", "usage", message));
+  assert.doesNotThrow(
+    () => new AdminClient({ address: "/run/admin.sock", token: "pm_x", caFile: "" }),
+    "a socket needs no login",
+  );
   await assert.rejects(client.explain("shop" as never), failure("usage", "usage", /give an object/));
   await assert.rejects(client.history({ since: 5 as never }), failure("usage", "usage", /since is 5/));
   await assert.rejects(client.history({ limit: 1e6 }), failure("refused", "invalid", /limit/));

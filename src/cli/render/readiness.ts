@@ -34,7 +34,13 @@ export function renderReadiness(readiness: Readiness, paint: Paint): string[] {
 }
 
 /** How the expected time without service comes about. */
-export function renderOutage({ serviceMs, siteMs, switchMs, measuredMoves: moves, cacheMs }: Outage): string[] {
+export function renderOutage({
+  serviceMs,
+  siteMs,
+  switchMs,
+  measuredMoves: moves,
+  cacheMs,
+}: Outage): string[] {
   return [
     `without service for about ${roughly(serviceMs)} if a service fails, or ${roughly(siteMs)} if the whole site does`,
     moves === 0

@@ -2,6 +2,7 @@
 import { AdminClient } from "../../client/admin-client.js";
 import type { Answered, AnswerOf } from "../../client/ask.js";
 import { AdminError } from "../../client/error.js";
+import { needsLogin } from "../../client/settings.js";
 import type { AdminRequest, AdminResponse, Refusal } from "../../core/model/admin.js";
 import type { AdminConnection } from "../../drivers/admin/client.js";
 import type { Deadline } from "../../drivers/net/deadline.js";
@@ -17,7 +18,7 @@ export async function withClient<T>(
   note: (text: string) => void,
   use: (client: AdminClient) => Promise<T>,
 ): Promise<T> {
-  if (tokenFile && !caFile)
+  if (tokenFile && !caFile && needsLogin(address))
     throw new CliError(
       EXIT.usage,
       "usage",

@@ -24,7 +24,13 @@ export const readiness: MessageCodec<Readiness> = message<Readiness>({
   to: nullable(branded(siteId, string)),
   needsApproval: flag,
   outage: nullable(
-    message<Outage>({ serviceMs: millis, siteMs: millis, switchMs: millis, measuredMoves: count, cacheMs: millis }),
+    message<Outage>({
+      serviceMs: millis,
+      siteMs: millis,
+      switchMs: millis,
+      measuredMoves: count,
+      cacheMs: millis,
+    }),
   ),
   obstacles,
   warnings: obstacles,

@@ -16,7 +16,7 @@ import type { RouteAnnouncement, VirtualAddress } from "./contract.js";
 import { reachHelper } from "./exabgp.js";
 import type { HostCode } from "./host-error.js";
 import { hasIpv6, hasNeighbours, linkState, lookAtInterfaces } from "./interface.js";
-import { answersDirectly, isNear, plain, whoAnswers } from "./neighbours.js";
+import { answersDirectly, isNear, plain, whoAnswers, withoutStatic } from "./neighbours.js";
 import { prefixOn } from "./place.js";
 import { ipShow, runTool, TOOL_PACKAGES, type Tool } from "./tools.js";
 
@@ -216,7 +216,7 @@ export async function strangerFaults(
   const byAddress = new Map(addresses.map((one) => [plain(one.address), one]));
   // Each is judged once, because a router answers for all addresses.
   const judged = new Map<string, HostFault | null>(holders.map((hardware) => [hardware, null]));
-  for (const { address, hardware } of await whoAnswers(addresses)) {
+  for (const { address, hardware } of await whoAnswers(await withoutStatic(addresses))) {
     const one = byAddress.get(address);
     if (one === undefined) continue;
     if (!judged.has(hardware)) judged.set(hardware, await strangerFault(one, hardware));

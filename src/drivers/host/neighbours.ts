@@ -18,6 +18,7 @@ const LOOK_MS = 50;
 interface Neighbour {
   readonly dst?: string;
   readonly lladdr?: string;
+  readonly state?: readonly string[];
 }
 
 export interface Owner {
@@ -58,6 +59,22 @@ export async function whoAnswers(
         lladdr === undefined ? [] : [{ address: plain(dst), hardware: String(lladdr) }],
       ),
   );
+}
+
+/** Those for which nobody has made a static entry; asking on the wire would replace it. */
+export async function withoutStatic(
+  addresses: readonly VirtualAddress[],
+): Promise<readonly VirtualAddress[]> {
+  const asked = addresses.filter((one) => hasNeighbours(one.interface));
+  if (asked.length === 0) return [];
+  const fixed = await ipShow(
+    asked.map(({ address, interface: device }) => `neigh show to ${address} dev ${device} nud all`),
+    (neighbours: readonly Neighbour[]) =>
+      neighbours.flatMap(({ dst, state = [] }) =>
+        state.includes("PERMANENT") || state.includes("NOARP") ? [plain(dst)] : [],
+      ),
+  );
+  return asked.filter(({ address }) => !fixed.includes(plain(address)));
 }
 
 /** Asks on the wire, and waits for the answers. */

@@ -108,3 +108,16 @@ test("an arping that is another program than that of iputils is told", { skip },
     /10\.77\.0\.60 could not be announced on eth0: arping failed/,
   );
 });
+
+test("the check for strangers finds one, and leaves a static neighbour entry alone", { skip }, () => {
+  sh(1, `ip neigh replace ${V4} dev eth0 lladdr 02:00:00:00:00:50 nud permanent`);
+  const checks = new URL("../../../src/drivers/host/checks.js", import.meta.url).href;
+  const script = `const { strangerFaults } = await import("${checks}");
+    const faults = await strangerFaults(${JSON.stringify(GROUP.addresses)}, []);
+    console.log(faults.map(([{ address }]) => address).join());`;
+  const found = (): string => segment.run(1, process.execPath, ["--input-type=module", "-e", script]).trim();
+  assert.doesNotMatch(found(), new RegExp(V4));
+  assert.match(sh(1, `ip neigh show to ${V4}`), /02:00:00:00:00:50 PERMANENT/);
+  sh(1, `ip neigh del ${V4} dev eth0`);
+  assert.match(found(), new RegExp(V4));
+});
