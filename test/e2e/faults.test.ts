@@ -354,11 +354,11 @@ async function handOver(t: TestContext, cluster: Cluster): Promise<void> {
   assert.equal((await cluster.status(next)).raft.term, before + 1, "one election");
   // A witness whose patience ended asks first whether it could win; one that was handed the leadership does
   // not.
+  const told = await logged(cluster, leader, (msg) => msg === "stopping: SIGTERM");
   const roles = (await cluster.logLines(next))
-    .filter((line) => line["event"] === "role" && Number(line["term"]) >= before)
+    .filter((line) => line["event"] === "role" && Date.parse(String(line["time"])) >= told)
     .map(({ msg }) => String(msg));
   assert.ok(!roles.some((role) => role === `pre-candidate in term ${before}`), roles.join("; "));
-  const told = await logged(cluster, leader, (msg) => msg === "stopping: SIGTERM");
   const led = await logged(cluster, next, (msg) => msg === `leader in term ${before + 1}`);
   t.diagnostic(`another one leads ${led - told} ms after SIGTERM (election timeout: 1 to 2 s)`);
   await cluster.startWitness(leader);

@@ -131,6 +131,11 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
       t,
       "a silent receiver is shown, tried from other witnesses, and told late under one id",
       async () => {
+        // Its first attempt may have been lost with the leader, and then counts only when its time is over.
+        await until("an attempt has failed", async () => {
+          const { receivers = [] } = await cluster.status(other);
+          return receivers.some(({ receiver, failing }) => receiver === "silent" && failing !== null);
+        });
         const { stdout } = await ask(other, "status");
         assert.match(
           stdout.replace(/\s+/g, " "),

@@ -64,7 +64,7 @@ export class Rolling {
     this.builds.set(id, to);
     await cluster.startWitness(id);
     const leader = await cluster.leader(WITNESSES);
-    const { raft } = await cluster.status(leader);
+    const { raft } = await until(`${leader} answers`, () => cluster.status(leader));
     await until(`${id} has caught up`, async () => (await cluster.status(id)).raft.applied >= raft.commit);
   }
 
