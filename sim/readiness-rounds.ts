@@ -47,7 +47,11 @@ function playRound(scene: Scene, { faults, fails }: ReadinessRound): void {
   demand(world, OBSTACLES_HOLD, READY_WITHIN_MS, `${GROUP} is ready, since nothing is broken`, () => {
     person.resumes();
     person.approves();
-    return askStatus(world)?.state === "ready";
+    // A resume that is still on its way would admit another candidate after the answer.
+    const isAsking = scene.clients.asked.some(
+      ({ wish, answeredAtMs }) => wish.patient && answeredAtMs === null,
+    );
+    return !isAsking && askStatus(world)?.state === "ready";
   });
   const { ticket, lastEpoch, lastSwitchAtMs } = groupOf(world) ?? {};
   const { holdDownMs = 0 } = findGroup(world.options.config, GROUP) ?? {};
