@@ -398,15 +398,18 @@ function nameOf(key: StepKey): string {
   return `${key.group}:${key.epoch}:${key.step}`;
 }
 
-/** Secrets from where the configuration says; a file that everybody may read is warned of once. */
+/** Secrets from where the configuration says; a file that everybody may read, or an odd token, is warned of once. */
 function fileSecrets(log: ActuatorLog): Secrets {
   const warned = new Set<string>();
+  const warnOnce = (code: string, message: string | null): void => {
+    if (message === null || warned.has(message)) return;
+    warned.add(message);
+    log.warn({ code }, message);
+  };
   return async (ref, form) => {
-    const { bytes, warning } = await resolveSecret(ref, process.env, form);
-    if (warning !== null && !warned.has(warning)) {
-      warned.add(warning);
-      log.warn({ code: "secret_file_open" }, warning);
-    }
+    const { bytes, warning, doubt } = await resolveSecret(ref, process.env, form, "start");
+    warnOnce("secret_file_open", warning);
+    warnOnce("secret_malformed", doubt);
     return bytes;
   };
 }

@@ -14,7 +14,7 @@ const SECRET = "(?<secret>[A-Za-z0-9+/=]+)";
 const ALGORITHM = "(?<algorithm>hmac-[\\w-]+)";
 const KEY_FORMS: readonly RegExp[] = [
   // tsig-keygen, and BIND's configuration.
-  `key\\s+"?(?<name>[^\\s{}"]+)"?\\s*\\{(?=(?:[^{}]*\\balgorithm\\s+"?${ALGORITHM})?)[^{}]*\\bsecret\\s+"?${SECRET}"?\\s*;[^{}]*\\}\\s*;?`,
+  `key\\s+"?(?<name>[^\\s{}]+?)"?\\s*\\{(?=(?:[^{}]*\\balgorithm\\s+"?${ALGORITHM})?)[^{}]*\\bsecret\\s+"?${SECRET}"?\\s*;[^{}]*\\}\\s*;?`,
   // keymgr -t of Knot, and Knot's configuration.
   `(?:#.*\\s+)?key:\\s+- id: (?<name>\\S+)\\s+algorithm: ${ALGORITHM}\\s+secret: "?${SECRET}"?`,
   // pdnsutil generate-tsig-key, and a line of list-tsig-keys.
@@ -40,10 +40,7 @@ export function printedKey(written: string): PrintedKey | null {
   return null;
 }
 
-/** A token without the blanks and quotes around it. */
-export function printedToken(text: string): string {
-  return text.trim().replace(/^(["'])([^"']*)\1$/, "$2");
-}
+const QUOTED = /^(["'])([^"']*)\1$/;
 
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/\0/, "is UTF-16, or no text; save it as UTF-8"],
@@ -61,6 +58,14 @@ const MISTAKES: readonly (readonly [RegExp, string])[] = [
 
 /** What is wrong with the text of a secret and what helps, to follow the name of its place; null: nothing known. */
 export function secretMistake(text: string): string | null {
-  const token = printedToken(text);
-  return MISTAKES.find(([pattern]) => pattern.test(token))?.[1] ?? null;
+  const unquoted = text.trim().replace(QUOTED, "$2");
+  return MISTAKES.find(([pattern]) => pattern.test(unquoted))?.[1] ?? null;
+}
+
+/** The same for a token. Unlike a key in base64 it may contain quotes, so they cannot be taken off. */
+export function tokenMistake(text: string): string | null {
+  return (
+    secretMistake(text) ??
+    (QUOTED.test(text.trim()) ? "has quotes around it; write the secret without them" : null)
+  );
 }

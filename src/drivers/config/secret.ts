@@ -12,8 +12,8 @@ import type { SecretRef } from "../../core/model/route.js";
 import { secretRefusal } from "../allow/guard.js";
 import { SECRET_FILE_BYTES_MAX } from "../limits/files.js";
 import { protectSecret } from "../log/redact.js";
-import { withoutSecrets } from "./problem.js";
-import { type PrintedKey, printedKey, printedToken, secretMistake } from "./secret-text.js";
+import { type ConfigUse, withoutSecrets } from "./problem.js";
+import { type PrintedKey, printedKey, secretMistake, tokenMistake } from "./secret-text.js";
 
 export type SecretErrorCode = "secret_unreadable" | "secret_missing" | "secret_malformed";
 
@@ -34,6 +34,8 @@ export interface ResolvedSecret {
   readonly bytes: Buffer;
   /** A sentence on a file that others may read, or null. */
   readonly warning: string | null;
+  /** A sentence on a token that looks like a mistake and is used as it is, or null. */
+  readonly doubt: string | null;
   /** It is a file that no other user than root can read. */
   readonly isForRootOnly: boolean;
   /** What a file says of its TSIG key, where a tool wrote it. */
@@ -55,14 +57,26 @@ export function requireAllowed(ref: object): void {
   if (refusal !== null) throw new SecretError("secret_unreadable", refusal);
 }
 
-/** The bytes of a secret. Rejects with `SecretError`. */
+/**
+ * The bytes of a secret. Rejects with `SecretError`.
+ *
+ * A token may be any word, even one that looks like a mistake, such as `NAME=token`. A "check" refuses such a token.
+ * Whoever needs it for work asks for a "start", and gets it unchanged, with a `doubt`: the server may well accept it.
+ */
 export async function resolveSecret(
   ref: SecretRef,
   env: NodeJS.ProcessEnv = process.env,
   form: SecretForm = "base64",
+  use: ConfigUse = "check",
 ): Promise<ResolvedSecret> {
   requireAllowed(ref);
   const decode = { base64: decodeBase64, text: decodeText, url: decodeUrl, password: decodePassword }[form];
+  const read = (text: string, where: string): Pick<ResolvedSecret, "bytes" | "doubt"> => {
+    const bytes = decode(text, where);
+    const mistake = form === "text" ? tokenMistake(text) : null;
+    if (mistake !== null && use === "check") throw new SecretError("secret_malformed", `${where} ${mistake}`);
+    return { bytes, doubt: mistake && `${where} is used as it is, although it ${mistake}` };
+  };
   if (ref.kind === "env") {
     const value = env[ref.name];
     if (value === undefined || value.trim() === "") {
@@ -71,7 +85,7 @@ export async function resolveSecret(
         `environment variable ${withoutSecrets(ref.name)} is not set; set it to the ${form === "base64" ? "base64 secret" : "secret"}`,
       );
     }
-    return { bytes: decode(value, `environment variable ${ref.name}`), warning: null, isForRootOnly: false };
+    return { ...read(value, `environment variable ${ref.name}`), warning: null, isForRootOnly: false };
   }
   const { text, mode, uid, gid } = await readSecretFile(ref.path);
   const warning =
@@ -81,7 +95,7 @@ export async function resolveSecret(
   const isForRootOnly = uid === 0 && (mode & (gid === 0 ? 0o004 : 0o044)) === 0;
   const { name, algorithm } = (form === "base64" ? printedKey(text) : null) ?? {};
   const key = name === undefined ? {} : { key: { name, algorithm } };
-  return { bytes: decode(text, `secret file ${ref.path}`), warning, isForRootOnly, ...key };
+  return { ...read(text, `secret file ${ref.path}`), warning, isForRootOnly, ...key };
 }
 
 async function readSecretFile(
@@ -116,9 +130,9 @@ async function readSecretFile(
 
 /** One line of printable text; what does not fit into a header would end in an error that repeats it. */
 function decodeText(text: string, where: string): Buffer {
-  refuseMistake(text, where);
-  const secret = printedToken(text);
+  const secret = text.trim();
   if (!/^[\x21-\x7e]{8,}$/.test(secret)) {
+    refuseMistake(text, where);
     throw new SecretError(
       "secret_malformed",
       `${where} does not hold one word of at least 8 printable characters; write the secret and nothing else`,
@@ -164,13 +178,13 @@ function decodePassword(text: string, where: string): Buffer {
  * would only show as BADSIG at the server.
  */
 function decodeBase64(text: string, where: string): Buffer {
-  refuseMistake(text, where);
   const compact = printedKey(text)?.secret ?? "";
   const bytes = Buffer.from(compact, "base64");
   if (
     !/^[A-Za-z0-9+/]+={0,2}$/.test(compact) ||
     bytes.toString("base64").replace(/=+$/, "") !== compact.replace(/=+$/, "")
   ) {
+    refuseMistake(text, where);
     throw new SecretError(
       "secret_malformed",
       `${where} does not hold a key; write its base64 text and nothing else, or all that tsig-keygen prints`,

@@ -56,7 +56,7 @@ async function send(receiver: ReceiverConfig, message: Message, sender: Sender):
   const { witness, attempt, signal } = sender;
   const place = secretOfReceiver(receiver);
   const secret =
-    place === null ? "" : String((await resolveSecret(place.secret, process.env, place.form)).bytes);
+    place === null ? "" : String((await resolveSecret(place.secret, process.env, place.form, "start")).bytes);
   switch (channel.kind) {
     case "webhook": {
       const post = postOf(channel, secret, message, sender);

@@ -78,7 +78,9 @@ export class Preflights {
     this.#options = options;
     this.#tools = {
       witness,
-      secrets: options.secrets ?? (async (ref, form) => (await resolveSecret(ref, process.env, form)).bytes),
+      secrets:
+        options.secrets ??
+        (async (ref, form) => (await resolveSecret(ref, process.env, form, "start")).bytes),
       memory: new Memory(nowMs),
       pacer: new Pacer(AT_ONCE, HOLD_MS),
       budget: new RequestBudget(throttles, nowMs),

@@ -74,12 +74,13 @@ describe("a secret", () => {
     );
   });
 
-  test("that is a token may stand in quotes; with a name before it, or as a template variable, it is refused", async () => {
+  test("that is a token is refused by a check in quotes, with a name before it, or as a template variable", async () => {
     const token = (text: string) => resolveSecret({ kind: "env", name: "K" }, { K: text }, "text");
-    for (const text of ['"made-up-token=="\n', "made-up-token=="])
+    for (const text of ["made-up-token==\n", "made-up-token=="])
       assert.equal(String((await token(text)).bytes), "made-up-token==");
     for (const [text, says] of [
       ["CLOUDFLARE_API_TOKEN=made-up-token", /without NAME=$/],
+      ['"made-up-token"\n', /has quotes around it/],
       ["Bearer made-up-token", /the token alone$/],
       ["<API_TOKEN>", /template variable/],
       ["m\0a\0d\0e\0", /UTF-16/],
@@ -87,6 +88,39 @@ describe("a secret", () => {
       await assert.rejects(
         token(text),
         ({ message }: Error) => says.test(message) && !message.includes("made-up"),
+      );
+  });
+
+  test("that is a token and looks like a mistake is used as it is by a running witness", async () => {
+    const odd = [
+      "API_KEY=made-up",
+      "TOKEN=made-up",
+      '"made-up"',
+      "'made-up'",
+      "<made-up>",
+      "$MADE_UP_KEY",
+      "{{made-up}}",
+    ];
+    for (const text of odd)
+      for (const ref of [await inFile(`${text}\n`), { kind: "env", name: "K" } as const]) {
+        const used = await resolveSecret(ref, { K: text }, "text", "start");
+        assert.equal(String(used.bytes), text);
+        assert.match(used.doubt ?? "", /is used as it is, although it /);
+        assert.doesNotMatch(used.doubt ?? "", /made.up/i);
+      }
+    assert.equal((await resolveSecret(await inFile("made-up-token"), {}, "text", "start")).doubt, null);
+    await assert.rejects(
+      resolveSecret(await inFile("Bearer made-up"), {}, "text", "start"),
+      /the token alone$/,
+    );
+  });
+
+  test("is found in a block of BIND whatever the key's name", async () => {
+    for (const name of ["k", '"k"', '""', '"a\\"b"'])
+      assert.deepEqual(
+        (await resolveSecret(await inFile(`key ${name} { secret "${secret}"; };`))).bytes,
+        bytes,
+        name,
       );
   });
 
