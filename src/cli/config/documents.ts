@@ -1,13 +1,14 @@
 /** Documents as the cluster keeps them, made ready to be edited, compared and applied again. */
 import { parseDocument } from "yaml";
 import type { AdminClient } from "../../client/admin-client.js";
+import { configFlaw } from "../../core/model/command-shape.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import { isObject } from "../../core/model/shape.js";
 import type { ConfigReport } from "../../drivers/admin/wire-config.js";
 import { parseConfig } from "../../drivers/config/config.js";
 import { type Difference, differencesOf, isSame } from "../../drivers/config/difference.js";
 import { withVersionLine } from "../../drivers/config/kept-text.js";
 import { formatProblem } from "../../drivers/config/problem.js";
+import { oneLine } from "../../drivers/log/printable.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { readOrEnd } from "./read.js";
 
@@ -70,10 +71,22 @@ export async function compare(
   return differencesOf(settingsOf(await client.getConfig({ withDocument: true })), next);
 }
 
-function settingsOf({ settings }: ConfigReport): ClusterConfig {
-  const value: unknown = JSON.parse(settings ?? "null");
-  if (!isObject(value)) throw new Error("the witness sent no settings");
-  return value as unknown as ClusterConfig;
+/** The configuration in force. Throws `CliError` if the witness sent something else. */
+export function settingsOf({ witness, settings }: Pick<ConfigReport, "witness" | "settings">): ClusterConfig {
+  let value: unknown;
+  try {
+    value = JSON.parse(settings ?? "");
+  } catch {
+    throw unreadable(witness, "it is missing, or is not JSON");
+  }
+  const flaw = configFlaw(value);
+  if (flaw !== null) throw unreadable(witness, flaw);
+  return value as ClusterConfig;
+}
+
+function unreadable(witness: string, flaw: string): CliError {
+  const message = `the configuration that ${witness} sent cannot be read (${flaw}): use the command of the same release as that witness`;
+  return new CliError(EXIT.internal, "internal", oneLine(message, 500));
 }
 
 function configOf(text: string, name: string): ClusterConfig {

@@ -29,7 +29,8 @@ export function renderTrial(raw: ConfigTrial, inForce: Version | undefined, pain
   else if (!unchanged) lines.push("changes: only comments or layout");
   const failed = items.filter(({ results }) => results.some(({ outcome }) => outcome !== "passed"));
   const passed = items.filter((item) => !failed.includes(item));
-  if (items.length > 0) lines.push("tried from every witness:");
+  if (items.length > 0)
+    lines.push(`tried from every witness${silent.length === 0 ? "" : ` except ${listed(silent)}`}:`);
   for (const item of failed.slice(0, SHOWN.failed)) lines.push(...renderFailed(item, paint));
   if (failed.length > SHOWN.failed) lines.push(`  and ${failed.length - SHOWN.failed} more that fail`);
   for (const { subject } of passed.slice(0, SHOWN.passed)) lines.push(`  ${paint.green("ok")}  ${subject}`);
@@ -38,7 +39,10 @@ export function renderTrial(raw: ConfigTrial, inForce: Version | undefined, pain
   // Most of them are the same at every change, and would hide what matters now.
   if (!unchanged && warnings.length > 0)
     lines.push("the document has warnings, which `pointsman config check` lists");
-  if (silent.length > 0) warn(`no answer from ${listed(silent)}, so nothing was tried there`);
+  if (silent.length > 0)
+    warn(
+      `${listed(silent)} did not answer and did not try this change: what is new may fail there, or not be allowed`,
+    );
   if (needsRestart.length > 0) warn(`a witness takes up ${listed(needsRestart)} only when it is restarted`);
   return lines.join("\n");
 }
