@@ -5,7 +5,8 @@
  *
  *   --changes N   default 100
  *   --seed N      of the choices; default 1
- *   --groups N    instead: how long it takes to apply a document of so many groups
+ *   --groups N    instead: how long it takes to apply so many new groups, then one change to them, and to refuse
+ *                 40,000 unknown keys
  */
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
@@ -14,9 +15,10 @@ import { type Document, parse, stringify } from "yaml";
 import { readOptions } from "../../sim/command-line.js";
 import { Dice } from "../../sim/dice.js";
 import { digShort, startNameServer } from "../support/name-servers.js";
+import { cpuSeconds } from "./bench-load.js";
 import { type Cluster, withCluster } from "./cluster.js";
 import { config, edited } from "./config-file.js";
-import { GROUP, SITES, type SiteName, WITNESSES, ZONE } from "./document.js";
+import { GROUP, NAME, SITES, type SiteName, WITNESSES, ZONE } from "./document.js";
 import { LOOPBACK } from "./machine.js";
 import { until } from "./until.js";
 
@@ -31,6 +33,8 @@ const SECRET = "POINTSMAN_TEST_TSIG";
 /** It does not watch the service that is killed, so it has no cause to move. */
 const STILL = "still";
 const MACHINES = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
+const UNKNOWN_KEYS = 40_000;
+const BRIEF = { briefAbove: 1 };
 const nameOf = (group: string): string => `${group}.${UPDATED}`;
 
 /** One valid change; `number` makes it differ from all before it. */
@@ -169,49 +173,75 @@ async function changeUnderFailovers(): Promise<object> {
   );
 }
 
-/** Groups of two sites with three checks each, routed by the witnesses' own name server. */
-function timeLargeDocument(count: number): Promise<object> {
+/** What `config apply` of the document costs; it must end with `exit`. */
+async function timeApply(cluster: Cluster, document: object, exit = 0): Promise<object> {
+  const file = `${cluster.configFile}.next`;
+  const text = stringify(document, { aliasDuplicateObjects: false });
+  await writeFile(file, text);
+  // The time of a child counts when it has ended: the command for this process, the reader for its witness.
+  const pids = [process.pid, ...WITNESSES.map((id) => cluster.pid(id))];
+  const cpu = async () => (await Promise.all(pids.map(cpuSeconds))).reduce((sum, one) => sum + one);
+  const [fromCpu, fromMs] = [await cpu(), performance.now()];
+  const ended = await config(cluster, ["apply", file, "--yes", "--wait", "5m"]);
+  const [seconds, spent] = [(performance.now() - fromMs) / 1000, (await cpu()) - fromCpu];
+  const output = ended.stdout + ended.stderr;
+  assert.equal(ended.exit, exit, output);
+  const cost = {
+    kilobytes: Math.round(text.length / 1000),
+    seconds: Number(seconds.toFixed(1)),
+    cpuSeconds: Number(spent.toFixed(1)),
+    // On a screen of 80 columns.
+    lines: output
+      .trimEnd()
+      .split("\n")
+      .reduce((sum, line) => sum + Math.max(1, Math.ceil(line.length / 80)), 0),
+  };
+  process.stderr.write(`${output}${JSON.stringify(cost)}\n`);
+  return cost;
+}
+
+/**
+ * A cluster of one group gets `count` groups of two sites with three checks each, routed by the witnesses' own name
+ * server. All of them ask the same six services, which the trial asks once each.
+ */
+function timeLargeDocuments(count: number): Promise<object> {
   const ids = Array.from({ length: count }, (_, at) => `g${at}`);
   const cluster = {
     machines: MACHINES,
     embeddedDns: true,
-    groups: Object.fromEntries(ids.map((id) => [id, { route: [{ embedded: ZONE }] }])),
-    names: Object.fromEntries(ids.map((id) => [id, `${id}.${ZONE}`])),
-    extra: { timings: { profile: "wan" }, probes: { interval: "60s", rise: 1 } },
+    // The three witnesses and the services share one machine, which their routine probes must not fill.
+    extra: { timings: { profile: "wan" }, probes: { interval: "5m", rise: 1 } },
   };
   return withCluster(cluster, async (running) => {
-    await until("it is adopted", async () => (await config(running, ["adopt"])).exit === 0, {
-      everyMs: 1000,
-    });
-    const areAllPlaced = async () =>
-      (await running.status("w-a")).groups.every(({ group }) => group.plan?.status === "done");
-    await until("every group has a primary", areAllPlaced, { everyMs: 5000, timeoutMs: 300_000 });
+    await running.leader();
+    await until("it is adopted", async () => (await config(running, ["adopt"])).exit === 0);
     const document = parse(await readFile(running.configFile, "utf8"));
-    const seconds = async (edit: () => void): Promise<number> => {
-      edit();
-      const file = `${running.configFile}.next`;
-      await writeFile(file, stringify(document, { aliasDuplicateObjects: false }));
-      const fromMs = performance.now();
-      const { exit, stdout, stderr } = await config(running, ["apply", file, "--yes"]);
-      assert.equal(exit, 0, stdout + stderr);
-      return Math.round((performance.now() - fromMs) / 100) / 10;
+    const strange = Object.fromEntries(Array.from({ length: UNKNOWN_KEYS }, (_, at) => [`k${at}`, 1]));
+    const unknownKeys = await timeApply(running, { ...document, ...strange }, 78);
+    const pattern = JSON.stringify(document.groups[GROUP]);
+    for (const id of ids) document.groups[id] = JSON.parse(pattern.replaceAll(NAME, `${id}.${ZONE}`));
+    const newGroups = await timeApply(running, document);
+    // Until then the witnesses are busy with the first probes of all new checks.
+    const isPlaced = async (): Promise<boolean> => {
+      const answer = await running.ask("w-c", { kind: "status", linearizable: false, filter: BRIEF });
+      return (
+        answer.kind === "status" &&
+        answer.status.groups.length > count &&
+        answer.status.groups.every(({ group }) => group.plan?.status === "done")
+      );
     };
-    const addCheck = (id: string): void => {
-      const { targets } = document.groups[id].sites.a;
-      targets[`more-${Object.keys(targets).length}`] = targets.web;
-    };
-    return {
-      groups: count,
-      oneGroupChangedSeconds: await seconds(() => addCheck("g0")),
-      allGroupsChangedSeconds: await seconds(() => ids.forEach(addCheck)),
-    };
+    await until("every group has a primary", isPlaced, { everyMs: 5000, timeoutMs: 600_000 });
+    const { targets } = document.groups["g0"].sites.a;
+    targets.more = targets.web;
+    const oneChange = await timeApply(running, document);
+    return { groups: count, unknownKeys, newGroups, oneChange };
   });
 }
 
 const fromMs = performance.now();
 const result = await (options.groups === "0"
   ? changeUnderFailovers()
-  : timeLargeDocument(Number(options.groups)));
+  : timeLargeDocuments(Number(options.groups)));
 process.stdout.write(
   `${JSON.stringify({ ...result, seconds: Math.round((performance.now() - fromMs) / 1000) })}\n`,
 );
