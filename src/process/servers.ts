@@ -190,7 +190,7 @@ async function startDashboard(served: Served, backend: AdminBackend, closers: Cl
     request: backend.request,
     logins,
     localName: localActions ? `local at ${self.id}` : null,
-    sliceSeconds: drivers.tallies.dashboardSlices,
+    sliceTimes: { elapsed: drivers.tallies.dashboardSlices, cpu: drivers.tallies.dashboardSliceCpu },
     log: drivers.log,
   });
   closers.push(() => dashboard.close());

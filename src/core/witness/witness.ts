@@ -143,7 +143,7 @@ export class Witness {
     const { replica, moment, monoMs } = this.context;
     return replica === null
       ? null
-      : explain(replica.state, group, moment.nowMs, null, this.views.newest(monoMs));
+      : explain(replica.state, group, moment.nowMs, null, this.views.newest(monoMs, group));
   }
 
   /**

@@ -38,21 +38,25 @@ export function countSites(groups: readonly AnswerGroup[]): SiteCount[] {
   return [...counts.values()];
 }
 
-export function answerOf(cluster: AnswerCluster, groups: readonly AnswerGroup[]): Answer {
+export function answerOf(
+  cluster: AnswerCluster,
+  groups: readonly AnswerGroup[],
+  sites = countSites(groups),
+): Answer {
   if (cluster.leader === null) return noLeader(cluster);
   if (groups.length === 0)
     return { tone: "unknown", title: "? No groups", headline: "No group is configured yet.", text: "" };
   const inState = (state: GroupCondition) => groups.filter(({ row }) => row.state === state);
   const [stuck, waiting, moving] = [inState("down"), inState("approval"), inState("moving")];
   const unserved = groups.filter(({ row }) => row.withoutService).map(({ row }) => row.id);
-  const sites = countSites(groups);
   const lost = sites.filter(({ groups, down }) => down === groups).map(({ site }) => site);
   const cause = causeOf(sites, lost);
   const active = [...stuck, ...waiting, ...moving];
   if (active.length === 0) return allServed(cluster, groups, cause);
 
   const isFromLost = ({ origin }: AnswerGroup): boolean => origin !== null && lost.includes(origin);
-  const moved = groups.filter((one) => one.row.justMoved && isFromLost(one) && !active.includes(one));
+  const activeSet = new Set(active);
+  const moved = groups.filter((one) => one.row.justMoved && isFromLost(one) && !activeSet.has(one));
   const counts = [
     counted(moved.length, "has moved", "have moved"),
     counted(moving.length, "is moving", "are moving"),

@@ -2,34 +2,30 @@
  * The data of all viewers, computed once a second for all of them together, in slices, and not at all while nobody
  * looks. Each part is turned into JSON once; a viewer that has the round before gets only the parts that differ.
  */
-import {
-  type AdminResponse,
-  type Explanation,
-  type StatusFilter,
-  unknownGroupText,
-} from "../../core/model/admin.js";
+
+import { memoize } from "../../core/base/memoize.js";
+import { type AdminResponse, type StatusFilter, unknownGroupText } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import type { State } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
 import { type ClusterInput, clusterView } from "./cluster-view.js";
-import { groupFacts } from "./group-facts.js";
 import { groupView } from "./group-view.js";
 import { overviewOf } from "./overview.js";
+import { type GroupSource, Rows } from "./rows.js";
 import { each, type Slices, type Work } from "./slices.js";
-import type { GroupView, Now } from "./view.js";
+import type { GroupView, Now, Row } from "./view.js";
 
 /** Unit: ms. */
 const ROUND_MS = 1000;
 /** The pause after a round is so many times its cost, but the page must hear of us before it calls its data old. */
 const PAUSE_FACTOR = 9;
 const PAUSE_MAX_MS = 2000;
+/** So many parts are turned into bytes at a time. */
+const PARTS_AT_ONCE = 100;
 
 /** The witness behind the dashboard. */
-export interface Source {
+export interface Source extends GroupSource {
   /** Its own file. */
   readonly config: ClusterConfig;
-  readonly state: () => State;
-  readonly explain: (group: string) => Explanation | null;
   readonly status: (filter: StatusFilter) => Promise<AdminResponse>;
   readonly peers: () => ClusterInput["peers"];
 }
@@ -54,6 +50,7 @@ export interface Round {
 export class Feed {
   readonly #source: Source;
   readonly #slices: Slices;
+  readonly #rows: Rows;
   readonly #about: { readonly version: string; readonly release: string };
   #parts = new Map<string, string>();
   #last: Round | null = null;
@@ -65,6 +62,7 @@ export class Feed {
   constructor(source: Source, slices: Slices, about: { readonly version: string; readonly release: string }) {
     this.#source = source;
     this.#slices = slices;
+    this.#rows = new Rows(source);
     this.#about = about;
   }
 
@@ -121,47 +119,63 @@ export class Feed {
   *#build(status: ClusterInput["status"]): Work<Round> {
     const source = this.#source;
     const { version, release } = this.#about;
-    const { config, groups } = source.state();
+    const { config } = source.state();
     const [readAtMs, wallMs, nowMs] = [performance.now(), Date.now(), status.clusterTimeMs];
     const cluster = clusterView({ status, config: config ?? source.config, peers: source.peers(), version });
     const parts = new Map<string, string>();
     const changed: string[] = [];
-    const add = (name: string, value: unknown): void => {
-      const text = `${JSON.stringify(name)}:${JSON.stringify(value)}`;
+    const add = (name: string, text: string): void => {
       parts.set(name, text);
       if (this.#parts.get(name) !== text) changed.push(text);
     };
     yield;
-    const facts = yield* each(Object.keys(groups), (id) => {
-      const explanation = source.explain(id);
-      if (explanation === null) return [];
-      const found = groupFacts(explanation, nowMs);
-      add(`row/${id}`, found.row);
-      return [found];
+    const facts = yield* this.#rows.all(nowMs);
+    yield* each(facts, ({ row }) => {
+      const { name, text } = rowPart(row);
+      add(name, text);
     });
     const { history } = source.state();
-    add("overview", yield* overviewOf(cluster, facts.flat(), history, nowMs));
-    add("cluster", cluster);
+    add("overview", member("overview", yield* overviewOf(cluster, facts, history, nowMs)));
+    add("cluster", member("cluster", cluster));
     const now: Now = { wallMs, clusterMs: nowMs, recordIndex: history.at(-1)?.index ?? 0, release };
     // It differs each time, and so it tells the page that the stream is alive.
-    add("now", now);
-    for (const name of this.#parts.keys()) if (!parts.has(name)) changed.push(`${JSON.stringify(name)}:null`);
+    add("now", member("now", now));
+    for (const name of this.#parts.keys()) if (!parts.has(name)) changed.push(member(name, null));
     yield;
-    const whole = Buffer.from([...parts.values()].join());
-    yield;
+    const whole = yield* joined([...parts.values()]);
+    const changes = yield* joined(changed);
     this.#parts = parts;
     return {
       number: (this.#last?.number ?? 0) + 1,
       now,
       readAtMs,
       whole,
-      changes: Buffer.from(changed.join()),
+      changes,
     };
   }
 }
 
 /** The witness is starting or stopping. */
 export class Unanswered extends Error {}
+
+function member(name: string, value: unknown): string {
+  return `${JSON.stringify(name)}:${JSON.stringify(value)}`;
+}
+
+const rowPart = memoize((row: Row) => {
+  const name = `row/${row.id}`;
+  return { name, text: member(name, row) };
+});
+
+/** With commas between them. */
+function* joined(texts: readonly string[]): Work<Buffer> {
+  const blocks: Buffer[] = [];
+  for (let at = 0; at < texts.length; at += PARTS_AT_ONCE) {
+    blocks.push(Buffer.from((at === 0 ? "" : ",") + texts.slice(at, at + PARTS_AT_ONCE).join()));
+    yield;
+  }
+  return Buffer.concat(blocks);
+}
 
 function* asJson(work: Work<unknown>): Work<string> {
   const value = yield* work;

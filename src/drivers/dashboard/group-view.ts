@@ -328,9 +328,11 @@ function actionsOf(
 }
 
 function moveEffect(config: GroupConfig, state: GroupState, { readiness }: GroupReport): string {
-  const steps = plannedSteps(config, state).filter(({ step }) => step !== "announce");
+  const steps = plannedSteps(config, state).filter(({ step }) => step !== "verify" && step !== "announce");
   const first = steps.findIndex(({ step }) => INTERRUPTING.has(step));
-  const ms = steps.slice(first).reduce((sum, { usualMs }) => sum + (usualMs ?? Number.NaN), 0);
+  // As in `outageOf`: from the end of the drain, or else from the decision.
+  const counted = steps.slice(steps.findIndex(({ step }) => step === "drain") + 1);
+  const ms = counted.reduce((sum, { usualMs }) => sum + (usualMs ?? Number.NaN), 0);
   const outage =
     first < 0
       ? "No step interrupts the service."

@@ -4,7 +4,7 @@
  */
 import { listed, span } from "../../cli/render/format.js";
 import type { GroupConfig } from "../../core/model/config.js";
-import { type Move, movesOf, readMove } from "../../core/model/move.js";
+import { type Move, movesOf, outageOf, readMove } from "../../core/model/move.js";
 import type { AuditRecord, GroupState, Plan, StepName } from "../../core/model/state.js";
 import { previewSteps } from "../../core/plan/preview.js";
 import { INTERRUPTING } from "./group-facts.js";
@@ -197,9 +197,9 @@ function outageWords(past: GroupPast, move: AnyMove): string {
       ? `The service has been interrupted for ${span((moves.at(-1)?.endedAtMs ?? atMs) - atMs)}, since ${what}.`
       : `The service was interrupted at ${what}, and no move has restored it.`;
   }
-  const end = last.steps.findLast(({ step, finishedAtMs }) => step !== "announce" && finishedAtMs !== null);
-  const until = `${end?.step ?? "the move"} was done${last === move ? "" : ` in move ${last.epoch}`}`;
-  const ms = (end?.finishedAtMs ?? last.endedAtMs) - atMs;
+  const until = `the traffic was moved${last === move ? "" : ` in move ${last.epoch}`}`;
+  // What `pointsman drill` and readiness count for a move, and the time before it.
+  const ms = switchStart(last).atMs - atMs + (outageOf({ ...last, status: "done" }) ?? 0);
   return `Clients were without service for ${bound}${span(ms)}, from ${what} until ${until}.`;
 }
 
@@ -211,12 +211,18 @@ function outageStart(
   if (failedAtMs !== null)
     return { atMs: failedAtMs, what: "the first failure that a witness saw", bound: "" };
   if (move.kind === "failover") return { atMs: move.startedAtMs, what: "the decision", bound: "at least " };
-  const cut = move.steps.find(({ step, begunAtMs }) => INTERRUPTING.has(step) && begunAtMs !== null);
-  return cut?.begunAtMs == null
-    ? null
-    : {
-        atMs: firstBegun(past.records, move, cut.step) ?? cut.begunAtMs,
-        what: `the start of ${cut.step}`,
-        bound: "at most ",
-      };
+  if (move.steps.some(({ step, begunAtMs }) => INTERRUPTING.has(step) && begunAtMs !== null))
+    return { ...switchStart(move), bound: "" };
+  // The old site was never told to stop, so its clients may have noticed nothing.
+  return move.status === "done" && move.kind !== "rollback"
+    ? { ...switchStart(move), bound: "at most " }
+    : null;
+}
+
+/** Where `outageOf` begins to count. */
+function switchStart({ steps, startedAtMs }: AnyMove): { readonly atMs: number; readonly what: string } {
+  const drainedAtMs = steps.find(({ step }) => step === "drain")?.finishedAtMs ?? null;
+  return drainedAtMs === null
+    ? { atMs: startedAtMs, what: "the decision" }
+    : { atMs: drainedAtMs, what: "the end of drain" };
 }

@@ -45,7 +45,9 @@ export function* overviewOf(
   history: readonly AuditRecord[],
   nowMs: number,
 ): Work<Overview> {
-  const answer = answerOf(cluster, groups);
+  const sites = countSites(groups);
+  yield;
+  const answer = answerOf(cluster, groups, sites);
   yield;
   const lines = groupLines(groups);
   const isUrgent = ({ tone, label }: Attention): boolean => tone === "down" || label !== "Look";
@@ -58,10 +60,11 @@ export function* overviewOf(
   const news = history.filter(
     ({ kind }) => kind !== "observation" && kind !== "note" && !kind.startsWith("step_"),
   );
+  yield;
   return {
     answer,
     attention,
-    sites: countSites(groups).map((count) => siteLine(count, nowMs)),
+    sites: sites.map((count) => siteLine(count, nowMs)),
     latest: news
       .slice(-LATEST)
       .reverse()
@@ -85,10 +88,12 @@ function groupLines(groups: readonly GroupFacts[]): Attention[] {
       const [first] = alike;
       if (first === undefined || alike.length <= (first.state === "warning" ? 1 : ALIKE_MAX))
         return alike.map(groupLine);
-      const { row, state, headline, detail } = first;
+      const { row, state, headline, detail, progress } = first;
+      // A group that is only about to move still has its old site.
+      const site = state === "moving" && progress === null ? null : row.site;
       return {
         ...groupLine(first),
-        text: `${alike.length} groups ${TOGETHER[state]}${row.site === null ? "" : ` ${state === "moving" ? "to" : "at"} ${row.site}`}: ${named(alike.map(({ row }) => row.id))}`,
+        text: `${alike.length} groups ${TOGETHER[state]}${site === null ? "" : ` ${state === "moving" ? "to" : "at"} ${site}`}: ${named(alike.map(({ row }) => row.id))}`,
         notes: [`For example: ${headline}. ${brief(detail)}`],
         progress: null,
         link: `/?show=${state}`,

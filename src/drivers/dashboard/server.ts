@@ -4,7 +4,6 @@
  * All addresses are relative, so that a proxy can serve the page under any path.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import type { Histogram } from "../../core/base/histogram.js";
 import { refuse } from "../../core/model/admin.js";
 import type { AdminLog } from "../admin/calls.js";
 import { Front } from "../front/front.js";
@@ -15,7 +14,7 @@ import { Access } from "./access.js";
 import { Api, type ApiParts, sendRefusal } from "./api.js";
 import { Feed, Unanswered } from "./feed.js";
 import { loadPageFiles, type PageFiles } from "./files.js";
-import { Slices } from "./slices.js";
+import { Slices, type SliceTimes } from "./slices.js";
 
 const HEADERS = {
   "content-security-policy":
@@ -36,7 +35,7 @@ export interface DashboardOptions extends Pick<ApiParts, "source" | "request"> {
   /** Under which name a browser on this machine may act without a login; null: it may not. */
   readonly localName: string | null;
   /** Gets the length of each slice of work. */
-  readonly sliceSeconds: Histogram;
+  readonly sliceTimes: SliceTimes;
   readonly log: AdminLog;
 }
 
@@ -44,7 +43,7 @@ export interface DashboardOptions extends Pick<ApiParts, "source" | "request"> {
 export async function startDashboardServer(options: DashboardOptions): Promise<{ close(): Promise<void> }> {
   const { source, logins, log, version, host, port } = options;
   const files = await loadPageFiles(version);
-  const slices = new Slices(options.sliceSeconds);
+  const slices = new Slices(options.sliceTimes);
   const remoteOf = ({ socket }: IncomingMessage): string => `${socket.remoteAddress}:${socket.remotePort}`;
   const api = new Api({
     source,

@@ -4,21 +4,29 @@
  */
 import type { Histogram } from "../../core/base/histogram.js";
 import { DASHBOARD_TURN_MS } from "../limits/dashboard.js";
+import { threadTimeMs } from "./thread-time.js";
 
 /** Work that can be interrupted wherever it yields. */
 export type Work<T> = Generator<void, T, void>;
 
+/** The length of each slice. Unit: seconds. */
+export interface SliceTimes {
+  /** By the clock. */
+  readonly elapsed: Histogram;
+  /** Only while the thread ran on a core; empty where the system does not tell. */
+  readonly cpu: Histogram;
+}
+
 export class Slices {
   /** All slices so far. Unit: ms. */
   busyMs = 0;
-  readonly #seconds: Histogram;
+  readonly #times: SliceTimes;
   /** Each does one piece, and says whether it has finished. */
   readonly #waiting: (() => boolean)[] = [];
   #isDue = false;
 
-  /** `seconds` gets the length of each slice. */
-  constructor(seconds: Histogram) {
-    this.#seconds = seconds;
+  constructor(times: SliceTimes) {
+    this.#times = times;
   }
 
   /** Resolves with the work's result, or rejects with what it throws. Works take turns, piece by piece. */
@@ -45,6 +53,7 @@ export class Slices {
   }
 
   #slice(): void {
+    const cpuFromMs = threadTimeMs();
     const fromMs = performance.now();
     let tookMs = 0;
     while (tookMs < DASHBOARD_TURN_MS) {
@@ -54,7 +63,8 @@ export class Slices {
       tookMs = performance.now() - fromMs;
     }
     this.busyMs += tookMs;
-    this.#seconds.observe(tookMs / 1000);
+    this.#times.elapsed.observe(tookMs / 1000);
+    if (cpuFromMs !== null) this.#times.cpu.observe(((threadTimeMs() ?? cpuFromMs) - cpuFromMs) / 1000);
     this.#isDue = false;
     this.#schedule();
   }

@@ -42,6 +42,8 @@ export class Tallies {
   readonly roles = new Tally();
   /** For how long work for the dashboard held the event loop, each time. Unit: seconds. */
   readonly dashboardSlices = new Histogram([0.001, 0.002, 0.003, 0.004, 0.005, 0.01, 0.025, 0.05, 0.1, 1]);
+  /** The same without the time in which the thread did not run. */
+  readonly dashboardSliceCpu = new Histogram(this.dashboardSlices.bounds);
 
   onProbed(target: string, { kind }: ProbeResult): void {
     this.probes.add({ target, result: kind });

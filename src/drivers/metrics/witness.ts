@@ -47,6 +47,7 @@ export interface Figures {
   readonly lateness: Histogram;
   readonly tallies: Readonly<Record<"probes" | "outcomes" | "requests" | "warnings" | "roles", Tally>> & {
     readonly dashboardSlices?: Histogram;
+    readonly dashboardSliceCpu?: Histogram;
   };
   /** By port and code. */
   readonly refusedLogins?: readonly Sample[];
@@ -322,17 +323,18 @@ function workFamilies({ tallies }: Figures): Family[] {
       "Warnings in this witness's log, by code (docs/errors.md).",
       tallies.warnings.samples,
     ),
-    ...dashboardFamilies(tallies.dashboardSlices),
+    ...dashboardFamilies("slice", "held the event loop", tallies.dashboardSlices),
+    ...dashboardFamilies("slice_cpu", "ran on a core", tallies.dashboardSliceCpu),
   ];
 }
 
 /** Absent until somebody has looked at the dashboard. */
-function dashboardFamilies(histogram: Histogram | undefined): Family[] {
+function dashboardFamilies(name: string, what: string, histogram: Histogram | undefined): Family[] {
   if (histogram === undefined || histogram.count === 0) return [];
-  const help = "For how long work for the dashboard held the event loop, each time.";
+  const help = `For how long work for the dashboard ${what}, each time.`;
   return [
-    { name: "pointsman_dashboard_slice_seconds", help, type: "histogram", histogram },
-    gauge("dashboard_longest_slice_seconds", "The longest of these times since the start.", histogram.max),
+    { name: `pointsman_dashboard_${name}_seconds`, help, type: "histogram", histogram },
+    gauge(`dashboard_longest_${name}_seconds`, "The longest of these times since the start.", histogram.max),
   ];
 }
 

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
 import { LOG_VERSION } from "../../../src/core/model/log-version.js";
+import { movesOf, outageOf } from "../../../src/core/model/move.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
 import { HISTORY_MAX } from "../../../src/core/model/state.js";
 import { explain } from "../../../src/core/witness/report.js";
@@ -10,6 +11,7 @@ import { groupView } from "../../../src/drivers/dashboard/group-view.js";
 import type { GroupView } from "../../../src/drivers/dashboard/view.js";
 import {
   A,
+  ALL_STEPS,
   B,
   decideCommand,
   FAILED,
@@ -70,7 +72,7 @@ test("a failover counts from the first witness that saw the failure, and the lan
   const view = viewOf(log, 2);
   assert.equal(
     view.move?.outage,
-    "Clients were without service for 4.0 s, from the first failure that a witness saw until route was done.",
+    "Clients were without service for 4.0 s, from the first failure that a witness saw until the traffic was moved.",
   );
   assert.deepEqual(
     view.move?.seen.map(({ witness, site, target, opinion, evidence }) => [
@@ -86,6 +88,23 @@ test("a failover counts from the first witness that saw the failure, and the lan
   assert.deepEqual(lane(view, "primary"), ["none", "a, epoch 1", "none", "b, epoch 2"]);
   assert.equal(view.move?.isComplete, true);
   assert.doesNotMatch(view.answer.text, /without service/);
+});
+
+test("a planned move has the time without service that `pointsman drill` prints", () => {
+  for (const [steps, ms, words] of [
+    [ALL_STEPS, 7, "7 ms, from the end of drain"],
+    [["precheck", "promote", "route", "verify"], 7, "7 ms, from the decision"],
+    [["precheck", "route", "verify"], 5, "at most 5 ms, from the decision"],
+  ] as const) {
+    const log = calm();
+    log.must(decideCommand({ epoch: epoch(2), plan: "switchover", from: A, to: B, by: "ann", steps }));
+    runToEnd(log);
+    assert.equal(outageOf(movesOf(log.group).at(-1) ?? assert.fail()), ms);
+    assert.equal(
+      viewOf(log, 2).move?.outage,
+      `Clients were without service for ${words} until the traffic was moved.`,
+    );
+  }
 });
 
 test("witnesses that fall silent leave a site unknown until they are heard again", () => {

@@ -229,7 +229,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     ]);
     await open("/groups/shop/moves/2");
     await sees(
-      /^Clients were without service for .*, from the first failure that a witness saw until verify was done/,
+      /^Clients were without service for .*, from the first failure that a witness saw until the traffic was moved/,
     );
     await sees(/^w-. saw api at a down/);
     const text = (await printed).stdout.split("\n\n").at(-1) ?? "";

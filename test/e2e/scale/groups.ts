@@ -19,6 +19,10 @@ export const addressOf = (group: number, site: SiteName): string =>
 export interface ManyGroups {
   readonly count: number;
   readonly interval: string;
+  /** Each site has only one target, a TCP port, a single probe changes an opinion, and there are no names to move. */
+  readonly isLight?: boolean;
+  /** Those that differ from profile `wan`. */
+  readonly timings?: Section;
   readonly route: Section;
   /** Where a witness serves its metrics. */
   readonly metricsOf: (id: string) => string;
@@ -29,28 +33,29 @@ export interface ManyGroups {
 /** The document of a test cluster with these groups for its own, one line each: a thousand have to fit into 1 MiB. */
 export function withManyGroups(
   document: string,
-  { count, interval, route, metricsOf, dashboardOf }: ManyGroups,
+  { count, interval, isLight = false, timings, route, metricsOf, dashboardOf }: ManyGroups,
 ): string {
   const { groups: _, ...head } = parse(document) as Section & { witnesses: Record<string, Section> };
   for (const id of WITNESSES)
     head.witnesses[id] = { ...head.witnesses[id], metrics: metricsOf(id), dashboard: dashboardOf?.(id) };
   const lines = Array.from({ length: count }, (_, group) => {
-    const sites = Object.fromEntries(SITES.map((site) => [site, siteOf(group, site)]));
+    const sites = Object.fromEntries(SITES.map((site) => [site, siteOf(group, site, isLight)]));
     // A long hold-down would make the run wait, and would hide a second move.
-    const section = { holdDown: "1s", sites, route: [route] };
+    const section = { holdDown: "1s", sites, ...(isLight ? { stability: "1s" } : { route: [route] }) };
     const style = { collectionStyle: "flow", flowCollectionPadding: false, lineWidth: 0 } as const;
     return `  ${groupId(group)}: ${stringify(section, style)}`;
   });
-  return `${stringify({ ...head, timings: { profile: "wan" }, probes: { interval } })}groups:\n${lines.join("")}`;
+  const probes = { interval, ...(isLight && { timeout: "4s", fall: 1, rise: 1 }) };
+  return `${stringify({ ...head, timings: { profile: "wan", ...timings }, probes })}groups:\n${lines.join("")}`;
 }
 
-function siteOf(group: number, site: SiteName): Section {
+function siteOf(group: number, site: SiteName, isLight: boolean): Section {
   const targets = SERVICES.map((service, i) => {
     const address = `127.${site === "a" ? 10 : 20}.${hostPart(group)}:${FIRST_PORT[site] + i}`;
     return [service, service === "db" ? { tcp: address } : { http: `http://${address}/health` }];
   });
   return {
-    targets: Object.fromEntries(targets),
-    records: { [nameOf(group)]: { A: addressOf(group, site) } },
+    targets: Object.fromEntries(targets.filter(([service]) => !isLight || service === "db")),
+    ...(!isLight && { records: { [nameOf(group)]: { A: addressOf(group, site) } } }),
   };
 }

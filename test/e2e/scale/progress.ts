@@ -28,6 +28,8 @@ export class Progress {
   elections = 0;
   /** By group: the switches that were decided. */
   readonly moves = new Map<string, number>();
+  /** The groups whose latest switch has ended well. */
+  readonly arrived = new Set<string>();
   private term = 0;
   private readonly epochs = new Map<string, number>();
   /** By `group site target witness`. */
@@ -39,7 +41,7 @@ export class Progress {
 
   begin(): void {
     this.elections = 0;
-    for (const map of [this.moves, this.downAt, this.routedAt]) map.clear();
+    for (const map of [this.moves, this.arrived, this.downAt, this.routedAt]) map.clear();
   }
 
   /** Takes the next line of a witness's log. */
@@ -49,6 +51,9 @@ export class Progress {
     else if (event === "decision" && epoch > (this.epochs.get(group) ?? 0)) {
       this.epochs.set(group, epoch);
       this.moves.set(group, (this.moves.get(group) ?? 0) + 1);
+      this.arrived.delete(group);
+    } else if (event === "plan_done") {
+      if (this.moves.has(group) && epoch === this.epochs.get(group)) this.arrived.add(group);
     } else if (event === "routed") {
       const key = `${group} ${msg.slice(msg.lastIndexOf(" ") + 1)}`;
       const times = this.routedAt.get(key) ?? new Map<string, number>();
@@ -125,7 +130,9 @@ export function followLogs(
 
 function parseLine(text: string): LogLine[] {
   try {
-    return /"event":"(observation|decision|routed|role)"/.test(text) ? [JSON.parse(text) as LogLine] : [];
+    return /"event":"(observation|decision|plan_done|routed|role)"/.test(text)
+      ? [JSON.parse(text) as LogLine]
+      : [];
   } catch {
     // A witness that is killed may leave half a line.
     return [];

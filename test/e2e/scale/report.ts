@@ -95,6 +95,10 @@ function viewerRows(figures: ViewerFigures, losses: readonly LostSite[]): Row[] 
       `${viewers} viewers: longest time that they held the event loop`,
       `${longestSliceMs.toFixed(1)} ms; over 5 ms ${slicesOver5Ms} of ${slices} times; ${busySeconds.toFixed(1)} s in all`,
     ],
+    [
+      `${viewers} viewers: the same, only while the thread ran on a core`,
+      `${figures.longestSliceCpuMs.toFixed(1)} ms; over 5 ms ${figures.slicesOver5MsCpu} of ${slices} times; ${figures.cpuSeconds.toFixed(1)} s in all`,
+    ],
     [`${viewers} viewers: longest time without an update`, `${longestSilenceSeconds.toFixed(1)} s`],
   ];
 }

@@ -19,6 +19,9 @@ import { HOST, Services } from "./services.js";
 export interface SceneOptions {
   readonly groups: number;
   readonly interval: string;
+  /** As in `ManyGroups`. */
+  readonly isLight?: boolean;
+  readonly timings?: Section;
   readonly route: "embedded" | "bind";
   /** The built checkout that is measured; null: this one. */
   readonly checkout: string | null;
@@ -70,6 +73,8 @@ export async function withScene<T>(options: SceneOptions, body: (scene: Scene) =
     const many = {
       count: options.groups,
       interval: options.interval,
+      isLight: options.isLight === true,
+      timings: options.timings ?? {},
       route,
       metricsOf,
       ...(options.viewers > 0 && { dashboardOf }),

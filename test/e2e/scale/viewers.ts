@@ -13,6 +13,10 @@ export interface ViewerFigures {
   readonly slicesOver5Ms: number;
   readonly longestSliceMs: number;
   readonly busySeconds: number;
+  /** The same three for the time in which the thread ran on a core: the rest is waiting for one. */
+  readonly slicesOver5MsCpu: number;
+  readonly longestSliceCpuMs: number;
+  readonly cpuSeconds: number;
   /** The longest that an open stream brought nothing; a page calls its data old after 6 s. */
   readonly longestSilenceSeconds: number;
 }
@@ -24,11 +28,13 @@ export class Viewers {
   #isOver = false;
   #longestSilenceMs = 0;
   #elections = 0;
+  /** By viewer: the last event that had an overview. */
+  readonly #latest = new Map<number, string>();
 
   constructor(scene: Scene) {
     this.#scene = scene;
     this.#watching = Array.from({ length: scene.options.viewers }, (_, at) =>
-      this.#watch(at % 4 === 0 ? `?group=${scene.groups[at % scene.groups.length]}` : ""),
+      this.#watch(at, at % 4 === 0 ? `?group=${scene.groups[at % scene.groups.length]}` : ""),
     );
   }
 
@@ -45,9 +51,18 @@ export class Viewers {
     return result;
   }
 
-  async end(): Promise<ViewerFigures> {
+  /** Whether every viewer has got this text in its latest overview. */
+  allSee(text: string): boolean {
+    return this.#watching.every((_, at) => this.#latest.get(at)?.includes(text) === true);
+  }
+
+  async stop(): Promise<void> {
     this.#isOver = true;
     await Promise.all(this.#watching);
+  }
+
+  async end(): Promise<ViewerFigures> {
+    await this.stop();
     const { cluster, metricsOf } = this.#scene;
     const running = WITNESSES.filter((id) => cluster.isRunning(id));
     const texts = await Promise.all(
@@ -64,11 +79,14 @@ export class Viewers {
       slicesOver5Ms: slices - sum('slice_seconds_bucket{le="0.005"}'),
       longestSliceMs: 1000 * Math.max(...all("longest_slice_seconds")),
       busySeconds: sum("slice_seconds_sum"),
+      slicesOver5MsCpu: sum("slice_cpu_seconds_count") - sum('slice_cpu_seconds_bucket{le="0.005"}'),
+      longestSliceCpuMs: 1000 * Math.max(...all("longest_slice_cpu_seconds")),
+      cpuSeconds: sum("slice_cpu_seconds_sum"),
       longestSilenceSeconds: this.#longestSilenceMs / 1000,
     };
   }
 
-  async #watch(query: string): Promise<void> {
+  async #watch(viewer: number, query: string): Promise<void> {
     const { progress, dashboardOf } = this.#scene;
     while (!this.#isOver) {
       const { leader } = progress;
@@ -78,7 +96,12 @@ export class Viewers {
         `http://${dashboardOf(leader ?? "w-c")}/api/events${query}`,
         { agent: false },
         (answer) => {
-          answer.on("data", () => {
+          let unread = "";
+          answer.setEncoding("utf8").on("data", (text: string) => {
+            const events = (unread + text).split("\n\n");
+            unread = events.pop() ?? "";
+            const latest = events.findLast((event) => event.includes('"overview":'));
+            if (latest !== undefined) this.#latest.set(viewer, latest);
             this.#longestSilenceMs = Math.max(
               this.#longestSilenceMs,
               performance.now() - (heardMs ?? performance.now()),
