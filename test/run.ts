@@ -130,8 +130,12 @@ process.env["UV_THREADPOOL_SIZE"] ??= "16";
 // The runner hands its own flags on to the files.
 process.execArgv.push("--enable-source-maps");
 const isReal = (file: string): boolean => /^(e2e|upgrade)/.test(file);
-/** These load the machine on purpose, or have leases too short to share it. */
-const isAlone = (file: string): boolean => /^e2e.(hostile|slow-gate)/.test(file);
+/**
+ * These load the machine on purpose, or must keep a lease that they could lose on a busy one: the processes of two
+ * scenes with agents, which all have the highest priority, need more than two cores while witnesses restart.
+ */
+const isAlone = (file: string): boolean =>
+  /^(e2e.(hostile|slow-gate|dashboard.many-groups)|upgrade.upgrade)/.test(file);
 const computes = (file: string): boolean => /^(core|sim|fuzz)/.test(file);
 const waits = (file: string): boolean => !computes(file) && !isReal(file);
 const reports = [

@@ -240,7 +240,7 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
     t.diagnostic(`${Math.round(performance.now() - fromMs)} ms; ${writers.summary}`);
     await act(t, "nothing was lost and nothing moved: the primary kept its lease", async () => {
       assert.deepEqual(await primaries(cluster), atFirst);
-      assert.deepEqual(scene.gates("a"), { opened: 1, shut: 0 }, scene.agentTails(10));
+      assert.deepEqual(scene.gates("a"), { opened: 1, shut: 0 }, scene.beforeShut("a"));
       assert.deepEqual(scene.gates("b"), { opened: 0, shut: 0 });
       await expectNothingLost(cluster, writers);
       await named(servers, "a");

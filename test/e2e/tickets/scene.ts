@@ -179,6 +179,13 @@ export class TicketsScene {
     return { opened, shut: events.length - opened };
   }
 
+  /** What the agent of a host logged up to the first time that its gate was shut, for when that was not expected. */
+  beforeShut(host: HostName, count = 8): string {
+    const lines = readFileSync(join(this.cluster.directory, `agent-${host}.log`), "utf8").split("\n");
+    const end = lines.findIndex((line) => line.includes('"event":"gate"') && !line.includes('"epoch":')) + 1;
+    return lines.slice(Math.max(0, end - count), end).join("\n");
+  }
+
   /** Starts the agent of a host as a process of its own. */
   startAgent(host: HostName): void {
     const words = [COMMAND, "agent", "--config", this.agentFile(host)];
