@@ -7,12 +7,15 @@
  *   --minutes N   of 30 % loss between all sites during which nothing may move (default 5)
  *   --rounds N    failovers measured without loss, and again under loss (default 10 each)
  *   --loss N      per cent (default 30)
+ *   --against DIR instead: the rounds without loss, in turns with a cluster of another built checkout
  *
  * A round of dns kills one service of the present primary and ends when the name server gives the other site's address;
  * those of agents end when a client is answered by the other host (tickets/bench.ts). The last line is one JSON object;
  * exit code 1 when something moved that must not.
  */
 
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
 import { SERVICES, type SiteName } from "./document.js";
@@ -24,6 +27,7 @@ const values = readOptions(import.meta.url, {
   minutes: { type: "string", default: "5" },
   rounds: { type: "string", default: "10" },
   loss: { type: "string", default: "30" },
+  against: { type: "string" },
   only: { type: "string" },
   "agent-rounds": { type: "string", default: "15" },
 });
@@ -38,6 +42,11 @@ if (![minutes, rounds, loss, agentRounds].every(Number.isFinite)) {
 }
 if (only !== undefined && only !== "dns" && only !== "agents") {
   console.error("--only takes dns or agents");
+  process.exit(2);
+}
+const other = values.against === undefined ? null : resolve(values.against);
+if (other !== null && !existsSync(join(other, "dist/src/cli/main.js"))) {
+  console.error(`${other} is no built checkout: run npm ci and npm run build there`);
   process.exit(2);
 }
 const reason = (only === "agents" ? false : skipSites("bind")) || (only === "dns" ? false : skipTickets());
@@ -87,38 +96,50 @@ async function phases(scene: Scene, killedWallMs: number): Promise<Phases> {
   };
 }
 
-/** Kills one service after the other, each at the site that is primary then. Times in ms, kill to new answer. */
-async function measure(
-  scene: Scene,
-  label: string,
-  from: SiteName,
-): Promise<{ times: number[]; parts: Phases[]; at: SiteName }> {
+/** The failovers of one cluster so far, and where its primary is. Times in ms, from the kill to the new answer. */
+interface Series {
+  readonly scene: Scene;
+  readonly label: string;
+  readonly times: number[];
+  readonly parts: Phases[];
+  at: SiteName;
+}
+
+function series(scene: Scene, label: string, at: SiteName = "a"): Series {
+  return { scene, label, times: [], parts: [], at };
+}
+
+/** Kills one service at the site that is primary, and starts it again after the failover. */
+async function failOver(of: Series, round: number): Promise<void> {
+  const { scene, label, at } = of;
   const { cluster } = scene;
-  const times: number[] = [];
-  const parts: Phases[] = [];
-  let at = from;
-  for (let round = 0; round < rounds; round++) {
-    const to: SiteName = at === "a" ? "b" : "a";
-    const service = `${at}/${SERVICES[round % SERVICES.length]}`;
-    const killedAtMs = performance.now();
-    const killedWallMs = Date.now();
-    await cluster.kill(service);
-    await scene.named(to);
-    const tookMs = Math.round(performance.now() - killedAtMs);
-    times.push(tookMs);
-    say(`${label}, round ${round + 1}: ${service} killed, the name moved to ${to} after ${tookMs} ms`);
-    await cluster.settled("w-c", to);
-    const part = await phases(scene, killedWallMs);
-    parts.push(part);
-    say(`  ${JSON.stringify(part)}`);
-    await cluster.startService(service);
-    at = to;
-    await cluster.calm("w-c");
-    // Past the hold-down of one second, so that the next round measures detection and not policy.
-    // The rest spreads the kills over the probe interval: a fixed pause would hit the same moment of it each time.
-    await sleep(2500 + ((round * 61.8) % 100));
-  }
-  return { times, parts, at };
+  const to: SiteName = at === "a" ? "b" : "a";
+  const service = `${at}/${SERVICES[round % SERVICES.length]}`;
+  const killedAtMs = performance.now();
+  const killedWallMs = Date.now();
+  await cluster.kill(service);
+  await scene.named(to);
+  const tookMs = Math.round(performance.now() - killedAtMs);
+  of.times.push(tookMs);
+  say(`${label}, round ${round + 1}: ${service} killed, the name moved to ${to} after ${tookMs} ms`);
+  await cluster.settled("w-c", to);
+  const part = await phases(scene, killedWallMs);
+  of.parts.push(part);
+  say(`  ${JSON.stringify(part)}`);
+  await cluster.startService(service);
+  of.at = to;
+  await cluster.calm("w-c");
+}
+
+/** Plays all rounds, in each cluster in turn. */
+async function measure(...all: readonly Series[]): Promise<void> {
+  for (let round = 0; round < rounds; round++)
+    for (const each of all) {
+      await failOver(each, round);
+      // Past the hold-down of one second, so that the next round measures detection and not policy.
+      // The rest spreads the kills over the probe interval: a fixed pause would hit the same moment of it each time.
+      await sleep(2500 / all.length + ((round * 61.8) % 100));
+    }
 }
 
 /** Leader changes since the start: the highest term that any witness is in. */
@@ -133,7 +154,7 @@ async function decisions(scene: Scene): Promise<number> {
   return (await scene.cluster.history("w-c")).filter(({ kind }) => kind === "decision").length;
 }
 
-function summary({ times, parts }: { times: readonly number[]; parts: readonly Phases[] }): object {
+function summary({ times, parts }: Series): object {
   const part = (name: keyof Phases): number | null => median(parts.map((each) => each[name]));
   return {
     median: median(times),
@@ -147,13 +168,27 @@ function summary({ times, parts }: { times: readonly number[]; parts: readonly P
 // 100 ms.
 const extra = { timings: { profile: "fast" }, probes: { interval: "100ms", timeout: "250ms" } };
 
-async function measureNames(scene: Scene): Promise<object> {
-  const { cluster, lab } = scene;
-  await cluster.settled("w-c", "a");
-  await cluster.calm("w-c");
+const SCENARIO = { nameServer: "bind", prepare: async () => ({ extra }) } as const;
+
+async function atRest(scene: Scene): Promise<void> {
+  await scene.cluster.settled("w-c", "a");
+  await scene.cluster.calm("w-c");
   await scene.named("a");
   await sleep(2000);
-  const clean = await measure(scene, "no loss", "a");
+}
+
+async function compare(mine: Scene, theirs: Scene): Promise<object> {
+  await Promise.all([atRest(mine), atRest(theirs)]);
+  const [here, there] = [series(mine, "this checkout"), series(theirs, "the other")];
+  await measure(here, there);
+  return { against: other, rounds, cleanMs: summary(here), againstMs: summary(there) };
+}
+
+async function measureNames(scene: Scene): Promise<object> {
+  const { lab } = scene;
+  await atRest(scene);
+  const clean = series(scene, "no loss");
+  await measure(clean);
 
   const before = { decisions: await decisions(scene), term: await highestTerm(scene) };
   say(`${loss} % loss between all sites for ${minutes} min`);
@@ -166,7 +201,8 @@ async function measureNames(scene: Scene): Promise<object> {
   }
   const moved = (await decisions(scene)) - before.decisions;
   const terms = (await highestTerm(scene)) - before.term;
-  const lossy = await measure(scene, `${loss} % loss`, clean.at);
+  const lossy = series(scene, `${loss} % loss`, clean.at);
+  await measure(lossy);
   lab.heal();
   if (moved > 0) process.exitCode = 1;
   return {
@@ -181,10 +217,16 @@ async function measureNames(scene: Scene): Promise<object> {
 }
 
 let names: object = {};
-if (only !== "agents") {
-  await withSites({ nameServer: "bind", prepare: async () => ({ extra }) }, async (scene) => {
+if (other !== null) {
+  await withSites(SCENARIO, (mine) =>
+    withSites({ ...SCENARIO, root: other }, async (theirs) => {
+      names = await compare(mine, theirs);
+    }),
+  );
+} else if (only !== "agents") {
+  await withSites(SCENARIO, async (scene) => {
     names = await measureNames(scene);
   });
 }
-const agents = only === "dns" ? {} : { agents: await benchAgents(agentRounds, say) };
+const agents = only === "dns" || other !== null ? {} : { agents: await benchAgents(agentRounds, say) };
 console.log(JSON.stringify({ ...names, ...agents }));

@@ -16,7 +16,7 @@ import {
 import { NetLab, skipWithoutNetns } from "../support/netns.js";
 import { Cluster } from "./cluster.js";
 import { ADDRESS, GROUP, NAME, type Section, type SiteName, type WitnessName, ZONE } from "./document.js";
-import { siteMachine } from "./machine.js";
+import { builtIn, siteMachine } from "./machine.js";
 import { until } from "./until.js";
 
 /** Where each part of the scene stands. */
@@ -49,6 +49,8 @@ export interface Additions {
 
 export interface ScenarioOptions {
   readonly nameServer: NameServerKind;
+  /** The built checkout that the witnesses are taken from. Default: this one. */
+  readonly root?: string;
   readonly prepare?: (stage: Stage) => Promise<Additions>;
 }
 
@@ -93,12 +95,9 @@ export async function withSites(
     const nameServerHost = lab.managementAddress(PLACE.nameServer);
     const stage: Stage = { lab, nameServer, directory, nameServerHost };
     const { group = {}, route = {}, extra = {} } = (await options.prepare?.(stage)) ?? {};
+    const at = (site: number) => builtIn(siteMachine(lab, site), () => options.root ?? null);
     cluster = await Cluster.start({
-      machines: {
-        "w-a": siteMachine(lab, PLACE.a),
-        "w-b": siteMachine(lab, PLACE.b),
-        "w-c": siteMachine(lab, PLACE.tieBreaker),
-      },
+      machines: { "w-a": at(PLACE.a), "w-b": at(PLACE.b), "w-c": at(PLACE.tieBreaker) },
       groups: {
         [GROUP]: {
           holdDown: "1s",
