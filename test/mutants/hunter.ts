@@ -62,9 +62,18 @@ export function hunt(path: string, arena: ArenaName, before: Search, budget: Bud
   });
 }
 
-/** Plays the written tests in the copy at `path`, in which those files are changed. */
-export async function playWritten(path: string, files: readonly string[]): Promise<Failed | null> {
-  const child = spawn(process.execPath, [join(path, "test/mutants/written.js"), ...files], {
+/** Plays one run in the copy at `path`. */
+export function playSeed(path: string, arena: ArenaName, seed: number): Promise<Search> {
+  return hunt(path, arena, { runs: seed - 1, found: [] }, { runs: 1, seconds: 1, enough: 1 });
+}
+
+/** Plays the written tests in the copy at `path`, in which those files are changed; those whose path contains `word`. */
+export async function playWritten(
+  path: string,
+  files: readonly string[],
+  word: string,
+): Promise<Failed | null> {
+  const child = spawn(process.execPath, [join(path, "test/mutants/written.js"), word, ...files], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   if (child.pid !== undefined) setPriority(child.pid, 5);
@@ -87,9 +96,7 @@ export class Control {
 
   async #isClean(arena: ArenaName, seed: number): Promise<boolean> {
     const key = `${arena} ${seed}`;
-    const before = { runs: seed - 1, found: [] };
-    const once = { runs: 1, seconds: 1, enough: 1 };
-    const played = this.#known.get(key) ?? hunt(this.#copy.path, arena, before, once);
+    const played = this.#known.get(key) ?? playSeed(this.#copy.path, arena, seed);
     this.#known.set(key, played);
     const [found] = (await played).found;
     if (found !== undefined) this.unplanted.set(key, found);

@@ -11,6 +11,8 @@
  *   --workers N      processes at once (default 2)
  *   --results FILE   what was found, one line for each mutant (default test/mutants/results.jsonl)
  *   --resume         goes on from what FILE has, and keeps it; without it FILE is not touched
+ *   --recheck        like --resume, but first repeats what caught each mutant, and hunts anew where that fails
+ *   --written WORD   of the written tests, only the files whose path contains WORD
  *   --table          prints what FILE has as a table in Markdown, and hunts nothing
  *   --sample         ten mutants that few seeds of the simulator find, for .ci/long
  */
@@ -20,9 +22,9 @@ import { readOptions } from "../../sim/command-line.js";
 import { ARENAS, type ArenaName } from "./arenas.js";
 import { MUTANTS } from "./catalogue.js";
 import { copyWith } from "./copy.js";
-import { type Budget, Control, hunt, playWritten } from "./hunter.js";
+import { type Budget, Control, hunt, playSeed, playWritten } from "./hunter.js";
 import type { Mutant } from "./mutant.js";
-import { isCaught, isFound, medianRuns, type Result, readResults, writeResults } from "./results.js";
+import { blank, isCaught, isFound, medianRuns, type Result, readResults, writeResults } from "./results.js";
 import { page } from "./table.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
@@ -36,6 +38,8 @@ const options = readOptions(import.meta.url, {
   workers: { type: "string", default: "2" },
   results: { type: "string", default: join(ROOT, "test/mutants/results.jsonl") },
   resume: { type: "boolean", default: false },
+  recheck: { type: "boolean", default: false },
+  written: { type: "string", default: "" },
   table: { type: "boolean", default: false },
   sample: { type: "boolean", default: false },
 });
@@ -44,29 +48,50 @@ const budget: Budget = options.sample
   ? { runs: 60, seconds: 30, enough: 1 }
   : { runs: Number(options.seeds), seconds: Number(options.seconds), enough: Number(options.enough) };
 
-async function huntAll(mutant: Mutant, before: Result, control: Control): Promise<Result> {
-  const copy = copyWith(mutant.edits);
-  const searches = { ...before.searches };
-  let { written } = before;
-  try {
-    const arenas = (options.sample ? "system" : options.arena).split(",");
-    const isRaft = mutant.edits.every(({ file }) => file.startsWith("src/core/raft/"));
-    for (const arena of arenas.filter(isArena)) {
-      if ((arena === "raft" && !isRaft) || searches[arena].found.length >= budget.enough) continue;
-      const search = await hunt(copy.path, arena, searches[arena], budget);
-      searches[arena] = await control.withoutUnplanted(arena, search);
+const keepsResults = options.resume || options.recheck;
+const filesOf = ({ edits }: Mutant): string[] => edits.map(({ file }) => file);
+
+/** Repeats the run or the file of tests that caught the mutant, in its copy at `path`. */
+async function isStillCaught(
+  mutant: Mutant,
+  path: string,
+  known: Result,
+  control: Control,
+): Promise<boolean> {
+  for (const arena of ["raft", "system"] as const)
+    for (const { seed } of known.searches[arena].found) {
+      const { found } = await control.withoutUnplanted(arena, await playSeed(path, arena, seed));
+      if (found.length > 0) return true;
     }
-    const isOwed =
-      arenas.includes("written") && !isFound({ ...before, searches }) && (written ?? null) === null;
-    if (isOwed)
-      written = await playWritten(
-        copy.path,
-        mutant.edits.map(({ file }) => file),
-      );
-  } finally {
-    copy.remove();
+  const file = known.written?.file;
+  return file !== undefined && (await playWritten(path, filesOf(mutant), `${file}.test`)) !== null;
+}
+
+/** Goes on from `before` in the mutant's copy at `path`. */
+async function huntAll(mutant: Mutant, path: string, before: Result, control: Control): Promise<Result> {
+  const searches = { ...before.searches };
+  const arenas = (options.sample ? "system" : options.arena).split(",");
+  const isRaft = filesOf(mutant).every((file) => file.startsWith("src/core/raft/"));
+  for (const arena of arenas.filter(isArena)) {
+    if ((arena === "raft" && !isRaft) || searches[arena].found.length >= budget.enough) continue;
+    searches[arena] = await control.withoutUnplanted(arena, await hunt(path, arena, searches[arena], budget));
   }
-  return { ...before, searches, ...(written === undefined ? {} : { written }) };
+  const result = { ...before, searches };
+  if (!arenas.includes("written") || isCaught(result)) return result;
+  const written = await playWritten(path, filesOf(mutant), options.written);
+  // That some files pass does not say that all do.
+  return written === null && options.written !== "" ? result : { ...result, written };
+}
+
+async function judge(mutant: Mutant, known: Result, control: Control): Promise<Result> {
+  const { path, remove } = copyWith(mutant.edits);
+  try {
+    if (!options.recheck) return await huntAll(mutant, path, known, control);
+    if (await isStillCaught(mutant, path, known, control)) return known;
+    return await huntAll(mutant, path, blank(mutant), control);
+  } finally {
+    remove();
+  }
 }
 
 const isArena = (name: string): name is ArenaName => name in ARENAS;
@@ -106,7 +131,7 @@ function chosen(): readonly Mutant[] {
 
 async function main(): Promise<void> {
   const file = options.results;
-  const results = readResults(options.resume || options.table || options.sample ? file : "", MUTANTS);
+  const results = readResults(keepsResults || options.table || options.sample ? file : "", MUTANTS);
   if (options.table) {
     process.stdout.write(page(MUTANTS, results));
     return;
@@ -118,9 +143,9 @@ async function main(): Promise<void> {
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       const before = results.get(mutant.id);
       if (before === undefined) continue;
-      const result = await huntAll(mutant, options.sample ? atKnownSeed(before) : before, control);
+      const result = await judge(mutant, options.sample ? atKnownSeed(before) : before, control);
       results.set(mutant.id, result);
-      if (options.resume) writeResults(file, results.values());
+      if (keepsResults) writeResults(file, results.values());
       process.stdout.write(`${line(mutant, result)}\n`);
     }
   };

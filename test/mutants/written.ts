@@ -2,7 +2,8 @@
  * Runs the written tests of the core against the copy of the code with the mutant, those of the changed folder first,
  * and prints the first that fails as one line of JSON (`Failed`), or null.
  *
- * Arguments: the changed files, as the catalogue names them.
+ * Arguments: a word that the path of a test file must contain (empty: any), then the changed files, as the catalogue
+ * names them.
  */
 import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -20,12 +21,14 @@ export interface Failed {
 const FILE_MS_MAX = 120_000;
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const folders = process.argv.slice(2).map((file) => dirname(file).replace("src/", ""));
+const [word = "", ...changed] = process.argv.slice(2);
+const folders = changed.map((file) => dirname(file).replace("src/", ""));
 const isNear = (file: string): boolean => folders.some((folder) => file.startsWith(`${folder}/`));
 const files = ["core", "sim"].flatMap((folder) =>
   readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".test.js"))
-    .map((file) => join(folder, file)),
+    .map((file) => join(folder, file))
+    .filter((file) => file.includes(word)),
 );
 
 async function failureOf(file: string): Promise<Failed | null> {
