@@ -2,7 +2,7 @@
  * One witness tries what is new in a configuration, and changes nothing: it runs each new check, and the preflight
  * check of each group whose way of switching differs. What its local file does not allow is not tried.
  */
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import {
   allTargets,
   type ClusterConfig,
@@ -37,7 +37,7 @@ export interface TrialTools {
 
 /** The witness has its own work to do meanwhile. */
 const AT_ONCE = 16;
-/** A probe without an answer is repeated: one lost packet must not refuse a change. */
+/** A probe without an answer is repeated: one lost packet, or a pause of this witness, must not refuse a change. */
 const PROBE_TRIES = 3;
 /** A group that moved during its check is checked again, after a pause and without remembered results. */
 const GROUP_TRIES = 4;
@@ -81,6 +81,8 @@ export async function tryHere(
     for (let job = jobs[begun++]; job !== undefined; job = jobs[begun++]) {
       findings.push(await job());
       ended++;
+      // Many jobs end without any I/O. Thousands in a row would hold up heartbeats, and the probes of this trial.
+      await nextTurn();
     }
   };
   await Promise.race([
@@ -123,7 +125,7 @@ function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: Tria
   const ask = async ({ probe, timeoutMs }: TargetConfig, key: string): Promise<ProbeResult> => {
     for (let tries = 1; ; tries++) {
       const result = await prober.run(probe, timeoutMs, key);
-      if (result.kind !== "ambiguous" || tries === PROBE_TRIES) return result;
+      if (result.kind === "ok" || result.kind === "definite" || tries === PROBE_TRIES) return result;
     }
   };
   return allTargets(config).flatMap(({ key, target }) => {
