@@ -81,7 +81,13 @@ function objection(state: State, command: Decide, atMs: number): string | null {
 /** Since when a majority has the site on record as up (all that it needs) or down (any of that); null: it has not. */
 function sinceMs(state: State, group: GroupConfig, site: string, opinion: "up" | "down"): number | null {
   const targets = group.sites.find((each) => each.site === site)?.targets ?? [];
-  const names = targets.filter(({ required }) => required).map(({ id }) => id);
+  const current = state.groups[group.id];
+  // The site with the ticket is up without a check that has never passed.
+  const excused: readonly string[] =
+    opinion === "up" && current?.ticket.site === site ? (current.newChecks ?? []) : [];
+  const names = targets
+    .filter(({ id, required }) => required && !excused.includes(`${group.id}/${site}/${id}`))
+    .map(({ id }) => id);
   const times = [...names, ...agentsAt(group, siteId(site)).map(agentTarget)].map((name) =>
     targetSinceMs(state, `${group.id}/${site}/${name}`, opinion),
   );

@@ -141,12 +141,12 @@ export function watchReasons(world: World): void {
     };
     const wrong = (name: string, what: string): Violation =>
       new Violation(name, `${plan.kind} of ${group.id} to ${plan.to}, epoch ${plan.epoch}: ${what}`);
-    // Where the ticket is already it is enough that the site is up.
+    // Where the ticket is already it is enough that the site is up, apart from checks that have never passed.
+    const isNeeded = (target: TargetConfig): boolean =>
+      target.required && passed.has(asked(targetKey(group.id, plan.to, target.id), target));
     const isHolder = was.ticket.status === "held" && plan.to === was.ticket.site;
     if (
-      isHolder
-        ? isNotUp(group, plan.to, ({ required }) => required, witnesses, fromMs)
-        : said(plan.to, "up").includes(false)
+      isHolder ? isNotUp(group, plan.to, isNeeded, witnesses, fromMs) : said(plan.to, "up").includes(false)
     ) {
       const what = `no majority had ${plan.to} on record as up for ${group.stabilityMs} ms`;
       return wrong("S5 NoSwitchToTheDead", what);
