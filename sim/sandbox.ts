@@ -16,8 +16,11 @@ const HIDDEN: readonly (readonly [object: object, name: string])[] = [
   [process, "hrtime"],
 ];
 
-/** `run` must be synchronous. */
+let isInside = false;
+
+/** `run` must be synchronous. Entering and leaving discard optimised code, so put many runs into one outer call. */
 export function inSandbox<T>(run: () => T): T {
+  if (isInside) return run();
   const before = HIDDEN.map(([object, name]) => Object.getOwnPropertyDescriptor(object, name));
   for (const [object, name] of HIDDEN) {
     const get = (): never => {
@@ -25,9 +28,11 @@ export function inSandbox<T>(run: () => T): T {
     };
     Object.defineProperty(object, name, { get, configurable: true });
   }
+  isInside = true;
   try {
     return run();
   } finally {
+    isInside = false;
     for (const [i, [object, name]] of HIDDEN.entries()) {
       const descriptor = before[i];
       if (descriptor === undefined) Reflect.deleteProperty(object, name);

@@ -2,8 +2,9 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { type Batch, runBatch } from "./batch.js";
 import { useReleased } from "./releases.js";
+import { inSandbox } from "./sandbox.js";
 
 /** Where the first release lies as it was built; null: this code plays it. */
 const released = workerData as string | null;
 if (released !== null) await useReleased(released);
-parentPort?.on("message", (order: Batch) => parentPort?.postMessage(runBatch(order)));
+parentPort?.on("message", (order: Batch) => parentPort?.postMessage(inSandbox(() => runBatch(order))));
