@@ -73,6 +73,11 @@ export function routeDeadlineMs(group: GroupConfig): number {
   return deadlineMs(group, "route");
 }
 
+/** How many attempts the document allows the step; infinite if it is tried until it succeeds. */
+export function attemptLimit(group: GroupConfig, step: StepName): number {
+  return attemptsOf(group, step);
+}
+
 /** The steps of a plan for the group, in order; `from` is the site that gives the `ticket` up, or null. */
 export function planSteps(
   group: GroupConfig,

@@ -5,7 +5,7 @@
  * witness that is left then carry out the steps?
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
-import { majority } from "../model/config.js";
+import { type GroupConfig, majority } from "../model/config.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { SiteVerdict } from "../model/observation.js";
@@ -19,6 +19,9 @@ import {
   stopsFailover,
 } from "../model/readiness.js";
 import type { State } from "../model/state.js";
+import { isOutOfReach, lacksMeans } from "../model/step.js";
+import { TRIES_OF_ONE } from "../model/turns.js";
+import { attemptLimit } from "../plan/plan.js";
 import { ifPrimaryFailed, type PolicyInput, standing } from "../policy/policy.js";
 import { expectedOutage } from "./outage.js";
 
@@ -142,13 +145,15 @@ function judgePreflights(
   const unhindered = mayLead.filter(
     ({ faults }) => !faults.some((one) => one.stops === "this_witness" && stops(one)),
   );
+  const stopping = reports.map(({ faults }) => faults.filter(stops));
   const obstacles = new Map<string, Obstacle>();
   const warnings = new Map<string, Obstacle>();
   for (const { id, faults } of reports)
     for (const fault of faults) {
       const { code, message } = fault;
+      const isForAll = fault.stops === "any_witness" || unhindered.length === 0;
       const into =
-        stops(fault) && (fault.stops === "any_witness" || unhindered.length === 0) ? obstacles : warnings;
+        stops(fault) && (isForAll || usesUpAttempts(group, fault, stopping)) ? obstacles : warnings;
       into.set(message, { code, message, witnesses: [...(into.get(message)?.witnesses ?? []), id] });
     }
   const found = [...obstacles.values()].map((one) => ({ ...one, passes: false }));
@@ -160,4 +165,17 @@ function judgePreflights(
     found.push({ code: "unchecked", message, witnesses: [], passes: true });
   }
   return { obstacles: found, warnings: [...warnings.values()] };
+}
+
+/**
+ * Whether the step would have no attempt left if the witnesses that fail at it led first. `stopping`: the faults of each
+ * witness. One that lacks a key or a program hands over at once, and costs the step no attempt.
+ */
+function usesUpAttempts(group: GroupConfig, fault: Fault, stopping: readonly (readonly Fault[])[]): boolean {
+  const costsAttempts = (one: Fault): boolean => one.step === fault.step && !lacksMeans(one);
+  if (!costsAttempts(fault)) return false;
+  const failing = stopping.filter((faults) => faults.some(costsAttempts)).length;
+  // A second witness always tries a server that the first could not reach.
+  if (failing === 1 && isOutOfReach(fault)) return false;
+  return failing * TRIES_OF_ONE >= attemptLimit(group, fault.step);
 }

@@ -93,6 +93,21 @@ test("a witness that has missed the last switch does not make the group not read
   assert.equal(brief(log), "ready b");
 });
 
+test("witnesses that would use up a step's attempts before a sound one leads are an obstacle", () => {
+  const hook = { ...KEY, step: "promote", code: "rehearsal_failed" } as const;
+  const withLimit = (limit: number, failing: number, fault: Fault): string => {
+    const log = report(settled({ retry: { ...group().retry, limit } }), W, []);
+    return brief(report(log, W.slice(0, failing), [fault]));
+  };
+  assert.equal(withLimit(2, 1, hook), "not_ready b rehearsal_failed");
+  assert.equal(withLimit(3, 1, hook), "ready b (rehearsal_failed)");
+  assert.equal(withLimit(4, 2, hook), "not_ready b rehearsal_failed");
+  assert.equal(withLimit(5, 2, hook), "ready b (rehearsal_failed)");
+  assert.equal(withLimit(1, 2, KEY), "ready b (dns_badsig)");
+  assert.equal(withLimit(1, 1, SILENT), "ready b (dns_timeout)");
+  assert.equal(withLimit(3, 2, SILENT), "not_ready b dns_timeout");
+});
+
 test("a fault of a step that the failover may skip is a warning", () => {
   const verify = { ...EDITED, step: "verify", code: "dns_not_converged" } as const;
   const steps = { verify: { deadlineMs: null, retry: null, onFailure: "skip" } } as const;

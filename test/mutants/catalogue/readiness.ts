@@ -90,6 +90,11 @@ const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit])[] = [
     HOLDS,
     witness("readiness-notes", "code === seen &&", "code !== null && code === seen &&"),
   ],
+  [
+    "a sound witness is trusted to lead, although the others would use up the step's attempts first",
+    READY,
+    witness("readiness", "isForAll || usesUpAttempts(group, fault, stopping)", "isForAll"),
+  ],
 ];
 
 export const READINESS: readonly Mutant[] = BUGS.map(([what, breaks, edit], at) => ({
