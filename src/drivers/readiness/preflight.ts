@@ -7,7 +7,7 @@ import { setMaxListeners } from "node:events";
 import { epoch as epochOf } from "../../core/base/ids.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
-import type { Fault } from "../../core/model/readiness.js";
+import { type Fault, stopsFailover } from "../../core/model/readiness.js";
 import { isZoneRoute, type RouteConfig } from "../../core/model/route.js";
 import type { State, StepName } from "../../core/model/state.js";
 import { Pacer } from "../actuator/pacer.js";
@@ -87,13 +87,26 @@ export class Preflights {
     };
   }
 
-  /** Null: a provider's rate limit has not yet allowed the group's first check. Never rejects. */
+  /**
+   * Null: a provider's rate limit has not yet allowed the group's first check, and nothing else stops a failover. Never
+   * rejects.
+   */
   async routine(subject: Subject): Promise<readonly Fault[] | null> {
+    const { findings, isComplete } = await this.withinBudget(subject);
+    return isComplete || findings.some((one) => stopsFailover(subject.group, one)) ? findings : null;
+  }
+
+  /** What a routine check finds, and whether each of its parts has ever run to its end. Never rejects. */
+  async withinBudget(
+    subject: Subject,
+  ): Promise<{ readonly findings: readonly Fault[]; readonly isComplete: boolean }> {
     const parts = this.#start(subject, Number.POSITIVE_INFINITY);
     await Promise.all(parts.map(({ ended }) => ended));
-    const found = parts.map((part, at) => part.findings ?? this.#lastOf(subject).get(at) ?? null);
-    const findings = found.flatMap((ofPart) => ofPart ?? []);
-    return findings.length === 0 && found.includes(null) ? null : findings;
+    const last = this.#lastOf(subject);
+    return {
+      findings: parts.flatMap((part, at) => part.findings ?? last.get(at) ?? []),
+      isComplete: parts.every((_, at) => last.has(at)),
+    };
   }
 
   /** Includes the proof of the right to write and the rehearsals. Never rejects. */
@@ -154,7 +167,14 @@ export class Preflights {
         findings: null,
         ended: run().then((found) => {
           if (found === null) return;
-          part.findings = found.map((one) => withStableText(one, last.get(at) ?? []));
+          const before = last.get(at);
+          part.findings = found.map((one) => withStableText(one, before ?? []));
+          if (found.some(isBusy)) {
+            // The provider did not let the part end, so what it found earlier still stands.
+            if (before === undefined) return;
+            const codes = found.map(({ code }) => code);
+            part.findings = [...before.filter(({ code }) => !codes.includes(code)), ...part.findings];
+          }
           last.set(at, part.findings);
         }),
       };
@@ -186,7 +206,7 @@ export async function checkAfresh(
   const pacer = new Pacer(GROUPS_AT_ONCE, CHECK_MS);
   const found = groups.map((group) =>
     pacer.run("", async (): Promise<[string, readonly Fault[]]> => {
-      const findings = (await preflights.routine(subjectOf(config, group, state))) ?? [];
+      const { findings } = await preflights.withinBudget(subjectOf(config, group, state));
       const isOfRecords = ({ code }: Fault): boolean => code === "foreign_change" || code === "stale_epoch";
       return [group.id, findings.filter((fault) => state !== null || !isOfRecords(fault))];
     }),
@@ -235,7 +255,9 @@ function partsOf(check: Check, routesOnly: boolean): Work[] {
   const ofZones = [...new Set(answered.map(({ zone }) => zone))].map((zone): Work => {
     const own = answered.filter((route) => route.zone === zone);
     const verify = async (): Promise<readonly Fault[]> => {
-      const states = (await results.find(({ route }) => route === own[0])?.result)?.states ?? null;
+      const { states = null, findings = [] } =
+        (await results.find(({ route }) => route === own[0])?.result) ?? {};
+      if (states === null && findings.some(isBusy)) throw new Postponed();
       // Where the zone cannot be read, that is the fault to report.
       return states === null ? [] : checkVerifyServers(zone, own, states, check);
     };
@@ -268,6 +290,10 @@ async function checkRoute(route: RouteConfig, check: Check): Promise<RouteResult
     // `checkFiles` reports a secret that cannot be read.
     return { states: null, findings: error instanceof SecretError ? [] : [findingOf(error, nameOf(route))] };
   }
+}
+
+function isBusy({ code }: Fault): boolean {
+  return code === "api_busy";
 }
 
 /** Messages in which only figures such as the time of day change. */

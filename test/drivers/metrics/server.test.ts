@@ -175,3 +175,25 @@ test("a thousand questions at once, on one connection, are answered by a few loo
   await until("all are answered", () => answers >= 990);
   assert.ok(looks < 100, `${looks} looks`);
 });
+
+test("a group that is not ready shows its obstacle and its warnings", async (t) => {
+  const found = (code: string) => [{ code, message: "", witnesses: [] }];
+  const readiness = {
+    state: "not_ready",
+    to: null,
+    outage: null,
+    needsApproval: false,
+    obstacles: found("foreign_change"),
+    warnings: found("dns_badsig"),
+  } as const;
+  const groups = READY.groups.slice(0, 1).map((report) => ({ ...report, readiness }));
+  const server = await start(t, () => ({ kind: "status", status: { ...READY, groups } }));
+  const { text } = await get(server, "/metrics");
+  for (const line of [
+    'pointsman_group_readiness{group="shop",state="not_ready"} 1',
+    'pointsman_group_readiness{group="shop",state="ready"} 0',
+    'pointsman_group_not_ready_info{group="shop",code="foreign_change"} 1',
+    'pointsman_group_preflight_warnings{group="shop"} 1',
+  ])
+    assert.ok(text.includes(`${line}\n`), `${line} is missing in\n${text}`);
+});

@@ -153,6 +153,33 @@ test("Cloudflare gets few requests however many groups there are, and none while
   assert.deepEqual(await codes(), []);
 });
 
+test("a provider that asks to wait hides no fault, and makes no unchecked group ready", async (t) => {
+  const cloudflare = await startCloudflare();
+  t.after(() => cloudflare.close());
+  const { url, zoneId, token } = cloudflare;
+  const config = configure(
+    `    route: [{ cloudflare: { zone: ${ZONE}, zoneId: "${zoneId}", url: "${url}", secretEnv: K } }]`,
+  );
+  const { options, clock } = checksWith(token);
+  const preflights = new Preflights({ ...options, routesOnly: true });
+  const subject = subjectOf(config);
+  const name = subject.group.sites[0]?.records[0]?.name ?? "";
+  const codes = async () => (await preflights.fresh(subject, FRESH)).map(({ code }) => code);
+  const askToWait = (): void => {
+    cloudflare.busy = { times: 1, retryAfter: "60" };
+  };
+  askToWait();
+  assert.equal(await preflights.routine(subject), null);
+  clock.ms += 61_000;
+  cloudflare.add({ name, type: "A", content: "203.0.113.99", ttl: 60, proxied: false });
+  assert.deepEqual(await codes(), ["foreign_change"]);
+  askToWait();
+  for (let again = 0; again < 2; again++) assert.deepEqual(await codes(), ["foreign_change", "api_busy"]);
+  clock.ms += 61_000;
+  cloudflare.clear(name);
+  assert.deepEqual(await codes(), []);
+});
+
 test("the proof at Route 53 is a batch that is refused", async (t) => {
   const aws = await startRoute53();
   t.after(() => aws.close());
