@@ -30,6 +30,8 @@ export interface DrillOptions extends WriteOptions {
 }
 
 const LOOK_EVERY_MS = 500;
+/** Unless it only has to wait, each preview proves the right to write, which counts against a provider's rate limit. */
+const FRESH_CHECK_EVERY_MS = 5000;
 
 /** Throws `CliError` or `AdminError` unless the group went there and came back. */
 export async function runDrill(
@@ -176,12 +178,16 @@ class Drill {
       return null;
     };
     const deadline = Deadline.in(waitTimeout);
+    const pause = () => this.#unlessInterrupted(sleep(Math.min(FRESH_CHECK_EVERY_MS, deadline.leftMs)));
     for (;;) {
       // Only the preview is read meanwhile: each refusal of the switchover itself would be an entry in the log.
       const isAllowed = await this.#until(deadline, async () => {
         const { refusal } = await this.#client.plan({ group: this.#group, to: home });
         await this.#checkUntouched(there);
-        return refusal === null ? true : waitFor(refusal.message);
+        if (refusal === null) return true;
+        waitFor(refusal.message);
+        if (refusal.remedy !== "wait") await pause();
+        return null;
       });
       if (isAllowed === null) break;
       // Ctrl-C does not cut this short, so that the outcome is known.
@@ -193,7 +199,7 @@ class Drill {
       });
       if (accepted !== null) return accepted;
       if (deadline.leftMs === 0) break;
-      await this.#unlessInterrupted(sleep(4 * LOOK_EVERY_MS));
+      await pause();
     }
     const message = `the move back to ${home} was not possible within ${span(waitTimeout)} (--wait-timeout): ${obstacle ?? "no leader answered"}`;
     throw new CliError(EXIT.unfinished, "drill_no_way_back", message);
