@@ -56,12 +56,14 @@ import { type Since, type WatchOptions, watchEvents } from "./watch.js";
 
 type Kind = AdminRequest["kind"];
 type Fields<K extends Kind> = Omit<Extract<AdminRequest, { readonly kind: K }>, "kind">;
-/** Names of sites and witnesses are plain strings to a caller. */
+/** Names of sites and witnesses are plain strings to a caller, and epochs plain numbers. */
 type Plain<T> = T extends { readonly length: number } & string
   ? keyof T extends keyof string
     ? T
     : string
-  : T;
+  : T extends number
+    ? number
+    : T;
 
 /** The fields of a request. `by` and those in `Optional` may be left out. */
 export type RequestOf<K extends Kind, Optional extends keyof Fields<K> = never> = {
@@ -267,6 +269,8 @@ export class AdminClient {
   async grantAccess(
     request: Omit<RequestOf<"access_grant", "role" | "expiresWallMs">, "sha256" | "session">,
   ): Promise<AcceptedResponse & { readonly token: string }> {
+    if ("session" in fieldsOf("grantAccess", request))
+      throw new AdminError("usage", "usage", "grantAccess takes no session: each call makes a new token");
     const { hashToken } = await import("../drivers/tls/logins.js");
     // Made here, so that a repeated request grants the same token.
     const token = `pm_${randomBytes(32).toString("base64url")}`;
@@ -348,7 +352,14 @@ function checked<K extends Kind>(
   const request = { ...defaults, ...Object.fromEntries(fields), kind } as Extract<AdminRequest, { kind: K }>;
   try {
     const { method, wire } = writeRequest(request);
-    valid(readRequest(method, wire));
+    const sent = valid(readRequest(method, wire));
+    // A misspelt condition must not be dropped. Defaults are not sent either, and a filter may consist of them.
+    const [lost] =
+      fields.find(
+        ([key, value]) => !(key in sent || key === "filter" || value === false || value === null),
+      ) ?? [];
+    if (lost !== undefined)
+      throw new AdminError("usage", "usage", `${lost} is no field of ${kind}: docs/api.md lists the fields`);
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
     const message = `a field of ${JSON.stringify(given)} is missing or of a wrong type: docs/api.md lists the fields`;

@@ -30,6 +30,8 @@ const PAUSE_MAX_MS = 2000;
 const TRY_MIN_MS = 1000;
 /** Tries that fit into the patience, at least. */
 const TRIES = 3;
+/** These come before the session is looked up, so they say nothing of an earlier try. */
+const LOGIN_REFUSALS: readonly string[] = ["no_identity", "tls_required", "not_allowed"];
 
 /** Asks until a witness says what became of the write; throws `AdminError` when none does in time. */
 export function askPatiently(
@@ -37,7 +39,7 @@ export function askPatiently(
   note: (text: string) => void,
   write: WriteRequest,
 ): Promise<Answered<Exclude<AdminResponse, Refusal>>> {
-  const request = { session: newSession(), ...write };
+  const request = { ...write, session: write.session ?? newSession() };
   return repeatPatiently(options, note, (connection, timeoutMs) => connection.request(request, timeoutMs));
 }
 
@@ -69,6 +71,7 @@ export async function repeatPatiently<T extends object>(
     if (!isRefusal(answer)) return { answer, address };
     const failure = failures.add(address, errorOfRefusal(answer));
     if (failure.code === "unknown_outcome") unknown = failure;
+    else if (LOGIN_REFUSALS.includes(failure.code)) throw unknown ?? failure;
     else if (failure.kind !== "unreachable") throw failure;
     return null;
   };

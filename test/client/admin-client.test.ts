@@ -88,6 +88,31 @@ test("a write whose outcome is unknown is repeated under the same name, and the 
   assert.ok(names().includes(session.id));
 });
 
+test("a refused login does not hide that an earlier try may have been decided", async () => {
+  let tries = 0;
+  for (const backend of [first, second])
+    backend.answer = () => refuse(++tries === 1 ? "unknown_outcome" : "no_identity", `try ${tries}`);
+  await assert.rejects(client.revokeAccess({ name: "ci" }), failure("unknown", "unknown_outcome", /try 1/));
+});
+
+test("a write gets a session even if the caller's is undefined", async () => {
+  await client.write({ kind: "resume", group: "shop", by: "anna", session: undefined as never });
+  assert.ok([...first.requests, ...second.requests].every((request) => "session" in request));
+});
+
+test("a condition reaches the witness, and a field that would be dropped is refused", async () => {
+  const misspelt = { group: "shop", to: "lyon", if_epoch: 3 };
+  await assert.rejects(client.switchover(misspelt), failure("usage", "usage", /if_epoch is no field/));
+  const repeatable = { name: "ci", session: { id: "a-name-of-the-callers", sequence: 1 } };
+  await assert.rejects(client.grantAccess(repeatable), failure("usage", "usage", /no session/));
+  await client.switchover({ group: "shop", to: "lyon", ifEpoch: 3, despiteChecks: false });
+  const sent = [...first.requests, ...second.requests];
+  assert.deepEqual(
+    sent.map((request) => "ifEpoch" in request && request.ifEpoch),
+    [3],
+  );
+});
+
 test("an error says what the caller may do next", async () => {
   await assert.rejects(client.explain({ group: "blog" }), failure("refused", "unknown_group", /blog/));
   const once = new AdminClient({ address, identity: "none", patienceMs: 0, timeoutMs: 60_000 });
