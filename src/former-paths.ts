@@ -1,12 +1,12 @@
 /**
- * The last step of a build: whoever imports a module of `dist/src` by the path that it had in an earlier release gets
+ * The last step of a build: whoever imports a module of `dist` by the path that it had in an earlier release gets
  * it from where it is now. A line goes only with its module.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** By former path, the present one, or several of a module that was split; below `dist/src` and without `.js`. */
+/** By former path, the present one, or several of a module that was split; relative to `dist/src` and without `.js`. */
 const PRESENT: Readonly<Record<string, string | readonly string[]>> = {
   "cli/abort": "cli/verbs/abort",
   "cli/accepted": "cli/request/write",
@@ -185,6 +185,25 @@ const PRESENT: Readonly<Record<string, string | readonly string[]>> = {
   "drivers/config/check-steps": "drivers/config/step-check",
   "drivers/transport/flood": "drivers/transport/field-count",
   "format/restored": "format/startup-state",
+  "../sim/checks/deaf": "../sim/checks/unheard-leaders",
+  "../sim/checks/leases": "../sim/checks/one-primary",
+  "../sim/checks/names": "../sim/checks/name-server",
+  "../sim/checks/promises": "../sim/checks/durability",
+  "../sim/checks/silence": "../sim/checks/stale-views",
+  "../sim/checks/time": "../sim/checks/cluster-time",
+  "../sim/checks/told": "../sim/checks/answers",
+  "../sim/checks/wire": "../sim/checks/raft-messages",
+  "../sim/draw": "../sim/random-plan",
+  "../sim/ending": "../sim/liveness",
+  "../sim/faults/people": "../sim/faults/clients",
+  "../sim/island": "../sim/batch",
+  "../sim/marks": "../sim/coverage",
+  "../sim/offspring": "../sim/plan-variants",
+  "../sim/people": "../sim/clients",
+  "../sim/play": "../sim/fault-player",
+  "../sim/rehearsal/stage": "../sim/rehearsal/scenario-player",
+  "../sim/sealed": "../sim/sandbox",
+  "../sim/world/errands": "../sim/world/step-execution",
 };
 
 /** By former path, what its module has besides: exported names that have changed. */
@@ -204,5 +223,11 @@ for (const [former, present] of Object.entries(PRESENT)) {
     return `export * from "${target.startsWith(".") ? target : `./${target}`}";\n`;
   });
   mkdirSync(dirname(file), { recursive: true });
-  writeFileSync(file, `${lines.join("")}${RENAMED[former] ?? ""}\n`);
+  const more = RENAMED[former] ?? "";
+  writeFileSync(file, `${lines.join("")}${more}\n`);
+  // A declaration may only pass names on.
+  writeFileSync(
+    join(root, `${former}.d.ts`),
+    `${lines.join("")}${more.startsWith("export {") ? more : ""}\n`,
+  );
 }

@@ -64,16 +64,16 @@ async function named(servers: readonly string[], site: SiteName): Promise<void> 
 
 /** Modules that went together with what they did; all others are found by their former paths, too. */
 const DELETED = [
-  "drivers/config/apart-reader.js",
-  "drivers/dns/endpoint.js",
-  "drivers/dns/pace.js",
-  "drivers/exec/executable.js",
-  "drivers/transport/commit-news.js",
-];
+  "src/drivers/config/apart-reader",
+  "src/drivers/dns/endpoint",
+  "src/drivers/dns/pace",
+  "src/drivers/exec/executable",
+  "src/drivers/transport/commit-news",
+].flatMap((module) => [`${module}.js`, `${module}.d.ts`]);
 
 function modules(root: string): readonly string[] {
-  const files = readdirSync(join(root, "dist/src"), { recursive: true, encoding: "utf8" });
-  return files.filter((file) => file.endsWith(".js"));
+  const files = readdirSync(join(root, "dist"), { recursive: true, encoding: "utf8" });
+  return files.filter((file) => /\.(js|d\.ts)$/.test(file));
 }
 
 /** A group that only DNS moves, and soon. */
