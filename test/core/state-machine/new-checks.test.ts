@@ -66,6 +66,14 @@ test("a mistyped port takes no serving site down, and counts once it was right",
   assert.equal(verdict(log), "down", "it passed once, and fails now");
 });
 
+test("a check that `config apply` brings is new too", () => {
+  const log = primaryA();
+  log.must({ kind: "config_adopt", source: "cluster", version: 1, text: "", by: "ann", reason: "" });
+  const change = { by: "ann", reason: "", text: "", summary: [] };
+  log.must({ kind: "configure", config: config([withPort(8080)], { version: 2 }), hash: "h2", change });
+  assert.deepEqual(log.group.newChecks, ["shop/a/web", "shop/b/web", "shop/c/web"]);
+});
+
 test("what was seen of the former address says nothing of the new one", () => {
   const log = primaryA();
   observe(log, "up", W);

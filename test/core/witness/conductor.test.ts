@@ -3,15 +3,16 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { epoch, logIndex, siteId, term, witnessId } from "../../../src/core/base/ids.js";
+import { epoch, logIndex, nodeId, siteId, term, witnessId } from "../../../src/core/base/ids.js";
 import type { Command } from "../../../src/core/model/command.js";
+import { LOG_VERSION } from "../../../src/core/model/log-version.js";
 import { EMPTY_STATE, type State, type StepKey } from "../../../src/core/model/state.js";
 import { apply } from "../../../src/core/state-machine/apply.js";
 import { Conductor } from "../../../src/core/witness/conductor.js";
 import type { Effect } from "../../../src/core/witness/contract.js";
 import { Views } from "../../../src/core/witness/views.js";
 import { twoSites } from "../../sim/two-sites.js";
-import { NO_AGENTS } from "../model/fixture.js";
+import { group, NO_AGENTS } from "../model/fixture.js";
 
 const [ME, OTHER] = [witnessId("w-a"), witnessId("w-b")];
 const TERM = term(3);
@@ -26,6 +27,7 @@ function stage(by = ME, underWay = "") {
   const said: string[] = [];
   const commands: Command[] = [];
   const orders: StepKey[] = [];
+  const effects: Effect[] = [];
   const write = (command: Command, atMs = 0): void => {
     const at = { index: logIndex(state.appliedIndex + 1), term: TERM };
     const applied = apply(state, at, { atMs, wallMs: 0, leader: OTHER, request: null, command });
@@ -54,6 +56,7 @@ function stage(by = ME, underWay = "") {
     isProposed: (key: string) => key === underWay,
     emit(effect: Effect) {
       said.push(effect.kind);
+      effects.push(effect);
       if (effect.kind === "actuate") orders.push(effect.key);
     },
     warn: () => undefined,
@@ -75,7 +78,7 @@ function stage(by = ME, underWay = "") {
     conductor.conduct();
     return [...said];
   };
-  return { conductor, begin, conduct, write, commands, orders };
+  return { conductor, begin, conduct, write, commands, effects, orders };
 }
 
 const OK = { kind: "done", code: "ok", message: "", retriable: false, detail: "" } as const;
@@ -176,4 +179,23 @@ test("a rollback is ordered under its own epoch, later than that of the switch t
   conductor.onBegun(back, ME, TERM, TERM);
   conduct(10, 10);
   assert.deepEqual(orders, [back]);
+});
+
+test("a step is told the records of earlier configurations, which it may replace", () => {
+  const { conductor, begin, conduct, write, effects } = stage();
+  write({ kind: "upgrade", version: LOG_VERSION, nodes: [1, 2, 3].map(nodeId) });
+  const withAddress = (version: number, address: string): Command => {
+    const records = [{ name: "shop.example", type: "A", values: [address] }] as const;
+    const groups = twoSites().groups.map((one) => {
+      return { ...one, route: group().route, sites: one.sites.map((at) => ({ ...at, records })) };
+    });
+    return { kind: "configure", config: { ...twoSites(), version, groups }, hash: address };
+  };
+  write(withAddress(2, "192.0.2.1"));
+  write(withAddress(3, "192.0.2.2"));
+  begin(0, 0);
+  conductor.onBegun(PROMOTE, ME, TERM, TERM);
+  conduct(10, 10);
+  const former = effects.flatMap((effect) => (effect.kind === "actuate" ? (effect.formerRecords ?? []) : []));
+  assert.ok(former.some(({ records }) => records[0]?.values[0] === "192.0.2.1"));
 });
