@@ -168,13 +168,17 @@ function holds(steady: Steady, { to }: Readiness, code: string): boolean {
     }
     case "foreign_change":
       return world.outside.edited.has(group.id);
-    default:
-      // Of one witness: it stops the failover only where none is left that could lead it.
+    default: {
+      const faulty = alive.filter((id) => faultsAt(steady, id).some((fault) => fault.code === code));
+      // Each witness that cannot reach the server takes two attempts.
+      if (code === "dns_unreachable" && 2 * faulty.length >= group.retry.limit) return true;
+      // Else a fault of one witness stops the failover only where none is left that could lead it.
       return (
-        alive.some((id) => faultsAt(steady, id).some((fault) => fault.code === code)) &&
+        faulty.length > 0 &&
         left.every((id) =>
           faultsAt(steady, id).some(({ step, stops }) => step !== "drain" && stops === "this_witness"),
         )
       );
+    }
   }
 }

@@ -172,7 +172,8 @@ function judgePreflights(
  * witness. One that lacks a key or a program hands over at once, and costs the step no attempt.
  */
 function usesUpAttempts(group: GroupConfig, fault: Fault, stopping: readonly (readonly Fault[])[]): boolean {
-  const costsAttempts = (one: Fault): boolean => one.step === fault.step && !lacksMeans(one);
+  const costsAttempts = (one: Fault): boolean =>
+    one.stops === "this_witness" && one.step === fault.step && !lacksMeans(one);
   if (!costsAttempts(fault)) return false;
   const failing = stopping.filter((faults) => faults.some(costsAttempts)).length;
   // A second witness always tries a server that the first could not reach.

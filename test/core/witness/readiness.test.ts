@@ -106,6 +106,8 @@ test("witnesses that would use up a step's attempts before a sound one leads are
   assert.equal(withLimit(1, 2, KEY), "ready b (dns_badsig)");
   assert.equal(withLimit(1, 1, SILENT), "ready b (dns_timeout)");
   assert.equal(withLimit(3, 2, SILENT), "not_ready b dns_timeout");
+  const edited = report(report(settled(), W, [EDITED]), [W[2]], [SILENT]);
+  assert.equal(brief(edited), "not_ready b foreign_change (dns_timeout)");
 });
 
 test("a fault of a step that the failover may skip is a warning", () => {
