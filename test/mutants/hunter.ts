@@ -67,7 +67,7 @@ export function playSeed(path: string, arena: ArenaName, seed: number): Promise<
   return hunt(path, arena, { runs: seed - 1, found: [] }, { runs: 1, seconds: 1, enough: 1 });
 }
 
-/** Plays the written tests in the copy at `path`, in which those files are changed; those whose path contains `word`. */
+/** Plays the written tests whose path contains `word`, in the copy at `path`, where those files are changed. */
 export async function playWritten(
   path: string,
   files: readonly string[],

@@ -168,8 +168,8 @@ function judgePreflights(
 }
 
 /**
- * Whether the step would have no attempt left if the witnesses that fail at it led first. `stopping`: the faults of each
- * witness. One that lacks a key or a program hands over at once, and costs the step no attempt.
+ * Whether the step would have no attempt left if the witnesses that fail at it led first. `stopping`: the faults of
+ * each witness. One that lacks a key or a program hands over at once, and costs the step no attempt.
  */
 function usesUpAttempts(group: GroupConfig, fault: Fault, stopping: readonly (readonly Fault[])[]): boolean {
   const costsAttempts = (one: Fault): boolean =>
