@@ -358,7 +358,8 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     losesRequests = true;
     scene.hooks.hold("promote");
     await cluster.switchover(SEEN, "b", "by mistake");
-    // Until its next update the page may still offer to abort the move before this one.
+    // Until its next update the page may still offer to abort an earlier move, which would be refused as outdated.
+    await sees(`epoch ${await lastEpoch()}`);
     await headline("shop is being moved from a to b");
     await button("Abort…").click();
     await sees("shop goes back to a");
