@@ -21,7 +21,8 @@ const FILE_MS_MAX = 15 * 60_000;
 const SLOWEST = 10;
 
 /** With these the gate would take more than its 30 minutes, so `.ci/long` runs them. */
-const LONG = /^(e2e.(hostile|leader-lost|members|package|restore|soak)|fuzz.readers)\.test/;
+const LONG =
+  /^(e2e.(dashboard.many-groups|hostile|leader-lost|members|package|restore|soak)|fuzz.readers)\.test/;
 
 /** What became of one file. */
 interface FileReport {
