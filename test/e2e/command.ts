@@ -25,7 +25,8 @@ export async function command(words: readonly string[], options: CommandOptions 
   for (const name of ["stdout", "stderr"] as const) {
     child[name].setEncoding("utf8").on("data", (text: string) => {
       output[name] += text;
-      if (enough?.(output.stdout)) child.kill("SIGINT");
+      // Only once: a second signal kills a process that is already exiting, and its exit code is lost.
+      if (!child.killed && enough?.(output.stdout)) child.kill("SIGINT");
     });
   }
   const [exit] = (await once(child, "close")) as [number | null];
