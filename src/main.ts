@@ -272,7 +272,7 @@ async function run(
   // Peers and the leader tell a new incarnation from the former one by this number; it only has to differ.
   const incarnation = randomInt(2 ** 47);
   const seed = randomInt(2 ** 32);
-  tuneEngineForProbes(witnessCost(config).probesPerSecond);
+  tuneEngineForProbes(witnessCost(config));
   const witness = new Witness({ self: self.id, config, configHash: hash, seed, incarnation });
 
   const prober = createProber();

@@ -1,9 +1,12 @@
 /** The settings of V8 for a witness. */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
+import type { WitnessCost } from "../drivers/config/cost.js";
 
 /** With more, the probes under way no longer fit into the smallest space for young objects. */
 const MANY_PROBES_A_SECOND = 200;
+/** The same for checks, however rare: all of them run at once after a start or a change. */
+const MANY_TARGETS = 1000;
 /** Buffers are collected when they have grown by so much. Unit: bytes. */
 const BUFFER_GROWTH_MAX = 2 * 1024 * 1024;
 /** How often that is checked. Unit: ms. */
@@ -46,6 +49,7 @@ function collectBuffersEarly(): void {
 }
 
 /** Lets the space for young objects grow again if there are many probes: each would else be copied into the old one. */
-export function tuneEngineForProbes(probesPerSecond: number): void {
-  if (probesPerSecond > MANY_PROBES_A_SECOND) setFlagsFromString("--semi-space-growth-factor=2");
+export function tuneEngineForProbes({ probesPerSecond, targets }: WitnessCost): void {
+  if (probesPerSecond > MANY_PROBES_A_SECOND || targets > MANY_TARGETS)
+    setFlagsFromString("--semi-space-growth-factor=2");
 }

@@ -44,7 +44,7 @@ export function takeConfigChanges(
     const { config } = runtime.state();
     if (config === null) return;
     rules.warnOfForbidden();
-    tuneEngineForProbes(witnessCost(config).probesPerSecond);
+    tuneEngineForProbes(witnessCost(config));
     // The step that needs a provider tells if it cannot be loaded.
     void loadProviders(config).catch(() => undefined);
   });
@@ -55,6 +55,7 @@ export function takeConfigChanges(
     state: () => runtime.state(),
     send,
     tryHere: async (config) => {
+      tuneEngineForProbes(witnessCost(config));
       try {
         return await tryHere(() => runtime.state(), config, { ...drivers, witness: self, started, rules });
       } catch (error) {

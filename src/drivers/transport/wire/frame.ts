@@ -5,6 +5,7 @@
  * not; it never throws. A frame whose body has too many fields is refused before protobuf unpacks it: two bytes on the
  * wire can cost two hundred in memory.
  */
+import { memoize } from "../../../core/base/memoize.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
 import type { PeerMessage } from "../../../core/witness/contract.js";
 import {
@@ -184,8 +185,16 @@ const frameCodec = checked(
 
 /** The bytes of a frame. Asserts on values that have no place on the wire: they would be a bug of this program. */
 export function encodeFrame(frame: Frame): Buffer {
-  return pack(FRAME, frameCodec, frame);
+  const carried = frame.body.kind === "message" ? frame.body.message : null;
+  if (carried?.kind !== "view_part") return pack(FRAME, frameCodec, frame);
+  // Two protobuf messages in a row are read as one.
+  return Buffer.concat([pack(FRAME, headCodec, frame), packedPart(carried)]);
 }
+
+const headCodec = message<Omit<Frame, "body">>({ seq: count, sentMs: clockMs });
+
+/** The parts of a large view are most of what a witness encodes, and every peer is sent the same ones. */
+const packedPart = memoize((part: PeerMessage) => pack(FRAME, peerMessage, part));
 
 /** The frame in `bytes`. Never throws. */
 export function decodeFrame(bytes: Uint8Array): Decoded<Frame> {
