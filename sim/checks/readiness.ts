@@ -5,7 +5,12 @@
  * Whether an obstacle holds is judged from the world, by rules written down here a second time.
  */
 import { judgeGroup } from "../../src/core/health/health.js";
-import { type ClusterConfig, findGroup, type GroupConfig } from "../../src/core/model/config.js";
+import {
+  type ClusterConfig,
+  findGroup,
+  type GroupConfig,
+  type GroupSite,
+} from "../../src/core/model/config.js";
 import { agentsAt } from "../../src/core/model/lease.js";
 import type { Readiness } from "../../src/core/model/readiness.js";
 import type { State } from "../../src/core/model/state.js";
@@ -149,6 +154,8 @@ function holds(steady: Steady, { to }: Readiness, code: string): boolean {
             isMajority(ids.filter((witness) => world.outside.isUp(`${group.id}/${site}/${id}`, witness))),
           ),
     );
+  const isUnable = ({ site }: GroupSite): boolean =>
+    agentsAt(group, site).some((agent) => hosts.host(agent).isUnable);
   switch (code) {
     case "hold":
       return current?.mode === "hold";
@@ -159,11 +166,9 @@ function holds(steady: Steady, { to }: Readiness, code: string): boolean {
     case "no_majority":
       return !isMajority(left);
     case "standby_unseen":
-      return candidatesFor(left).length === 0;
+      return candidatesFor(left).every(isUnable);
     case "no_interface": {
-      const unable = candidatesFor(alive).filter(({ site }) =>
-        agentsAt(group, site).some((agent) => hosts.host(agent).isUnable),
-      );
+      const unable = candidatesFor(alive).filter(isUnable);
       return unable.length === candidatesFor(alive).length && unable.some(({ site }) => site === to);
     }
     case "foreign_change":

@@ -91,3 +91,10 @@ test("a site that could not hold the address is passed over, and is an obstacle 
   ]);
   assert.deepEqual(told.slice(0, 2), ["no_interface", "to c"]);
 });
+
+test("a standby is passed over if only the witness at the lost site gives it a majority", () => {
+  const blind = { ...STANDBY_DOWN, target: "shop/b/db", seenBy: "w-b" } as const;
+  const shape = { sites: 3, agents: 1, promotionChecks: true };
+  for (const fails of ["site", "service"] as const) assert.equal(played(shape, [[blind]], fails)[0], "to c");
+  assert.equal(played(shape, [[blind, unable("c-1")]])[0], "standby_unseen");
+});

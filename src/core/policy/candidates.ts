@@ -7,7 +7,7 @@
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { type ClusterConfig, type GroupConfig, majority } from "../model/config.js";
-import type { Look, SiteVerdict, UnheardSite } from "../model/observation.js";
+import type { Look, SiteVerdict, TargetVerdict, UnheardSite } from "../model/observation.js";
 import type { GroupState } from "../model/state.js";
 import { duration, siteBecause, targetsBecause } from "./evidence-text.js";
 
@@ -102,24 +102,51 @@ export function whyUnable(input: PolicyInput, site: SiteId): string | null {
   return fault === undefined ? null : `fails a preflight check (${fault})`;
 }
 
+/** The first target that `site` needs and that no majority would see up without the witnesses at `lost`. */
+export function unseenWithout(input: PolicyInput, site: SiteId, lost: SiteId): TargetVerdict | undefined {
+  const { config } = input;
+  const left = config.witnesses.flatMap((witness) => (witness.site === lost ? [] : [witness.id]));
+  return verdictOn(input, site).targets.find(
+    ({ required, forPromotion, up }) =>
+      (required || forPromotion === true) && up.filter((id) => left.includes(id)).length < majority(config),
+  );
+}
+
 /**
- * The first candidate of `sites`, and a line on each one that was passed over. One that fails a preflight check is
- * taken only when there is no other: the check may be wrong, and nothing is lost by trying.
+ * Why `site` may stop being a candidate in a moment, as the end of a sentence that begins with its name; null: no
+ * reason. The witnesses at a primary that is down may be lost with it, and still count until they are missed.
+ */
+function whyDoubtful(input: PolicyInput, site: SiteId): string | null {
+  const primary = input.state.ticket.site;
+  if (primary === null || verdictOn(input, primary).verdict !== "down") return null;
+  const unseen = unseenWithout(input, site, primary);
+  return unseen === undefined
+    ? null
+    : `needs a witness at site ${primary} for a majority on ${unseen.target}`;
+}
+
+/**
+ * The first candidate of `sites`, and a line on each one that was passed over. A doubtful one is the second choice. One
+ * that fails a preflight check is the last: the check may be wrong, and nothing is lost by trying.
  */
 export function firstCandidate(
   input: PolicyInput,
   sites: readonly SiteId[],
 ): { readonly site: SiteId | null; readonly passed: readonly string[] } {
   const passed: string[] = [];
-  let lastResort: { readonly site: SiteId; readonly passed: readonly string[] } | null = null;
+  type Choice = { readonly site: SiteId; readonly passed: readonly string[] };
+  let second: Choice | null = null;
+  let lastResort: Choice | null = null;
   for (const site of sites) {
     const why = whyNotCandidate(input, site, input.group.stabilityMs);
     const unable = whyUnable(input, site);
-    if (why === null && unable === null) return { site, passed };
+    const flaw = why ?? unable ?? whyDoubtful(input, site);
+    if (flaw === null) return { site, passed };
+    if (why === null && unable === null) second ??= { site, passed: [...passed] };
     if (why === null) lastResort ??= { site, passed: [...passed] };
-    passed.push(`site ${site} ${why ?? unable}`);
+    passed.push(`site ${site} ${flaw}`);
   }
-  return lastResort ?? { site: null, passed };
+  return second ?? lastResort ?? { site: null, passed };
 }
 
 /** Every site of the group is down in the majority's view. */

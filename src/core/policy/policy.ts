@@ -35,6 +35,7 @@ import {
   workingMode,
 } from "../model/group.js";
 import { isUngated } from "../model/lease.js";
+import type { TargetVerdict } from "../model/observation.js";
 import type { Plan, PlanKind, StepRecord } from "../model/state.js";
 import { type Decision, judgeAnswer, missingApproval, requireApproval, type Wanted } from "./approval.js";
 import {
@@ -44,6 +45,7 @@ import {
   isAllDown,
   isHeardSince,
   type PolicyInput,
+  unseenWithout,
   verdictOn,
   whyNotCandidate,
   whyNotUp,
@@ -128,14 +130,26 @@ export interface Hindrance {
   readonly passes: boolean;
 }
 
+interface Successor {
+  readonly to: SiteId | null;
+  readonly hindrance: Hindrance | null;
+}
+
 /**
  * What `decide` would do if `primary`, which holds the ticket, were down now and the group not on hold. `to`: the site
- * that would take over, at once or when a hindrance has passed.
+ * that would take over, at once or when a hindrance has passed. `unseen`: a target of that site which no majority
+ * would see up if the witnesses at `primary` failed too.
  */
 export function ifPrimaryFailed(
-  { config, group, state, verdicts, nowMs }: PolicyInput,
+  input: PolicyInput,
   primary: SiteId,
-): { readonly to: SiteId | null; readonly hindrance: Hindrance | null } {
+): Successor & { readonly unseen?: TargetVerdict } {
+  const found = successorOf(input, primary);
+  const unseen = found.to === null ? undefined : unseenWithout(input, found.to, primary);
+  return unseen === undefined ? found : { ...found, unseen };
+}
+
+function successorOf({ config, group, state, verdicts, nowMs }: PolicyInput, primary: SiteId): Successor {
   const now: PolicyInput = {
     config,
     group,

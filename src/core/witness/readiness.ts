@@ -8,7 +8,7 @@ import type { SiteId, WitnessId } from "../base/ids.js";
 import { type GroupConfig, majority } from "../model/config.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
-import type { SiteVerdict } from "../model/observation.js";
+import type { TargetVerdict } from "../model/observation.js";
 import {
   currentFaults,
   type Fault,
@@ -39,7 +39,7 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
   if (input.verdicts.some(({ site, verdict }) => site === primary && verdict === "down"))
     return unsettled(input, "primary_down");
 
-  const { to, hindrance } = ifPrimaryFailed(input, primary);
+  const { to, hindrance, unseen } = ifPrimaryFailed(input, primary);
   const heard = config.witnesses.filter(({ id }) => lookup(state.witnesses, id)?.stale === false);
   const left = heard.filter(({ site }) => site !== primary).map(({ id }) => id);
   const preflight = judgePreflights(state, input, to, left.length > 0 ? left : heard.map(({ id }) => id));
@@ -49,7 +49,7 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
       : []),
     ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [] }]),
     ...preflight.obstacles,
-    ...withoutSite(input, primary, to, left),
+    ...withoutSite(input, primary, unseen, left),
   ];
   const stays = found.filter(({ passes }) => !passes);
   return {
@@ -89,12 +89,11 @@ function lasting(code: string, message: string): Found {
 
 /** What would stop the failover if the witnesses at the primary's site went with it. `left`: those that would not. */
 function withoutSite(
-  input: PolicyInput,
+  { config }: PolicyInput,
   primary: SiteId,
-  to: SiteId | null,
+  unseen: TargetVerdict | undefined,
   left: readonly WitnessId[],
 ): Found[] {
-  const { config, verdicts } = input;
   const needed = majority(config);
   const ifDark = `if all of site ${primary} failed`;
   if (left.length < needed) {
@@ -106,18 +105,8 @@ function withoutSite(
     const count = `${left.length} of ${config.witnesses.length} witnesses would be left, and ${needed} are needed`;
     return [lasting("no_majority", `${ifDark}, ${count}: ${remedy}`)];
   }
-  const unseenAt = ({ targets }: SiteVerdict) =>
-    targets.find(
-      ({ required, forPromotion, up }) =>
-        (required || forPromotion === true) && up.filter((id) => left.includes(id)).length < needed,
-    );
-  const standby = verdicts.find(({ site }) => site === to);
-  const unseen = standby === undefined ? undefined : unseenAt(standby);
+  // The policy prefers a standby that the others see, so if they do not see this one, there is no better one.
   if (unseen === undefined) return [];
-  const seen = verdicts.map((one) =>
-    unseenAt(one) === undefined ? one : { ...one, verdict: "unknown" as const },
-  );
-  if (ifPrimaryFailed({ ...input, verdicts: seen }, primary).to !== null) return [];
   const blind = left.filter((id) => !unseen.up.includes(id)).join(", ");
   return [
     lasting(

@@ -18,7 +18,11 @@ const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit])[] = [
   [
     "a standby counts that a majority sees up only with the primary's witness",
     READY,
-    witness("readiness", "up.filter((id) => left.includes(id)).length < needed", "up.length < needed"),
+    witness(
+      "readiness",
+      "withoutSite(input, primary, unseen, left)",
+      "withoutSite(input, primary, undefined, left)",
+    ),
   ],
   ["a hold is no obstacle", READY, witness("readiness", 'current.mode === "hold"', "false")],
   [
@@ -78,7 +82,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit])[] = [
   [
     "a site that could not hold the address takes over, although another one could",
     HOLDS,
-    policy("candidates", "why === null && unable === null", "why === null"),
+    policy("candidates", "why ?? unable ?? whyDoubtful", "why ?? whyDoubtful"),
   ],
   [
     "a fault of one site's host is held against every site",
