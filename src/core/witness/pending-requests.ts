@@ -40,7 +40,7 @@ interface Read {
   readonly answer: () => AdminResponse;
 }
 
-/** So many requests may wait at once; further ones are refused as `busy`. */
+/** With so many requests waiting, clients are refused as `busy`. Forwarded writes have passed that limit at a peer. */
 const WAITING_MAX = 1024;
 /**
  * So many answers to forwarded writes are kept, so that a repeated one is answered and not decided again. More than all
