@@ -10,7 +10,10 @@ import type { HttpProbe } from "../../src/core/model/config.js";
 import type { ProbeResult } from "../../src/core/model/observation.js";
 import { postWebhook } from "../../src/drivers/actuator/webhook.js";
 import { CachedLookup, TARGET_NAMES } from "../../src/drivers/net/cached-lookup.js";
+import { hostPortOf } from "../../src/drivers/net/host-port.js";
 import { HttpProber } from "../../src/drivers/probe/http.js";
+import { extremes } from "../../src/drivers/probe/judge.js";
+import { createProber } from "../../src/drivers/probe/probe.js";
 import { judgeAnswer, judgeBody } from "../../src/drivers/probe/response.js";
 import { anyBytes, anyText, damagedJson, nested, run } from "./damage.js";
 import { reader } from "./reader.js";
@@ -61,6 +64,14 @@ const json: Expected = { kind: "json", path: "$.status", equals: "ok" };
 const matches = (pattern: string): Expected => ({ kind: "matches", pattern });
 
 const names = new CachedLookup(TARGET_NAMES);
+const prober = createProber();
+
+/** HTTP/2 frames: SETTINGS, HEADERS with status 200, DATA with SERVING, and HEADERS with `grpc-status: 0`. */
+const GRPC_SERVING = Buffer.from(
+  `000000040000000000 00000101040000000188 00000700000000000100000000020801
+   00000f010500000001000b677270632d7374617475730130`.replace(/\s/g, ""),
+  "hex",
+);
 
 /** A server on this machine that gives each connection the same bytes, and ends it. */
 let answers: Promise<{ readonly url: string; bytes: Buffer }> | null = null;
@@ -166,6 +177,26 @@ export const readers = [
     },
     holds: isVerdict,
     weight: 100,
+  }),
+  reader({
+    name: "answers to tcp and grpc probes",
+    inputs: fc.tuple(anyBytes(fc.constantFrom(GRPC_SERVING, Buffer.from("+PONG\r\n"))), fc.boolean()),
+    call: async ([bytes, isGrpc]) => {
+      const to = hostPortOf(new URL((await answering(bytes)).url));
+      const talk = { kind: "tcp", send: "PING\r\n", expect: "PONG" } as const;
+      return prober.run(
+        { ...to, ...(isGrpc ? ({ kind: "grpc", service: "", tls: null } as const) : talk) },
+        300,
+      );
+    },
+    holds: isVerdict,
+    weight: 100,
+  }),
+  reader({
+    name: "answers of Prometheus",
+    inputs: damagedJson(fc.constant({ data: { resultType: "vector", result: [{ value: [1, "0.5"] }] } })),
+    call: (body) => extremes(body),
+    holds: (found) => assert.ok(found.is !== "values" || found.least <= found.most),
   }),
   reader({
     name: "answers of webhooks",

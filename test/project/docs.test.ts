@@ -106,8 +106,8 @@ test("every path that a document names exists", () => {
   );
   assert.ok(paths.length > 20, `only ${paths.length} paths found`);
   const missing = paths.filter(({ file, what }) => {
-    // `http.expectBody.json` is a key of the document, not a file.
-    if (what.startsWith("http.")) return false;
+    // `http.expectBody.json` and `grpc.service` are keys of the document, not files.
+    if (/^(http|grpc)\./.test(what)) return false;
     if (!what.includes("/")) return !FILES.some((one) => basename(one) === what);
     const places = [dirname(file), ...bases].map((base) => join(ROOT, base, what));
     return !places.some((place) => existsSync(place) || existsSync(place.replace(/\/$/, "")));

@@ -414,17 +414,22 @@ const REVIVAL_MS = 1000;
 /** On top of twice the timeout: how long a probe's result is waited for before the driver is given up on. */
 const GIVE_UP_MS = 5000;
 
-/** What a path leads to: the host of the probe. A command has no host that we know of; it is its own path. */
+/** What a path leads to: the host of the probe. A command or a monitoring server tells nothing of the way there. */
 function hostOf(spec: ProbeSpec, key: TargetKey): string {
   switch (spec.kind) {
     case "tcp":
+    case "grpc":
+    case "dns":
+    case "icmp":
       return spec.host.toLowerCase();
     case "http": {
       const host = /^[a-z]+:\/\/(?:[^/?#@]*@)?(\[[^\]]*\]|[^:/?#]*)/i.exec(spec.url)?.[1] ?? spec.url;
       return host.replace(/^\[|\]$/g, "").toLowerCase();
     }
     case "exec":
-      return `command of ${key}`;
+    case "prometheus":
+    case "alertmanager":
+      return `own path of ${key}`;
   }
 }
 

@@ -21,6 +21,7 @@ import type {
   GroupSite,
   HttpProbe,
   ProbeSpec,
+  ProbeTls,
   SiteConfig,
   TargetConfig,
   Timings,
@@ -28,6 +29,7 @@ import type {
   VerifyProbe,
   WitnessConfig,
 } from "./config.js";
+import { QUESTION_TYPES } from "./config.js";
 import type { ConfigChange } from "./config-change.js";
 import {
   type Channel,
@@ -45,6 +47,7 @@ import {
   amount,
   type Check,
   count,
+  finite,
   flag,
   integer,
   list,
@@ -73,8 +76,10 @@ const recordSet = shape<DnsRecordSet>({
   isAbsent: optional(flag),
 });
 
+const probeTls = shape<ProbeTls>({ verify: flag, caFile: orNull(text), serverName: orNull(text) });
+
 const netProbe = {
-  tcp: { host: text, port: count },
+  tcp: { host: text, port: count, send: optional(text), expect: optional(text), tls: optional(probeTls) },
   http: {
     url: text,
     method: text,
@@ -87,13 +92,20 @@ const netProbe = {
         json: { path: text, equals: scalar },
       }),
     ),
-    tls: shape<HttpProbe["tls"]>({ verify: flag, caFile: orNull(text), serverName: orNull(text) }),
+    tls: probeTls,
   },
 };
+
+const monitor = { url: text, headers: list(pair(text)), tls: probeTls };
 
 const probe = union<ProbeSpec>({
   ...netProbe,
   exec: { command: list(text), expectExit: count, alsoExpectExit: optional(list(count)) },
+  grpc: { host: text, port: count, service: text, tls: orNull(probeTls) },
+  dns: { host: text, port: count, name: text, type: oneOf(...QUESTION_TYPES), expect: list(text) },
+  icmp: { host: text },
+  prometheus: { ...monitor, query: text, above: orNull(finite), below: orNull(finite) },
+  alertmanager: { ...monitor, alert: text, labels: list(pair(text)) },
 });
 
 const target = shape<TargetConfig>({

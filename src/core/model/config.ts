@@ -198,12 +198,33 @@ export interface TargetConfig {
   readonly falseAlarm: number;
 }
 
-export type ProbeSpec = TcpProbe | HttpProbe | ExecProbe;
+export type ProbeSpec =
+  | TcpProbe
+  | HttpProbe
+  | ExecProbe
+  | GrpcProbe
+  | DnsProbe
+  | IcmpProbe
+  | PrometheusProbe
+  | AlertmanagerProbe;
+
+/** How a probe checks the certificate of its target. */
+export interface ProbeTls {
+  readonly verify: boolean;
+  readonly caFile: string | null;
+  readonly serverName: string | null;
+}
 
 export interface TcpProbe {
   readonly kind: "tcp";
   readonly host: string;
   readonly port: number;
+  /** Written once the connection is up, with its line end. */
+  readonly send?: string;
+  /** The answer has to contain it. Absent: no answer is waited for. */
+  readonly expect?: string;
+  /** Absent: plain TCP. */
+  readonly tls?: ProbeTls;
 }
 
 export interface HttpProbe {
@@ -219,11 +240,53 @@ export interface HttpProbe {
     | { readonly kind: "contains"; readonly text: string }
     | { readonly kind: "matches"; readonly pattern: string }
     | { readonly kind: "json"; readonly path: string; readonly equals: string | number | boolean | null };
-  readonly tls: {
-    readonly verify: boolean;
-    readonly caFile: string | null;
-    readonly serverName: string | null;
-  };
+  readonly tls: ProbeTls;
+}
+
+/** The standard health service of gRPC, `grpc.health.v1.Health/Check`. */
+export interface GrpcProbe {
+  readonly kind: "grpc";
+  readonly host: string;
+  readonly port: number;
+  /** Empty: the server as a whole. */
+  readonly service: string;
+  readonly tls: ProbeTls | null;
+}
+
+export const QUESTION_TYPES = ["A", "AAAA", "CNAME", "TXT", "NS", "SOA"] as const;
+
+/** A question to the name server at `host`. */
+export interface DnsProbe {
+  readonly kind: "dns";
+  readonly host: string;
+  readonly port: number;
+  readonly name: string;
+  readonly type: (typeof QUESTION_TYPES)[number];
+  /** The answer has to hold each of these values. Empty: any record of the type will do. */
+  readonly expect: readonly string[];
+}
+
+export interface IcmpProbe {
+  readonly kind: "icmp";
+  readonly host: string;
+}
+
+/** A monitoring server that is asked about the target. `url` is its root, without `/api`. */
+type Monitor = Pick<HttpProbe, "url" | "headers" | "tls">;
+
+/** Fails while a value of the query is above `above` or below `below`; null: no such limit. */
+export interface PrometheusProbe extends Monitor {
+  readonly kind: "prometheus";
+  readonly query: string;
+  readonly above: number | null;
+  readonly below: number | null;
+}
+
+/** Fails while an alert of that name, with all of these labels, fires and is not silenced. */
+export interface AlertmanagerProbe extends Monitor {
+  readonly kind: "alertmanager";
+  readonly alert: string;
+  readonly labels: readonly (readonly [string, string])[];
 }
 
 export interface ExecProbe {

@@ -81,6 +81,17 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "notify_result",
     "notify_warn",
     "refuse.code=trial_failed",
+    "configure.config.groups[].sites[].targets[].probe:tcp.send",
+    "configure.config.groups[].sites[].targets[].probe:tcp.expect",
+    "configure.config.groups[].sites[].targets[].probe:tcp.tls",
+    "configure.config.groups[].sites[].targets[].probe:grpc",
+    "configure.config.groups[].sites[].targets[].probe:dns",
+    "configure.config.groups[].sites[].targets[].probe:icmp",
+    "configure.config.groups[].sites[].targets[].probe:prometheus",
+    "configure.config.groups[].sites[].targets[].probe:alertmanager",
+    "configure.config.groups[].verify.probe:tcp.send",
+    "configure.config.groups[].verify.probe:tcp.expect",
+    "configure.config.groups[].verify.probe:tcp.tls",
   ],
 ];
 

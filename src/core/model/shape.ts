@@ -46,6 +46,9 @@ export const integer: Check = (value, path) =>
 export const positive: Check = (value, path) =>
   isCount(value) && value > 0 ? null : `${path} is not a count above 0`;
 
+/** A finite number of either sign. */
+export const finite: Check = (value, path) => (Number.isFinite(value) ? null : `${path} is not a number`);
+
 /** A finite number, zero or more: durations, probabilities. */
 export const amount: Check = (value, path) =>
   typeof value === "number" && Number.isFinite(value) && value >= 0 ? null : `${path} is not an amount`;

@@ -45,7 +45,11 @@ export async function probeAddress(
 
 /** The same question, put to where the site's records point; a host that is none of its names stays as it is. */
 export function atNewAddress(probe: VerifyProbe, target: GroupSite): VerifyProbe {
-  if (probe.kind === "tcp") return { ...probe, host: addressOf(probe.host, target) ?? probe.host };
+  if (probe.kind === "tcp") {
+    const { host, tls } = probe;
+    const named = tls === undefined ? {} : { tls: { ...tls, serverName: tls.serverName ?? host } };
+    return { ...probe, ...named, host: addressOf(host, target) ?? host };
+  }
   const url = new URL(probe.url);
   const address = addressOf(url.hostname, target);
   if (address === null) return probe;

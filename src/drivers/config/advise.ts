@@ -19,7 +19,7 @@ import { slowLine } from "../probe/pattern.js";
 import { modeWarning } from "../tls/warnings.js";
 import type { Advice, Warn } from "./advice-codes.js";
 import { commandsOfGroup, commandsOfReceivers } from "./commands.js";
-import { CORES_SENSIBLE, MEMORY_SENSIBLE, witnessCost } from "./cost.js";
+import { CORES_SENSIBLE, MEMORY_SENSIBLE, startsProgram, witnessCost } from "./cost.js";
 import { isSecretName, type Path } from "./problem.js";
 import { adviseRecords } from "./record-advise.js";
 import { adviseRoutes } from "./route-advise.js";
@@ -247,11 +247,11 @@ function adviseTarget(target: TargetConfig, path: Path, warn: Warn): void {
     const remedy = `Write ${FALSE_ALARM_SENSIBLE.min} to ${FALSE_ALARM_SENSIBLE.max}; the default is 1e-6.`;
     warn("false_alarm_extreme", [...path, "falseAlarm"], `with ${falseAlarm} ${effect}`, remedy);
   }
+  if (startsProgram(probe) && intervalMs < EXEC_INTERVAL_SENSIBLE_MS) {
+    const message = `every witness starts a process each ${formatDuration(intervalMs)}`;
+    warn("exec_probe_fast", [...path, "interval"], message, `Write 1s or more for ${probe.kind} probes.`);
+  }
   if (probe.kind === "exec") {
-    if (intervalMs < EXEC_INTERVAL_SENSIBLE_MS) {
-      const message = `every witness starts a process each ${formatDuration(intervalMs)}`;
-      warn("exec_probe_fast", [...path, "interval"], message, "Write 1s or more for exec probes.");
-    }
     if (PLUGIN.test(probe.command[0] ?? "") && probe.expectExit === 0 && probe.alsoExpectExit === undefined) {
       const message =
         "a monitoring plugin exits with 1 for WARNING, which counts neither as up nor as down here";
@@ -259,10 +259,10 @@ function adviseTarget(target: TargetConfig, path: Path, warn: Warn): void {
       warn("plugin_warning", [...path, "exec"], message, remedy);
     }
   }
-  if (probe.kind === "http" && !probe.tls.verify) {
+  if ("tls" in probe && probe.tls?.verify === false) {
     warn(
       "tls_unverified",
-      [...path, "http", "tls"],
+      [...path, probe.kind, "tls"],
       "certificates are not verified",
       "Give the issuer instead: tls: { caFile: /etc/... }.",
     );

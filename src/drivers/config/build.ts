@@ -15,15 +15,14 @@ import type {
   FenceConfig,
   GroupConfig,
   GroupSite,
-  ProbeSpec,
   TargetConfig,
   Timings,
-  VerifyProbe,
   WitnessConfig,
 } from "../../core/model/config.js";
 import type { RetryConfig, StepConfig, StepsConfig } from "../../core/model/step.js";
-import { normalHostName, readHostPort } from "../net/host-port.js";
+import { normalHostName } from "../net/host-port.js";
 import { DEFAULTS, PROFILES, type Profile } from "./defaults.js";
+import { buildNetProbe, buildProbe } from "./probe-build.js";
 import { type Finding, type Path, showValue } from "./problem.js";
 import { buildRoute } from "./route-build.js";
 import type {
@@ -181,61 +180,22 @@ function buildHook({ exec, rehearse, timeout }: HookSection): ExecHook {
 }
 
 function buildTarget(id: string, target: TargetSection, { profile, probes }: GroupDefaults): TargetConfig {
+  const intervalMs = target.interval ?? probes.interval ?? profile.probe.intervalMs;
+  const forMs = target.prometheus?.for;
+  // So many failures in a row span at least that time.
+  const fall = forMs === undefined ? target.fall : Math.ceil(forMs / intervalMs) + 1;
   return {
     id,
     required: (target.required ?? target.passesAt === undefined) === true,
     ...(target.required === "promotion" ? { forPromotion: true } : {}),
     ...(target.passesAt === undefined ? {} : { passesAt: target.passesAt }),
     probe: buildProbe(target),
-    intervalMs: target.interval ?? probes.interval ?? profile.probe.intervalMs,
+    intervalMs,
     timeoutMs: target.timeout ?? probes.timeout ?? profile.probe.timeoutMs,
-    fall: target.fall ?? probes.fall ?? profile.probe.fall,
+    fall: fall ?? probes.fall ?? profile.probe.fall,
     rise: target.rise ?? probes.rise ?? profile.probe.rise,
     falseAlarm: target.falseAlarm ?? probes.falseAlarm ?? profile.probe.falseAlarm,
   };
-}
-
-/** The schema has seen to it that exactly one kind is there. */
-function buildProbe(target: TargetSection): ProbeSpec {
-  if (target.exec === undefined) return buildNetProbe(target);
-  const exec: LongExec = target.exec;
-  const [expectExit = 0, ...others] = new Set(exec.expectExit);
-  // A single code stands in the log as it always did, so that older releases can read it.
-  const also = others.length === 0 ? {} : { alsoExpectExit: others };
-  return { kind: "exec", command: exec.command, expectExit, ...also };
-}
-
-function buildNetProbe(target: Pick<TargetSection, "http" | "tcp">): VerifyProbe {
-  if (target.http !== undefined) {
-    const http: LongHttp = target.http;
-    return {
-      kind: "http",
-      url: http.url,
-      method: http.method ?? DEFAULTS.http.method,
-      headers: Object.entries(http.headers ?? {}),
-      expectStatus: http.expectStatus ?? DEFAULTS.http.expectStatus,
-      expectBody: buildBody(http.expectBody),
-      tls: {
-        verify: http.tls?.verify ?? true,
-        caFile: http.tls?.caFile ?? null,
-        serverName: http.tls?.serverName ?? null,
-      },
-    };
-  }
-  const address = readHostPort(target.tcp ?? "");
-  const { host, port } = typeof address === "string" ? { host: "", port: 0 } : address;
-  return { kind: "tcp", host, port };
-}
-
-type LongHttp = Extract<NonNullable<TargetSection["http"]>, { method?: unknown }>;
-type LongExec = Extract<NonNullable<TargetSection["exec"]>, { expectExit?: unknown }>;
-type HttpBody = NonNullable<LongHttp["expectBody"]>;
-
-function buildBody(body: HttpBody | undefined): Extract<ProbeSpec, { kind: "http" }>["expectBody"] {
-  if (body === undefined) return null;
-  if (body.contains !== undefined) return { kind: "contains", text: body.contains };
-  if (body.matches !== undefined) return { kind: "matches", pattern: body.matches };
-  return { kind: "json", path: body.json ?? "", equals: body.equals ?? null };
 }
 
 function buildAnnounce({

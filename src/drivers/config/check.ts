@@ -294,8 +294,8 @@ function checkUrls({ id, sites, verify, announce, route }: GroupConfig, findNew:
   const urls: (readonly [Path, string | null])[] = [
     ...sites.flatMap(({ site, targets }) =>
       targets.map(({ id: target, probe }): [Path, string | null] => [
-        [...group, "sites", site, "targets", target, "http", "url"],
-        probe.kind === "http" ? probe.url : null,
+        [...group, "sites", site, "targets", target, probe.kind, "url"],
+        "url" in probe ? probe.url : null,
       ]),
     ),
     [[...group, "verify", "probe", "http", "url"], verify.probe?.kind === "http" ? verify.probe.url : null],

@@ -2,7 +2,7 @@
  * What a configuration costs each witness, estimated from figures that `npm run bench:scale` measures. Every witness
  * probes every target, so more witnesses do not share the cost.
  */
-import type { ClusterConfig } from "../../core/model/config.js";
+import type { ClusterConfig, ProbeSpec } from "../../core/model/config.js";
 
 /** On a virtual machine with two cores (docs/performance.md). */
 export const COSTS = {
@@ -37,7 +37,7 @@ export function witnessCost({ groups }: Pick<ClusterConfig, "groups">): WitnessC
   let [probesPerSecond, cpuCores]: [number, number] = [0, COSTS.restCores];
   for (const { probe, intervalMs } of targets) {
     probesPerSecond += 1000 / intervalMs;
-    cpuCores += (probe.kind === "exec" ? COSTS.execProbeMs : COSTS.probeMs) / intervalMs;
+    cpuCores += (startsProgram(probe) ? COSTS.execProbeMs : COSTS.probeMs) / intervalMs;
   }
   return {
     targets: targets.length,
@@ -45,4 +45,9 @@ export function witnessCost({ groups }: Pick<ClusterConfig, "groups">): WitnessC
     cpuCores: Math.round(cpuCores * 1000) / 1000,
     memoryBytes: COSTS.restBytes + targets.length * COSTS.targetBytes,
   };
+}
+
+/** Whether each run of the probe is a process of its own. */
+export function startsProgram({ kind }: ProbeSpec): boolean {
+  return kind === "exec" || kind === "icmp";
 }

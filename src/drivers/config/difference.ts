@@ -100,8 +100,21 @@ function ofRecords(before: readonly DnsRecordSet[], after: readonly DnsRecordSet
 }
 
 function probeText({ probe }: TargetConfig): string {
-  if (probe.kind === "exec") return `exec ${probe.command.join(" ")}`;
-  return probe.kind === "http" ? `${probe.method} ${probe.url}` : `tcp ${probe.host}:${probe.port}`;
+  switch (probe.kind) {
+    case "exec":
+      return `exec ${probe.command.join(" ")}`;
+    case "http":
+      return `${probe.method} ${probe.url}`;
+    case "tcp":
+    case "grpc":
+    case "dns":
+      return `${probe.kind} ${probe.host}:${probe.port}`;
+    case "icmp":
+      return `icmp ${probe.host}`;
+    case "prometheus":
+    case "alertmanager":
+      return `${probe.kind} ${probe.url}`;
+  }
 }
 
 /** Any two values under that label. */

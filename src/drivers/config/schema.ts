@@ -5,17 +5,15 @@
  * for a list of one, a URL for an HTTP probe, `none` for a fence. docs/configuration.md describes each key.
  */
 import { z } from "zod";
-import { parseJsonPath } from "../probe/json-path.js";
 import { TLS_DIRECTORY } from "../tls/credentials.js";
 import { always, byName, exactlyOne, listOf, named, oneOrMore, report, section, shortOr } from "./combine.js";
 import { notifySchema } from "./notify.js";
-import { isSecretName, withoutSecrets } from "./problem.js";
+import { probeKinds } from "./probe-schema.js";
 import { routeSchema } from "./route-schema.js";
 import {
   clockDrift,
   command,
   contactName,
-  Doubted,
   dnsKey,
   dnsName,
   duration,
@@ -25,14 +23,11 @@ import {
   httpUrl,
   id,
   integer,
-  leaf,
   needed,
   probability,
   Refused,
   recordName,
-  scalarText,
   siteName,
-  TEXT,
   text,
   ttl,
   witnessName,
@@ -122,138 +117,20 @@ const recordsSchema = byName(
   recordName,
 );
 
-const statusRange = leaf(
-  "a status code such as 200 or 200-299",
-  (value): readonly [number, number] | Refused => {
-    const match = /^(\d{3})(?:-(\d{3}))?$/.exec(scalarText(value));
-    const from = Number(match?.[1]);
-    const to = match?.[2] === undefined ? from : Number(match[2]);
-    if (match !== null && from >= 100 && to <= 599 && from <= to) return [from, to];
-    return new Refused(
-      "is not a status code",
-      "Write 200, a range such as 200-299, or a list of them; 100 to 599.",
-    );
-  },
-  { anyOf: [{ type: "integer" }, TEXT] },
-);
-
-const pattern = leaf(
-  "a regular expression",
-  (value) => {
-    if (typeof value !== "string" || value === "")
-      return new Refused("is not a regular expression", "Write it in quotes.");
-    try {
-      new RegExp(value, "u");
-      if (!/^\/.+\/[imsu]{0,4}$/.test(value)) return value;
-      const remedy = "Write it without the slashes: 'ok'. If the page has them, write the first as [/].";
-      return new Doubted(value, "stands between slashes, which would have to be in the page", remedy);
-    } catch {
-      return new Refused(
-        "is not a regular expression",
-        "Write one of JavaScript's form, without slashes, in single quotes.",
-      );
-    }
-  },
-  TEXT,
-);
-
-const jsonPath = leaf(
-  "a path such as status.db",
-  (value) => {
-    const steps = typeof value === "string" && value !== "" ? parseJsonPath(value) : null;
-    if (typeof value !== "string" || steps === null)
-      return new Refused("is not a valid path", "Write names and positions: status.db, checks[0].state.");
-    const isPointer = value.startsWith("/");
-    if (!isPointer && (/["']/.test(value) || !/\.\d+(?=$|[.[])/.test(value))) return value;
-    const meant = (isPointer ? value.replaceAll("/", ".") : value)
-      .replace(/\.(\d+)(?=$|[.[])/g, "[$1]")
-      .replace(/^\./, "");
-    const message = isPointer
-      ? "is a JSON Pointer, and would be looked for as one key"
-      : "has a number that would be looked for as a key, not as a position";
-    const remedy = `Write '${withoutSecrets(meant).slice(0, 200)}'. A key that is really called so goes in brackets and quotes: ["0"].`;
-    return new Doubted(value, message, remedy);
-  },
-  TEXT,
-);
-
-const scalarOrNull = z.custom<string | number | boolean | null>(
-  (value) => value === null || ["string", "number", "boolean"].includes(typeof value),
-  {
-    message: "is not a single value",
-    params: { code: "invalid", remedy: "Write text, a number, true, false, or null.", hide: false },
-  },
-);
-
-const bodySchema = z
-  .strictObject({
-    contains: text("the text to look for").optional(),
-    matches: pattern.optional(),
-    json: jsonPath.optional(),
-    equals: scalarOrNull.optional(),
-  })
-  .superRefine(exactlyOne(["contains", "matches", "json"]), always)
-  .superRefine((body, context) => {
-    if ((body.json === undefined) === (body.equals === undefined)) return;
-    const remedy = "Write both: { json: status.db, equals: ok }.";
-    report(context, body, new Refused("has only one of json and equals", remedy, { code: "contradiction" }));
-  });
-
-const headersSchema = z.record(z.string(), text("the header's value")).superRefine((headers, context) => {
-  for (const [name, value] of Object.entries(headers)) {
-    if (isSecretName(name)) {
-      const remedy =
-        "The configuration is replicated and shown, so it must not hold secrets: open the health path for the witnesses' addresses, or use an exec probe that reads its own secret.";
-      report(
-        context,
-        value,
-        new Refused("is a secret in the configuration", remedy, { code: "literal_secret", hide: true }),
-        [name],
-      );
-    } else if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(name) || !/^[\t\x20-\x7e]*$/.test(value)) {
-      report(
-        context,
-        value,
-        new Refused("is not a valid HTTP header", "Use printable ASCII, no spaces in the name."),
-        [name],
-      );
-    }
-  }
-});
-
-const httpSchema = shortOr(
-  httpUrl.transform((url) => ({ url })),
-  z.strictObject({
-    url: httpUrl,
-    method: word(["GET", "HEAD", "OPTIONS", "POST"]).optional(),
-    headers: headersSchema.optional(),
-    expectStatus: oneOrMore(statusRange).optional(),
-    expectBody: bodySchema.optional(),
-    tls: z
-      .strictObject({
-        verify: flag.optional(),
-        caFile: filePath.optional(),
-        serverName: dnsName.optional(),
-      })
-      .optional(),
-  }),
-);
-
-const execProbeSchema = shortOr(
-  command.transform((parts) => ({ command: parts })),
-  z.strictObject({ command, expectExit: oneOrMore(integer(0, 255)).optional() }),
-);
-
 const targetSchema = z
   .strictObject({
-    http: httpSchema.optional(),
-    tcp: hostPort().optional(),
-    exec: execProbeSchema.optional(),
+    ...probeKinds,
     required: needed.optional(),
     passesAt: word(["primary"]).optional(),
     ...probeShape,
   })
-  .superRefine(exactlyOne(["http", "tcp", "exec"]), always)
+  .superRefine(exactlyOne(Object.keys(probeKinds)), always)
+  .superRefine(({ prometheus, fall }, context) => {
+    if (prometheus?.for === undefined || fall === undefined) return;
+    const remedy = "Leave it out: `for` already says how long the check must fail.";
+    const refused = new Refused("does not go with prometheus.for", remedy, { code: "contradiction" });
+    report(context, fall, refused, ["fall"]);
+  })
   .superRefine(({ passesAt, required }, context) => {
     if (passesAt === undefined || required === undefined || required === false) return;
     const remedy =
@@ -364,7 +241,7 @@ export const groupSchema = z.strictObject({
       resolvers: oneOrMore(hostPort(53)).optional(),
       timeout: hookTimeout,
       probe: z
-        .strictObject({ http: httpSchema.optional(), tcp: hostPort().optional() })
+        .strictObject({ http: probeKinds.http, tcp: probeKinds.tcp })
         .superRefine(exactlyOne(["http", "tcp"]), always)
         .optional(),
     })

@@ -6,6 +6,10 @@
 export const BODY_MAX = 65_536;
 /** Pieces of a body, however small: pages that are written line by line have some thousand. */
 export const BODY_PIECES_MAX = 10_000;
+/** So much of a TCP answer is searched for the expected text: greetings have a few lines. Unit: bytes. */
+export const TCP_ANSWER_MAX = 8192;
+/** The answer of gRPC's health service has two bytes. Unit: bytes. */
+export const GRPC_ANSWER_MAX = 1024;
 /**
  * JSON up to this length is read in the witness's own thread: at worst, lists nested to the end, it takes 1 ms there.
  * Health answers are shorter. Unit: characters.

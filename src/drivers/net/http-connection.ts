@@ -18,6 +18,8 @@ export interface HttpConnectionOptions extends Pick<DialOptions, "lookup" | "tim
   readonly serverName?: string;
   /** False: any certificate will do. Default true. */
   readonly verify?: boolean;
+  /** The protocols offered in the TLS handshake. Default: none. */
+  readonly alpn?: string[] | undefined;
   /** TCP is up; for https its handshake comes next. */
   readonly onTcp?: (socket: Socket) => void;
 }
@@ -49,7 +51,8 @@ export function httpConnection(options: HttpConnectionOptions): HttpConnection {
     const host = options.serverName ?? to.host;
     // An address is no name to ask for (RFC 6066), but stands in certificates.
     const servername = isIP(host) === 0 ? host : "";
-    return connectTls({ socket, host, servername, secureContext, rejectUnauthorized: verify });
+    const offered = options.alpn === undefined ? {} : { ALPNProtocols: options.alpn };
+    return connectTls({ socket, host, servername, secureContext, rejectUnauthorized: verify, ...offered });
   };
   return {
     options: {

@@ -7,9 +7,17 @@
  * `guard` alone.
  */
 import type { EventEmitter } from "node:events";
+import type { LookupFunction } from "node:net";
 import { memoize } from "../../core/base/memoize.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../log/printable.js";
+
+/** What every network probe is given. */
+export interface ProbeOptions {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  readonly lookup: LookupFunction;
+}
 
 /** What an attempt may call; all calls after the first ending are ignored. */
 export interface Attempt {

@@ -21,7 +21,7 @@ import { httpConnection } from "../net/http-connection.js";
 import { type Attempt, attempt } from "./attempt.js";
 import { classify } from "./classify.js";
 import { codingOf } from "./decode.js";
-import { isExpectedStatus, judgeAnswer, wrongStatus } from "./response.js";
+import { type Answer, isExpectedStatus, judgeAnswer, wrongStatus } from "./response.js";
 
 /** Unless the operator says otherwise. Without the last one a server may compress as it likes. */
 const HEADERS: readonly (readonly [string, string[]])[] = [
@@ -30,6 +30,9 @@ const HEADERS: readonly (readonly [string, string[]])[] = [
   ["accept-encoding", ["identity"]],
 ];
 
+type Judge = (answer: Answer) => Promise<ProbeResult>;
+type Asked = HttpProbe & { readonly judge: Judge | undefined };
+
 export class HttpProber {
   readonly #lookup: LookupFunction;
 
@@ -37,8 +40,8 @@ export class HttpProber {
     this.#lookup = lookup;
   }
 
-  /** Sends one request. Never rejects. */
-  run(spec: HttpProbe, timeoutMs: number, signal: AbortSignal): Promise<ProbeResult> {
+  /** Sends one request. Never rejects. `judge`: reads the whole answer, in place of `spec.expectBody`. */
+  run(spec: HttpProbe, timeoutMs: number, signal: AbortSignal, judge?: Judge): Promise<ProbeResult> {
     let url: URL;
     try {
       url = new URL(spec.url);
@@ -58,7 +61,7 @@ export class HttpProber {
       self.onEnd(() => connection.stop());
       const { request } = url.protocol === "https:" ? https : http;
       const options = { ...connection.options, ...requestOptions(spec, url) };
-      exchange(self, spec, request(options), where, progress);
+      exchange(self, { ...spec, judge }, request(options), where, progress);
     });
   }
 }
@@ -96,7 +99,7 @@ function joinSingles(headers: ReadonlyMap<string, string[]>): http.OutgoingHttpH
 
 function exchange(
   self: Attempt,
-  spec: HttpProbe,
+  spec: Asked,
   request: http.ClientRequest,
   where: string,
   progress: { stage: string },
@@ -143,7 +146,7 @@ function exchange(
 
 function onResponse(
   self: Attempt,
-  spec: HttpProbe,
+  spec: Asked,
   response: http.IncomingMessage,
   where: string,
   progress: { stage: string },
@@ -157,9 +160,9 @@ function onResponse(
   const received = new BoundedBytes(BODY_MAX);
   const judge = (cut: boolean): void => {
     const answer = { status, bytes: received.bytes, coding, cut, rttMs: self.elapsedMs(), where };
-    self.end(judgeAnswer(spec, answer));
+    self.end(spec.judge?.(answer) ?? judgeAnswer(spec, answer));
   };
-  if (spec.expectBody === null && !hasLength(response)) {
+  if (spec.expectBody === null && spec.judge === undefined && !hasLength(response)) {
     // Only the end of the connection would end the body, and nobody asked for that.
     judge(false);
     return;

@@ -14,7 +14,7 @@ import {
   PART_HERE_MAX,
   SLOW_REST_MS,
 } from "../limits/probes.js";
-import { type Found, tasks } from "../worker/tasks.js";
+import { type Extremes, type Found, tasks } from "../worker/tasks.js";
 import { TaskError, TaskThread } from "../worker/thread.js";
 import { withoutFirstLoop } from "./pattern.js";
 
@@ -48,6 +48,11 @@ export async function valueAt(body: string, steps: readonly (string | number)[])
   return body.length <= JSON_HERE_MAX
     ? tasks.valueAt(body, steps)
     : thread.run("valueAt", [body, steps], BUDGET);
+}
+
+/** The least and the greatest value in an answer of Prometheus. Rejects with `TaskError`. */
+export async function extremes(body: string): Promise<Extremes> {
+  return body.length <= JSON_HERE_MAX ? tasks.extremes(body) : thread.run("extremes", [body], BUDGET);
 }
 
 /**

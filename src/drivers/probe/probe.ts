@@ -16,8 +16,12 @@ import type { ProbeSpec, TargetKey } from "../../core/model/config.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../log/printable.js";
 import { CachedLookup, TARGET_NAMES } from "../net/cached-lookup.js";
+import { probeDns } from "./dns.js";
 import { probeExec } from "./exec.js";
+import { probeGrpc } from "./grpc.js";
 import { HttpProber } from "./http.js";
+import { probeIcmp } from "./icmp.js";
+import { probeMonitor } from "./monitors.js";
 import { probeTcp } from "./tcp.js";
 
 export interface ProberOptions {
@@ -44,9 +48,19 @@ export function createProber(options: ProberOptions = {}): Prober {
   const http = new HttpProber(lookup);
 
   const dispatch = (spec: ProbeSpec, timeoutMs: number, target: TargetKey): Promise<ProbeResult> => {
+    const net = { timeoutMs, signal: closing.signal, lookup };
     switch (spec.kind) {
       case "tcp":
-        return probeTcp(spec, { timeoutMs, signal: closing.signal, lookup });
+        return probeTcp(spec, net);
+      case "grpc":
+        return probeGrpc(spec, net);
+      case "dns":
+        return probeDns(spec, net);
+      case "icmp":
+        return probeIcmp(spec, net);
+      case "prometheus":
+      case "alertmanager":
+        return probeMonitor(spec, http, timeoutMs, closing.signal);
       case "http":
         return http.run(spec, timeoutMs, closing.signal);
       case "exec":

@@ -128,6 +128,7 @@ function show(value: string | number | boolean | null): string {
   return typeof value === "string" ? quote(value) : String(value);
 }
 
-function quote(text: string): string {
+/** The beginning of a target's text, fit for one line of evidence. */
+export function quote(text: string): string {
   return JSON.stringify(oneLine(text, 60));
 }

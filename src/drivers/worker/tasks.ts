@@ -10,6 +10,12 @@ export type Found =
   | { readonly is: "a value"; readonly value: string | number | boolean | null }
   | { readonly is: "nothing" | "a list" | "an object" | "no JSON" };
 
+/** What an instant query of Prometheus gave. NaN, which 0/0 gives, is no value. */
+export type Extremes =
+  | { readonly is: "values"; readonly least: number; readonly most: number }
+  | { readonly is: "an error"; readonly text: string }
+  | { readonly is: "no data" | "no answer" };
+
 export const tasks = {
   /** Whether the pattern (JavaScript's form, `u` flag) is found in the text. */
   matches: (pattern: string, text: string): boolean => new RegExp(pattern, "u").test(text),
@@ -33,6 +39,29 @@ export const tasks = {
     if (at === undefined) return { is: "nothing" };
     if (typeof at === "object" && at !== null) return { is: Array.isArray(at) ? "a list" : "an object" };
     return { is: "a value", value: at as string | number | boolean | null };
+  },
+
+  /** Reads the answer to an instant query (https://prometheus.io/docs/prometheus/latest/querying/api/). */
+  extremes(text: string): Extremes {
+    let answer: { error?: unknown; data?: { resultType?: unknown; result?: unknown } | null } | null;
+    try {
+      answer = JSON.parse(text);
+    } catch {
+      return { is: "no answer" };
+    }
+    if (typeof answer?.error === "string") return { is: "an error", text: answer.error };
+    const { resultType, result } = answer?.data ?? {};
+    if (!Array.isArray(result)) return { is: "no answer" };
+    if (resultType !== "vector" && resultType !== "scalar")
+      return { is: "an error", text: "it does not give one number for each series; leave out the [range]" };
+    const samples: unknown[] = resultType === "scalar" ? [result[1]] : result.map((one) => one?.value?.[1]);
+    const values = samples
+      .map((sample) =>
+        typeof sample === "string" ? Number.parseFloat(sample.replace("Inf", "Infinity")) : Number.NaN,
+      )
+      .filter((value) => !Number.isNaN(value));
+    if (values.length === 0) return { is: "no data" };
+    return { is: "values", least: Math.min(...values), most: Math.max(...values) };
   },
 
   /**

@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { parseConfig } from "../../../src/drivers/config/config.js";
 import { DEFAULTS, PROFILES } from "../../../src/drivers/config/defaults.js";
 import { formatDuration } from "../../../src/drivers/config/values.js";
-import { changed, GOOD } from "./fixture.js";
+import { accept, changed, GOOD } from "./fixture.js";
 
 const page = readFileSync(
   fileURLToPath(new URL("../../../../docs/configuration.md", import.meta.url)),
@@ -48,6 +48,10 @@ const places: readonly (readonly [string, string])[] = [
   ["expectBody", http(`expectBody: { ${stranger} }`)],
   ["tls", http(`tls: { ${stranger} }`)],
   ["an exec probe", changed(["exec: [/bin/check, 10.1.0.10]", `exec: { command: [x], ${stranger} }`])],
+  ...["tcp", "grpc", "dns", "prometheus", "alertmanager"].map(
+    (kind) =>
+      [`a ${kind} probe`, changed(["exec: [/bin/check, 10.1.0.10]", `${kind}: { ${stranger} }`])] as const,
+  ),
   ["a hook", group(`promote: { exec: [x], ${stranger} }`)],
   ["failback", group(`failback: { ${stranger} }`)],
   ["a route", `${GOOD}      - ${stranger}\n`],
@@ -112,6 +116,16 @@ test("docs/configuration.md gives the defaults that the program has", () => {
   has(`| \`haproxy.timeout\` | duration | ${show(DEFAULTS.routeTimeoutMs)} |`);
   has(`| \`maxStaleness\` | duration | ${show(DEFAULTS.dns.maxStalenessMs)} |`);
   has(`| \`timeout\` | duration | ${show(DEFAULTS.verifyTimeoutMs)} | longer than the ttl`);
+});
+
+test("the complete file and the examples of checks in docs/configuration.md are accepted as they stand", () => {
+  const examples = (text: string): string[] =>
+    [...text.matchAll(/```yaml\n([^`]*)```/g)].map(([, one = ""]) => one);
+  accept(examples(page)[0] ?? "");
+  const checks = examples(page.slice(page.indexOf("### Exit codes"), page.indexOf("### New checks")));
+  assert.equal(checks.length, 7);
+  for (const check of checks)
+    accept(GOOD.replace(/ {10}web: .*\n {10}db: .*\n/, check.replace(/^(?=.)/gm, " ".repeat(10))));
 });
 
 const routes = readFileSync(fileURLToPath(new URL("../../../../docs/routes.md", import.meta.url)), "utf8");

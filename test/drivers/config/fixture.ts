@@ -2,7 +2,7 @@
  * A small document that is right, and ways to break it: each test of the configuration changes one thing.
  */
 import assert from "node:assert/strict";
-import type { ClusterConfig } from "../../../src/core/model/config.js";
+import type { ClusterConfig, TargetConfig } from "../../../src/core/model/config.js";
 import type { Advice } from "../../../src/drivers/config/advice-codes.js";
 import { type ConfigWarning, parseConfig } from "../../../src/drivers/config/config.js";
 import type { ConfigProblem } from "../../../src/drivers/config/problem.js";
@@ -65,6 +65,16 @@ export function accept(text: string): {
   assert.ok(result.kind === "accepted", JSON.stringify(result, null, 2));
   // What a check refuses is a warning at a start alone.
   return { ...result, warnings: result.warnings as readonly (ConfigWarning & Advice)[] };
+}
+
+/** The document with this as the check `db` of site a, such as `tcp: 10.1.0.10:5432`. */
+export function withCheck(check: string): string {
+  return changed(["exec: [/bin/check, 10.1.0.10], interval: 5s", check]);
+}
+
+/** What `withCheck` makes of the check. */
+export function targetOf(check: string): TargetConfig {
+  return accept(withCheck(check)).config.groups[0]?.sites[0]?.targets[1] ?? assert.fail();
 }
 
 /** The errors of a document that must be wrong. */

@@ -1,0 +1,95 @@
+/** Checks as they are written: what each kind becomes, and what is refused. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { configFlaw } from "../../../src/core/model/command-shape.js";
+import { THIS_RELEASE } from "../../../src/core/model/log-version.js";
+import { atNewAddress } from "../../../src/drivers/actuator/address-probe.js";
+import { differencesOf } from "../../../src/drivers/config/difference.js";
+import { formatProblem } from "../../../src/drivers/config/problem.js";
+import { accept, changed, refuse, targetOf, withCheck } from "./fixture.js";
+
+const TLS = { verify: true, caFile: null, serverName: null };
+const PROMETHEUS = 'url: "http://p:9090", query: up';
+
+const NEW: readonly (readonly [string, object])[] = [
+  ["tcp: { address: h:1, send: PING, expect: PONG }", { send: "PING\r\n", expect: "PONG" }],
+  [String.raw`tcp: { address: h:1, send: "a\n", expect: 220 }`, { send: "a\n", expect: "220" }],
+  ["tcp: { address: h:1, tls: true }", { tls: TLS }],
+  ["grpc: H.:1", { host: "h", port: 1, service: "", tls: null }],
+  ["grpc: { address: h:1, tls: { serverName: n } }", { tls: { ...TLS, serverName: "n" } }],
+  ["dns: { server: 10.0.0.1, name: A.b. }", { port: 53, name: "a.b", type: "A", expect: [] }],
+  ['icmp: "2001:DB8::1"', { host: "2001:db8::1" }],
+  [`prometheus: { ${PROMETHEUS}, below: "-1.5" }`, { above: null, below: -1.5 }],
+  ['alertmanager: { url: "http://a", alert: X, labels: { site: a } }', { labels: [["site", "a"]] }],
+];
+
+for (const [check, fields] of NEW)
+  test(`${check} is read, and waits for witnesses that know it`, () => {
+    const { probe } = targetOf(check);
+    assert.deepEqual({ ...probe, ...fields }, probe);
+    const { config, hash } = accept(withCheck(check));
+    assert.equal(configFlaw(JSON.parse(JSON.stringify(config))), null);
+    assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config, hash }), 5);
+  });
+
+test("a plain tcp check is the same in its long form, so older releases can read it", () => {
+  assert.deepEqual(targetOf("tcp: { address: h:1, tls: false }").probe, { kind: "tcp", host: "h", port: 1 });
+});
+
+test("`for` becomes as many failures as span that time", () => {
+  const fall = (time: string): number =>
+    targetOf(`prometheus: { ${PROMETHEUS}, above: 1, for: ${time} }, interval: 10s`).fall;
+  assert.deepEqual(["0s", "1s", "1m", "61s"].map(fall), [1, 2, 7, 8]);
+});
+
+const REFUSED: readonly (readonly [string, RegExp])[] = [
+  ["tcp: { address: h:1, send: PING }", /tcp\.send: .*needs expect/],
+  [String.raw`tcp: { address: h:1, send: 'PING\r\n', expect: x }`, /Use double quotes/],
+  ["tcp: { address: h:1, send: AUTH hunter2, expect: OK }", /^(?!.*hunter2).*is a login/],
+  ["grpc: h", /grpc: .*port/],
+  ["dns: { server: h, name: a.b, expect: a.c }", /dns\.expect.*is no answer of type A/],
+  ["dns: { server: h, name: a.b, type: SOA, expect: x }", /changes with every update/],
+  ["icmp: 10.1.0.1:80", /without a port/],
+  ["icmp: 10.1.0.256", /is not a host/],
+  ["icmp: -f", /is not a host/],
+  ['prometheus: { url: "http://p", query: "errors > 1" }', /has neither above nor below/],
+  [`prometheus: { ${PROMETHEUS}, above: 5% }`, /0\.05 for a ratio/],
+  [`prometheus: { ${PROMETHEUS}, above: 1, below: 2 }`, /could never pass/],
+  [`prometheus: { ${PROMETHEUS}, above: 1, for: 1m }, fall: 2`, /fall: .*does not go with prometheus\.for/],
+  ['prometheus: { url: "http://p/api/v1/query", query: up, below: 1 }', /is not the root of the server/],
+  ['alertmanager: { url: "http://a/#/alerts", alert: X }', /is not the root of the server/],
+  ['alertmanager: { url: "http://a", alert: X, labels: { "a b": c } }', /is not the name of a label/],
+  ["icmp: h, grpc: h:1", /has grpc and icmp/],
+];
+
+for (const [check, words] of REFUSED)
+  test(`${check} is refused`, () => {
+    const errors = refuse(withCheck(check)).map(formatProblem);
+    assert.equal(errors.length, 1, errors.join("\n"));
+    assert.match(errors.join(), words);
+  });
+
+test("unverified certificates and frequent pings are warned of", () => {
+  const codes = (check: string): string[] => accept(withCheck(check)).warnings.map(({ code }) => code);
+  assert.ok(codes("grpc: { address: h:1, tls: { verify: false } }").includes("tls_unverified"));
+  assert.ok(codes("icmp: h, interval: 100ms").includes("exec_probe_fast"));
+});
+
+test("a changed limit shows as a difference", () => {
+  const config = (above: number) =>
+    accept(withCheck(`prometheus: { ${PROMETHEUS}, above: ${above} }`)).config;
+  assert.deepEqual(differencesOf(config(1), config(2)), [
+    { group: "shop", text: "check db at a: above 1 → 2" },
+  ]);
+});
+
+test("verify expects the group's name in the certificate at the new site's address", () => {
+  const verify = "    verify: { probe: { tcp: { address: www.example.com:993, tls: true } } }\n    route:";
+  const group = accept(changed(["    route:", verify])).config.groups[0];
+  assert.deepEqual(atNewAddress(group?.verify.probe ?? assert.fail(), group?.sites[1] ?? assert.fail()), {
+    kind: "tcp",
+    host: "10.2.0.10",
+    port: 993,
+    tls: { ...TLS, serverName: "www.example.com" },
+  });
+});
