@@ -16,6 +16,7 @@ import { AdminClient } from "../../src/index.js";
 import { skipWithout } from "../support/programs.js";
 import { pack } from "../upgrade/packages.js";
 import { Cluster } from "./cluster.js";
+import { launchBrowser, skipBrowser } from "./dashboard/browser.js";
 import { GROUP, WITNESSES, ZONE } from "./document.js";
 import { examplesOf, prepare } from "./examples.js";
 import { LOOPBACK } from "./machine.js";
@@ -94,7 +95,26 @@ it("an installed package prints its help and judges a document", async (test) =>
   assert.equal(check.exit, 0, check.stdout + check.stderr);
 });
 
-it("an installed package brings up the demo with its dashboard, and ends it on Ctrl-C", async (test) => {
+/** Kills the service while the page is open, as the demo suggests. */
+async function expectSeenInPage(dashboard: string, service: number): Promise<void> {
+  const browser = await launchBrowser();
+  try {
+    const page = await browser.newPage();
+    page.setDefaultTimeout(90_000);
+    const headline = (text: string) => page.locator("h1").filter({ hasText: text }).waitFor();
+    await page.goto(dashboard);
+    await headline("Nothing is wrong");
+    process.kill(service, "SIGKILL");
+    await page
+      .getByText(/failover of \w+ from a to b/i)
+      .first()
+      .waitFor();
+  } finally {
+    await browser.close();
+  }
+}
+
+it("an installed package brings up the demo, shows a killed service in its dashboard, and ends on Ctrl-C", async (test) => {
   if (skipped(test)) return;
   const demo: ChildProcess = spawn(command, ["demo"], { cwd: directory, stdio: ["ignore", "pipe", "pipe"] });
   let printed = "";
@@ -115,6 +135,8 @@ it("an installed package brings up the demo with its dashboard, and ends it on C
     );
     for (const file of ["", "app.js", "style.css"])
       assert.equal((await fetch(dashboard + file)).status, 200, file);
+    const web = Number(/site a .*: web (\d+)/.exec(printed)?.[1] ?? assert.fail(printed));
+    if (skipBrowser() === false) await expectSeenInPage(dashboard, web);
     demo.kill("SIGINT");
     assert.equal(await ended, 0, printed);
   } finally {
