@@ -12,7 +12,7 @@ import { postWebhook } from "../../src/drivers/actuator/webhook.js";
 import { CachedLookup, TARGET_NAMES } from "../../src/drivers/net/cached-lookup.js";
 import { hostPortOf } from "../../src/drivers/net/host-port.js";
 import { HttpProber } from "../../src/drivers/probe/http.js";
-import { extremes } from "../../src/drivers/probe/judge.js";
+import { queried } from "../../src/drivers/probe/judge.js";
 import { createProber } from "../../src/drivers/probe/probe.js";
 import { judgeAnswer, judgeBody } from "../../src/drivers/probe/response.js";
 import { anyBytes, anyText, damagedJson, nested, run } from "./damage.js";
@@ -194,9 +194,12 @@ export const readers = [
   }),
   reader({
     name: "answers of Prometheus",
-    inputs: damagedJson(fc.constant({ data: { resultType: "vector", result: [{ value: [1, "0.5"] }] } })),
-    call: (body) => extremes(body),
-    holds: (found) => assert.ok(found.is !== "values" || found.least <= found.most),
+    inputs: damagedJson(
+      fc.constant({ status: "success", data: { resultType: "vector", result: [{ value: [1, "0.5"] }] } }),
+    ),
+    call: (body) => queried(body),
+    holds: (found) =>
+      assert.ok(!("series" in found) || found.series.every(({ least, most }) => least <= most)),
   }),
   reader({
     name: "answers of webhooks",

@@ -104,7 +104,7 @@ const probe = union<ProbeSpec>({
   grpc: { host: text, port: count, service: text, tls: orNull(probeTls) },
   dns: { host: text, port: count, name: text, type: oneOf(...QUESTION_TYPES), expect: list(text) },
   icmp: { host: text },
-  prometheus: { ...monitor, query: text, above: orNull(finite), below: orNull(finite) },
+  prometheus: { ...monitor, query: text, above: orNull(finite), below: orNull(finite), forMs: amount },
   alertmanager: { ...monitor, alert: text, labels: list(pair(text)) },
 });
 

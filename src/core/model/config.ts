@@ -280,6 +280,8 @@ export interface PrometheusProbe extends Monitor {
   readonly query: string;
   readonly above: number | null;
   readonly below: number | null;
+  /** A series must have been beyond the limit for so long; 0: its present value is enough. */
+  readonly forMs: number;
 }
 
 /** Fails while an alert of that name, with all of these labels, fires and is not silenced. */

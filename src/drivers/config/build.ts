@@ -180,19 +180,15 @@ function buildHook({ exec, rehearse, timeout }: HookSection): ExecHook {
 }
 
 function buildTarget(id: string, target: TargetSection, { profile, probes }: GroupDefaults): TargetConfig {
-  const intervalMs = target.interval ?? probes.interval ?? profile.probe.intervalMs;
-  const forMs = target.prometheus?.for;
-  // So many failures in a row span at least that time.
-  const fall = forMs === undefined ? target.fall : Math.ceil(forMs / intervalMs) + 1;
   return {
     id,
     required: (target.required ?? target.passesAt === undefined) === true,
     ...(target.required === "promotion" ? { forPromotion: true } : {}),
     ...(target.passesAt === undefined ? {} : { passesAt: target.passesAt }),
     probe: buildProbe(target),
-    intervalMs,
+    intervalMs: target.interval ?? probes.interval ?? profile.probe.intervalMs,
     timeoutMs: target.timeout ?? probes.timeout ?? profile.probe.timeoutMs,
-    fall: fall ?? probes.fall ?? profile.probe.fall,
+    fall: target.fall ?? probes.fall ?? profile.probe.fall,
     rise: target.rise ?? probes.rise ?? profile.probe.rise,
     falseAlarm: target.falseAlarm ?? probes.falseAlarm ?? profile.probe.falseAlarm,
   };

@@ -11,6 +11,7 @@ import type {
   TargetConfig,
 } from "../../core/model/config.js";
 import { isObject } from "../../core/model/shape.js";
+import { formatHostPort } from "../net/host-port.js";
 
 export interface Difference {
   /** Null: it concerns no single group. */
@@ -108,7 +109,7 @@ function probeText({ probe }: TargetConfig): string {
     case "tcp":
     case "grpc":
     case "dns":
-      return `${probe.kind} ${probe.host}:${probe.port}`;
+      return `${probe.kind} ${formatHostPort(probe)}`;
     case "icmp":
       return `icmp ${probe.host}`;
     case "prometheus":

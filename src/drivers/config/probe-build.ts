@@ -30,8 +30,8 @@ export function buildProbe(target: ProbeSection): ProbeSpec {
   }
   if (icmp !== undefined) return { kind: "icmp", host: icmp };
   if (prometheus !== undefined) {
-    const { query, above = null, below = null } = prometheus;
-    return { kind: "prometheus", ...buildMonitor(prometheus), query, above, below };
+    const { query, above = null, below = null, for: forMs = 0 } = prometheus;
+    return { kind: "prometheus", ...buildMonitor(prometheus), query, above, below, forMs };
   }
   if (alertmanager !== undefined) {
     const { alert, labels = {} } = alertmanager;

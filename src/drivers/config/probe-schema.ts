@@ -150,25 +150,31 @@ const execProbeSchema = shortOr(
   z.strictObject({ command, expectExit: oneOrMore(integer(0, 255)).optional() }),
 );
 
-/** What is sent or expected on a TCP connection. A number counts as its digits: SMTP greets with 220. */
-function wireText(what: string, lengthMax: number) {
-  return leaf(
-    what,
-    (value) => {
-      const found = Number.isSafeInteger(value) ? String(value) : value;
-      if (typeof found !== "string" || found === "") return new Refused("is not text", `Write ${what}.`);
-      if (/^\s*(AUTH|PASS) /im.test(found)) {
-        const remedy =
-          "The configuration is replicated and shown, so it must not hold secrets: expect the answer that needs no login, or use an exec probe that reads its own secret.";
-        return new Refused("is a login", remedy, { code: "literal_secret", hide: true });
-      }
-      if (/\\[rn]/.test(found))
-        return new Refused("has \\r or \\n outside double quotes", 'Use double quotes: "PING\\r\\nQUIT".');
-      if (found.length <= lengthMax) return found;
-      return new Refused("is too long", `Write at most ${lengthMax} characters.`, { code: "out_of_range" });
-    },
-    { anyOf: [TEXT, { type: "integer" }] },
-  );
+/** What is sent or expected on a TCP connection. `flaw`: what else may speak against it. */
+function wireText(what: string, lengthMax: number, flaw?: (value: string) => Refused | null) {
+  return text(what).superRefine((value, context) => {
+    const tooLong = new Refused("is too long", `Write at most ${lengthMax} characters.`, {
+      code: "out_of_range",
+    });
+    const unquoted = new Refused(
+      "has \\r or \\n outside double quotes",
+      'Use double quotes: "PING\\r\\nQUIT".',
+    );
+    const refused =
+      flaw?.(value) ?? (value.length > lengthMax ? tooLong : /\\[rn]/.test(value) ? unquoted : null);
+    if (refused !== null) report(context, value, refused);
+  });
+}
+
+function flawOfSend(value: string): Refused | null {
+  if (/^\s*(PASS|(HELLO \d )?AUTH|\S+ LOGIN) /im.test(value)) {
+    const remedy =
+      "The configuration is replicated and shown, so it must not hold secrets: expect the answer that needs no login, or use an exec probe that reads its own secret.";
+    return new Refused("is a login", remedy, { code: "literal_secret", hide: true });
+  }
+  return /^[A-Z]+ \S+ HTTP\/1/.test(value) && !/\n\r?\n/.test(value)
+    ? new Refused("is an HTTP request without the empty line that ends it", "Use an http check instead.")
+    : null;
 }
 
 const SEND_MAX = 1000;
@@ -178,7 +184,7 @@ const tcpSchema = shortOr(
   z
     .strictObject({
       address: hostPort(),
-      send: wireText("the text to send, such as PING", SEND_MAX).optional(),
+      send: wireText("the text to send, such as PING", SEND_MAX, flawOfSend).optional(),
       expect: wireText("the text to wait for, such as PONG", PART_HERE_MAX).optional(),
       tls: tlsSchema.optional(),
     })
@@ -193,7 +199,11 @@ const grpcSchema = shortOr(
   hostPort().transform((address) => ({ address })),
   z.strictObject({
     address: hostPort(),
-    service: text("the name of a service, such as shop.v1.Orders").optional(),
+    service: leaf(
+      "the name of a service, such as shop.v1.Orders",
+      (value) => (typeof value === "string" ? value : new Refused("is not text", "Put it in quotes.")),
+      TEXT,
+    ).optional(),
     tls: tlsSchema.optional(),
   }),
 );
@@ -201,7 +211,18 @@ const grpcSchema = shortOr(
 const dnsSchema = z
   .strictObject({
     server: hostPort(53),
-    name: dnsName,
+    name: leaf(
+      "a domain name such as www.example.com",
+      (value) =>
+        value === "."
+          ? value
+          : (dnsName.safeParse(value).data ??
+            new Refused(
+              "is not a domain name",
+              'Write a full name such as www.example.com, or "." for the root.',
+            )),
+      TEXT,
+    ),
     type: word(QUESTION_TYPES).optional(),
     expect: oneOrMore(text("a value of the record")).optional(),
   })
@@ -270,12 +291,15 @@ const prometheusSchema = z
   })
   .superRefine((section, context) => {
     const { above, below } = section;
-    if (above === undefined && below === undefined) {
-      const remedy = "Take the comparison out of the query: { query: error_rate, above: 0.05 }.";
+    const remedy = "Write the limit apart from the query: { query: error_rate, above: 0.05 }.";
+    if (/([=!<>]=|[<>])\s*-?[\d.]+\s*$/.test(section.query)) {
+      const refused = new Refused("ends with a comparison, which gives no data while it is false", remedy);
+      report(context, section.query, refused, ["query"]);
+    } else if (above === undefined && below === undefined) {
       report(context, section, new Refused("has neither above nor below", remedy, { code: "missing" }));
     } else if (above !== undefined && below !== undefined && below > above) {
-      const remedy = "The check fails above `above` and below `below`, so it could never pass: swap them.";
-      report(context, below, new Refused("is greater than above", remedy, { code: "contradiction" }), [
+      const swap = "The check fails above `above` and below `below`, so it could never pass: swap them.";
+      report(context, below, new Refused("is greater than above", swap, { code: "contradiction" }), [
         "below",
       ]);
     }

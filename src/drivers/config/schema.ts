@@ -125,12 +125,6 @@ const targetSchema = z
     ...probeShape,
   })
   .superRefine(exactlyOne(Object.keys(probeKinds)), always)
-  .superRefine(({ prometheus, fall }, context) => {
-    if (prometheus?.for === undefined || fall === undefined) return;
-    const remedy = "Leave it out: `for` already says how long the check must fail.";
-    const refused = new Refused("does not go with prometheus.for", remedy, { code: "contradiction" });
-    report(context, fall, refused, ["fall"]);
-  })
   .superRefine(({ passesAt, required }, context) => {
     if (passesAt === undefined || required === undefined || required === false) return;
     const remedy =

@@ -4,6 +4,7 @@
  *
  * node by itself knows only its own, and the system's when the process was started for that.
  */
+import { X509Certificate } from "node:crypto";
 import { constants } from "node:fs";
 import { open, readFile } from "node:fs/promises";
 import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
@@ -49,9 +50,21 @@ export async function trustOf(caFile: string | null): Promise<SecureContext> {
 async function readOwn(caFile: string, last: Promise<Trust> | undefined): Promise<Trust> {
   try {
     const text = await readCaFile(caFile);
-    return await renew(text, last, () => createSecureContext({ ca: text }));
+    return await renew(text, last, () => {
+      // Node.js takes any text without a word, and then every server looks like an impostor.
+      if (!holdsCertificate(text)) throw new Error(`${caFile} holds no certificate in PEM form`);
+      return createSecureContext({ ca: text });
+    });
   } catch (error) {
     throw new CaFileError(`cannot use the CA file: ${(error as Error).message}`);
+  }
+}
+
+function holdsCertificate(text: string): boolean {
+  try {
+    return new X509Certificate(text).raw.length > 0;
+  } catch {
+    return false;
   }
 }
 

@@ -9,19 +9,25 @@ import { oneLine } from "../log/printable.js";
 import { attempt, type ProbeOptions } from "./attempt.js";
 import { resolve } from "./connect.js";
 
-/** Pings once. Never rejects. */
-export function probeIcmp({ host }: IcmpProbe, options: ProbeOptions): Promise<ProbeResult> {
-  return attempt({ ...options, where: host, stage: () => `no echo reply from ${host}` }, (self) =>
-    resolve(self, host, options.lookup, (address) => {
+/** So much longer than its timeout `ping` may take, with its own start. Unit: ms. */
+const START_MS = 1000;
+
+/** Pings once. Never rejects. `ping` itself times the silence, so its slow start on a busy witness does not count. */
+export function probeIcmp(
+  { host }: IcmpProbe,
+  { timeoutMs, signal, lookup }: ProbeOptions,
+): Promise<ProbeResult> {
+  const stage = (): string => `no address for ${host}`;
+  return attempt({ where: host, timeoutMs: timeoutMs + 2 * START_MS, signal, stage }, (self) =>
+    resolve(self, host, lookup, (address) => {
       const ended = new AbortController();
       self.onEnd(() => ended.abort());
       void runCommand({
-        command: ["ping", "-n", "-c", "1", "-W", String(Math.ceil(options.timeoutMs / 1000) + 1), address],
+        command: ["ping", "-n", "-c", "1", "-W", String(timeoutMs / 1000), address],
         // The configuration supplies only an address, so no list of allowed programs is needed.
         configured: null,
         env: baseEnvironment({ LC_ALL: "C" }),
-        // The attempt's own timer comes first.
-        timeoutMs: 2 * options.timeoutMs,
+        timeoutMs: timeoutMs + START_MS,
         signal: ended.signal,
         leftovers: "kill",
       }).then(self.guard((result) => self.end(judge(result, host))));
@@ -37,12 +43,14 @@ function judge(
     const rttMs = Number(/\btime=(\d+(?:\.\d+)?) ms/.exec(output)?.[1] ?? durationMs);
     return { kind: "ok", rttMs, text: `echo reply from ${host}` };
   }
-  // The exit code does not tell: BusyBox ends with 1 for a lost packet and for a missing permission.
-  if (timedOut || /packets transmitted|unreachable|no route/i.test(output))
-    return { kind: "ambiguous", text: `no echo reply from ${host}` };
   if (spawnError?.code === "ENOENT")
     return { kind: "failed", text: "ping is not installed: install iputils-ping" };
-  const why = oneLine(spawnError?.message ?? output);
-  const remedy = /EPERM|permi/i.test(why) ? "; give the witness the capability CAP_NET_RAW" : "";
+  // The exit code is 1 also when the packet never left this machine; only a complaint tells that apart.
+  const complaint = spawnError?.message ?? /^ping: (.*)/m.exec(output)?.[1];
+  const isSilence =
+    complaint === undefined ? /packets transmitted/.test(output) : /unreachable|no route/i.test(complaint);
+  if (isSilence) return { kind: "ambiguous", text: `no echo reply from ${host}` };
+  const why = oneLine(complaint ?? (timedOut ? "ping did not end in time" : output));
+  const remedy = /EPERM|socket/i.test(why) ? "; give the witness the capability CAP_NET_RAW" : "";
   return { kind: "failed", text: `cannot ping ${host}: ${why}${remedy}` };
 }

@@ -14,7 +14,7 @@ import {
   PART_HERE_MAX,
   SLOW_REST_MS,
 } from "../limits/probes.js";
-import { type Extremes, type Found, tasks } from "../worker/tasks.js";
+import { type Found, type Queried, tasks } from "../worker/tasks.js";
 import { TaskError, TaskThread } from "../worker/thread.js";
 import { withoutFirstLoop } from "./pattern.js";
 
@@ -50,9 +50,9 @@ export async function valueAt(body: string, steps: readonly (string | number)[])
     : thread.run("valueAt", [body, steps], BUDGET);
 }
 
-/** The least and the greatest value in an answer of Prometheus. Rejects with `TaskError`. */
-export async function extremes(body: string): Promise<Extremes> {
-  return body.length <= JSON_HERE_MAX ? tasks.extremes(body) : thread.run("extremes", [body], BUDGET);
+/** What an answer of Prometheus holds. Rejects with `TaskError`. */
+export async function queried(body: string): Promise<Queried> {
+  return body.length <= JSON_HERE_MAX ? tasks.queried(body) : thread.run("queried", [body], BUDGET);
 }
 
 /**

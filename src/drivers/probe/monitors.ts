@@ -8,75 +8,110 @@ import type { AlertmanagerProbe, HttpProbe, PrometheusProbe } from "../../core/m
 import type { ProbeResult } from "../../core/model/observation.js";
 import { BODY_MAX } from "../limits/probes.js";
 import { oneLine } from "../log/printable.js";
+import { Deadline } from "../net/deadline.js";
+import type { Queried, Series } from "../worker/tasks.js";
 import type { HttpProber } from "./http.js";
-import { extremes } from "./judge.js";
+import { queried } from "./judge.js";
 import { type Answer, quote } from "./response.js";
 
-/** Asks once. Never rejects. */
-export async function probeMonitor(
+/** Into so many steps `for` is divided, unless they would be shorter than a second. */
+const STEPS = 30;
+/** Thanos and VictoriaMetrics would else answer without the data of a store that is down. Prometheus ignores these. */
+const WHOLE = { partial_response: "false", deny_partial_response: "1" };
+
+/** Gets a path below the server's root. */
+type Get = (path: string, parameters: URLSearchParams) => Promise<Answer | ProbeResult>;
+
+/** Asks once. Rejects only if a long answer cannot be read (`TaskError`). */
+export function probeMonitor(
   spec: PrometheusProbe | AlertmanagerProbe,
   http: HttpProber,
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<ProbeResult> {
-  const request: HttpProbe = {
-    kind: "http",
-    url: `${spec.url.replace(/\/+$/, "")}${pathOf(spec)}`,
-    method: "GET",
-    headers: spec.headers,
-    // The body of an error says what is wrong with the query.
-    expectStatus: [[200, 599]],
-    expectBody: null,
-    tls: spec.tls,
+  const deadline = Deadline.in(timeoutMs);
+  const get: Get = async (path, parameters) => {
+    const request: HttpProbe = {
+      kind: "http",
+      url: `${spec.url.replace(/\/+$/, "")}${path}?${parameters}`,
+      method: "GET",
+      headers: spec.headers,
+      // The body of an error says what is wrong with the query.
+      expectStatus: [[200, 599]],
+      expectBody: null,
+      tls: spec.tls,
+    };
+    let got: Answer | undefined;
+    const { text } = await http.run(request, Math.ceil(deadline.leftMs), signal, async (answer) => {
+      got = answer;
+      return noOpinion("");
+    });
+    return got ?? noOpinion(`${spec.kind} gave no answer: ${text}`);
   };
-  let isAnswered = false;
-  const result = await http.run(request, timeoutMs, signal, async (answer) => {
-    isAnswered = true;
-    return spec.kind === "prometheus" ? judgeValues(spec, answer) : judgeAlerts(spec, answer);
-  });
-  return isAnswered ? result : noOpinion(`${spec.kind} gave no answer: ${result.text}`);
-}
-
-function pathOf(spec: PrometheusProbe | AlertmanagerProbe): string {
-  if (spec.kind === "prometheus") return `/api/v1/query?${new URLSearchParams({ query: spec.query })}`;
-  const filters = [["alertname", spec.alert], ...spec.labels].map(([name, value]): [string, string] => {
-    return ["filter", `${name}="${value.replace(/[\\"]/g, "\\$&").replaceAll("\n", "\\n")}"`];
-  });
-  return `/api/v2/alerts?${new URLSearchParams([["silenced", "false"], ...filters])}`;
+  return spec.kind === "prometheus" ? askPrometheus(spec, get) : askAlertmanager(spec, get);
 }
 
 /** As in an alerting rule, one series beyond a limit is enough. */
-async function judgeValues({ query, above, below }: PrometheusProbe, answer: Answer): Promise<ProbeResult> {
-  const { where, rttMs } = answer;
-  const asked = `${quote(query)} at ${where}`;
-  if (answer.cut)
-    return noOpinion(`${asked} gives over ${BODY_MAX / 1024} KiB: aggregate it, with max() for example`);
-  const found = await extremes(answer.bytes.toString());
-  switch (found.is) {
-    case "no answer":
-      return notThat("Prometheus", answer);
-    case "an error":
-      return noOpinion(`${asked} is refused: ${oneLine(found.text, 160)}`);
-    case "no data":
-      return noOpinion(`${asked} has no data`);
-    case "values": {
-      const { least, most } = found;
-      const [low, high] = [least, most].map((value) => Number(value.toPrecision(6)));
-      if (above !== null && most > above)
-        return { kind: "definite", rttMs, text: `${asked} is ${high}, above ${above}` };
-      if (below !== null && least < below)
-        return { kind: "definite", rttMs, text: `${asked} is ${low}, below ${below}` };
-      return { kind: "ok", rttMs, text: `${asked} is ${low === high ? low : `${low} to ${high}`}` };
-    }
-  }
+async function askPrometheus(spec: PrometheusProbe, get: Get): Promise<ProbeResult> {
+  const { query, above, below, forMs } = spec;
+  const now = await readValues(spec, await get("/api/v1/query", new URLSearchParams({ query, ...WHOLE })));
+  if ("kind" in now) return now;
+  const { asked, rttMs, series, atSeconds } = now;
+  if (now.is === "ranges")
+    return noOpinion(`${asked} gives several values for each series: leave out the [range]`);
+  if (series.length === 0) return noOpinion(`${asked} has no data`);
+  const isAbove = ({ least }: Series): boolean => above !== null && least > above;
+  const isBelow = ({ most }: Series): boolean => below !== null && most < below;
+  const values = series.map(({ least }) => Number(least.toPrecision(6)));
+  const [low, high] = [Math.min(...values), Math.max(...values)];
+  const beyond = series.some(isAbove)
+    ? `${high}, above ${above}`
+    : series.some(isBelow)
+      ? `${low}, below ${below}`
+      : null;
+  if (beyond === null)
+    return { kind: "ok", rttMs, text: `${asked} is ${low === high ? low : `${low} to ${high}`}` };
+  if (forMs === 0) return { kind: "definite", rttMs, text: `${asked} is ${beyond}` };
+  // The server remembers the past, so a restart of this witness does not begin the count again.
+  const step = Math.ceil(forMs / 1000 / STEPS);
+  const [steps, end] = [Math.ceil(forMs / 1000 / step), Math.floor(atSeconds)];
+  const range = { query, start: `${end - steps * step}`, end: `${end}`, step: `${step}`, ...WHOLE };
+  const past = await readValues(spec, await get("/api/v1/query_range", new URLSearchParams(range)));
+  if ("kind" in past) return past;
+  return past.series.some((one) => one.count > steps && (isAbove(one) || isBelow(one)))
+    ? { kind: "definite", rttMs, text: `${asked} is ${beyond} for at least ${forMs / 1000} s` }
+    : { kind: "ok", rttMs, text: `${asked} is ${beyond}, but not yet for ${forMs / 1000} s` };
 }
 
-/** Alertmanager has filtered the list, so its beginning is enough, however many alerts follow. */
-function judgeAlerts({ alert }: AlertmanagerProbe, answer: Answer): ProbeResult {
+type Values = Extract<Queried, { series: unknown }> & { readonly asked: string; readonly rttMs: number };
+
+/** The values in an answer, or the result that says why there are none. */
+async function readValues(
+  { query }: PrometheusProbe,
+  answer: Answer | ProbeResult,
+): Promise<Values | ProbeResult> {
+  if ("kind" in answer) return answer;
+  const asked = `${quote(query)} at ${answer.where}`;
+  if (answer.cut)
+    return noOpinion(`${asked} gives over ${BODY_MAX / 1024} KiB: aggregate it, with max() for example`);
+  const found = await queried(answer.bytes.toString());
+  if (found.is === "an error") return noOpinion(`${asked} is refused: ${oneLine(found.text, 160)}`);
+  if (found.is === "no answer" || answer.status !== 200) return notThat("Prometheus", answer);
+  return { ...found, asked, rttMs: answer.rttMs };
+}
+
+/** Alertmanager filters the list, so its beginning is enough, however many alerts follow. */
+async function askAlertmanager({ alert, labels }: AlertmanagerProbe, get: Get): Promise<ProbeResult> {
+  const parameters = new URLSearchParams({ silenced: "false" });
+  for (const [name, value] of [["alertname", alert] as const, ...labels])
+    parameters.append("filter", `${name}="${value.replace(/[\\"]/g, "\\$&").replaceAll("\n", "\\n")}"`);
+  const answer = await get("/api/v2/alerts", parameters);
+  if ("kind" in answer) return answer;
   const { status, where, rttMs } = answer;
   const body = status === 200 ? answer.bytes.toString().trim() : "";
-  if (body === "[]") return { kind: "ok", rttMs, text: `alert ${quote(alert)} does not fire at ${where}` };
-  return body.startsWith("[{") && body.includes('"fingerprint"')
+  if (/^\[\s*\]$/.test(body))
+    return { kind: "ok", rttMs, text: `alert ${quote(alert)} does not fire at ${where}` };
+  return /^\[\s*\{/.test(body) && body.includes('"fingerprint"')
     ? { kind: "definite", rttMs, text: `alert ${quote(alert)} fires at ${where}` }
     : notThat("Alertmanager", answer);
 }

@@ -10,11 +10,18 @@ export type Found =
   | { readonly is: "a value"; readonly value: string | number | boolean | null }
   | { readonly is: "nothing" | "a list" | "an object" | "no JSON" };
 
-/** What an instant query of Prometheus gave. NaN, which 0/0 gives, is no value. */
-export type Extremes =
-  | { readonly is: "values"; readonly least: number; readonly most: number }
+/** The values of one time series. NaN, which 0/0 gives, is no value. */
+export interface Series {
+  readonly count: number;
+  readonly least: number;
+  readonly most: number;
+}
+
+/** What a query of Prometheus gave. `atSeconds`: the time of its first value, by the server's clock. */
+export type Queried =
+  | { readonly is: "values" | "ranges"; readonly series: readonly Series[]; readonly atSeconds: number }
   | { readonly is: "an error"; readonly text: string }
-  | { readonly is: "no data" | "no answer" };
+  | { readonly is: "no answer" };
 
 export const tasks = {
   /** Whether the pattern (JavaScript's form, `u` flag) is found in the text. */
@@ -41,27 +48,38 @@ export const tasks = {
     return { is: "a value", value: at as string | number | boolean | null };
   },
 
-  /** Reads the answer to an instant query (https://prometheus.io/docs/prometheus/latest/querying/api/). */
-  extremes(text: string): Extremes {
-    let answer: { error?: unknown; data?: { resultType?: unknown; result?: unknown } | null } | null;
+  /** Reads the answer to a query (https://prometheus.io/docs/prometheus/latest/querying/api/). */
+  queried(text: string): Queried {
+    let answer: Record<string, unknown> | null;
     try {
       answer = JSON.parse(text);
     } catch {
       return { is: "no answer" };
     }
-    if (typeof answer?.error === "string") return { is: "an error", text: answer.error };
-    const { resultType, result } = answer?.data ?? {};
-    if (!Array.isArray(result)) return { is: "no answer" };
-    if (resultType !== "vector" && resultType !== "scalar")
-      return { is: "an error", text: "it does not give one number for each series; leave out the [range]" };
-    const samples: unknown[] = resultType === "scalar" ? [result[1]] : result.map((one) => one?.value?.[1]);
-    const values = samples
-      .map((sample) =>
-        typeof sample === "string" ? Number.parseFloat(sample.replace("Inf", "Infinity")) : Number.NaN,
-      )
-      .filter((value) => !Number.isNaN(value));
-    if (values.length === 0) return { is: "no data" };
-    return { is: "values", least: Math.min(...values), most: Math.max(...values) };
+    const { status, error, isPartial, data } = answer ?? {};
+    if (typeof error === "string") return { is: "an error", text: error };
+    if (isPartial === true) return { is: "an error", text: "the server has only a part of the data" };
+    const { resultType, result } = (data ?? {}) as Record<string, unknown>;
+    if (status !== "success" || !Array.isArray(result)) return { is: "no answer" };
+    const lists: unknown[] =
+      resultType === "scalar" ? [[result]] : result.map((one) => one?.values ?? [one?.value]);
+    const samples = lists.filter(Array.isArray).map((list) => list.filter(Array.isArray));
+    const series = samples.flatMap((list) => {
+      const values = list
+        .flatMap(([, value]) =>
+          typeof value === "string" ? Number.parseFloat(value.replace("Inf", "Infinity")) : [],
+        )
+        .filter((value) => !Number.isNaN(value));
+      return values.length === 0
+        ? []
+        : { count: values.length, least: Math.min(...values), most: Math.max(...values) };
+    });
+    const at: unknown = samples[0]?.[0]?.[0];
+    return {
+      is: resultType === "matrix" ? "ranges" : "values",
+      series,
+      atSeconds: typeof at === "number" ? at : 0,
+    };
   },
 
   /**

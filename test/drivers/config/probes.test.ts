@@ -13,13 +13,14 @@ const PROMETHEUS = 'url: "http://p:9090", query: up';
 
 const NEW: readonly (readonly [string, object])[] = [
   ["tcp: { address: h:1, send: PING, expect: PONG }", { send: "PING\r\n", expect: "PONG" }],
-  [String.raw`tcp: { address: h:1, send: "a\n", expect: 220 }`, { send: "a\n", expect: "220" }],
+  [String.raw`tcp: { address: h:1, send: "a\n", expect: AUTH PLAIN }`, { send: "a\n", expect: "AUTH PLAIN" }],
   ["tcp: { address: h:1, tls: true }", { tls: TLS }],
   ["grpc: H.:1", { host: "h", port: 1, service: "", tls: null }],
   ["grpc: { address: h:1, tls: { serverName: n } }", { tls: { ...TLS, serverName: "n" } }],
   ["dns: { server: 10.0.0.1, name: A.b. }", { port: 53, name: "a.b", type: "A", expect: [] }],
   ['icmp: "2001:DB8::1"', { host: "2001:db8::1" }],
-  [`prometheus: { ${PROMETHEUS}, below: "-1.5" }`, { above: null, below: -1.5 }],
+  [`prometheus: { ${PROMETHEUS}, below: "-1.5", for: 1m }`, { above: null, below: -1.5, forMs: 60_000 }],
+  ['grpc: { address: h:1, service: "" }', { service: "" }],
   ['alertmanager: { url: "http://a", alert: X, labels: { site: a } }', { labels: [["site", "a"]] }],
 ];
 
@@ -36,12 +37,6 @@ test("a plain tcp check is the same in its long form, so older releases can read
   assert.deepEqual(targetOf("tcp: { address: h:1, tls: false }").probe, { kind: "tcp", host: "h", port: 1 });
 });
 
-test("`for` becomes as many failures as span that time", () => {
-  const fall = (time: string): number =>
-    targetOf(`prometheus: { ${PROMETHEUS}, above: 1, for: ${time} }, interval: 10s`).fall;
-  assert.deepEqual(["0s", "1s", "1m", "61s"].map(fall), [1, 2, 7, 8]);
-});
-
 const REFUSED: readonly (readonly [string, RegExp])[] = [
   ["tcp: { address: h:1, send: PING }", /tcp\.send: .*needs expect/],
   [String.raw`tcp: { address: h:1, send: 'PING\r\n', expect: x }`, /Use double quotes/],
@@ -52,10 +47,12 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   ["icmp: 10.1.0.1:80", /without a port/],
   ["icmp: 10.1.0.256", /is not a host/],
   ["icmp: -f", /is not a host/],
-  ['prometheus: { url: "http://p", query: "errors > 1" }', /has neither above nor below/],
+  ['prometheus: { url: "http://p", query: errors }', /has neither above nor below/],
   [`prometheus: { ${PROMETHEUS}, above: 5% }`, /0\.05 for a ratio/],
   [`prometheus: { ${PROMETHEUS}, above: 1, below: 2 }`, /could never pass/],
-  [`prometheus: { ${PROMETHEUS}, above: 1, for: 1m }, fall: 2`, /fall: .*does not go with prometheus\.for/],
+  ['prometheus: { url: "http://p", query: "up == 0", above: 0 }', /ends with a comparison/],
+  ["tcp: { address: h:1, expect: 8.0 }", /Put it in quotes/],
+  ["tcp: { address: h:1, send: GET / HTTP/1.0, expect: OK }", /Use an http check/],
   ['prometheus: { url: "http://p/api/v1/query", query: up, below: 1 }', /is not the root of the server/],
   ['alertmanager: { url: "http://a/#/alerts", alert: X }', /is not the root of the server/],
   ['alertmanager: { url: "http://a", alert: X, labels: { "a b": c } }', /is not the name of a label/],

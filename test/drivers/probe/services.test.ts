@@ -80,6 +80,8 @@ test("tcp: Redis", { skip: skipWithout("redis-server") }, async (t) => {
   await expectEnd(ping("tls: true", tlsPort), "definite", /certificate/);
   await expectEnd(ping(`tls: { caFile: ${caFile}, serverName: other }`, tlsPort), "definite", /other/);
   await expectEnd(ping("tls: { caFile: /no/such.crt }", tlsPort), "failed", /such\.crt/);
+  const noAuthority = join(redis.directory, "server.key");
+  await expectEnd(ping(`tls: { caFile: ${noAuthority} }`, tlsPort), "failed", /holds no certificate/);
   await redis.frozen(async () => {
     await awaitEnd(ping(), "ambiguous", /connected to .*, but no answer/);
     await awaitEnd(ping("tls: true", tlsPort), "ambiguous", /no TLS connection/);
@@ -171,6 +173,7 @@ test("dns: BIND", { skip: skipNameServer("bind") }, async (t) => {
     "definite",
     /expected 192\.0\.2\.3/,
   );
+  await expectEnd(ask(".", "type: NS"), "definite", /^\. NS at .*: REFUSED/);
   await expectEnd(ask("www.example.test", "type: TXT"), "definite", /no such record/);
   await expectEnd(ask("none.example.test"), "definite", /NXDOMAIN/);
   await expectEnd(ask("other.test"), "definite", /REFUSED/);
@@ -237,6 +240,12 @@ test("prometheus: values, no data, and a server that is gone", {
   await expectEnd(ask(series([0.01, 0.2, 0.04])), "definite", /is 0\.2, above/);
   await expectEnd(ask(series([3, 1]), "below: 2"), "definite", /is 1, below 2/);
   await expectEnd(ask("1/0"), "definite", /is Infinity/);
+  // It jumped from 0 to 1 ten minutes ago; the second one had no data before.
+  const since = Math.floor(Date.now() / 1000) - 600;
+  for (const query of [`(time() > bool ${since})`, `sgn(vector(time()) > ${since})`]) {
+    await expectEnd(ask(query, "above: 0.5, for: 1m"), "definite", /is 1, above 0\.5 for at least 60 s/);
+    await expectEnd(ask(query, "above: 0.5, for: 1h"), "ok", /is 1, above 0\.5, but not yet for 3600 s/);
+  }
   await expectEnd(ask("error_rate"), "failed", /has no data/);
   await expectEnd(ask("vector(0/0)"), "failed", /has no data/);
   await expectEnd(ask("(vector(0/0) >= 0) or vector(0)"), "ok", /is 0$/);
@@ -252,6 +261,20 @@ test("prometheus: values, no data, and a server that is gone", {
   await expectEnd(ask("0"), "failed", /gave no answer: connection refused/);
   prometheus.start(words);
   await awaitEnd(ask("0"), "ok", /is 0$/);
+});
+
+test("prometheus: an answer with only a part of the data does not count", async (t) => {
+  const data = { resultType: "scalar", result: [1, "0"] };
+  const body = JSON.stringify({ status: "success", isPartial: true, data });
+  const address = await listen(
+    t,
+    createHttpServer((_, response) => response.end(body)),
+  );
+  await expectEnd(
+    `prometheus: { url: "http://${address}", query: up, below: 1 }`,
+    "failed",
+    /part of the data/,
+  );
 });
 
 test("alertmanager: an alert fires and is silenced", {
