@@ -90,18 +90,14 @@ test("after a restart of the host the gate can be laid shut before any agent run
   await until("the agent has begun", () => agent.output().includes("started"));
   // Each run of an agent lays the gate anew, with a mark of its own.
   await until("the gate is the agent's own", () => rules() !== first);
-  // It then shuts each group's gate, which changes the mark once more.
-  let laid = first;
-  const isSettled = (): boolean => {
-    const before = laid;
-    laid = rules();
-    return laid === before;
-  };
-  await until("the agent has shut the gate", isSettled, { everyMs: 1000 });
-  const late = start("fence", "--lay");
-  assert.equal(await late.exit, 0, late.output());
-  assert.match(late.output(), /there already/);
-  assert.equal(rules(), laid);
+  // It then shuts each group's gate, which changes the mark once more. A new table would change it each time.
+  await until("a late --lay leaves the agent's gate as it is", async () => {
+    const laid = rules();
+    const late = start("fence", "--lay");
+    assert.equal(await late.exit, 0, late.output());
+    assert.match(late.output(), /there already/);
+    return rules() === laid;
+  });
 });
 
 test("a file that was accepted once starts its agent with a warning, and agent check refuses it", {

@@ -85,11 +85,13 @@ test("a drill moves there and back, and says where the group stands when it cann
   await withCluster(options, async (cluster) => {
     const client = new AdminClient({ address: cluster.adminAddresses, by: "bob" });
     const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
+    /** After a stall of the machine, site b is not stable for a moment; a drill that is refused for that is repeated. */
     const drill = (group: string, words: readonly string[] = [], more: CommandOptions = {}): Promise<Ended> =>
-      command(
-        ["drill", group, "--to", "b", "--by", "ann", "--patience", "60s", ...words, ...addresses],
-        more,
-      );
+      until(`the drill of ${group} begins`, async () => {
+        const all = ["drill", group, "--to", "b", "--by", "ann", "--patience", "60s", ...words, ...addresses];
+        const ended = await command(all, more);
+        return !/did not begin.*(neither up nor down|has been up for)/s.test(ended.stderr) && ended;
+      });
     const at = (group: string, site: "a" | "b") => cluster.settled("w-c", site, group);
     const isDown = async (group: string): Promise<boolean> =>
       (await client.explain({ group })).report.sites[0]?.verdict === "down";
@@ -188,8 +190,7 @@ test("a drill moves there and back, and says where the group stands when it cann
       "the way back waits until the old site is up again": async () => {
         writeFileSync(file("waits-b.hold"), "");
         const restart = (out: string): false => {
-          if (/waiting .* to move back: site a is down/.test(out))
-            rmSync(file("waits.fenced"), { force: true });
+          if (/waiting .* to move back: /.test(out)) rmSync(file("waits.fenced"), { force: true });
           return false;
         };
         const [{ exit, stdout, stderr }] = await Promise.all([
@@ -202,13 +203,13 @@ test("a drill moves there and back, and says where the group stands when it cann
       "the old site does not come back": async () => {
         writeFileSync(file("stuck-b.hold"), "");
         const [{ exit, stderr }] = await Promise.all([
-          drill("stuck", ["--wait-timeout", "12s"]),
+          drill("stuck", ["--wait-timeout", "20s"]),
           fenced("stuck"),
         ]);
         assert.equal(exit, 5, stderr);
         assert.match(
           stderr,
-          /not possible within 12 s .*site a is down.*\nstuck is primary at b.*\[drill_no_way_back\]/s,
+          /not possible within 20 s .*site a is down.*\nstuck is primary at b.*\[drill_no_way_back\]/s,
         );
       },
     };

@@ -83,7 +83,10 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
           return isTold && hooks.entries(2).length > 0;
         });
         // Only now: on a busy machine the leader may have changed.
-        const killed = await cluster.leader();
+        const killed = await until("the leader has begun the hook", async () => {
+          const leader = await cluster.leader();
+          return hooks.entries(2).some(({ env }) => env["WITNESS"] === leader) && leader;
+        });
         other = WITNESSES.find((id) => id !== killed) ?? "w-a";
         await cluster.kill(killed);
         hooks.release("promote");

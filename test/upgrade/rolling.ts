@@ -82,7 +82,8 @@ export class Rolling {
       });
       return;
     }
-    for (const id of WITNESSES) assert.equal((await membersOf(cluster, id)).logVersion, 0, id);
+    for (const id of WITNESSES)
+      assert.equal((await until(`${id} answers`, () => membersOf(cluster, id))).logVersion, 0, id);
     await until(`the leader names ${old.join(", ")} as older`, async () => {
       const leader = await cluster.leader();
       if (old.includes(leader)) return true;
@@ -109,7 +110,7 @@ async function handOver(cluster: Cluster, to: string | undefined): Promise<void>
 
 /** Of each group: who is primary, under which epoch. */
 export async function primaries(cluster: Cluster): Promise<Record<string, string>> {
-  const { groups } = await cluster.status(await cluster.leader());
+  const { groups } = await until("the leader answers", async () => cluster.status(await cluster.leader()));
   return Object.fromEntries(
     groups.map(({ group: { id, ticket, lastEpoch, routed } }) => {
       return [

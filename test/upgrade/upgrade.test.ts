@@ -139,7 +139,7 @@ async function expectAdoption(cluster: Cluster): Promise<void> {
     assert.equal(exit, 0, stdout + stderr);
   }
   for (const id of WITNESSES) {
-    const { configVersion, configDiffers } = await cluster.status(id);
+    const { configVersion, configDiffers } = await until(`${id} answers`, () => cluster.status(id));
     assert.deepEqual([configVersion, configDiffers], [2, false], id);
   }
   assert.deepEqual(await facts(), atFirst);

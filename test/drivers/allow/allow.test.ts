@@ -134,6 +134,8 @@ test("programs are started, and secrets read, only where the guard stands", () =
   assert.deepEqual(having(/configured: (?:null|.*\? null)/), [
     "drivers/actuator/hook-step.ts",
     "drivers/host/tools.ts",
+    // It runs only `ping`, with an address.
+    "drivers/probe/icmp.ts",
   ]);
 });
 

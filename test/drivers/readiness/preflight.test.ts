@@ -4,6 +4,7 @@ import { type TestContext, test } from "node:test";
 import { checkRoutes } from "../../../src/cli/check/routes.js";
 import { epoch, siteId } from "../../../src/core/base/ids.js";
 import type { ClusterConfig, GroupConfig } from "../../../src/core/model/config.js";
+import { RESEND_MS } from "../../../src/drivers/dns-client/udp.js";
 import type { Subject } from "../../../src/drivers/readiness/check.js";
 import { checkAfresh, Preflights } from "../../../src/drivers/readiness/preflight.js";
 import { startCloudflare } from "../../support/cloudflare.js";
@@ -48,15 +49,23 @@ for (const kind of ["bind", "knot"] as const)
     const { server, config } = await nameServer(t, kind);
     const { preflights, clock } = checksWith(server.key.secret);
     const soa = digShort(server, ZONE, "SOA");
+    let longestMs = 0;
+    const passes = async (check: () => Promise<unknown>): Promise<void> => {
+      const fromMs = performance.now();
+      assert.deepEqual(await check(), []);
+      longestMs = Math.max(longestMs, performance.now() - fromMs);
+    };
     for (const ms of [0, 30_000, 5 * 3_600_000, 6 * 3_600_000 + 1]) {
       clock.ms = ms;
-      assert.deepEqual(await preflights.routine(subjectOf(config)), []);
+      await passes(() => preflights.routine(subjectOf(config)));
     }
-    assert.deepEqual(await preflights.fresh(subjectOf(config), FRESH), []);
+    await passes(() => preflights.fresh(subjectOf(config), FRESH));
     assert.deepEqual(digShort(server, ZONE, "SOA"), soa);
     assert.deepEqual(digShort(server, `www.${ZONE}`, "A"), []);
     await server.stop();
-    assert.equal(server.log().match(/prerequisites? not (satisfied|met) \(/g)?.length, 3, server.log());
+    const proofs = server.log().match(/prerequisites? not (satisfied|met) \(/g)?.length ?? 0;
+    // A proof whose answer is late is sent again, and the server logs each copy.
+    assert.ok(proofs === 3 || (proofs > 3 && longestMs >= RESEND_MS), server.log());
   });
 
 test("groups of one zone share the question for its SOA, and read nothing while it stays", {

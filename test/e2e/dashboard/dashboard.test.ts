@@ -10,6 +10,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 import type { Browser, BrowserContext, Page } from "playwright-core";
+import { siteId } from "../../../src/core/base/ids.js";
 import { hashToken } from "../../../src/drivers/tls/logins.js";
 import type { Cluster } from "../cluster.js";
 import { command } from "../command.js";
@@ -124,7 +125,9 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
 
   afterEach(() => {
     const unexpected = errors.filter(
-      (text) => !(losesRequests && text.startsWith("Failed to load resource")),
+      // During an election a request is answered with 503, and the page repeats it.
+      (text) =>
+        !(text.startsWith("Failed to load resource") && (losesRequests || text.includes("status of 503"))),
     );
     [errors, losesRequests] = [[], false];
     assert.deepEqual(unexpected, []);
@@ -184,7 +187,10 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     ];
     for (const [headers, body, expected] of cases)
       assert.equal(
-        await post({ ...own, ...headers }, JSON.stringify(body)),
+        await until("a leader answers", async () => {
+          const answer = await post({ ...own, ...headers }, JSON.stringify(body));
+          return !answer.startsWith("503") && answer;
+        }),
         expected,
         JSON.stringify(headers),
       );
@@ -463,6 +469,11 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       sessions.add(route.request().postDataJSON().session.id);
       const isFirst = cluster.isRunning(leader);
       if (isFirst) cluster.signal(leader, "SIGSTOP");
+      else if (accepted === 0)
+        await until("both remaining witnesses see b up", async () => {
+          const answer = await cluster.ask(SEEN, { kind: "plan", group: "shop", to: siteId("b") });
+          return answer.kind === "plan" && answer.preview.refusal?.code !== "not_eligible";
+        });
       const [response] = await Promise.all([
         route.fetch({ headers: await route.request().allHeaders() }),
         isFirst && new Promise((resolve) => setTimeout(resolve, 300)).then(() => cluster.kill(leader)),
@@ -481,7 +492,8 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     const session = { id: "revoke-the-operator", sequence: 1 };
     await open("/");
     await sees("Only 2 of 3 witnesses respond");
-    await cluster.ask(SEEN, { kind: "access_revoke", name: "operator", untilWallMs: 0, by: "e2e", session });
+    const revoke = { kind: "access_revoke", name: "operator", untilWallMs: 0, by: "e2e", session } as const;
+    await until("the token is revoked", async () => (await cluster.ask(SEEN, revoke)).kind === "accepted");
     await headline("Log in to see the cluster");
     await Promise.all([cluster.kill("w-a"), cluster.kill("w-b")]);
     await logIn(tokens.viewer, "Log in…");

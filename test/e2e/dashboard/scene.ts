@@ -52,7 +52,8 @@ export async function startScene({
   });
   const plain = { holdDown: "1s", route: [{ embedded: ZONE }] };
   const groups: Record<string, Section> = {
-    shop: { ...plain, promote: { exec: ["promote-shop"], timeout: "5m" } },
+    // Longer than tests hold the hook, and short enough for them to sit out: a new leader waits for all of it.
+    shop: { ...plain, promote: { exec: ["promote-shop"], timeout: "45s" } },
     billing: { ...plain, mode: "approve" },
     mail: { ...plain, promote: { exec: ["promote-mail"] }, retry: { limit: 2 }, onFailure: "wait" },
     ...Object.fromEntries(others.map((id) => [id, plain])),
