@@ -85,7 +85,7 @@ test("a drill moves there and back, and says where the group stands when it cann
   await withCluster(options, async (cluster) => {
     const client = new AdminClient({ address: cluster.adminAddresses, by: "bob" });
     const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
-    /** After a stall of the machine, site b is not stable for a moment; a drill that is refused for that is repeated. */
+    /** After a stall of the machine, site b is briefly not stable; a drill that is refused for that is repeated. */
     const drill = (group: string, words: readonly string[] = [], more: CommandOptions = {}): Promise<Ended> =>
       until(`the drill of ${group} begins`, async () => {
         const all = ["drill", group, "--to", "b", "--by", "ann", "--patience", "60s", ...words, ...addresses];
