@@ -400,27 +400,20 @@ function isSettled(world: World, core: readonly Process[], id: string): boolean 
   const name = world.outside.name(id);
   const group = groupOf(core, id);
   if (group?.ticket.status !== "held" || group.plan?.status !== "done") return false;
-  if (group.ticket.site !== name?.site) return false;
-  const recorded = group.routed?.recordsEpoch ?? group.ticket.epoch;
-  // An update of the records may have arrived without anybody hearing of it.
-  const isUpdating = group.outdated !== undefined && name.epoch > recorded && name.epoch <= group.lastEpoch;
-  return name.epoch === recorded || (isUpdating && cannotUpdate(world, core));
+  return (
+    group.ticket.site === name?.site && (group.routed?.recordsEpoch ?? group.ticket.epoch) === name.epoch
+  );
 }
 
 /** An outsider that leads may lack the key or the line for good, and only a switch would make it hand over. */
-function cannotUpdate(world: World, core: readonly Process[]): boolean {
-  const leader = world.processes.find(leads);
-  if (leader === undefined || core.includes(leader)) return false;
-  return world.outside.lacks.has(leader.id) || !world.network.isSound(leader.id, NAMES);
-}
-
 function areRecordsCurrent(world: World, core: readonly Process[], id: string): boolean {
   const leader = world.processes.find(leads);
   const state = leader?.witness?.state;
   const group = state?.config?.groups.find((one) => one.id === id);
   const site = world.outside.name(id)?.site;
   if (leader === undefined || group === undefined || site === undefined) return false;
-  if (cannotUpdate(world, core)) return true;
+  const hasMeans = !world.outside.lacks.has(leader.id) && world.network.isSound(leader.id, NAMES);
+  if (!core.includes(leader) && !hasMeans) return true;
   return JSON.stringify(world.outside.content(id)) === JSON.stringify(contentOf(group, site));
 }
 

@@ -17,8 +17,6 @@ import { inspect } from "node:util";
 const OUTPUT_MAX = 8000;
 /** A file that takes longer hangs. */
 const FILE_MS_MAX = 15 * 60_000;
-/** The shortest election timeout of the default profile. Unit: ms. */
-const STALL_MS = 1000;
 /** How many of the slowest files are named at the end of a long run. */
 const SLOWEST = 10;
 
@@ -34,8 +32,6 @@ interface FileReport {
   readonly failures: { readonly name: string; readonly error: string }[];
   output: string;
   seconds: number;
-  /** This is its second run. */
-  readonly isRepeated?: true;
 }
 
 const root = fileURLToPath(new URL(".", import.meta.url));
@@ -82,36 +78,13 @@ function tell({ file, passed, skipped, failures, output, seconds }: FileReport):
   if (failures.length > 0 && output !== "") console.log(output.trimEnd());
 }
 
-/** When this process, which has next to nothing to do, was last held up for `STALL_MS`. Unit: ms, monotonic. */
-let stalledAtMs = Number.NEGATIVE_INFINITY;
-let tickedAtMs = performance.now();
-setInterval(() => {
-  const nowMs = performance.now();
-  if (nowMs - tickedAtMs > STALL_MS) stalledAtMs = nowMs;
-  tickedAtMs = nowMs;
-}, 100).unref();
-
-/**
- * Tests with real witnesses expect that nobody is elected without a cause, and a machine that stands still is one. A
- * file that fails after such a stall is shown and run once more. Not the tests of leases: those must hold regardless.
- */
-async function runUndisturbed(file: string): Promise<FileReport> {
-  const fromMs = performance.now();
-  const report = await runFile(file);
-  const mayRepeat = isReal(file) && !/^e2e.(tickets|slow-gate)/.test(file);
-  if (report.failures.length === 0 || !mayRepeat || stalledAtMs < fromMs) return report;
-  console.log(`again: the machine stood still while ${file} ran, which then failed:`);
-  for (const { name, error } of report.failures) console.log(`${name}\n${error}`);
-  return { ...(await runFile(file)), isRepeated: true };
-}
-
 /** Runs the files, so many at a time. */
 async function runAll(files: readonly string[], atOnce: number): Promise<FileReport[]> {
   const waiting = [...files];
   const reports: FileReport[] = [];
   const work = async (): Promise<void> => {
     for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
-      const report = await runUndisturbed(file);
+      const report = await runFile(file);
       reports.push(report);
       tell(report);
     }
@@ -131,7 +104,6 @@ function summarize(reports: readonly FileReport[]): number {
   }
   for (const { file, skipped } of reports)
     for (const what of skipped) console.log(`skipped: ${file}: ${what}`);
-  for (const { file, isRepeated } of reports) if (isRepeated) console.log(`repeated after a stall: ${file}`);
   for (const { file, failures } of reports) {
     for (const { name, error } of failures) console.log(`\nFAILED ${file}: ${name}\n${error}`);
   }

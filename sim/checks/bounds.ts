@@ -40,11 +40,6 @@ export function watchBounds(world: World): void {
 }
 
 /** All who wait here, of clients and of peers. */
-interface Waiting {
-  readonly origin?: { readonly kind: string };
-}
-
-/** Without the writes that peers have forwarded: those count at the witness whose client waits for them. */
 function waitingAt({ witness }: Process): number {
   if (witness === null) return 0;
   // The first release has another name for what was forwarded.
@@ -53,10 +48,9 @@ function waitingAt({ witness }: Process): number {
     passed,
     forwarded = passed,
     reads,
-  } = witness["requests"] as unknown as Record<string, ReadonlyMap<string, Waiting>>;
-  const { postponed } = witness["requestHandler"] as unknown as { readonly postponed: readonly Waiting[] };
-  const own = [...(proposed?.values() ?? []), ...postponed].filter(({ origin }) => origin?.kind !== "peer");
-  return own.length + (forwarded?.size ?? 0) + (reads?.size ?? 0);
+  } = witness["requests"] as unknown as Record<string, ReadonlyMap<string, unknown>>;
+  const { postponed } = witness["requestHandler"] as unknown as { readonly postponed: readonly unknown[] };
+  return (proposed?.size ?? 0) + (forwarded?.size ?? 0) + (reads?.size ?? 0) + postponed.length;
 }
 
 function judgeWritten(process: Process, { entries }: Extract<Effect, { kind: "persist" }>): void {

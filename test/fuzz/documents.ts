@@ -52,11 +52,8 @@ import { reader, thrown } from "./reader.js";
 const root = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 const file = (path: string): string => readFileSync(root(path), "utf8");
 
-/**
- * A document is read in a process of its own, with a witness waiting for it at its start. A million blank lines take 2
- * to 3 s, and the speed of a virtual machine varies. Unit: ms.
- */
-const DOCUMENT_MS = 6000;
+/** A document is read in a process of its own, with a witness waiting for it at its start. Unit: ms. */
+const DOCUMENT_MS = 3000;
 const YAML_WORDS = [
   "  ",
   ": ",
