@@ -405,7 +405,7 @@ function isSettled(world: World, core: readonly Process[], id: string): boolean 
   );
 }
 
-/** An outsider that leads may lack the key or the line for good, and only a switch would make it hand over. */
+/** Nothing is promised of an outsider that leads without the key or a sound line: it may not get its report out. */
 function areRecordsCurrent(world: World, core: readonly Process[], id: string): boolean {
   const leader = world.processes.find(leads);
   const state = leader?.witness?.state;

@@ -10,8 +10,10 @@ import { memoize } from "../base/memoize.js";
 import { refuse } from "../model/admin.js";
 import type { Command } from "../model/command.js";
 import type { GroupConfig } from "../model/config.js";
+import { lookup } from "../model/group.js";
 import { memberByNode } from "../model/members.js";
-import type { State, StepRecord } from "../model/state.js";
+import { currentFaults, type RecordedPreflight } from "../model/readiness.js";
+import type { GroupState, State, StepRecord } from "../model/state.js";
 import { isUnreadable, lacksMeans } from "../model/step.js";
 import { TRIES_OF_ONE, whoTried } from "../model/turns.js";
 import type { ProgressStatus } from "../raft/types.js";
@@ -225,8 +227,7 @@ export class LeadershipTransfer {
       return false;
     const { offered } = this;
     if (offered.step === step && offered.attempt === attempt) return false;
-    if (this.requested !== null || raft.changeRunning || raft.status().leadTransferee !== NO_NODE)
-      return false;
+    if (this.isTransferBarred()) return false;
     // Whoever had the offer for this step and did not take it is passed over until all others have had it.
     const last = offered.step === step ? offered.to : raft.adopted.node;
     const next = this.nextInTurn(last, whoTried(state, plan));
@@ -234,6 +235,30 @@ export class LeadershipTransfer {
     this.offered = { step, attempt, to: next };
     raft.node.transferLeader(next);
     return true;
+  }
+
+  /**
+   * The changed records of a group could not be written. If the preflight checks say that this witness cannot write
+   * them and another one can, that one leads. While no witness can, a transfer would only go round in circles.
+   */
+  yieldForRecords(group: GroupState): void {
+    const { state, raft, self } = this.context;
+    const reportOf = (witness: WitnessId | null): RecordedPreflight | undefined =>
+      lookup(lookup(state.witnesses, witness ?? "")?.preflights ?? {}, group.id);
+    const isHindered = (report: RecordedPreflight | undefined): boolean =>
+      currentFaults(report, group).some(({ step, stops }) => step === "route" && stops === "this_witness");
+    if (!isHindered(reportOf(self)) || this.isTransferBarred() || goingWell(state.groups).length > 0) return;
+    const able = this.candidates().filter(({ id }) => {
+      const report = reportOf(raft.witnessOf(id));
+      return report?.checked === true && !isHindered(report);
+    });
+    const successor = this.bestSuccessor(able);
+    if (successor !== null) raft.node.transferLeader(successor);
+  }
+
+  private isTransferBarred(): boolean {
+    const { raft } = this.context;
+    return this.requested !== null || raft.changeRunning || raft.status().leadTransferee !== NO_NODE;
   }
 
   /**
@@ -256,8 +281,8 @@ export class LeadershipTransfer {
   }
 
   /** The voter that answers and has most of the log. */
-  private bestSuccessor(): NodeId | null {
-    return this.candidates().sort((a, b) => b.match - a.match || a.id - b.id)[0]?.id ?? null;
+  private bestSuccessor(among = this.candidates()): NodeId | null {
+    return among.sort((a, b) => b.match - a.match || a.id - b.id)[0]?.id ?? null;
   }
 
   /**

@@ -40,7 +40,7 @@ interface Read {
   readonly answer: () => AdminResponse;
 }
 
-/** With so many requests waiting, clients are refused as `busy`. Forwarded writes have passed that limit at a peer. */
+/** With so many requests waiting, clients and forwarded writes are refused as `busy`. */
 const WAITING_MAX = 1024;
 /**
  * So many answers to forwarded writes are kept, so that a repeated one is answered and not decided again. More than all

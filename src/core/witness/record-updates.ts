@@ -11,6 +11,7 @@ import { siteToUpdate } from "../model/records.js";
 import { isZoneRoute, serverLimitsOf } from "../model/route.js";
 import type { GroupState, Plan, StepKey, StepOutcome } from "../model/state.js";
 import { routeDeadlineMs } from "../plan/plan.js";
+import type { LeadershipTransfer } from "./leadership-transfer.js";
 import type { WitnessContext } from "./witness-context.js";
 
 type Context = Pick<WitnessContext, "state" | "monoMs" | "emit" | "propose" | "isProposed">;
@@ -30,6 +31,7 @@ interface Attempt {
 
 export class RecordUpdates {
   private readonly context: Context;
+  private readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldForRecords">;
   private readonly attempts = new Map<string, Attempt>();
   /** The groups that this configuration left with outdated records, and that still have them. */
   private due: { readonly config: ClusterConfig; readonly groups: Set<GroupConfig> } | null = null;
@@ -37,8 +39,9 @@ export class RecordUpdates {
   private count = 0;
   private readonly failures = new Map<string, number>();
 
-  constructor(context: Context) {
+  constructor(context: Context, leadershipTransfer: RecordUpdates["leadershipTransfer"]) {
     this.context = context;
+    this.leadershipTransfer = leadershipTransfer;
   }
 
   /** This witness leads no longer. */
@@ -97,6 +100,8 @@ export class RecordUpdates {
         return false;
       }
       if (this.context.monoMs < ended.againAtMonoMs) return false;
+      // The attempt is made all the same, since the transfer may fail.
+      this.leadershipTransfer.yieldForRecords(current);
     }
     if (running >= AT_ONCE || serverLimitsOf(group).some(({ limit }) => running >= limit)) return false;
     this.run(group, current, planOf(plan, site, lastEpoch));

@@ -57,6 +57,8 @@ interface Postponed {
   readonly write: WriteRequest;
 }
 
+const TOO_MANY = refuse("busy", "too many requests are waiting; try again");
+
 export class RequestHandler {
   private readonly context: WitnessContext;
   private readonly requests: PendingRequests;
@@ -93,8 +95,7 @@ export class RequestHandler {
   }
 
   onRequest(id: string, request: AdminRequest | ExerciseRequest): void {
-    if (this.requests.isFull(this.postponed.length))
-      return this.context.reply(id, refuse("busy", "too many requests are waiting; try again"));
+    if (this.requests.isFull(this.postponed.length)) return this.context.reply(id, TOO_MANY);
     const { state, role, moment, isLeader, isReady } = this.context;
     switch (request.kind) {
       case "status":
@@ -229,6 +230,8 @@ export class RequestHandler {
     // Before it is judged: a switchover that succeeded the first time would be refused as "already there".
     const known = write.session === undefined ? null : recall(state.sessions, write.session);
     if (known !== null) return answer(responseOf(known));
+    // A client's own request was counted when it came; a forwarded write is counted here.
+    if (this.requests.isFull(this.postponed.length)) return answer(TOO_MANY);
     if (this.requests.joins(id, origin, write.session)) return;
     const judged = this.judge(write);
     if (judged.kind !== "refused" && this.leadershipTransfer.handsOverBefore(judged)) {

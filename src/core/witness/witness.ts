@@ -99,7 +99,7 @@ export class Witness {
       upgrade: this.membership.upgrade,
       leadershipTransfer: this.leadershipTransfer,
     });
-    this.recordUpdates = new RecordUpdates(context);
+    this.recordUpdates = new RecordUpdates(context, this.leadershipTransfer);
     this.detector = new Detector({
       config: options.config,
       witness: options.self,
