@@ -30,6 +30,8 @@ export interface ClientRequest {
     | "remove"
     | "grant"
     | "revoke"
+    | "begin maintenance"
+    | "end maintenance"
     | "apply";
   /** What is changed in the configuration. */
   readonly edit?: ConfigEdit;
@@ -189,6 +191,16 @@ function requestOf(
     case "reject":
     case "abort":
       return { kind: wish, group, by, reason: "seen", ...named };
+    case "begin maintenance":
+    case "end maintenance":
+      return {
+        kind: "maintenance",
+        site: siteId(to),
+        active: wish === "begin maintenance",
+        by,
+        reason: "",
+        ...named,
+      };
     case "transfer":
       return { kind: "transfer", to: witnessId(to) };
     case "replace":

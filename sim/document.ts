@@ -37,6 +37,12 @@ export interface ClusterShape {
   readonly concurrency?: number;
   /** Receivers are notified (world/receivers.ts). */
   readonly notify?: boolean;
+  /** The groups move together: `chain` each after the one before it, `star` all after the first, `with` in no order. */
+  readonly together?: "chain" | "star" | "with";
+  /** A failback may begin only within `WINDOW`. */
+  readonly window?: boolean;
+  /** One agent of a site is enough. */
+  readonly anyAgent?: boolean;
 }
 
 export const SMALL_CLUSTER: ClusterShape = {
@@ -62,6 +68,8 @@ const TIMINGS = {
 const TICKS = { heartbeatMs: 2, probe: 4, seldomProbe: 20, renewEveryMs: 6, viewIntervalMs: 8 } as const;
 const TICK_MS = 25;
 const BUDGET_MS = 20_000;
+/** Open for the first part of each period of true time. */
+export const WINDOW = { text: "02:00-05:00 UTC", periodMs: 12_000, openMs: 4000 } as const;
 
 function timingsOf(tickMs: number): Timings {
   const { heartbeatMs, renewEveryMs, viewIntervalMs } = TICKS;
@@ -125,18 +133,32 @@ function targetOf(id: string, shape: ClusterShape, ticks: number): TargetConfig 
   };
 }
 
+function nameOfGroup(at: number): string {
+  return FIRST_GROUPS[at] ?? `g${at + 1}`;
+}
+
+function linksOf(at: number, { together }: ClusterShape): Pick<GroupConfig, "after" | "with"> {
+  if (together === undefined || at === 0) return {};
+  return together === "with"
+    ? { with: [nameOfGroup(0)] }
+    : { after: [nameOfGroup(together === "chain" ? at - 1 : 0)] };
+}
+
 function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): GroupConfig {
   const { agents = 0, concurrency } = shape;
-  const id = FIRST_GROUPS[at] ?? `g${at + 1}`;
-  const ticks = at < FIRST_GROUPS.length ? TICKS.probe : TICKS.seldomProbe;
+  const id = nameOfGroup(at);
+  const ticks = at < FIRST_GROUPS.length || shape.together !== undefined ? TICKS.probe : TICKS.seldomProbe;
   const hook = { command: ["/bin/true"], timeoutMs: 1000 };
+  const agentHookMs = shape.fence && shape.anyAgent !== true ? 1000 : null;
   return {
     id,
     mode: shape.approve ? "approve" : "automatic",
     approveWithinMs: 15_000,
     ...(concurrency === undefined ? {} : { priority: at % 3 }),
+    ...linksOf(at, shape),
     sites: sites.map((site, i) => ({
       site,
+      ...(shape.anyAgent === true ? { anyAgent: true } : {}),
       ...(agents === 0 ? {} : { agents: Array.from({ length: agents }, (_, n) => `${site}-${n + 1}`) }),
       targets: TARGETS.map((target) => targetOf(target, shape, ticks)),
       records: [{ name: `${id}.example.test`, type: "A", values: [`192.0.2.${10 + i}`] }],
@@ -145,10 +167,16 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
     holdDownMs: 3000,
     ...(shape.budget === undefined ? {} : { budget: { switches: shape.budget, withinMs: BUDGET_MS } }),
     failback:
-      shape.failbackMs === null ? { kind: "manual" } : { kind: "automatic", afterMs: shape.failbackMs },
+      shape.failbackMs === null
+        ? { kind: "manual" }
+        : {
+            kind: "automatic",
+            afterMs: shape.failbackMs,
+            ...(shape.window === true ? { within: [WINDOW.text] } : {}),
+          },
     fence:
       agents > 0
-        ? { kind: "agent", drainMs: shape.fence ? 1000 : null, promoteMs: shape.fence ? 1000 : null }
+        ? { kind: "agent", drainMs: agentHookMs, promoteMs: agentHookMs }
         : shape.fence
           ? { kind: "exec", hook }
           : { kind: "none" },

@@ -9,14 +9,15 @@ import { siteId } from "../src/core/base/ids.js";
 import { agentTarget } from "../src/core/model/lease.js";
 import { LOG_VERSION, logVersionOf } from "../src/core/model/log-version.js";
 import type { GroupState, State } from "../src/core/model/state.js";
+import { setOf } from "../src/core/model/together.js";
 import type { Effect } from "../src/core/witness/contract.js";
 import { watchStability } from "./checks/stability.js";
 import type { Clients } from "./clients.js";
+import { demand, type Scene } from "./demand.js";
 import { FIRST_GROUPS } from "./document.js";
-import type { FaultPlayer } from "./fault-player.js";
-import type { Hosts } from "./hosts/hosts.js";
 import type { Ending } from "./plan.js";
 import { isFirstRelease } from "./releases.js";
+import { playTogether } from "./together-rounds.js";
 import { Violation } from "./violation.js";
 import { contentOf, NAMES } from "./world/outside.js";
 import { leads, type Process, type World } from "./world.js";
@@ -45,13 +46,6 @@ const ALL_TOLD_MS = 8000;
 /** What was under way when the majority went may still end. */
 const GRACE_MS = 3000;
 const STARVED_MS = 15_000;
-
-export interface Scene {
-  readonly world: World;
-  readonly clients: Clients;
-  readonly play: FaultPlayer;
-  readonly hosts: Hosts;
-}
 
 /** Plays the ending; returns whether every patient client must have a certain answer. */
 export function checkLiveness(scene: Scene, ending: Ending): boolean {
@@ -121,7 +115,12 @@ function heal(
     demand(world, "S9 UpgradeEnds", UPGRADED_WITHIN_MS, "the log has the version that all can read", () =>
       world.processes.every(({ witness }) => witness !== null && logVersionOf(witness.state) === LOG_VERSION),
     );
-  const groups = world.options.config.groups.map(({ id }) => id);
+  const isTogether = setOf(world.options.config, FIRST_GROUPS[0] ?? "").length > 0;
+  if (isTogether) {
+    play.disturb();
+    playTogether({ world, clients, play, hosts }, core, fails);
+  }
+  const groups = isTogether ? [] : world.options.config.groups.map(({ id }) => id);
   for (const group of groups.slice(0, FIRST_GROUPS.length)) {
     // It may be at its last attempt, and put the group on hold when that fails.
     demand(
@@ -148,6 +147,11 @@ function heal(
         return groupOf(core, group)?.plan?.status !== "running";
       });
     }
+    // A check that was changed in the storm counts only when it has passed.
+    demand(world, "S4 NewChecksPass", SEEN_WITHIN_MS.silent, `the checks of ${group} count`, () => {
+      const key = `${group}/${siteOf(core, group)}/web`;
+      return configVersionOf(core) > version || groupOf(core, group)?.newChecks?.includes(key) !== true;
+    });
     const failed = siteOf(core, group);
     const epoch = groupOf(core, group)?.lastEpoch;
     const judgeAgain = unjudged === true ? [...unjudge(world, group, failed, spared)] : [];
@@ -344,25 +348,6 @@ function answerer(world: World, core: readonly Process[], clients: Clients): (pr
       world.agenda.in(1, () => clients.ask({ wish: "approve", group, at: process.id, patient: true }));
     }
   };
-}
-
-export function demand(
-  world: World,
-  promise: string,
-  withinMs: number,
-  what: string,
-  holds: () => boolean,
-): void {
-  const fromMs = world.agenda.nowMs;
-  while (!holds()) {
-    if (world.agenda.nowMs - fromMs > withinMs) {
-      const groups = world.processes.map(
-        ({ id, witness }) => `${id} ${JSON.stringify(witness?.state.groups)}`,
-      );
-      throw new Violation(promise, `not within ${withinMs} ms: ${what}; ${groups.join("; ")}`);
-    }
-    world.run(50);
-  }
 }
 
 /** Somebody leads, and a majority hears of it: an outsider may lead, whom one of the core cannot hear. */

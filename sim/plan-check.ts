@@ -59,6 +59,9 @@ const CLUSTER: Shape = {
   tickMs: optional(whole(1, 1000)),
   smallParts: optional(isFlag),
   notify: optional(isFlag),
+  together: optional(oneOf("chain", "star", "with")),
+  window: optional(isFlag),
+  anyAgent: optional(isFlag),
   concurrency: optional(whole(1, 1000)),
 };
 

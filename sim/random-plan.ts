@@ -14,10 +14,38 @@ export function drawPlan(seed: number): Plan {
   const dice = new Dice(seed, "hostile");
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
   if (new Dice(seed, "readiness").chance(1 / 8)) return drawReadinessPlan(seed);
-  const plan = withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed)))));
+  if (new Dice(seed, "together").chance(1 / 10))
+    return withReceivers(withChanges(withServed(withOptions(drawTogetherPlan(seed)))));
+  const plan = withOptions(withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed))))));
   return withReceivers(
     withChanges(withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan)),
   );
+}
+
+/** A few groups move together. Often their own failures are nearly all that goes wrong, so that there are many moves. */
+function drawTogetherPlan(seed: number): Plan {
+  const dice = new Dice(seed, "together plan");
+  const plan = drawMixedPlan(seed);
+  const together = dice.pick(["chain", "chain", "star", "with"] as const);
+  const cluster = { ...plan.cluster, groups: dice.pick([2, 3, 3]), together, tickMs: 50 };
+  const targets = faultTargetsOf(cluster, dice);
+  const stormMs = Math.max(plan.stormMs, 15_000);
+  const kinds = ["service", "ask", "group_hook", "maintenance", "names_edited"] as const;
+  const more = Array.from({ length: dice.between(10, 40) }, () => drawFault(dice, targets, kinds, stormMs));
+  const isCalm = dice.chance(0.5);
+  const kept = isCalm ? plan.faults.filter(({ kind }) => kind === "crash") : plan.faults;
+  const faults = [...kept, ...more].sort((a, b) => a.atMs - b.atMs);
+  return { ...plan, cluster, stormMs, faults, loss: isCalm ? 0 : plan.loss };
+}
+
+/** Some failbacks have a window, and some sites need only one of their agents. The first release knew neither. */
+function withOptions(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "options");
+  const { cluster, firstRelease } = plan;
+  if (firstRelease === true) return plan;
+  const window = dice.chance(0.3) && cluster.failbackMs !== null ? { window: true } : {};
+  const anyAgent = dice.chance(0.3) && cluster.agents === 2 ? { anyAgent: true } : {};
+  return { ...plan, cluster: { ...cluster, ...window, ...anyAgent } };
 }
 
 /** In some clusters people change the configuration again and again, while primaries fail and are switched over. */

@@ -34,6 +34,7 @@ import { watchReleases } from "./checks/releases.js";
 import { watchRouteSlots } from "./checks/route-slots.js";
 import { watchStaleViews } from "./checks/stale-views.js";
 import { watchStates } from "./checks/states.js";
+import { watchTogether } from "./checks/together.js";
 import { watchUnheardLeaders } from "./checks/unheard-leaders.js";
 import { Clients } from "./clients.js";
 import { type Seen, watchCoverage } from "./coverage.js";
@@ -143,6 +144,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   watchHooks(world);
   watchPlans(world);
   watchMoves(world);
+  watchTogether(world, plan.cluster);
   watchStaleViews(world);
   watchAlarms(world, hosts);
   watchBounds(world);

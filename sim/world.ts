@@ -16,7 +16,7 @@ import type { Witness } from "../src/core/witness/witness.js";
 import type { WitnessOptions } from "../src/core/witness/witness-context.js";
 import { Dice } from "./dice.js";
 import { Digest } from "./digest.js";
-import { isWrongPort } from "./document.js";
+import { isWrongPort, WINDOW } from "./document.js";
 import { witnessOf } from "./releases.js";
 import { Agenda } from "./world/agenda.js";
 import { MachineClock } from "./world/clock.js";
@@ -421,6 +421,7 @@ export class World {
       awakeMs: clock.monoMs(nowMs),
       wallMs: clock.wallMs(nowMs),
       busy: Math.min(1, process.busyMs / this.options.config.timings.tickMs),
+      ...(nowMs % WINDOW.periodMs < WINDOW.openMs ? { openWindows: [WINDOW.text] } : {}),
     };
   }
 

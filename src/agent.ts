@@ -9,6 +9,7 @@ import { randomInt } from "node:crypto";
 import { createServer } from "node:net";
 import { Holder } from "./core/agent/agent.js";
 import type { AgentEvent } from "./core/agent/contract.js";
+import { Balancers } from "./drivers/balancer/balancers.js";
 import type { AgentConfig } from "./drivers/config/agent-file.js";
 import { commandsOfAgent } from "./drivers/config/commands.js";
 import { loadInChild } from "./drivers/config/load-in-child.js";
@@ -119,13 +120,17 @@ export async function startAgent(config: AgentConfig, log: Log): Promise<Running
     );
     const found = await addressesFound(groups);
     await host.start();
+    const balancers = new Balancers(config.balancers ?? [], ({ group, epoch }, message) =>
+      log.info({ event: "balancer", group, epoch }, `${group}: ${message} (epoch ${epoch})`),
+    );
+    for (const problem of await balancers.prepare()) log.warn({ code: "balancer_failed" }, problem);
     const tls = await openAgentTls(config, log);
     const pins = await TlsPins.open(config.dataDir, (message) => log.error({ code: "tls_files" }, message));
     log.info(
       { site, groups: groups.map(({ group }) => group), data: config.dataDir },
-      `agent ${agent} of site ${site} started; it lets no traffic in until the witnesses give it a ticket`,
+      `agent ${agent} of site ${site} started${groups.length === 0 ? "" : "; it lets no traffic in until the witnesses give it a ticket"}`,
     );
-    return run(config, log, { host, epochs, release, found, tls, pins });
+    return run(config, log, { host, balancers, epochs, release, found, tls, pins });
   } catch (thrown) {
     await host?.stop().catch(() => undefined);
     release();
@@ -135,6 +140,7 @@ export async function startAgent(config: AgentConfig, log: Log): Promise<Running
 
 interface Parts {
   readonly host: LinuxHost;
+  readonly balancers: Balancers;
   readonly epochs: Awaited<ReturnType<typeof EpochFile.open>>;
   readonly release: () => void;
   readonly tls: TlsEndpoint;
@@ -146,7 +152,7 @@ interface Parts {
 function run(
   config: AgentConfig,
   log: Log,
-  { host, epochs, release, found, tls, pins }: Parts,
+  { host, balancers, epochs, release, found, tls, pins }: Parts,
 ): RunningAgent {
   const { cluster, agent, site, groups } = config;
   const incarnation = randomInt(2 ** 47);
@@ -171,6 +177,7 @@ function run(
       preflight.onReply(reply);
       runtime.post({ kind: "reply", reply });
     },
+    onOrder: (order) => balancers.carryOut(order),
     // Neighbours may have learnt something else while the line was cut.
     onBack: () => host.announce(),
     tls,

@@ -10,6 +10,7 @@ import { assert } from "./core/base/assert.js";
 import { NO_ACCESS } from "./core/model/access.js";
 import type { ClusterConfig, WitnessConfig } from "./core/model/config.js";
 import { siteOfAgent } from "./core/model/lease.js";
+import { balancerAgentsOf } from "./core/model/route.js";
 import { Witness } from "./core/witness/witness.js";
 import { createActuator } from "./drivers/actuator/actuator.js";
 import { loadProviders } from "./drivers/actuator/route-step.js";
@@ -30,6 +31,7 @@ import { openStorage } from "./drivers/storage/storage.js";
 import { TlsFiles } from "./drivers/tls/files.js";
 import { Logins } from "./drivers/tls/logins.js";
 import { modeWarning } from "./drivers/tls/warnings.js";
+import { ANY_SITE } from "./drivers/transport/agent-inbound.js";
 import { openTransport } from "./drivers/transport/transport.js";
 import type { StartupState } from "./format/startup-state.js";
 import { warnOfCommands } from "./process/command-warnings.js";
@@ -278,7 +280,12 @@ async function run(
   const prober = createProber();
   closers.push(() => prober.close());
   await loadProviders(config);
-  const actuator = createActuator({ witness: self.id, config: () => witness.state.config, log });
+  const actuator = createActuator({
+    witness: self.id,
+    config: () => witness.state.config,
+    askBalancer: (...order) => transport.askBalancer(...order),
+    log,
+  });
   closers.push(() => actuator.close());
   // Agents may connect before the witness knows its own state.
   let isRestored = false;
@@ -312,7 +319,12 @@ async function run(
     },
     onSnapshotSent: (to, index, ok) => runtime.post({ kind: "snapshot_sent", to, index, ok }),
     agents: {
-      siteOf: (name) => siteOfAgent((isRestored ? witness.state.config : null) ?? config, name),
+      siteOf: (name) => {
+        const current = (isRestored ? witness.state.config : null) ?? config;
+        return (
+          siteOfAgent(current, name) ?? (balancerAgentsOf(current.groups).includes(name) ? ANY_SITE : null)
+        );
+      },
       onReport: (report) => runtime.postSoon({ kind: "agent_report", report }),
     },
     tls,

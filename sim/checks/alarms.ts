@@ -6,6 +6,7 @@
  */
 import { allTargets, type TargetKey } from "../../src/core/model/config.js";
 import type { State } from "../../src/core/model/state.js";
+import { setOf } from "../../src/core/model/together.js";
 import { isWrongPort } from "../document.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
@@ -107,7 +108,9 @@ export function watchAlarms(world: World, hosts: Hosts): void {
         judged.set(id, plan.epoch);
         if (plan.kind !== "failover" || plan.by !== "policy" || plan.reason.startsWith("the ")) continue;
         const from = plan.from ?? ticket.site;
-        const troubled = world.processes.filter((process) => wasTroubled(process.id, id, from));
+        const troubled = world.processes.filter((process) =>
+          [{ id }, ...setOf(config, id)].some((group) => wasTroubled(process.id, group.id, from)),
+        );
         if (troubled.length * 2 <= config.witnesses.length)
           throw new Violation(
             "S5 NoFalseAlarm",

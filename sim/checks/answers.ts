@@ -17,7 +17,7 @@ const CAUSE: Readonly<Partial<Record<AuditKind, RegExp>>> = {
   decision: /, by (client-\d{5}): /,
   proposal: / is rejected by (client-\d{5})/,
   abort: / is stopped by (client-\d{5})/,
-  note: / (?:granted|revoked) by (client-\d{5})/,
+  note: / (?:granted by |revoked by |maintenance \()(client-\d{5})/,
   config: /, asked for by (client-\d{5})/,
   member: /(client-\d{5})/,
 };
@@ -27,7 +27,13 @@ export function checkAnswers(clients: Clients, records: readonly AuditRecord[]):
   const causedBy = new Map<string, AuditRecord[]>();
   for (const record of records) {
     const name = CAUSE[record.kind]?.exec(record.message)?.[1];
-    if (name !== undefined) causedBy.set(name, [...(causedBy.get(name) ?? []), record]);
+    if (name === undefined) continue;
+    const known = causedBy.get(name) ?? [];
+    // One write decides the plans of all groups that move together.
+    const isPartners = known.some(
+      ({ index, kind, group }) => kind === "decision" && index === record.index && group !== record.group,
+    );
+    if (!isPartners) causedBy.set(name, [...known, record]);
   }
   for (const asked of clients.asked) {
     if (asked.wish.wish === "status") continue;

@@ -5,6 +5,7 @@
  */
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import type { AuditRecord } from "../../src/core/model/state.js";
+import { setOf } from "../../src/core/model/together.js";
 import { Violation } from "../violation.js";
 
 const MOVE = /^(failover|failback) of \S+ from .* by policy: /;
@@ -24,7 +25,9 @@ export function checkBudget(config: ClusterConfig, records: readonly AuditRecord
       if (kind === "decision") {
         isAutomatic = MOVE.test(message);
         const recent = moved.filter((endedAtMs) => endedAtMs > atMs - withinMs);
-        if (isAutomatic && !hasFailed && recent.length >= switches)
+        const followsPartner =
+          setOf(config, id).length > 0 && /by policy: the \w+ to \w+ \(epoch \d+\) failed/.test(message);
+        if (isAutomatic && !hasFailed && !followsPartner && recent.length >= switches)
           throw new Violation(
             "S5 Budget",
             `index ${index}: after ${recent.length} automatic switches in ${withinMs} ms: ${message}`,

@@ -35,18 +35,15 @@ export function watchCost(world: World): void {
 function watchJudgements(world: World): void {
   /** By group: what the leader's state said when it was last judged, and how often it has been judged since. */
   const judged = new Map<string, { readonly facts: readonly unknown[]; count: number }>();
-  const onJudged = ({ id, witness }: Process, { group, state, verdicts }: PolicyInput): void => {
-    const isWell = verdicts.every(({ verdict }) => verdict === "up") && state.plan?.status === "done";
-    const isFirst = group.failback.kind === "manual" || state.ticket.site === group.sites[0]?.site;
-    if (
-      witness === null ||
-      !isWell ||
-      !isFirst ||
-      state.proposal !== null ||
-      state.ticket.ungated !== undefined
-    )
-      return;
-    const facts = [witness, witness["context"].role, state, ...recordsOf(witness.state, group)];
+  const onJudged = ({ id, witness }: Process, input: PolicyInput): void => {
+    const { group, partners = [] } = input;
+    const set = [input, ...partners];
+    if (witness === null || !set.every(needsNothing)) return;
+    const facts = [
+      witness,
+      witness["context"].role,
+      ...set.flatMap((one) => [one.state, ...recordsOf(witness.state, one.group)]),
+    ];
     const last = judged.get(group.id);
     if (last === undefined || facts.some((fact, at) => fact !== last.facts[at]))
       judged.set(group.id, { facts, count: 0 });
@@ -73,6 +70,12 @@ function watchJudgements(world: World): void {
       if (input.kind === "probed" && input.result.kind !== "ok") judged.delete(groupOfTarget(input.target));
     },
   });
+}
+
+function needsNothing({ group, state, verdicts }: PolicyInput): boolean {
+  const isWell = verdicts.every(({ verdict }) => verdict === "up") && state.plan?.status === "done";
+  const isFirst = group.failback.kind === "manual" || state.ticket.site === group.sites[0]?.site;
+  return isWell && isFirst && state.proposal === null && state.ticket.ungated === undefined;
 }
 
 function recordsOf({ witnesses, config }: State, group: PolicyInput["group"]): readonly unknown[] {

@@ -7,8 +7,9 @@ import { siteId } from "../../src/core/base/ids.js";
 import type { Command, Envelope } from "../../src/core/model/command.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
 import type { GroupConfig } from "../../src/core/model/config.js";
-import { agentsAt, agentTarget } from "../../src/core/model/lease.js";
+import { agentsAt, agentTarget, needsOneAgent } from "../../src/core/model/lease.js";
 import type { State } from "../../src/core/model/state.js";
+import { setOf } from "../../src/core/model/together.js";
 import { Violation } from "../violation.js";
 import { leads, type Process, type World } from "../world.js";
 
@@ -32,7 +33,10 @@ export function watchDecisions(world: World): void {
   });
 }
 
-function checkDecision(process: Process, { command, atMs }: Envelope): void {
+function checkDecision(process: Process, envelope: Envelope): void {
+  const { command, atMs } = envelope;
+  if (command.kind === "decide_together")
+    for (const one of command.decisions) checkDecision(process, { ...envelope, command: one });
   if (command.kind !== "decide" || command.plan === "rollback") return;
   // In one step it may have decided, and then applied more.
   const states = [process.seen, process.witness?.state].filter((state) => state != null);
@@ -64,14 +68,19 @@ function objection(state: State, command: Decide, atMs: number): string | null {
   )
     return `${to} is not on record as passing its checks for promotion`;
   if (plan === "switchover" || from === null) return null;
-  if (was.plan?.status === "failed") {
-    const isLeft = to !== from && !was.failedSites.includes(from);
-    return isLeft && sinceMs(state, group, from, "down") === null
-      ? `${from} has the ticket and is not on record as down`
-      : null;
+  // Groups that move together share their reasons.
+  const set = [group, ...(state.config === null ? [] : setOf(state.config, group.id))];
+  const states = set.flatMap(({ id }) => state.groups[id] ?? []);
+  const isDown = set.some((one) => sinceMs(state, one, from, "down") !== null);
+  if (states.some((one) => one.plan?.status === "failed")) {
+    const joins =
+      was.plan?.status === "failed" &&
+      states.some(({ ticket }) => ticket.status === "held" && ticket.site === to);
+    const isLeft = to !== from && !joins && !states.some(({ failedSites }) => failedSites.includes(from));
+    return isLeft && !isDown ? `${from} has the ticket and is not on record as down` : null;
   }
   if (plan === "failover") {
-    if (sinceMs(state, group, from, "down") === null) return `${from} is not on record as down`;
+    if (!isDown) return `${from} is not on record as down`;
     if (!evidence.some((line) => line.includes("sees it down"))) return "it names no evidence";
   }
   const isHeldDown = atMs - (was.lastSwitchAtMs ?? Number.NEGATIVE_INFINITY) < group.holdDownMs;
@@ -88,9 +97,13 @@ function sinceMs(state: State, group: GroupConfig, site: string, opinion: "up" |
   const names = targets
     .filter(({ id, required }) => required && !excused.includes(`${group.id}/${site}/${id}`))
     .map(({ id }) => id);
-  const times = [...names, ...agentsAt(group, siteId(site)).map(agentTarget)].map((name) =>
-    targetSinceMs(state, `${group.id}/${site}/${name}`, opinion),
-  );
+  const timeOf = (name: string): number => targetSinceMs(state, `${group.id}/${site}/${name}`, opinion);
+  const agents = agentsAt(group, siteId(site)).map(agentTarget).map(timeOf);
+  const best = opinion === "up" ? Math.min(...agents) : Math.max(...agents);
+  const times = [
+    ...names.map(timeOf),
+    ...(needsOneAgent(group, siteId(site)) && agents.length > 0 ? [best] : agents),
+  ];
   const at = opinion === "up" ? Math.max(...times) : Math.min(...times);
   return Number.isFinite(at) ? at : null;
 }

@@ -41,7 +41,14 @@ export function watchPlans(world: World): void {
       throw new Violation("S6 DoneIsDone", `${what}: the name server took no such change`);
     const isPlanned = (plan.kind === "switchover" || plan.kind === "failback") && plan.from !== null;
     const code = currentStep(plan)?.outcome?.code ?? "";
-    if (isPlanned && plan.status === "failed" && !["stale_epoch", "foreign_change"].includes(code))
+    // Such an end is judged by together.ts.
+    const followsPartner = plan.endReason?.startsWith("it moves together") === true;
+    if (
+      isPlanned &&
+      plan.status === "failed" &&
+      !followsPartner &&
+      !["stale_epoch", "foreign_change"].includes(code)
+    )
       throw new Violation("S6 WayBack", `${what} failed half-way and is not rolled back: ${plan.endReason}`);
     if (old?.epoch === plan.epoch) {
       const step = currentStep(plan);
@@ -54,7 +61,7 @@ export function watchPlans(world: World): void {
         OF_ONE_WITNESS.includes(ending) ? world.options.config.witnesses.length : 0,
       );
       const canRetry = step !== null && step.attempt < attempts;
-      if (ended && canRetry && plan.aborted == null)
+      if (ended && canRetry && plan.aborted == null && !followsPartner)
         throw new Violation(
           "S6 GivenUpTooSoon",
           `${what}: ${step.step} ended ${step.status}, attempt ${step.attempt}`,

@@ -14,6 +14,7 @@ import {
 import { agentsAt } from "../../src/core/model/lease.js";
 import type { Readiness } from "../../src/core/model/readiness.js";
 import type { State } from "../../src/core/model/state.js";
+import { policyInputOf } from "../../src/core/witness/policy-input.js";
 import { readinessOf } from "../../src/core/witness/readiness.js";
 import { FIRST_GROUPS } from "../document.js";
 import type { FaultPlayer } from "../fault-player.js";
@@ -58,7 +59,9 @@ export function watchReadiness(world: World, play: FaultPlayer): void {
     if (plan?.kind === "failover" && plan.status === "failed" && last?.epoch === plan.epoch - 1) {
       said.delete(id);
       const isNewFault =
-        !play.isCalmSince(last.atMs - NOTICED_MS) || /\[(target_\w+|aborted)\]/.test(plan.endReason ?? "");
+        !play.isCalmSince(last.atMs - NOTICED_MS) ||
+        // Where a partner failed, that one is judged.
+        /\[(target_\w+|aborted)\]|^it moves together/.test(plan.endReason ?? "");
       if (
         last.readiness.state === "ready" &&
         last.readiness.to === plan.to &&
@@ -74,7 +77,8 @@ export function watchReadiness(world: World, play: FaultPlayer): void {
     if (was.plan?.status !== "done" || !play.isCalmSince(world.agenda.nowMs - NOTICED_MS)) return;
     const verdicts = judgeGroup(former.config, group, former.witnesses, was);
     if (verdicts.some(({ site, verdict }) => site === was.ticket.site && verdict === "down")) return;
-    const input = { config: former.config, group, state: was, verdicts, nowMs: state.clusterTimeMs };
+    const input = policyInputOf(former, id, { nowMs: state.clusterTimeMs });
+    if (input === null) return;
     said.set(id, { readiness: readinessOf(former, input), atMs: world.agenda.nowMs, epoch: was.lastEpoch });
   };
   world.watch({

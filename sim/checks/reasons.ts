@@ -17,8 +17,9 @@ import {
   type TargetConfig,
   targetKey,
 } from "../../src/core/model/config.js";
-import { agentsAt, agentTarget, allWatched, watchedOf } from "../../src/core/model/lease.js";
+import { agentsAt, agentTarget, allWatched, needsOneAgent, watchedOf } from "../../src/core/model/lease.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
+import { type Partner, setOf } from "../../src/core/model/together.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 
@@ -43,9 +44,9 @@ function changedGroups(former: State | null, state: State, config: ClusterConfig
       if (was.observations[key]?.index !== observations[key]?.index) changed.add(group.id);
   }
   if (Object.keys(former.witnesses).length !== Object.keys(state.witnesses).length) return config.groups;
-  return config.groups.filter(
-    ({ id }) => changed.has(id) || former.groups[id]?.lastEpoch !== state.groups[id]?.lastEpoch,
-  );
+  const isChanged = ({ id }: GroupConfig): boolean =>
+    changed.has(id) || former.groups[id]?.lastEpoch !== state.groups[id]?.lastEpoch;
+  return config.groups.filter((group) => isChanged(group) || setOf(config, group.id).some(isChanged));
 }
 
 export function watchReasons(world: World): void {
@@ -95,8 +96,8 @@ export function watchReasons(world: World): void {
   };
 
   /** Throws unless one jury would have had a reason for all of the plan. */
-  const judge = (group: GroupConfig, was: GroupState, plan: Plan): void => {
-    const objections = juries.map(({ witnesses }) => objection(group, was, plan, witnesses));
+  const judge = (group: GroupConfig, was: GroupState, plan: Plan, set: readonly Partner[]): void => {
+    const objections = juries.map(({ witnesses }) => objection(group, was, plan, witnesses, set));
     const last = objections.at(-1) ?? null;
     if (last !== null && !objections.includes(null)) throw last;
   };
@@ -124,20 +125,27 @@ export function watchReasons(world: World): void {
     was: GroupState,
     plan: Plan,
     witnesses: readonly string[],
+    set: readonly Partner[],
   ): Violation | null => {
     const fromMs = plan.startedAtMs - RECENT_MS;
-    const said = (site: string, opinion: "up" | "down"): boolean[] => {
-      const targets = group.sites.find((each) => each.site === site)?.targets ?? [];
+    const said = (site: string, opinion: "up" | "down", of = group): boolean[] => {
+      const targets = of.sites.find((each) => each.site === site)?.targets ?? [];
       const counts = (target: TargetConfig): boolean =>
-        opinion === "up" || passed.has(asked(targetKey(group.id, siteId(site), target.id), target));
+        opinion === "up" || passed.has(asked(targetKey(of.id, siteId(site), target.id), target));
       const names = targets.filter((target) => target.required && counts(target)).map(({ id }) => id);
-      return [...names, ...agentsAt(group, siteId(site)).map(agentTarget)].map((id) => {
+      const isSaid = (id: string): boolean => {
         const recent = (witness: string): boolean => {
-          const atMs = lastMs.get(`${witness} ${group.id}/${site}/${id} ${opinion}`);
+          const atMs = lastMs.get(`${witness} ${of.id}/${site}/${id} ${opinion}`);
           return atMs !== undefined && atMs >= fromMs;
         };
         return witnesses.filter(recent).length * 2 > witnesses.length;
-      });
+      };
+      const agents = agentsAt(of, siteId(site)).map(agentTarget).map(isSaid);
+      const best = opinion === "up" ? agents.includes(true) : !agents.includes(false);
+      return [
+        ...names.map(isSaid),
+        ...(needsOneAgent(of, siteId(site)) && agents.length > 0 ? [best] : agents),
+      ];
     };
     const wrong = (name: string, what: string): Violation =>
       new Violation(name, `${plan.kind} of ${group.id} to ${plan.to}, epoch ${plan.epoch}: ${what}`);
@@ -160,7 +168,10 @@ export function watchReasons(world: World): void {
     if (was.failedSites.includes(plan.to))
       return wrong("S5 NoFlapping", `${plan.to} was left by a failed switch`);
     if (was.ticket.status !== "held" || was.plan?.status === "failed") return null;
-    if (plan.kind === "failover" && !said(was.ticket.site ?? "", "down").includes(true))
+    // Groups that move together share their reasons.
+    if (set.some(({ state }) => state.plan?.status === "failed")) return null;
+    const isDown = (of: GroupConfig): boolean => said(was.ticket.site ?? "", "down", of).includes(true);
+    if (plan.kind === "failover" && !isDown(group) && !set.some((one) => isDown(one.group)))
       return wrong("S5 NoFalseSwitch", `no majority had a target of ${was.ticket.site} on record as down`);
     const sinceMs = plan.startedAtMs - (was.lastSwitchAtMs ?? Number.NEGATIVE_INFINITY);
     return sinceMs < group.holdDownMs
@@ -179,17 +190,23 @@ export function watchReasons(world: World): void {
       // What stood on record until now counts until now, however long nothing was written.
       const states = former === null ? [state] : [former, state];
       for (const on of states) summon(on, state.clusterTimeMs);
-      for (const group of changedGroups(former, state, config)) {
+      const changed = changedGroups(former, state, config);
+      for (const group of changed)
         for (const on of states) {
           note(on, group, state.clusterTimeMs);
           notePassed(on, group.id);
         }
+      for (const group of changed) {
         const was = former?.groups[group.id];
         const plan = state.groups[group.id]?.plan;
         if (was === undefined || plan == null || plan.epoch <= was.lastEpoch || plan.by !== "policy")
           continue;
         if (plan.kind === "rollback") continue;
-        judge(group, was, plan);
+        const set = setOf(config, group.id).map((one) => ({
+          group: one,
+          state: former?.groups[one.id] ?? was,
+        }));
+        judge(group, was, plan, set);
       }
     },
   });

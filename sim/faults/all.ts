@@ -10,6 +10,7 @@ import { LINES } from "./lines.js";
 import { MACHINES } from "./machines.js";
 import { OUTSIDE } from "./outside.js";
 import { RELEASES } from "./releases.js";
+import { TOGETHER } from "./together.js";
 
 export const FAULTS: Family<FaultKind> = {
   ...MACHINES,
@@ -21,6 +22,7 @@ export const FAULTS: Family<FaultKind> = {
   ...HOSTILE,
   ...RELEASES,
   ...CONFIG,
+  ...TOGETHER,
 };
 
 export const FAULT_KINDS = Object.keys(FAULTS) as readonly FaultKind[];
@@ -36,7 +38,7 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
   const isHosts = (kind: FaultKind): boolean => Object.hasOwn(HOSTS, kind);
   // A witness's clock that is wrong beyond the limit would end a lease before its time: then nothing is promised.
   const isDrawnApart = (kind: FaultKind): boolean =>
-    ["release", "means", "apply", "names_edited", "host_unable"].includes(kind);
+    ["release", "means", "apply", "names_edited", "host_unable", "group_hook", "maintenance"].includes(kind);
   const kinds = FAULT_KINDS.filter((kind) => !HOSTILE_KINDS.includes(kind) && !isDrawnApart(kind));
   return kinds.filter((kind) => (agents.length === 0 ? !isHosts(kind) : kind !== "clock_rate"));
 }

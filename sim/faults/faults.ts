@@ -81,6 +81,9 @@ export interface FaultParams {
   /** `seenBy`: by that witness alone. */
   readonly service: { readonly target: string; readonly state: ServiceState; readonly seenBy?: string };
   readonly hook: { readonly step: StepName; readonly state: HookState };
+  /** The same for one group, and no rehearsal shows it. */
+  readonly group_hook: { readonly group: string; readonly step: StepName; readonly state: HookState };
+  readonly maintenance: { readonly site: string; readonly at: string };
   readonly names_refuse: object;
   /** Somebody changes the group's names by hand, and puts them back at the end. */
   readonly names_edited: { readonly group: string };

@@ -106,6 +106,8 @@ export class Outside {
   #contradictions = 0;
   /** How the hooks of a step end. */
   readonly hooks = new Map<StepName, HookState>();
+  /** The same for one group: "shop promote". */
+  readonly groupHooks = new Map<string, HookState>();
   /** How long they take, where that is not next to nothing. Unit: ms. */
   readonly hookMs = new Map<StepName, number>();
   /** By witness: what it alone lacks. */
@@ -208,8 +210,8 @@ export class Outside {
   }
 
   /** The outcome of a step that runs a hook; null: there is none before its time is up. */
-  runHook(step: StepName): StepOutcome | null {
-    switch (this.hooks.get(step) ?? "works") {
+  runHook(step: StepName, group = ""): StepOutcome | null {
+    switch (this.groupHooks.get(`${group} ${step}`) ?? this.hooks.get(step) ?? "works") {
       case "works":
         return DONE;
       case "fails":

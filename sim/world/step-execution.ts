@@ -75,7 +75,9 @@ export class StepExecution {
     const lacked = outside.lacks.get(this.#from);
     if (lacked?.steps.includes(key.step) === true) return agenda.in(HOOK_MS, () => this.#end(lacked.outcome));
     if (key.step !== "route" && key.step !== "verify")
-      return agenda.in(outside.hookMs.get(key.step) ?? HOOK_MS, () => this.#end(outside.runHook(key.step)));
+      return agenda.in(outside.hookMs.get(key.step) ?? HOOK_MS, () =>
+        this.#end(outside.runHook(key.step, key.group)),
+      );
     const answer = (result: StepOutcome): void => {
       const state = outside.namesState(key.group);
       const reply = (): void =>

@@ -19,10 +19,12 @@ import { registerConfigCheck } from "./verbs/config-check.js";
 import { registerConfigSchema } from "./verbs/config-schema.js";
 import { registerConfigShow } from "./verbs/config-show.js";
 import { registerDemo } from "./verbs/demo.js";
+import { registerDrainSite } from "./verbs/drain-site.js";
 import { registerDrill } from "./verbs/drill.js";
 import { registerExplain } from "./verbs/explain.js";
 import { registerHistory } from "./verbs/history.js";
 import { registerHold } from "./verbs/hold.js";
+import { registerImport } from "./verbs/import.js";
 import { registerInit } from "./verbs/init.js";
 import { registerMembers } from "./verbs/members.js";
 import { registerNotify } from "./verbs/notify.js";
@@ -65,6 +67,7 @@ export function buildProgram(cli: Cli): Command {
   registerPlan(program, cli);
   registerSwitchover(program, cli, user);
   registerDrill(program, cli, user);
+  registerDrainSite(program, cli, user);
   registerAbort(program, cli, user);
   registerApprove(program, cli, user);
   registerReject(program, cli, user);
@@ -88,6 +91,7 @@ export function buildProgram(cli: Cli): Command {
 
   program.commandsGroup("Prepare and try out:");
   registerInit(program, cli, user);
+  registerImport(program, cli);
   const config = program.command("config").description("check, show and change the configuration");
   registerConfigCheck(config, cli);
   registerConfigSchema(config, cli);

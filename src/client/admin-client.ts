@@ -167,6 +167,11 @@ export class AdminClient {
     return this.#change("resume", {}, request);
   }
 
+  /** Begins (`active`) or ends the maintenance of a site: meanwhile no group is moved to it automatically. */
+  async setMaintenance(request: RequestOf<"maintenance", "reason">): Promise<AcceptedResponse> {
+    return this.#change("maintenance", { reason: "" }, request);
+  }
+
   /** Begins the switch that waits for approval; with `to`, only if it goes to that site. */
   async approve(request: RequestOf<"approve", "to" | "reason">): Promise<AcceptedResponse> {
     return this.#change("approve", { to: null, reason: "" }, request);

@@ -38,6 +38,7 @@ const REQUESTS: readonly RequestMethod[] = [
   "Members",
   "GrantAccess",
   "RevokeAccess",
+  "SetMaintenance",
   "AddMember",
   "PromoteMember",
   "RemoveMember",

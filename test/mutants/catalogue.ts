@@ -15,6 +15,7 @@ import { REPLICATION } from "./catalogue/replication.js";
 import { SNAPSHOTS } from "./catalogue/snapshots.js";
 import { STORAGE } from "./catalogue/storage.js";
 import { TICKETS } from "./catalogue/tickets.js";
+import { TOGETHER } from "./catalogue/together.js";
 import { UPGRADES } from "./catalogue/upgrades.js";
 import type { Mutant } from "./mutant.js";
 
@@ -37,4 +38,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...ACCESS,
   ...CONFIG,
   ...NOTIFICATIONS,
+  ...TOGETHER,
 ];

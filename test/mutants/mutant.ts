@@ -43,6 +43,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   R: "Tokens and revoked certificates",
   K: "Changes of the configuration while the cluster runs",
   N: "Notifications",
+  M: "Groups that move together, windows and maintenance",
 };
 
 const edit =

@@ -5,6 +5,7 @@ import { basename, dirname } from "node:path";
 import { LEASE_DEFAULTS } from "../../core/model/lease.js";
 import type { AgentConfig } from "../../drivers/config/agent-file.js";
 import { directoryFault, hookFault } from "../../drivers/host/checks.js";
+import { ownAddresses } from "../../drivers/host/contract.js";
 import { isThere } from "../is-there.js";
 import { checkAddresses } from "./agent-addresses.js";
 import { checkGate } from "./agent-gate.js";
@@ -22,9 +23,8 @@ export async function checkHost(config: AgentConfig): Promise<HostFinding[]> {
     Object.values(group.hooks).flatMap((hook) => hook?.command[0] ?? []),
   );
   const findings = await Promise.all([
-    checkGate(groups),
-    checkClock(),
-    checkAddresses(groups.flatMap((group) => group.addresses)),
+    ...(groups.length === 0 ? [] : [checkGate(groups), checkClock()]),
+    checkAddresses(groups.flatMap(ownAddresses)),
     checkDirectory(dataDir),
     checkLeftovers(),
     ...hooks.map(async (program) => findingOf(`hook ${program}`, await hookFault(program))),

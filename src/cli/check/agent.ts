@@ -5,6 +5,7 @@
  * transaction that undoes itself. An agent that is running is not disturbed.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { openBalancer } from "../../drivers/balancer/balancers.js";
 import { type AgentConfig, loadAgentConfig } from "../../drivers/config/agent-file.js";
 import type { ConfigProblem } from "../../drivers/config/problem.js";
 import type { GroupResources } from "../../drivers/host/contract.js";
@@ -13,7 +14,7 @@ import { expiryWarning } from "../../drivers/tls/warnings.js";
 import { openAgentTransport, type WitnessContact } from "../../drivers/transport/agent-transport.js";
 import { openAgentTls } from "../../process/tls.js";
 import { checkHost } from "./agent-host.js";
-import type { HostFinding } from "./finding.js";
+import { finding, type HostFinding } from "./finding.js";
 
 /** The whole result; also its JSON form. */
 export interface AgentCheck {
@@ -43,7 +44,10 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
   const { config } = loaded;
   const tls = await openAgentTls(config, SILENT);
   const [found, witnesses] = await Promise.all([checkHost(config), askWitnesses(config, tls)]);
-  const host = [...found, ...checkCertificate(tls)];
+  const balancers = (config.balancers ?? []).map((one) =>
+    finding(`${one.kind} for group ${one.group}`, () => openBalancer(one).check()),
+  );
+  const host = [...found, ...(await Promise.all(balancers)), ...checkCertificate(tls)];
   const isFit = host.every(({ problem, isNeeded }) => problem === null || !isNeeded);
   return {
     // Whom a majority does not hear is taken for lost.
@@ -93,12 +97,15 @@ async function askWitnesses(config: AgentConfig, tls: TlsEndpoint): Promise<Agen
   }
 }
 
-function holdings({ addresses, ports, routes, hooks }: GroupResources): string[] {
+function holdings({ addresses, keepalived, ports, routes, hooks }: GroupResources): string[] {
   const ranges = (ports?.ports ?? []).map(
     ({ protocol, from, to }) => `${protocol} ${from === to ? from : `${from}-${to}`}`,
   );
   return [
-    ...addresses.map((one) => `address ${one.address}/${one.prefix} on ${one.interface}`),
+    ...addresses.map(
+      (one) =>
+        `address ${one.address}/${one.prefix} on ${one.interface}${keepalived === undefined ? "" : ", by Keepalived"}`,
+    ),
     ...(ranges.length === 0 ? [] : [`ports ${ranges.join(", ")}`]),
     ...routes.map((route) =>
       route.kind === "bird"

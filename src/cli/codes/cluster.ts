@@ -133,6 +133,12 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
         `${EXIT.unknown} or ${EXIT.unfinished}`,
         "`drill`: Ctrl-C; a switch that was running goes on (4), and nothing more is begun",
       ],
+      ["no_maintenance", String(EXIT.refused), "`drain-site --back`: the site is not under maintenance"],
+      [
+        "import_failed",
+        String(EXIT.config),
+        "`import`: the file cannot be read, or gives no valid configuration",
+      ],
       ["called_off", String(EXIT.unfinished), "the change was cancelled"],
       ["internal", String(EXIT.internal), "a bug in the command; please report what was printed"],
     ],

@@ -1,8 +1,10 @@
 /**
  * Codes of the steps of a plan: what name servers, providers, balancers and hooks did, or did not do.
  */
+
+import { BALANCER_CODES } from "../../drivers/balancer/contract.js";
 import type { DnsErrorCode } from "../../drivers/dns/error.js";
-import { type CodeTable, MAYBE, MEANING, REMEDY } from "./table.js";
+import { type CodeTable, MAYBE, MEANING, REMEDY, rowsOf } from "./table.js";
 
 /** Whether an update that was sent may have happened, and what the code means. */
 const DNS: Readonly<Record<DnsErrorCode, readonly [maybe: string, meaning: string]>> = {
@@ -233,6 +235,12 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
         "the change was made or tried, but HAProxy sees no server of the new site alive",
       ],
     ],
+  },
+  {
+    heading: "nginx and IPVS",
+    isSub: true,
+    columns: [MEANING],
+    rows: rowsOf(BALANCER_CODES),
   },
   {
     heading: "APIs of providers (PowerDNS, Cloudflare, Route 53)",

@@ -1,7 +1,7 @@
 /**
  * `pointsman plan` in words: the steps as a table, their sum below, and last whether the switchover would start.
  */
-import type { PlanPreview } from "../../core/model/admin.js";
+import type { PlanPreview, SharePreview } from "../../core/model/admin.js";
 import { type Paint, printable } from "../terminal.js";
 import { span } from "./format.js";
 import { renderReadiness } from "./readiness.js";
@@ -11,7 +11,29 @@ type Step = PlanPreview["steps"][number];
 
 /** The lines of a preview. */
 export function renderPreview(preview: PlanPreview, paint: Paint): string {
-  const { group, from, to, steps, refusal, obstacle, readiness } = printable(preview);
+  const shown = printable(preview);
+  const { group, to, refusal, obstacle, readiness, together } = shown;
+  const command = `pointsman switchover ${group} --to ${to} --wait`;
+  return [
+    ...(together === undefined ? stepLines(shown, to) : togetherLines(together, to, paint)),
+    ...(readiness === undefined
+      ? []
+      : ["if the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),
+    ...(obstacle === undefined
+      ? []
+      : [`${paint.yellow("the witness that was asked could not carry it out")}: ${obstacle}`]),
+    refusal !== null
+      ? `${paint.red("it would be refused now")}: ${refusal.message} [${refusal.code}]`
+      : obstacle !== undefined
+        ? `${paint.yellow("it would be refused, unless another witness can carry it out")}. To try: ${command}`
+        : `${paint.green("it would start now")}. To do it: ${command}`,
+  ].join("\n");
+}
+
+function stepLines(
+  { group, from, steps }: Pick<PlanPreview, "group" | "from" | "steps">,
+  to: string,
+): string[] {
   const rows = steps.map(({ step, what, deadlineMs, longestMs, usualMs }) => [
     step,
     usualMs === null ? "-" : span(usualMs),
@@ -25,23 +47,30 @@ export function renderPreview(preview: PlanPreview, paint: Paint): string {
     ...(usual === null ? [] : [`usually ${span(usual)}`]),
     longest === null ? "no limit, because a step is retried until it succeeds" : `at most ${span(longest)}`,
   ];
-  const command = `pointsman switchover ${group} --to ${to} --wait`;
   return [
     `switchover of ${group} from ${from ?? "no site"} to ${to}`,
     ...indent(columns([["step", "usually", "per attempt", "with retries", "what it does"], ...rows]), 2),
     `total: ${total.join(", ")}`,
-    ...(readiness === undefined
-      ? []
-      : ["if the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),
-    ...(obstacle === undefined
-      ? []
-      : [`${paint.yellow("the witness that was asked could not carry it out")}: ${obstacle}`]),
-    refusal !== null
-      ? `${paint.red("it would be refused now")}: ${refusal.message} [${refusal.code}]`
-      : obstacle !== undefined
-        ? `${paint.yellow("it would be refused, unless another witness can carry it out")}. To try: ${command}`
-        : `${paint.green("it would start now")}. To do it: ${command}`,
-  ].join("\n");
+  ];
+}
+
+function togetherLines(shares: readonly SharePreview[], to: string, paint: Paint): string[] {
+  const linesOf = (share: SharePreview): string[] => {
+    const { group, after, onFailure, refusal } = share;
+    if (refusal?.code === "already_primary") return [`${group} is at ${to} already`];
+    const earlier = after.join(", ");
+    return [
+      ...stepLines(share, to),
+      ...(after.length === 0 ? [] : [`order: it stops before ${earlier}, and gets ${to} after ${earlier}`]),
+      `if it fails in a failover: ${onFailure === "next" ? "all go to the next site" : "all wait for a person"}`,
+      ...(refusal === null ? [] : [`${paint.red(`${group} cannot move now`)}: ${refusal.message}`]),
+    ];
+  };
+  return [
+    `${shares.map(({ group }) => group).join(", ")} move together: all begin, or none does`,
+    ...shares.flatMap((share) => ["", ...linesOf(share)]),
+    "",
+  ];
 }
 
 /** Null when one of them is not known, or has no end. */

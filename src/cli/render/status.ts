@@ -101,6 +101,9 @@ function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): s
     `epoch ${group.ticket.epoch}`,
     group.mode === "hold" ? paint.yellow("HOLD") : group.mode,
     fenceWords(report, paint),
+    ...(report.together === undefined
+      ? []
+      : [`with ${report.together.filter((id) => id !== group.id).join(", ")}`]),
   ];
   const lines = [fields.join("   ")];
   const warnings = groupWarnings(report);

@@ -53,6 +53,11 @@ export function clusterWarnings(status: StatusReport): string[] {
       `the configuration file of ${witness} differs from version ${status.configVersion}, which the cluster uses. Copy the right file to all witnesses, with a higher "version" if it is new, and restart them one by one. After a change of members, list the witnesses in it as \`pointsman members\` shows them`,
     );
   }
+  for (const { site, by, reason, sinceWallMs } of status.maintenance ?? []) {
+    warnings.push(
+      `site ${site} is under maintenance since ${instant(sinceWallMs)} (${by}${reason === "" ? "" : `: ${reason}`}): no group fails over to it. When the work is done: pointsman drain-site ${site} --back`,
+    );
+  }
   warnings.push(...memberWarnings(status.members, status.clusterTimeMs));
   for (const record of status.witnesses) {
     const age = span(status.clusterTimeMs - record.sinceMs);

@@ -97,7 +97,7 @@ function typeOf(address: string): string {
 }
 
 /** With what has only single values on one line, as in the examples. */
-function toYaml(comment: string, value: object): string {
+export function toYaml(comment: string, value: object): string {
   const document = new Document(value);
   document.commentBefore = ` ${comment}`;
   visit(document, {

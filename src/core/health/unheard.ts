@@ -56,13 +56,14 @@ export function unheardSites(
  */
 function timesOfSite(
   group: GroupConfig,
-  { site, targets }: GroupSite,
+  { site, targets, anyAgent }: GroupSite,
   timesOf: TimesOf,
 ): HeardTimes & { readonly answeredMs: number } {
   const required = targets.filter((target) => target.required).map(({ id }) => id);
-  const all = [...required, ...agentsAt(group, site).map(agentTarget)].map((name) =>
-    timesOf(targetKey(group.id, site, name)),
-  );
+  const timesAt = (name: string): HeardTimes | undefined => timesOf(targetKey(group.id, site, name));
+  const agents = agentsAt(group, site).map((agent) => timesAt(agentTarget(agent)));
+  const well = agents.filter((times) => times?.failingSinceMs === null && times.answeredMs !== null);
+  const all = [...required.map(timesAt), ...(anyAgent === true && well.length > 0 ? well : agents)];
   const isDown = all.some((times) => times?.isDown === true);
   const failing = all.flatMap((times) =>
     times?.failingSinceMs == null || times.isDown !== isDown ? [] : [times.failingSinceMs],

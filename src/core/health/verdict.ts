@@ -8,7 +8,7 @@
  *   site:   down when any required target is down; up when all required targets are up; else unknown. A site without
  *           required targets (which configuration refuses) is unknown: absence of evidence is not health.
  *           A check for promotion is not required: policy asks it of a site that is to become primary.
- *           The agents that hold the site's ticket are required, whether a document says so or not.
+ *           The agents that hold the site's ticket are required: all, or one where the document says `any`.
  *           A check that is new is not required of the site that holds the ticket: that it fails is more likely its own
  *           fault than the site's.
  */
@@ -22,7 +22,7 @@ import {
   targetKey,
 } from "../model/config.js";
 import { lookup } from "../model/group.js";
-import { agentsAt, agentTarget } from "../model/lease.js";
+import { agentsAt, agentTarget, needsOneAgent } from "../model/lease.js";
 import type { Opinion, SiteVerdict, TargetVerdict } from "../model/observation.js";
 import { type Fault, stopsFailover, stopsPlanned } from "../model/readiness.js";
 import type { GroupState, State } from "../model/state.js";
@@ -86,11 +86,14 @@ export function judgeSite(
   const agents = agentsAt(group, site).map(
     (agent): AskedTarget => ({ id: agentTarget(agent), required: true }),
   );
-  const targets = [...configured, ...agents].map((target) => {
+  const all = [...configured, ...agents].map((target) => {
     const key = targetKey(group.id, site, target.id);
     const verdict = judgeTarget(config, key, target, witnesses);
     return current?.newChecks?.includes(key) === true ? { ...verdict, isNew: true } : verdict;
   });
+  const targets = needsOneAgent(group, site)
+    ? [...all.slice(0, configured.length), ...requireBest(all.slice(configured.length))]
+    : all;
   const isServing = current?.ticket.site === site;
   const required = targets.filter((target) => target.required && !(isServing && target.isNew === true));
   const down = required.filter((target) => target.verdict === "down");
@@ -99,6 +102,14 @@ export function judgeSite(
     return { site, verdict: "up", sinceMs: Math.max(...sinceOf(required)), targets };
   }
   return { site, verdict: "unknown", sinceMs: null, targets };
+}
+
+/** Where one agent is enough, only the best one is required: the one that has been up longest, or went down last. */
+function requireBest(agents: readonly TargetVerdict[]): TargetVerdict[] {
+  const withVerdict = (opinion: Opinion): TargetVerdict[] =>
+    agents.filter(({ verdict }) => verdict === opinion).sort((a, b) => (a.sinceMs ?? 0) - (b.sinceMs ?? 0));
+  const best = withVerdict("up")[0] ?? withVerdict("unknown")[0] ?? withVerdict("down").at(-1);
+  return agents.map((agent) => ({ ...agent, required: agent === best }));
 }
 
 /** The conclusions on all sites of a group, in its order of priority. `current`: the group as it is replicated. */

@@ -10,6 +10,7 @@ import { shortened } from "../base/shortened.js";
 import type { AccessCommand, AccessReport, TlsReport } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ConfigAdopt, ConfigApply } from "./config-change.js";
+import type { Maintenance, MaintenanceCommand } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Move } from "./move.js";
 import type { ReceiverReport } from "./notify.js";
@@ -78,6 +79,7 @@ export type AdminRequest =
       readonly reason: string;
     } & OnGroup)
   | ({ readonly kind: "transfer"; readonly to: WitnessId } & WithSession)
+  | (MaintenanceCommand & WithSession)
   | { readonly kind: "members" }
   /** What a switchover to that site would do now, and what would refuse it. */
   | { readonly kind: "plan"; readonly group: string; readonly to: SiteId }
@@ -191,6 +193,7 @@ export function isMemberWrite(write: WriteRequest): write is MemberWrite {
     case "reject":
     case "abort":
     case "transfer":
+    case "maintenance":
     case "access_grant":
     case "access_revoke":
     case "config_apply":
@@ -275,6 +278,8 @@ export interface StatusReport {
   readonly tls?: TlsReport;
   /** Absent: the configuration has no `notify`. */
   readonly receivers?: readonly ReceiverReport[];
+  /** The sites under maintenance. Absent: none. */
+  readonly maintenance?: readonly Maintenance[];
   /** Absent: no filter was given, or the witness is of an older release and ignored it. */
   readonly selection?: StatusSelection;
 }
@@ -358,6 +363,8 @@ export interface GroupReport {
   readonly standing: PolicyStatus;
   /** Absent in the answer of an older release. */
   readonly readiness?: Readiness;
+  /** The groups that move as one, this one included, in their order. Absent: it moves alone. */
+  readonly together?: readonly string[];
 }
 
 /** Why a group moves or stays, at this moment. */
@@ -398,6 +405,15 @@ export interface PlanPreview {
   readonly obstacle?: string;
   /** Of a failover, whatever `to` is. Absent if a new fault has just been found, or from an older release. */
   readonly readiness?: Readiness;
+  /** The share of each group that moves together with it, itself included, in their order. Absent: it moves alone. */
+  readonly together?: readonly SharePreview[];
+}
+
+export interface SharePreview extends Pick<PlanPreview, "group" | "from" | "steps" | "refusal"> {
+  /** The groups that serve at the new site before this one gets it. */
+  readonly after: readonly string[];
+  /** What the others do if one of its steps fails in a failover: `wait` for a person, or go to the `next` site. */
+  readonly onFailure: string;
 }
 
 export interface StepPreview {

@@ -21,6 +21,8 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   observe: true,
   stale: true,
   decide: true,
+  decide_together: true,
+  maintenance: true,
   propose: true,
   withdraw: true,
   reject: true,

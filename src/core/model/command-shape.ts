@@ -8,7 +8,7 @@
 
 import { type TlsConfig, TOKEN_ROLES } from "./access.js";
 import { REFUSAL_CODE_LIST } from "./code.js";
-import type { Command, Envelope } from "./command.js";
+import type { Command, DecideCommand, Envelope } from "./command.js";
 import type {
   AnnounceConfig,
   ClusterConfig,
@@ -130,6 +130,7 @@ const tsigKey = shape<TsigKeyRef>({
 });
 
 const concurrency = optional(positive);
+const drain = orNull(shape<NonNullable<HaproxyRoute["drain"]>>({ timeoutMs: amount, sessions: count }));
 
 const route = union<RouteConfig>({
   rfc2136: {
@@ -145,10 +146,11 @@ const route = union<RouteConfig>({
     sockets: list(text),
     backend: text,
     servers: list(shape<HaproxyRoute["servers"][number]>({ site: name, names: list(text) })),
-    drain: orNull(shape<NonNullable<HaproxyRoute["drain"]>>({ timeoutMs: amount, sessions: count })),
+    drain,
     timeoutMs: amount,
     concurrency,
   },
+  balancer: { agents: list(name), drain, timeoutMs: amount, concurrency },
   powerdns: {
     zone: text,
     url: text,
@@ -195,10 +197,13 @@ const group = shape<GroupConfig>({
   mode: oneOf("automatic", "approve", "hold"),
   approveWithinMs: amount,
   priority: optional(integer),
+  after: optional(list(name)),
+  with: optional(list(name)),
   sites: list(
     shape<GroupSite>({
       site: name,
       agents: optional(list(name)),
+      anyAgent: optional(flag),
       targets: list(target),
       records: list(recordSet),
     }),
@@ -206,7 +211,10 @@ const group = shape<GroupConfig>({
   stabilityMs: amount,
   holdDownMs: amount,
   budget: optional(shape<NonNullable<GroupConfig["budget"]>>({ switches: count, withinMs: amount })),
-  failback: union<GroupConfig["failback"]>({ manual: {}, automatic: { afterMs: amount } }),
+  failback: union<GroupConfig["failback"]>({
+    manual: {},
+    automatic: { afterMs: amount, within: optional(list(text)) },
+  }),
   fence: union<FenceConfig>({
     none: {},
     exec: { hook },
@@ -366,6 +374,19 @@ const preflight = shape<Preflight>({
 
 export const planKind = oneOf("initial", "failover", "failback", "switchover", "rollback");
 
+const decide = {
+  group: text,
+  epoch: count,
+  plan: planKind,
+  from: orNull(text),
+  to: text,
+  steps: list(stepName),
+  reason: text,
+  evidence: list(text),
+  by: text,
+  approves: optional(count),
+};
+
 const command = union<Command>({
   configure: {
     config,
@@ -385,18 +406,9 @@ const command = union<Command>({
   config_adopt: { source: oneOf("files", "cluster"), version: count, text, by: text, reason: text },
   records_begin: { group: text, epoch: count },
   records_finish: { group: text, epoch: count, outcome },
-  decide: {
-    group: text,
-    epoch: count,
-    plan: planKind,
-    from: orNull(text),
-    to: text,
-    steps: list(stepName),
-    reason: text,
-    evidence: list(text),
-    by: text,
-    approves: optional(count),
-  },
+  decide,
+  decide_together: { decisions: list(union<DecideCommand>({ decide })) },
+  maintenance: { site: name, active: flag, by: text, reason: text },
   propose: {
     group: text,
     after: count,
@@ -419,6 +431,7 @@ const command = union<Command>({
     status: oneOf("done", "failed", "rolled_back"),
     reason: text,
     hold: orNull(text),
+    because: optional(text),
   },
   hold: { group: text, by: text, reason: text },
   resume: { group: text, by: text },

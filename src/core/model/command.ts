@@ -9,13 +9,34 @@ import type { AccessCommand } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig } from "./config.js";
 import type { ConfigAdopt, ConfigChange } from "./config-change.js";
+import type { MaintenanceCommand } from "./maintenance.js";
 import type { MemberCommand } from "./members.js";
 import type { NotifyCommand } from "./notify.js";
 import type { Observation } from "./observation.js";
 import type { Preflight } from "./readiness.js";
 import type { PlanKind, SessionKey, StepKey, StepName, StepOutcome } from "./state.js";
 
+/**
+ * Decided: revoke the ticket and run a plan. Applies only while `epoch` is the group's `lastEpoch` + 1 and
+ * no plan runs.
+ */
+export interface DecideCommand {
+  readonly kind: "decide";
+  readonly group: string;
+  readonly epoch: Epoch;
+  readonly plan: PlanKind;
+  readonly from: SiteId | null;
+  readonly to: SiteId;
+  readonly steps: readonly StepName[];
+  readonly reason: string;
+  readonly evidence: readonly string[];
+  readonly by: string;
+  /** The proposal that a person approved; absent: it needs none. */
+  readonly approves?: LogIndex;
+}
+
 export type Command =
+  | MaintenanceCommand
   | MemberCommand
   | AccessCommand
   | NotifyCommand
@@ -49,24 +70,9 @@ export type Command =
     }
   /** A witness has not been heard of for `viewTimeoutMs`. */
   | { readonly kind: "stale"; readonly witness: WitnessId }
-  /**
-   * Decided: revoke the ticket and run a plan. Applies only while `epoch` is the group's `lastEpoch` + 1 and
-   * no plan runs.
-   */
-  | {
-      readonly kind: "decide";
-      readonly group: string;
-      readonly epoch: Epoch;
-      readonly plan: PlanKind;
-      readonly from: SiteId | null;
-      readonly to: SiteId;
-      readonly steps: readonly StepName[];
-      readonly reason: string;
-      readonly evidence: readonly string[];
-      readonly by: string;
-      /** The proposal that a person approved; absent: it needs none. */
-      readonly approves?: LogIndex;
-    }
+  | DecideCommand
+  /** The plans of groups that move together (together.ts): all are decided, or none is. */
+  | { readonly kind: "decide_together"; readonly decisions: readonly DecideCommand[] }
   /** Policy wants a switch that a person has to approve; it takes the place of an older proposal. */
   | {
       readonly kind: "propose";
@@ -123,6 +129,8 @@ export type Command =
       readonly reason: string;
       /** A person is needed: the group is put on hold with this reason; null leaves the mode alone. */
       readonly hold: string | null;
+      /** It ends because the plan of this other group did, so its own target is not to blame. */
+      readonly because?: string;
     }
   | { readonly kind: "hold"; readonly group: string; readonly by: string; readonly reason: string }
   | { readonly kind: "resume"; readonly group: string; readonly by: string }

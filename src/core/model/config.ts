@@ -127,6 +127,10 @@ export interface GroupConfig {
   readonly approveWithinMs: number;
   /** Where groups wait for a server, the higher one moves first. Absent: 0. */
   readonly priority?: number;
+  /** It has the same primary as these groups, and gets a new one after them (together.ts). Absent: none. */
+  readonly after?: readonly string[];
+  /** It has the same primary as these groups, and moves at the same time. Absent: none. */
+  readonly with?: readonly string[];
   /** In order of priority: the first eligible one is preferred. */
   readonly sites: readonly GroupSite[];
   /** A standby is eligible after it has been up for so long. */
@@ -135,7 +139,14 @@ export interface GroupConfig {
   readonly holdDownMs: number;
   /** Past so many automatic switches in so long a time a person has to look. Absent: only the hold-down bounds them. */
   readonly budget?: { readonly switches: number; readonly withinMs: number };
-  readonly failback: { readonly kind: "manual" } | { readonly kind: "automatic"; readonly afterMs: number };
+  readonly failback:
+    | { readonly kind: "manual" }
+    | {
+        readonly kind: "automatic";
+        readonly afterMs: number;
+        /** It begins only in one of these windows, such as `Sat 02:00-05:00 Europe/Paris`. Absent: at any time. */
+        readonly within?: readonly string[];
+      };
   readonly fence: FenceConfig;
   readonly drain: ExecHook | null;
   readonly promote: ExecHook | null;
@@ -168,6 +179,8 @@ export interface GroupSite {
    * absent: one, named as the site is.
    */
   readonly agents?: readonly string[];
+  /** One of the agents is enough for the site to serve, as with a VRRP pair. Absent: it needs all of them. */
+  readonly anyAgent?: true;
   readonly targets: readonly TargetConfig[];
   /** What the group's names say while this site is primary. */
   readonly records: readonly DnsRecordSet[];

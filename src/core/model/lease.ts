@@ -8,6 +8,7 @@
 import type { SiteId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import { type ClusterConfig, type GroupConfig, type TargetKey, type Timings, targetKey } from "./config.js";
+import { balancerAgentsOf } from "./route.js";
 import type { StepName, Ticket, TicketLease } from "./state.js";
 
 /** The numbers of a lease, as a document gives them. */
@@ -57,6 +58,11 @@ export function agentsAt(group: GroupConfig, site: SiteId): readonly string[] {
   if (group.fence.kind !== "agent") return [];
   const at = group.sites.find((candidate) => candidate.site === site);
   return at === undefined ? [] : (at.agents ?? [at.site]);
+}
+
+/** Whether one of the site's agents is enough for it to serve. */
+export function needsOneAgent(group: GroupConfig, site: SiteId): boolean {
+  return group.sites.some((at) => at.site === site && at.anyAgent === true);
 }
 
 /** How long the agents' own hook for that step may take; null: they have none, or the group has no agents. Unit: ms. */
@@ -137,7 +143,10 @@ export function siteOfAgent(config: ClusterConfig, agent: string): SiteId | null
 /** Every agent that any group lists. */
 export function allAgents(config: ClusterConfig): readonly string[] {
   return [
-    ...new Set(config.groups.flatMap((group) => group.sites.flatMap(({ site }) => agentsAt(group, site)))),
+    ...new Set([
+      ...config.groups.flatMap((group) => group.sites.flatMap(({ site }) => agentsAt(group, site))),
+      ...balancerAgentsOf(config.groups),
+    ]),
   ];
 }
 

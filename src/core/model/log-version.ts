@@ -93,6 +93,16 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "configure.config.groups[].verify.probe:tcp.expect",
     "configure.config.groups[].verify.probe:tcp.tls",
   ],
+  [
+    "decide_together",
+    "close.because",
+    "maintenance",
+    "configure.config.groups[].after",
+    "configure.config.groups[].with",
+    "configure.config.groups[].failback:automatic.within",
+    "configure.config.groups[].sites[].anyAgent",
+    "configure.config.groups[].route[]:balancer",
+  ],
 ];
 
 /** The newest log version that this release can read and apply. */

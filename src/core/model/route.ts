@@ -6,7 +6,7 @@
  */
 import type { SiteId } from "../base/ids.js";
 
-export type RouteConfig = ZoneRoute | HaproxyRoute | WebhookRoute | ExecRoute;
+export type RouteConfig = ZoneRoute | HaproxyRoute | BalancerRoute | WebhookRoute | ExecRoute;
 
 /** Routes that move the records of the group's sites. */
 export type ZoneRoute = Rfc2136Route | EmbeddedRoute | ProviderRoute;
@@ -87,6 +87,15 @@ export interface HaproxyRoute extends LimitedRoute {
   readonly timeoutMs: number;
 }
 
+/** nginx or IPVS on one or more hosts, each changed by the agent there, whose own file lists the servers. */
+export interface BalancerRoute extends LimitedRoute {
+  readonly kind: "balancer";
+  readonly agents: readonly string[];
+  /** As with HAProxy. */
+  readonly drain: HaproxyRoute["drain"];
+  readonly timeoutMs: number;
+}
+
 /** A company's own API: it gets the facts as JSON, once or more for one idempotency key. */
 export interface WebhookRoute extends LimitedRoute {
   readonly kind: "webhook";
@@ -126,7 +135,7 @@ export function isZoneRoute(route: RouteConfig): route is ZoneRoute {
 
 /** True where a switch can be forgotten or undone later: whoever keeps it compares nothing, or keeps it in memory. */
 export function canForget(route: RouteConfig): boolean {
-  return route.kind === "haproxy" || route.kind === "powerdns";
+  return route.kind === "haproxy" || route.kind === "balancer" || route.kind === "powerdns";
 }
 
 /** The secret that the route needs, or null. */
@@ -150,10 +159,7 @@ export function routeMs(route: RouteConfig): number {
 
 /** The longest that the routes may drain the old site, side by side; 0 when none does. Unit: ms. */
 export function routeDrainMs(routes: readonly RouteConfig[]): number {
-  return Math.max(
-    0,
-    ...routes.map((route) => (route.kind === "haproxy" ? (route.drain?.timeoutMs ?? 0) : 0)),
-  );
+  return Math.max(0, ...routes.map((route) => ("drain" in route ? (route.drain?.timeoutMs ?? 0) : 0)));
 }
 
 /** A server, and how many route steps may use it at once. */
@@ -181,6 +187,8 @@ function serversOf(route: Exclude<RouteConfig, EmbeddedRoute>): readonly string[
       return route.servers.map((server) => `name server ${server}`);
     case "haproxy":
       return route.sockets.map((socket) => `HAProxy ${socket}`);
+    case "balancer":
+      return route.agents.map((agent) => `the balancer of agent ${agent}`);
     case "exec":
       return [`program ${route.command[0]}`];
     default:
@@ -193,4 +201,12 @@ function serversOf(route: Exclude<RouteConfig, EmbeddedRoute>): readonly string[
 function originOf(url: string): string {
   const origin = (/^[^/]*\/\/[^/?#]*/.exec(url)?.[0] ?? url).toLowerCase();
   return origin.replace(origin.startsWith("https:") ? /:443$/ : /:80$/, "");
+}
+
+/** The agents that change a balancer for any of the groups, each once. */
+export function balancerAgentsOf(
+  groups: readonly { readonly route: readonly RouteConfig[] }[],
+): readonly string[] {
+  const routes = groups.flatMap(({ route }) => route);
+  return [...new Set(routes.flatMap((route) => (route.kind === "balancer" ? route.agents : [])))];
 }

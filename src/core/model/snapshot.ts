@@ -145,7 +145,7 @@ function isHead(value: unknown): value is State {
       (isObject(head.notifications) &&
         isListOfObjects(head.notifications.outboxes) &&
         Array.isArray(head.notifications.warned))) &&
-    [head.members, head.sessions].every(isListOfObjects)
+    [head.members, head.sessions, head.maintenance ?? []].every(isListOfObjects)
   );
 }
 

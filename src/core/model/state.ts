@@ -10,6 +10,7 @@ import type { Access } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { ConfigVersion } from "./config-change.js";
+import type { Maintenance } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Notifications } from "./notify.js";
 import type { Evidence, Opinion } from "./observation.js";
@@ -53,6 +54,8 @@ export interface State {
   readonly access?: Access;
   /** What receivers are owed. Absent: none was ever owed anything. */
   readonly notifications?: Notifications;
+  /** The sites under maintenance. Absent: none. */
+  readonly maintenance?: readonly Maintenance[];
 }
 
 /** How many audit records the state keeps. */

@@ -106,6 +106,7 @@ const AWAY: ReadonlySet<string> = new Set([
   "api_broken",
   "api_busy",
   "api_pending",
+  "balancer_unreachable",
   "haproxy_unreachable",
   "haproxy_timeout",
   "haproxy_no_answer",
@@ -119,7 +120,7 @@ const AWAY: ReadonlySet<string> = new Set([
 
 /** The server gave no answer, which may be a fault of this witness's line alone. */
 export function isOutOfReach({ code }: { readonly code: string }): boolean {
-  return /^(dns|api|haproxy)_(unreachable|timeout)$/.test(code);
+  return /^(dns|api|haproxy|balancer)_(unreachable|timeout)$/.test(code);
 }
 
 /** Whoever has to move the traffic did not do it, and may do it later: it says nothing of the new site. */

@@ -59,6 +59,7 @@ import {
   stepsOf,
 } from "./steps.js";
 import { stopAction } from "./stop.js";
+import { togetherAction } from "./together.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
 export type { AgentsJudge, PlanAction, PlanInput } from "./types.js";
@@ -133,6 +134,13 @@ export function nextAction(input: PlanInput): PlanAction {
   const plan = runningPlan(state);
   if (plan === null) return { kind: "wait", untilMs: null, why: `no plan of ${group.id} runs` };
   if (plan.aborted !== null) return stopPlan(input, plan);
+  const own = ownAction(input, plan);
+  const hasFailed = own.kind === "close" && own.status !== "done";
+  return hasFailed || currentStep(plan)?.status === "begun" ? own : (togetherAction(input, plan) ?? own);
+}
+
+function ownAction(input: PlanInput, plan: Plan): PlanAction {
+  const { state } = input;
   if (isGrantDue(state, plan)) return { kind: "grant", epoch: plan.epoch, site: plan.to };
   const record = currentStep(plan);
   if (record === null) {

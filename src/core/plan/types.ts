@@ -5,6 +5,7 @@ import type { Epoch, SiteId, WitnessId } from "../base/ids.js";
 import type { ClusterConfig, GroupConfig } from "../model/config.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { GroupState, StepKey, StepOutcome } from "../model/state.js";
+import type { Partner } from "../model/together.js";
 
 export type PlanAction =
   /** Propose `begin`. */
@@ -24,6 +25,8 @@ export type PlanAction =
       readonly status: "done" | "failed" | "rolled_back";
       readonly reason: string;
       readonly hold: string | null;
+      /** As in the command. */
+      readonly because?: string;
     }
   /** `untilMs`: cluster time at which to ask again at the latest; null: when the state changes. */
   | { readonly kind: "wait"; readonly untilMs: number | null; readonly why: string };
@@ -33,6 +36,8 @@ export interface PlanInput {
   readonly config: ClusterConfig;
   readonly group: GroupConfig;
   readonly state: GroupState;
+  /** The other groups that move together with it. Absent: none. */
+  readonly partners?: readonly Partner[];
   readonly verdicts: readonly SiteVerdict[];
   /** Every witness that is not silent was heard in this leadership: what is unknown now is not about to be known. */
   readonly isComplete: boolean;

@@ -19,6 +19,8 @@ import { duration } from "./evidence-text.js";
 export interface Move extends Switch {
   readonly reason: string;
   readonly evidence: readonly string[];
+  /** The moves of the other groups that are decided with it. Absent: none. */
+  readonly others?: readonly (Move & { readonly group: string })[];
 }
 
 /** What policy wants, whoever has to agree. */
@@ -98,8 +100,19 @@ export function judgeAnswer(
     const now = `a ${wanted.plan} to ${wanted.to} is: ${wanted.reason}`;
     return refuse("outdated", `${what} is not wanted any more, and ${now}`);
   }
-  const { plan, from, reason, evidence } = wanted;
-  return { kind: "ok", proposal, plan, from, to: wanted.to, reason, evidence };
+  const unasked = wanted.others?.find((move) => {
+    const other = input.partners?.find((one) => one.group.id === move.group)?.state;
+    const asked = other?.proposal ?? null;
+    return (
+      other?.mode === "approve" && (asked === null || isExpired(asked, nowMs) || !isSameSwitch(asked, move))
+    );
+  });
+  if (unasked !== undefined)
+    return refuse(
+      "not_ready",
+      `${unasked.group} moves with ${group.id}, and its switch is not proposed yet; try again`,
+    );
+  return { ...wanted, kind: "ok", proposal };
 }
 
 /** What a person has to say for the group to move, as lines of an explanation. */

@@ -7,6 +7,7 @@
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { type ClusterConfig, type GroupConfig, majority } from "../model/config.js";
+import { isUnderMaintenance, type Maintenance } from "../model/maintenance.js";
 import type { Look, SiteVerdict, TargetVerdict, UnheardSite } from "../model/observation.js";
 import type { GroupState } from "../model/state.js";
 import { duration, siteBecause, targetsBecause } from "./evidence-text.js";
@@ -20,6 +21,11 @@ export interface PolicyInput {
   readonly nowMs: number;
   /** The newest view of each witness. Absent: what only views tell is not asked. */
   readonly heard?: readonly HeardView[];
+  /** The other groups that move together with it, each without partners of its own. Absent: none. */
+  readonly partners?: readonly PolicyInput[];
+  readonly maintenance?: readonly Maintenance[] | undefined;
+  /** The failback windows that are open now, as the configuration writes them. Absent: none. */
+  readonly openWindows?: readonly string[] | undefined;
 }
 
 /** What a leader knows of one witness's view. */
@@ -66,11 +72,18 @@ export function whyUnfit(input: PolicyInput, site: SiteId): string | null {
   return failed.length === 0 ? null : `fails its checks for promotion (${targetsBecause(failed)})`;
 }
 
-/** Why `site` is not a candidate, as the end of a sentence that begins with its name; null when it is one. */
-export function whyNotCandidate(input: PolicyInput, site: SiteId, upForMs: number): string | null {
+/** Why `site` waits for a person, as the end of a sentence that begins with its name; null: it does not. */
+export function whyExcluded(input: PolicyInput, site: SiteId): string | null {
   if (input.state.failedSites.includes(site))
     return "is excluded since a switch to it failed (`pointsman resume` admits it again)";
-  return whyNotUp(input, site, upForMs) ?? whyUnfit(input, site);
+  return isUnderMaintenance(input, site) && input.state.ticket.site !== site
+    ? `is under maintenance (\`pointsman drain-site ${site} --end\` admits it again)`
+    : null;
+}
+
+/** Why `site` is not a candidate, as the end of a sentence that begins with its name; null when it is one. */
+export function whyNotCandidate(input: PolicyInput, site: SiteId, upForMs: number): string | null {
+  return whyExcluded(input, site) ?? whyNotUp(input, site, upForMs) ?? whyUnfit(input, site);
 }
 
 /**

@@ -11,7 +11,13 @@ import { siteBecause, targetsBecause } from "./evidence-text.js";
 
 export type Placement =
   /** The sites that may be the first primary, the preferred one first, and what is to be said of the others. */
-  | { readonly kind: "order"; readonly sites: readonly SiteId[]; readonly because: readonly string[] }
+  | {
+      readonly kind: "order";
+      readonly sites: readonly SiteId[];
+      readonly because: readonly string[];
+      /** The one site that is named serves already. */
+      readonly isServing?: true;
+    }
   /** The names have not been looked at yet. */
   | { readonly kind: "waits"; readonly message: string }
   /** A check that tells where the primary is has no result yet, or cannot run. */
@@ -59,7 +65,7 @@ export function placementOf(input: PolicyInput): Placement {
   );
   if (open.length > 0) return { kind: "unknown", message: [...because, ...open].join("; ") };
   if (only === undefined) return { kind: "order", sites: all, because };
-  if (!isGone(input, only)) return { kind: "order", sites: serving, because };
+  if (!isGone(input, only)) return { kind: "order", sites: serving, because, isServing: true };
   const gone = `site ${only}, where it served, is down (${siteBecause(verdictOn(input, only))})`;
   return { kind: "order", sites: all.filter((site) => site !== only), because: [gone] };
 }

@@ -37,7 +37,15 @@ import {
 import { isUngated } from "../model/lease.js";
 import type { TargetVerdict } from "../model/observation.js";
 import type { Plan, PlanKind, StepRecord } from "../model/state.js";
-import { type Decision, judgeAnswer, missingApproval, requireApproval, type Wanted } from "./approval.js";
+import { awaitedBy, sharesOf } from "../model/together.js";
+import {
+  type Decision,
+  judgeAnswer,
+  type Move,
+  missingApproval,
+  requireApproval,
+  type Wanted,
+} from "./approval.js";
 import {
   budgetLeftMs,
   firstCandidate,
@@ -47,6 +55,7 @@ import {
   type PolicyInput,
   unseenWithout,
   verdictOn,
+  whyExcluded,
   whyNotCandidate,
   whyNotUp,
   whyUnable,
@@ -54,8 +63,9 @@ import {
 } from "./candidates.js";
 import { duration, names, siteBecause, siteEvidence } from "./evidence-text.js";
 import { type Placement, placementOf } from "./placement.js";
+import { decideTogether, isPrimaryDown, jointInput, membersOf } from "./together.js";
 
-export type { Decision } from "./approval.js";
+export type { Decision, Move } from "./approval.js";
 export type { HeardView, PolicyInput } from "./candidates.js";
 
 /** Every code of a standing, and what it means. Stable: programs branch on them. */
@@ -82,6 +92,9 @@ export const POLICY_CODES = {
     "there is no primary yet; two sites seem to serve, or nobody can find out whether one does",
   initial_unknown:
     "there is no primary yet; no majority agrees on whether a preferred site is up, or on whether one serves already",
+  partner_moves: "a group that it moves together with is being switched",
+  partner_blocks: "groups that move together should move, and one of them cannot",
+  apart: "groups that move together have different primaries",
   awaits_approval: "a switch is proposed and waits for a person to approve it",
   rejected: "a person rejected the proposed switch, and its cause is still there",
   hold: "on hold; no action is needed anyway",
@@ -97,20 +110,50 @@ export function decide(input: PolicyInput): Decision {
   const plan = runningPlan(state);
   if (plan !== null) return { kind: "stay", standing: planStanding(input, plan) };
   const owed = rollbackOwed(state);
-  if (owed !== null) {
-    const failed = state.plan;
-    const reason = `${failed?.kind ?? "the switch"} to ${failed?.to ?? "?"} (epoch ${failed?.epoch ?? state.lastEpoch}) ${failed?.aborted == null ? "failed" : "was stopped"}: ${failed?.endReason ?? ""}`;
-    return switchTo(input, "rollback", owed, reason);
-  }
-  const wanted = decideAlone(input);
+  if (owed !== null) return rollBack(input, owed);
+  const wanted = wantedOf(input);
   switch (state.mode) {
     case "automatic":
-      return wanted;
+      return unlessPartnerAsks(input, wanted);
     case "approve":
       return requireApproval(input, wanted);
     case "hold":
       return held(input, wanted);
   }
+}
+
+/** The groups of one move go back together, once all of their plans have ended. */
+function rollBack(input: PolicyInput, to: SiteId): Wanted {
+  const { state, partners = [] } = input;
+  const back = (member: PolicyInput, site: SiteId): Move => {
+    const { plan: failed, lastEpoch } = member.state;
+    const reason = `${failed?.kind ?? "the switch"} to ${failed?.to ?? "?"} (epoch ${failed?.epoch ?? lastEpoch}) ${failed?.aborted == null ? "failed" : "was stopped"}: ${failed?.endReason ?? ""}`;
+    return switchTo(member, "rollback", site, reason);
+  };
+  const shares = state.plan === null ? [] : sharesOf(state.plan, partners);
+  const running = shares.find(({ plan }) => plan.status === "running");
+  if (running !== undefined)
+    return stay(
+      input,
+      "partner_moves",
+      `it is rolled back together with ${running.plan.group}, whose switch has to end first`,
+    );
+  const others = partners.flatMap((one) => {
+    const site = rollbackOwed(one.state);
+    return site === null ? [] : [{ ...back(one, site), group: one.group.id }];
+  });
+  return { ...back(input, to), kind: "switch", ...(others.length === 0 ? {} : { others }) };
+}
+
+/** A move is not begun automatically if a person has to approve it for another of its groups. */
+function unlessPartnerAsks(input: PolicyInput, wanted: Wanted): Wanted {
+  if (wanted.kind === "stay") return wanted;
+  const asking = input.partners?.find(
+    ({ group, state }) => state.mode === "approve" && wanted.others?.some((move) => move.group === group.id),
+  );
+  if (asking === undefined) return wanted;
+  const message = `${wanted.plan} to ${wanted.to} waits for approval (\`pointsman approve ${asking.group.id}\`): ${wanted.reason}`;
+  return stay(input, "partner_blocks", message);
 }
 
 /** Whether `decide` gives the same until the group or a verdict changes: neither time nor the views have a say. */
@@ -120,7 +163,9 @@ export function isAtRest(input: PolicyInput): boolean {
   if (status !== "held" || site === null || state.plan?.status !== "done" || state.proposal !== null)
     return false;
   const isUp = (one: SiteId): boolean => verdictOn(input, one).verdict === "up";
-  return isUp(site) && (group.failback.kind === "manual" || !betterSites(input, site).some(isUp));
+  const mayReturn = (one: SiteId): boolean => isUp(one) && whyExcluded(input, one) === null;
+  if (input.partners?.every(isAtRest) === false) return false;
+  return isUp(site) && (group.failback.kind === "manual" || !betterSites(input, site).some(mayReturn));
 }
 
 /** What keeps the policy from a switch. `passes`: time alone ends it. */
@@ -145,20 +190,25 @@ export function ifPrimaryFailed(
   primary: SiteId,
 ): Successor & { readonly unseen?: TargetVerdict } {
   const found = successorOf(input, primary);
-  const unseen = found.to === null ? undefined : unseenWithout(input, found.to, primary);
+  const whole = input.partners === undefined ? input : jointInput(input);
+  const unseen = found.to === null ? undefined : unseenWithout(whole, found.to, primary);
   return unseen === undefined ? found : { ...found, unseen };
 }
 
-function successorOf({ config, group, state, verdicts, nowMs }: PolicyInput, primary: SiteId): Successor {
-  const now: PolicyInput = {
-    config,
-    group,
+function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId): Successor {
+  const { group, state, verdicts, partners } = input;
+  const own: PolicyInput = {
+    ...input,
+    ...(partners === undefined ? {} : { partners: partners.map(({ heard: _, ...partner }) => partner) }),
     state: { ...state, mode: workingMode(group), proposal: null },
     verdicts: verdicts.map((one) => (one.site === primary ? { ...one, verdict: "down", targets: [] } : one)),
-    nowMs,
   };
-  const decision = decide(now);
-  if (decision.kind === "switch" || decision.kind === "propose") return { to: decision.to, hindrance: null };
+  const wanted = wantedOf(own);
+  if (wanted.kind === "switch") return { to: wanted.to, hindrance: null };
+  const { code, message } = wanted.standing;
+  if (code === "partner_moves" || code === "partner_blocks")
+    return { to: null, hindrance: { code, message, passes: code === "partner_moves" } };
+  const now = partners === undefined ? own : jointInput(own);
   const later = { ...now, nowMs: Number.POSITIVE_INFINITY };
   const { site: to, passed } = firstCandidate(later, otherSites(now, primary));
   const hindered = (code: PolicyCode, message: string, passes: boolean) => ({
@@ -197,6 +247,12 @@ export function explainMissing(input: PolicyInput): readonly string[] {
   const decision = decide(input);
   if (decision.kind === "switch") return [];
   const lines: string[] = [];
+  if (input.partners !== undefined) {
+    const others = names(input.partners.map((one) => one.group.id));
+    lines.push(
+      `it moves together with ${others}, so it also moves when they fail, and only where they can: ${decision.standing.message}`,
+    );
+  }
   if (state.mode === "hold")
     lines.push(`a person has to resume the group: on hold (${state.holdReason ?? "no reason given"})`);
   const primary = state.ticket.status === "held" && !isLastPlanFailed(state) ? state.ticket.site : null;
@@ -215,7 +271,7 @@ export function explainMissing(input: PolicyInput): readonly string[] {
   lines.push(
     ...missingApproval(decision.kind === "propose" ? { ...decision, rejected: null } : state.proposal),
   );
-  const first = state.ticket.site === null && !isLastPlanFailed(state) ? decideAlone(input) : null;
+  const first = state.ticket.site === null && !isLastPlanFailed(state) ? wantedOf(input) : null;
   if (first?.kind === "stay") lines.push(first.standing.message);
   const { code } = decision.standing;
   if (code === "failover_waits" || (isLastPlanFailed(state) && code === "primary_unknown"))
@@ -241,24 +297,48 @@ export function explainMissing(input: PolicyInput): readonly string[] {
   return lines;
 }
 
-/**
- * Whether a person may switch the group over to `to` now. Neither hold nor hold-down stops a person, nor a failure of
- * that site in the past; a running plan, and a site that is not up and stable, do. The present primary is refused
- * unless its last switch failed or the names point elsewhere: then the switchover repairs it.
- */
+/** A switchover that may begin. `despite`: what the site does not pass, and the person answers for; null: nothing. */
+interface Allowed {
+  readonly from: SiteId | null;
+  readonly evidence: readonly string[];
+  readonly despite: string | null;
+}
+
+type Refused = { readonly kind: "refused" } & Required<PlanRefusal>;
+
+/** As `judgeOwnSwitchover`, for the group and those that move with it. `others`: those that are not at `to` yet. */
 export function judgeSwitchover(
   input: PolicyInput,
   to: SiteId,
   despiteChecks = false,
 ):
-  | {
-      readonly kind: "ok";
-      readonly from: SiteId | null;
-      readonly evidence: readonly string[];
-      /** What the site does not pass, and the person answers for; null: nothing. */
-      readonly despite: string | null;
-    }
-  | ({ readonly kind: "refused" } & Required<PlanRefusal>) {
+  | ({ readonly kind: "ok"; readonly others?: readonly (Allowed & { readonly group: string })[] } & Allowed)
+  | Refused {
+  const own = judgeOwnSwitchover(input, to, despiteChecks);
+  if (own.kind === "refused" || input.partners === undefined) return own;
+  const others: (Allowed & { readonly group: string })[] = [];
+  for (const partner of input.partners) {
+    const judged = judgeOwnSwitchover(partner, to, despiteChecks);
+    if (judged.kind === "ok") others.push({ ...judged, group: partner.group.id });
+    else if (judged.code !== "already_primary")
+      return {
+        ...judged,
+        message: `${input.group.id} moves together with ${partner.group.id}, which cannot move: ${judged.message}`,
+      };
+  }
+  return { ...own, others };
+}
+
+/**
+ * Whether a person may switch the group over to `to` now. Neither hold nor hold-down stops a person, nor a failure of
+ * that site in the past; a running plan, and a site that is not up and stable, do. The present primary is refused
+ * unless its last switch failed or the names point elsewhere: then the switchover repairs it.
+ */
+export function judgeOwnSwitchover(
+  input: PolicyInput,
+  to: SiteId,
+  despiteChecks = false,
+): ({ readonly kind: "ok" } & Allowed) | Refused {
   const { group, state } = input;
   const refuse = (code: RefusalCode, remedy: PlanRemedy, message: string) =>
     ({ kind: "refused", code, remedy, message }) as const;
@@ -321,10 +401,32 @@ export function judgeApproval(input: PolicyInput, to: SiteId | null): ReturnType
       code: "plan_running",
       message: `${describePlan(plan)}; wait until it has ended`,
     };
-  return judgeAnswer(input, to, decideAlone(input));
+  return judgeAnswer(input, to, wantedOf(input));
 }
 
 /** What policy wants, whether or not it may do it by itself. */
+function wantedOf(input: PolicyInput): Wanted {
+  if (input.partners === undefined) return decideAlone(input);
+  const decision = decideTogether(input, decideAlone);
+  if (decision.kind === "wait") return stay(input, decision.code, decision.message);
+  if (decision.kind !== "move") return decision;
+  const { plan, to, movers } = decision;
+  const together = `${names(movers.map(({ group }) => group.id))} move together`;
+  const reason = movers.length > 1 ? `${decision.reason}; ${together}` : decision.reason;
+  const cause = membersOf(input).find(isPrimaryDown);
+  const moveOf = (mover: PolicyInput) => {
+    const move = switchTo(mover, plan, to, reason);
+    return cause === undefined || cause === mover
+      ? move
+      : { ...move, evidence: [...allEvidence(cause), ...move.evidence] };
+  };
+  const others = movers
+    .filter((one) => one !== input)
+    .map((one) => ({ ...moveOf(one), group: one.group.id }));
+  return { ...moveOf(input), ...(others.length === 0 ? {} : { others }) };
+}
+
+/** The same of a group that moves alone. */
 function decideAlone(input: PolicyInput): Wanted {
   const wanted = decideFreely(input);
   if (wanted.kind === "stay") return wanted;
@@ -382,7 +484,7 @@ function firstGrant(input: PolicyInput): Wanted {
       return switchTo(input, "initial", site, reason);
     }
     const { verdict } = verdictOn(input, site);
-    if (verdict !== "down" && !input.state.failedSites.includes(site)) {
+    if (verdict !== "down" && whyExcluded(input, site) === null) {
       const waits = `there is no primary yet; waiting for site ${site}, which ${why}`;
       if (whyNotUp(input, site, input.group.stabilityMs) === null) {
         const remedy = `\`pointsman switchover ${input.group.id} --to ${site} --despite-checks\` makes it primary anyway`;
@@ -416,7 +518,8 @@ function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
   }
   const upForMs = Math.max(failback.afterMs, input.group.stabilityMs);
   const ready = better.find((site) => whyNoFailback(input, site, upForMs) === null);
-  if (ready !== undefined && holdDownLeftMs(input) === 0 && budgetLeftMs(input) === 0) {
+  const isAllowed = holdDownLeftMs(input) === 0 && budgetLeftMs(input) === 0;
+  if (ready !== undefined && isAllowed && awaitedWindows(input).length === 0) {
     return switchTo(
       input,
       "failback",
@@ -458,7 +561,15 @@ function failbackObstacles(input: PolicyInput, primary: SiteId): string[] {
   const leftMs = holdDownLeftMs(input);
   if (leftMs > 0) lines.push(`the hold-down ends in ${duration(leftMs)}`);
   if (budgetLeftMs(input) > 0) lines.push(describeBudget(input));
+  const windows = awaitedWindows(input);
+  if (windows.length > 0) lines.push(`it may begin only within ${windows.join(" or ")}`);
   return lines;
+}
+
+/** The windows of which one has to open for a failback; none while it may begin. */
+function awaitedWindows({ group: { failback }, openWindows = [] }: PolicyInput): readonly string[] {
+  const windows = (failback.kind === "automatic" && failback.within) || [];
+  return windows.some((one) => openWindows.includes(one)) ? [] : windows;
 }
 
 /** Why a spent budget lets no automatic switch through, and until when. */
@@ -557,6 +668,8 @@ const NOTEWORTHY: ReadonlySet<PolicyCode> = new Set<PolicyCode>([
   "initial_unfit",
   "initial_unknown",
   "hold_blocks",
+  "partner_blocks",
+  "apart",
 ]);
 
 function stay(input: PolicyInput, code: PolicyCode, message: string): Wanted {
@@ -575,7 +688,12 @@ function stay(input: PolicyInput, code: PolicyCode, message: string): Wanted {
   };
 }
 
-function switchTo(input: PolicyInput, plan: PlanKind, to: SiteId, reason: string): Wanted {
+function switchTo(
+  input: PolicyInput,
+  plan: PlanKind,
+  to: SiteId,
+  reason: string,
+): Extract<Wanted, { kind: "switch" }> {
   return {
     kind: "switch",
     plan,
@@ -587,10 +705,11 @@ function switchTo(input: PolicyInput, plan: PlanKind, to: SiteId, reason: string
 }
 
 function planStanding(input: PolicyInput, plan: Plan): PolicyStatus {
+  const awaited = awaitedBy(input.config, { state: input.state, plan }, input.partners ?? []);
   return {
     action: "plan",
     code: "plan_running" satisfies PolicyCode,
-    message: `${describePlan(plan)}; begun ${duration(input.nowMs - plan.startedAtMs)} ago, because ${plan.reason}`,
+    message: `${describePlan(plan)}${awaited === null ? "" : `, when ${awaited}`}; begun ${duration(input.nowMs - plan.startedAtMs)} ago, because ${plan.reason}`,
     evidence: plan.evidence,
     noteworthy: false,
   };

@@ -27,6 +27,7 @@ import {
   takenFrom,
 } from "../model/group.js";
 import { leaseAt, widerLease } from "../model/lease.js";
+import { isUnderMaintenance } from "../model/maintenance.js";
 import { keepsMoves } from "../model/move.js";
 import type {
   AuditKind,
@@ -56,6 +57,13 @@ export function decide(state: State, stamp: Stamp, command: Of<"decide">): Chang
   if (!config.sites.some(({ site }) => site === command.to)) {
     return refused(`${command.group} has no site ${command.to}`);
   }
+  // Decided before the maintenance was known.
+  if (
+    AUTOMATIC.has(command.plan) &&
+    group.ticket.site !== command.to &&
+    isUnderMaintenance(state, command.to)
+  )
+    return refused(`site ${command.to} is under maintenance`);
   const plan: Plan = {
     group: group.id,
     epoch: command.epoch,
@@ -93,6 +101,19 @@ export function decide(state: State, stamp: Stamp, command: Of<"decide">): Chang
       [...plan.evidence],
     ),
   );
+}
+
+/** Starts the plans of several groups; if one of them is refused, none starts. */
+export function decideTogether(before: State, stamp: Stamp, { decisions }: Of<"decide_together">): Change {
+  let state = before;
+  const events: AuditEvent[] = [];
+  for (const decision of decisions) {
+    const change = decide(state, stamp, decision);
+    if (change.kind === "refused") return change;
+    state = change.state;
+    events.push(...change.events);
+  }
+  return { kind: "changed", state, events };
 }
 
 /**
@@ -294,7 +315,7 @@ export function close(state: State, stamp: Stamp, command: Of<"close">): Change 
   const after: GroupState = {
     ...group,
     plan: ended,
-    failedSites: failedSitesAfter(group, plan, status),
+    failedSites: command.because === undefined ? failedSitesAfter(group, plan, status) : group.failedSites,
     ...(status === "done" ? { notedCode: null } : {}),
     // The first grant and one that goes back to its own site move nothing, so no hold-down follows them.
     ...(status === "done" && plan.from !== null ? { lastSwitchAtMs: stamp.nowMs } : {}),

@@ -18,9 +18,10 @@ import { changeAccess } from "./apply-access.js";
 import { configure } from "./apply-config.js";
 import { hold, note, readiness, resume } from "./apply-group.js";
 import { lease } from "./apply-lease.js";
+import { changeMaintenance } from "./apply-maintenance.js";
 import { memberAdd, memberBind, memberPromote, memberRemove } from "./apply-members.js";
 import { changeNotifications } from "./apply-notify.js";
-import { begin, close, decide, finish, grant } from "./apply-plan.js";
+import { begin, close, decide, decideTogether, finish, grant } from "./apply-plan.js";
 import { propose, reject, withdraw } from "./apply-proposal.js";
 import { recordsBegin, recordsFinish } from "./apply-records.js";
 import { upgrade } from "./apply-upgrade.js";
@@ -133,6 +134,10 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return stale(state, stamp, command);
     case "decide":
       return decide(state, stamp, command);
+    case "decide_together":
+      return decideTogether(state, stamp, command);
+    case "maintenance":
+      return changeMaintenance(state, stamp, command);
     case "begin":
       return begin(state, stamp, command);
     case "finish":

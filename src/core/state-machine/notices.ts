@@ -45,6 +45,7 @@ const BLOCKED: ReadonlySet<string | null> = new Set([
   "budget_spent",
   "no_candidate",
   "hold_blocks",
+  "partner_blocks",
 ]);
 
 /** The events that follow from the kind of an audit record alone. */

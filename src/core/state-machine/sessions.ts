@@ -85,6 +85,10 @@ function raceCode(command: Command): RefusalCode {
       return "outdated";
     case "decide":
       return command.approves === undefined ? "plan_running" : "outdated";
+    case "decide_together":
+      return command.decisions.some(({ approves }) => approves !== undefined) ? "outdated" : "plan_running";
+    case "maintenance":
+      return "unknown_site";
     default:
       return "plan_running";
   }
@@ -101,6 +105,12 @@ export function outcomeOf(
   if (reason !== null) {
     const code = isMemberCommand(command) ? "change_running" : raceCode(command);
     return refusedOutcome(code, `the state changed before the request was decided: ${reason}`);
+  }
+  if (command.kind === "decide_together") {
+    // The group that a person named comes first.
+    const [first, ...others] = command.decisions;
+    const message = `${records[0]?.message ?? "done"}; together with ${others.map(({ group }) => group).join(", ")}`;
+    return { kind: "accepted", index, epoch: first?.epoch ?? null, message };
   }
   return {
     kind: "accepted",

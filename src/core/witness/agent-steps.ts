@@ -1,7 +1,7 @@
 /** How the steps of a plan ended that agents carry out, as their reports say. */
 import type { AgentGroupReport } from "../model/agent.js";
 import type { GroupConfig } from "../model/config.js";
-import { agentsAt } from "../model/lease.js";
+import { agentsAt, needsOneAgent } from "../model/lease.js";
 import type { GroupState, Plan, StepKey, StepOutcome } from "../model/state.js";
 import { agentsOf } from "./agent-reply.js";
 
@@ -36,11 +36,12 @@ function hookOutcome(agents: readonly string[], key: StepKey, reportOf: ReportOf
   return worst ?? done("ok", outcomes.map(({ message }) => message).join("; "));
 }
 
-/** Every agent of the new site lets traffic in. */
+/** Every agent of the new site lets traffic in, or one where that is enough. */
 function servingOutcome(group: GroupConfig, plan: Plan, reportOf: ReportOf): StepOutcome | null {
   const agents = agentsAt(group, plan.to);
-  if (!agents.every((agent) => reportOf(agent, group.id)?.serving === plan.epoch)) return null;
-  return done("ok", `${agents.join(", ")} of ${plan.to} let traffic in`);
+  const serving = agents.filter((agent) => reportOf(agent, group.id)?.serving === plan.epoch);
+  if (serving.length < (needsOneAgent(group, plan.to) ? 1 : agents.length)) return null;
+  return done("ok", `${serving.join(", ")} of ${plan.to} let traffic in`);
 }
 
 export function done(code: string, message: string): StepOutcome {

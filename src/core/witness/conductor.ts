@@ -10,7 +10,7 @@
  */
 
 import { assert } from "../base/assert.js";
-import { type Epoch, epoch, type Term, type WitnessId } from "../base/ids.js";
+import type { Term, WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import { judgeGroup } from "../health/health.js";
 import { type Command, groupOfCommand, isMemberCommand } from "../model/command.js";
@@ -20,21 +20,16 @@ import { currentStep } from "../model/group.js";
 import { allWatched, isUngated } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { GroupState, Plan, StepKey, StepOutcome, StepRecord } from "../model/state.js";
+import { setOf } from "../model/together.js";
 import { turnsOf } from "../model/turns.js";
-import {
-  judgeOutcome,
-  nextAction,
-  outcomeWithAgents,
-  type PlanInput,
-  planSteps,
-  rollbackSteps,
-} from "../plan/plan.js";
+import { judgeOutcome, nextAction, outcomeWithAgents, type PlanInput } from "../plan/plan.js";
 import { decide, isAtRest, type PolicyInput } from "../policy/policy.js";
 import { configureRefusal } from "../state-machine/apply-config.js";
 import type { Founder } from "./bootstrap.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
 import { DueGroups } from "./due-groups.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
+import { decideCommand, policyInputOf } from "./policy-input.js";
 import { byPriority, RouteSlots } from "./route-slots.js";
 import type { Tickets } from "./tickets.js";
 import type { Upgrade } from "./upgrade.js";
@@ -43,7 +38,7 @@ import type { Moment, WitnessContext } from "./witness-context.js";
 
 type Context = Pick<
   WitnessContext,
-  "self" | "options" | "state" | "moment" | "emit" | "warn" | "propose" | "isProposed"
+  "self" | "options" | "state" | "moment" | "openWindows" | "emit" | "warn" | "propose" | "isProposed"
 >;
 
 /** The other parts of the witness that it asks. */
@@ -127,6 +122,8 @@ export class Conductor {
     if (this.leadingSince === null) return;
     this.verdicts.delete(group);
     this.due.touch(group);
+    const { config } = this.context.state;
+    if (config !== null) for (const { id } of setOf(config, group)) this.due.touch(id);
   }
 
   /** An agent has reported, which a step may wait for. */
@@ -142,7 +139,9 @@ export class Conductor {
     else if (command.kind === "observe" && accepted) {
       for (const { target } of command.observations) this.touch(groupOfTarget(target));
       for (const report of command.preflights ?? []) this.touch(report.group);
-    } else if (command.kind === "configure" || command.kind === "upgrade" || isMemberCommand(command))
+    } else if (command.kind === "decide_together" && accepted)
+      for (const decision of command.decisions) this.touch(decision.group);
+    else if (["configure", "upgrade", "maintenance"].includes(command.kind) || isMemberCommand(command))
       this.judgedBy = null;
   }
 
@@ -214,12 +213,19 @@ export class Conductor {
     this.due.setWaiting(group.id, current !== undefined);
     if (current === undefined || this.context.isProposed(`group ${group.id}`)) return;
     if (this.lease(group, current)) return;
-    const { verdicts, isComplete } = this.verdictsOf(config, group, current);
-    const heard = this.parts.views.newest(moment.monoMs, group.id);
-    const input = { config, group, state: current, verdicts, nowMs: moment.nowMs, heard };
+    let isComplete = true;
+    const present = { nowMs: moment.nowMs, openWindows: this.context.openWindows };
+    const input = policyInputOf(state, group.id, present, (member, standing) => {
+      const judged = this.verdictsOf(config, member, standing);
+      isComplete &&= judged.isComplete;
+      return { verdicts: judged.verdicts, heard: this.parts.views.newest(moment.monoMs, member.id) };
+    });
+    if (input === null) return;
     if (current.plan?.status === "running")
       return this.drive({ ...input, isComplete }, current.plan, moment.monoMs - since.monoMs);
     this.slots.release(group.id);
+    // What a partner has proposed may be the decision for all.
+    if (input.partners?.some((one) => this.context.isProposed(`group ${one.group.id}`))) return;
     const isDone = this.decide(input, isComplete);
     if (isDone && isAtRest(input) && current.ticket.ungated === undefined)
       this.due.setWaiting(group.id, false);
@@ -321,24 +327,7 @@ export class Conductor {
     const propose = (command: Command): void => void this.context.propose(`group ${group.id}`, command);
     const decision = decide(input);
     if (decision.kind === "switch") {
-      const { plan, from, to, reason, evidence } = decision;
-      const steps =
-        plan === "rollback"
-          ? rollbackSteps(group, current, from)
-          : planSteps(group, plan, from, current.ticket);
-      const epoch = nextEpoch(current.lastEpoch);
-      propose({
-        kind: "decide",
-        group: group.id,
-        epoch,
-        plan,
-        from,
-        to,
-        steps,
-        reason,
-        evidence,
-        by: "policy",
-      });
+      propose(decideCommand(input, decision, "policy"));
       return false;
     }
     // A leader that has not heard everybody yet would report a problem where only its own knowledge is missing.
@@ -427,6 +416,7 @@ export class Conductor {
           status: action.status,
           reason: action.reason,
           hold: action.hold,
+          ...(action.because === undefined ? {} : { because: action.because }),
         });
       case "wait":
         return;
@@ -487,9 +477,4 @@ function conditionOf({ witnesses, isComplete }: CurrentRecords): string {
   for (const { witness, stale, abstaining, sinceMs } of Object.values(witnesses))
     text += ` ${witness} ${stale} ${abstaining} ${sinceMs}`;
   return text;
-}
-
-/** The epoch after `last`. */
-export function nextEpoch(last: Epoch): Epoch {
-  return epoch(last + 1);
 }

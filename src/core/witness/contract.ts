@@ -115,6 +115,8 @@ export type Input =
       readonly wallMs: number;
       /** For which share of the time since the last tick the thread worked, 0 to 1; absent: 0. */
       readonly busy?: number;
+      /** The failback windows that are open by the wall clock, as the configuration writes them; absent: none. */
+      readonly openWindows?: readonly string[];
     }
   | {
       readonly kind: "message";

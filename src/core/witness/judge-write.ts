@@ -5,7 +5,6 @@
  */
 import { assertNever } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
-import { judgeGroup } from "../health/health.js";
 import {
   type AccessWrite,
   type ConfigWrite,
@@ -13,25 +12,33 @@ import {
   type PlanPreview,
   type Refusal,
   refuse,
+  type SharePreview,
   unknownGroupText,
   type WriteRequest,
 } from "../model/admin.js";
 import type { Command } from "../model/command.js";
-import { type ClusterConfig, findGroup } from "../model/config.js";
+import type { ClusterConfig } from "../model/config.js";
 import type { State } from "../model/state.js";
-import { planSteps, previewSwitchover } from "../plan/plan.js";
-import { type HeardView, judgeApproval, judgeSwitchover, type PolicyInput } from "../policy/policy.js";
+import { isPlanned, isUntouched, setOf, sharesOf } from "../model/together.js";
+import { previewSwitchover } from "../plan/plan.js";
+import {
+  judgeApproval,
+  judgeOwnSwitchover,
+  judgeSwitchover,
+  type Move,
+  type PolicyInput,
+} from "../policy/policy.js";
 import { abortRefusal } from "../state-machine/abort.js";
 import { configureRefusal } from "../state-machine/apply-config.js";
 import { isResumable } from "../state-machine/apply-group.js";
 import { adoptRefusal, changeRefusal } from "../state-machine/config-versions.js";
-import { nextEpoch } from "./conductor.js";
+import { decideCommand, type Present, policyInputOf } from "./policy-input.js";
 import { readinessOf } from "./readiness.js";
 
 /** Writes that name a group. */
 export type GroupWrite = Exclude<
   WriteRequest,
-  { kind: "transfer" } | MemberWrite | AccessWrite | ConfigWrite
+  { kind: "transfer" | "maintenance" } | MemberWrite | AccessWrite | ConfigWrite
 >;
 
 /** The refusal for a group that is not configured. */
@@ -68,39 +75,45 @@ export function previewPlan(
   nowMs: number,
   asked: { readonly group: string; readonly to: SiteId },
 ): PlanPreview | null {
-  const { config, groups, history } = state;
-  const group = config === null ? undefined : findGroup(config, asked.group);
-  const current = groups[asked.group];
-  if (config === null || group === undefined || current === undefined) return null;
+  const input = policyInputOf(state, asked.group, { witnesses, nowMs });
+  if (input === null) return null;
   const { to } = asked;
-  const verdicts = judgeGroup(config, group, witnesses, current);
-  const input = { config, group, state: current, verdicts, nowMs };
-  const judged = judgeSwitchover(input, to);
-  const refusal =
+  const refusalOf = (judged: ReturnType<typeof judgeSwitchover>): PlanPreview["refusal"] =>
     judged.kind === "ok" ? null : { code: judged.code, message: judged.message, remedy: judged.remedy };
-  const readiness = readinessOf({ ...state, witnesses }, input);
-  return { group: group.id, to, refusal, readiness, ...previewSwitchover(group, current, to, history) };
+  const stepsOf = (one: PolicyInput) => previewSwitchover(one.group, one.state, to, state.history);
+  const members = [input, ...(input.partners ?? [])];
+  const inOrder = setOf(input.config, asked.group).flatMap(
+    ({ id }) => members.find(({ group }) => group.id === id) ?? [],
+  );
+  const together = inOrder.map(
+    (one): SharePreview => ({
+      group: one.group.id,
+      after: one.group.after ?? [],
+      onFailure: one.group.onFailure,
+      refusal: refusalOf(judgeOwnSwitchover(one, to)),
+      ...stepsOf(one),
+    }),
+  );
+  return {
+    group: asked.group,
+    to,
+    refusal: refusalOf(judgeSwitchover(input, to)),
+    readiness: readinessOf({ ...state, witnesses }, input),
+    ...stepsOf(input),
+    ...(together.length === 0 ? {} : { together }),
+  };
 }
 
-/**
- * `witnesses`: their records without what this leader cannot know to be true now; `heard`: their views. `nowMs`:
- * cluster time.
- */
+/** `known.witnesses`: their records without what this leader cannot know to be true now. `nowMs`: cluster time. */
 export function judgeGroupWrite(
   state: State,
-  { witnesses, heard }: { readonly witnesses: State["witnesses"]; readonly heard: readonly HeardView[] },
+  known: Omit<Present, "nowMs">,
   nowMs: number,
   write: GroupWrite,
 ): Command | Refusal {
-  const { config, groups } = state;
-  const group = config === null ? undefined : findGroup(config, write.group);
-  const current = groups[write.group];
-  if (config === null || group === undefined || current === undefined)
-    return unknownGroup(config, write.group);
-  const input = (): PolicyInput => {
-    const verdicts = judgeGroup(config, group, witnesses, current);
-    return { config, group, state: current, verdicts, nowMs, heard };
-  };
+  const input = policyInputOf(state, write.group, { ...known, nowMs });
+  if (input === null) return unknownGroup(state.config, write.group);
+  const { group, state: current } = input;
   const { by, ifEpoch = current.lastEpoch } = write;
   if (ifEpoch !== current.lastEpoch) {
     const message = `${group.id} has changed: its epoch is ${current.lastEpoch} now, not ${ifEpoch}; nothing was done`;
@@ -114,41 +127,26 @@ export function judgeGroupWrite(
         ? { kind: "resume", group: group.id, by }
         : refuse("not_held", `group ${group.id} is not on hold`);
     case "switchover": {
-      const judged = judgeSwitchover(input(), write.to, write.despiteChecks);
+      const judged = judgeSwitchover(input, write.to, write.despiteChecks);
       if (judged.kind === "refused") return refuse(judged.code, judged.message);
-      const { from, evidence, despite } = judged;
       const asked = write.reason === "" ? `asked for by ${by}` : `${write.reason} (asked for by ${by})`;
-      return {
-        kind: "decide",
-        group: group.id,
-        epoch: nextEpoch(current.lastEpoch),
-        plan: "switchover",
-        from,
-        to: write.to,
-        steps: planSteps(group, "switchover", from, current.ticket),
-        reason: despite === null ? asked : `${asked}, although site ${write.to} ${despite}`,
-        evidence,
-        by,
+      const moveOf = ({ from, evidence, despite }: Omit<typeof judged, "kind">, why: string): Move => {
+        const reason = despite === null ? why : `${why}, although site ${write.to} ${despite}`;
+        return { plan: "switchover", from, to: write.to, reason, evidence };
       };
+      const others = (judged.others ?? []).map((one) => ({
+        ...moveOf(one, `${asked}, together with ${group.id}`),
+        group: one.group,
+      }));
+      return decideCommand(input, { ...moveOf(judged, asked), others }, by);
     }
     case "approve": {
-      const judged = judgeApproval(input(), write.to);
+      const judged = judgeApproval(input, write.to);
       if (judged.kind === "refused") return refuse(judged.code, judged.message);
-      const { plan, from, to, evidence, proposal } = judged;
       const approval = write.reason === "" ? `approved by ${by}` : `approved by ${by}: ${write.reason}`;
-      return {
-        kind: "decide",
-        group: group.id,
-        epoch: nextEpoch(current.lastEpoch),
-        plan,
-        from,
-        to,
-        steps: planSteps(group, plan, from, current.ticket),
-        reason: `${judged.reason} (${approval})`,
-        evidence,
-        by,
-        approves: proposal.index,
-      };
+      const reason = `${judged.reason} (${approval})`;
+      const others = (judged.others ?? []).map((one) => ({ ...one, reason }));
+      return decideCommand(input, { ...judged, reason, others }, by, true);
     }
     case "reject": {
       const { proposal } = current;
@@ -163,6 +161,14 @@ export function judgeGroupWrite(
     case "abort": {
       const refusal = abortRefusal(current);
       if (refusal !== null) return refuse(refusal.code, refusal.message);
+      const { plan } = current;
+      const shares = plan === null || isPlanned(plan) ? [] : sharesOf(plan, input.partners ?? []);
+      const begun = shares.find((share) => !isUntouched(share));
+      if (begun !== undefined)
+        return refuse(
+          "too_late",
+          `${group.id} moves together with ${begun.plan.group}, whose ${begun.plan.kind} has no way back`,
+        );
       return { kind: "abort", group: group.id, epoch: current.lastEpoch, by, reason: write.reason };
     }
     default:

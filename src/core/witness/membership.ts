@@ -49,8 +49,9 @@ export class Membership {
   /** The peers that the transport has, as text. */
   private publishedPeers = "";
   /** What the peers and the preferred leaders were last computed from. */
-  private publishedFor: (Pick<State, "members" | "config" | "groups"> & { configuration: object }) | null =
-    null;
+  private publishedFor:
+    | (Pick<State, "members" | "config" | "groups"> & { maintenance: unknown; configuration: object })
+    | null = null;
 
   constructor(context: WitnessContext, leadershipTransfer: LeadershipTransfer) {
     this.context = context;
@@ -156,7 +157,7 @@ export class Membership {
   /** Gives the transport the peers, when they have changed, and Raft whether this witness is a preferred leader. */
   publishPeers(): void {
     const { raft, self, options } = this.context;
-    const { members, config, groups } = raft.state;
+    const { members, config, groups, maintenance } = raft.state;
     const { configuration } = raft;
     const last = this.publishedFor;
     // Seldom has any of it changed; these objects are replaced, never modified.
@@ -165,10 +166,11 @@ export class Membership {
       last.members === members &&
       last.config === config &&
       last.groups === groups &&
+      last.maintenance === maintenance &&
       last.configuration === configuration
     )
       return;
-    this.publishedFor = { members, config, groups, configuration };
+    this.publishedFor = { members, config, groups, maintenance, configuration };
     this.leadershipTransfer.prefer(preferredLeaders(raft.state));
     const peers = raft.roster.peers(raft.state, self, raft.voters, options.config.witnesses);
     const text = JSON.stringify(peers);

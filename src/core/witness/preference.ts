@@ -2,10 +2,12 @@
  * Which witnesses should lead, if they can.
  *
  * The leader carries out the switch, so it should not stand where the fault is. By default the voters are preferred
- * that are at no group's primary site: with two sites and a tie-breaker, the tie-breaker and the standby's witness. The
- * configuration can name others (`leaders`). Any voter may lead, and a preferred one that is behind or silent does not.
+ * that are at no group's primary site, nor at one under maintenance: with two sites and a tie-breaker, the tie-breaker
+ * and the standby's witness. The configuration can name others (`leaders`). Any voter may lead, and a preferred one
+ * that is behind or silent does not.
  */
 import type { WitnessId } from "../base/ids.js";
+import { isUnderMaintenance } from "../model/maintenance.js";
 import type { State } from "../model/state.js";
 
 /** The preferred witnesses, in the order of the configuration; empty when none is better than another. */
@@ -20,6 +22,8 @@ export function preferredLeaders(state: State): readonly WitnessId[] {
   const primary = new Set(
     Object.values(state.groups).flatMap(({ ticket }) => (ticket.status === "held" ? [ticket.site] : [])),
   );
-  const away = config.witnesses.filter(({ site }) => site === null || !primary.has(site));
+  const away = config.witnesses.filter(
+    ({ site }) => site === null || !(primary.has(site) || isUnderMaintenance(state, site)),
+  );
   return away.length === config.witnesses.length ? [] : away.map(({ id }) => id);
 }

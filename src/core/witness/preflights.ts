@@ -4,7 +4,7 @@
  * Every witness checks, because any of them may lead tomorrow. A result counts only for the state for which it was
  * made: during a switch the names differ from what was written last.
  */
-import { type Epoch, epoch } from "../base/ids.js";
+import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import type { Detector } from "../health/health.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
 import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
@@ -124,14 +124,17 @@ export class Preflights {
 
   private atHosts(group: GroupConfig): readonly Fault[] {
     if (group.fence.kind !== "agent") return [];
-    return group.sites.flatMap(({ site }) =>
+    const faultsOf = (agent: string, site: SiteId) => this.detector.faultsOfAgent(agent, group.id, site);
+    const hasAble = (site: SiteId): boolean =>
+      agentsAt(group, site).some((agent) => !faultsOf(agent, site).some(({ blocks }) => blocks));
+    return group.sites.flatMap(({ site, anyAgent }) =>
       worstFaults(
         agentsAt(group, site).flatMap((agent) =>
-          this.detector.faultsOfAgent(agent, group.id, site).map(
+          faultsOf(agent, site).map(
             ({ code, message, blocks }): Fault => ({
               step: "route",
               site,
-              stops: blocks ? "any_witness" : "nobody",
+              stops: blocks && !(anyAgent === true && hasAble(site)) ? "any_witness" : "nobody",
               code,
               message: `agent ${agent}: ${message}`,
             }),

@@ -4,11 +4,10 @@
  * A change counts when it is seen twice, some seconds apart: the restart of a witness should wake nobody. Only groups
  * that something happened to are looked at, and those that wait for a time to pass.
  */
-import { judgeGroup } from "../health/health.js";
-import { findGroup, type GroupConfig } from "../model/config.js";
-import { lookup } from "../model/group.js";
+import type { GroupConfig } from "../model/config.js";
 import { logVersionOf } from "../model/log-version.js";
 import { READINESS_SINCE_VERSION } from "../model/readiness.js";
+import { policyInputOf } from "./policy-input.js";
 import { readinessOf } from "./readiness.js";
 import type { WitnessContext } from "./witness-context.js";
 
@@ -60,18 +59,17 @@ export class ReadinessNotes {
   /** Proposes a change that lasts. Null: the group needs no further look. */
   private look(id: string, { seen }: Watch): Pick<Watch, "seen"> | null {
     const { state, moment } = this.context;
-    const { config } = state;
-    const group = config === null ? undefined : findGroup(config, id);
-    const current = lookup(state.groups, id);
+    const input = policyInputOf(state, id, { nowMs: moment.nowMs });
     // A group that never had a primary has notes of its own.
-    if (config === null || group === undefined || current?.ticket.site == null) return null;
-    const verdicts = judgeGroup(config, group, state.witnesses, current);
-    const readiness = readinessOf(state, { config, group, state: current, verdicts, nowMs: moment.nowMs });
+    if (input === null || input.state.ticket.site === null) return null;
+    const current = input.state;
+    const readiness = readinessOf(state, input);
     if (readiness.state === "pending") return {};
     const [worst] = readiness.obstacles;
     const code = worst?.code ?? null;
-    // A spent budget is the one lasting obstacle that ends without an event.
-    if (code === (current.notReady ?? null)) return code === "budget_spent" ? {} : null;
+    // A spent budget, its own or a partner's, is the one lasting obstacle that ends without an event.
+    if (code === (current.notReady ?? null))
+      return code === "budget_spent" || code === "partner_blocks" ? {} : null;
     const key = `readiness ${id}`;
     if (code === seen && !this.context.isProposed(key)) {
       const where = worst?.witnesses.length ? ` (found by ${worst.witnesses.join(", ")})` : "";

@@ -42,20 +42,28 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
   const { to, hindrance, unseen } = ifPrimaryFailed(input, primary);
   const heard = config.witnesses.filter(({ id }) => lookup(state.witnesses, id)?.stale === false);
   const left = heard.filter(({ site }) => site !== primary).map(({ id }) => id);
-  const preflight = judgePreflights(state, input, to, left.length > 0 ? left : heard.map(({ id }) => id));
+  const able = left.length > 0 ? left : heard.map(({ id }) => id);
+  const preflight = judgePreflights(state, input, to, able);
+  const partners = input.partners ?? [];
   const found: Found[] = [
     ...(current.mode === "hold"
       ? [lasting("hold", `the group is on hold: \`pointsman resume ${group.id}\``)]
       : []),
     ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [] }]),
     ...preflight.obstacles,
+    ...partners.flatMap((partner) =>
+      judgePreflights(state, partner, to, able).obstacles.map((one) => ({
+        ...one,
+        message: `it moves together with ${partner.group.id}: ${one.message}`,
+      })),
+    ),
     ...withoutSite(input, primary, unseen, left),
   ];
   const stays = found.filter(({ passes }) => !passes);
   return {
     state: stays.length > 0 ? "not_ready" : found.length > 0 ? "pending" : "ready",
     to,
-    needsApproval: workingMode(group) === "approve",
+    needsApproval: [input, ...partners].some((one) => workingMode(one.group) === "approve"),
     outage: to === null ? null : expectedOutage(config, group, current, primary),
     obstacles: [...stays, ...found.filter(({ passes }) => passes)].map(({ passes: _, ...one }) => one),
     warnings: preflight.warnings,

@@ -1,54 +1,53 @@
 /**
  * Status and explanations of one witness, computed from its applied state.
  */
+import { assert } from "../base/assert.js";
 import type { NodeId, WitnessId } from "../base/ids.js";
-import { judgeGroup } from "../health/health.js";
 import type { Explanation, GroupReport, MovesReport, StatusFilter, StatusReport } from "../model/admin.js";
-import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
+import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
 import { lookup } from "../model/group.js";
 import { keepsMoves, movesOf } from "../model/move.js";
-import type { GroupState, State } from "../model/state.js";
+import type { State } from "../model/state.js";
 import { type Candidate, filteredStatus } from "../model/status-filter.js";
-import { explainMissing, type HeardView, standing } from "../policy/policy.js";
+import { setOf } from "../model/together.js";
+import { explainMissing, type HeardView, type PolicyInput, standing } from "../policy/policy.js";
 import type { LeaderView } from "../state-machine/judge-members.js";
 import { receiverReports } from "./notifier.js";
 import type { PeerPace } from "./peer-pace.js";
+import { type Present, policyInputOf } from "./policy-input.js";
 import { readinessOf } from "./readiness.js";
 import type { Replica } from "./replica.js";
 
 /** How many audit records an explanation quotes. */
 const RECENT_MAX = 20;
 
-/** One group as it stands at cluster time `nowMs`. */
-function groupReport(
-  state: State,
-  config: ClusterConfig,
-  group: GroupConfig,
-  current: GroupState,
-  nowMs: number,
-  heard: readonly HeardView[],
-): GroupReport {
-  const verdicts = judgeGroup(config, group, state.witnesses, current);
-  const { moves: _, ...withoutMoves } = current;
-  const input = { config, group, state: current, verdicts, nowMs, heard };
+/** One group as it stands. */
+function groupReport(state: State, input: PolicyInput): GroupReport {
+  const { config, group, verdicts } = input;
+  const { moves: _, ...withoutMoves } = input.state;
   return {
     group: withoutMoves,
     sites: verdicts.map(({ plannedFault: _, ...verdict }) => verdict),
     fence: group.fence.kind,
     standing: standing(input),
     readiness: readinessOf(state, input),
+    ...(input.partners === undefined ? {} : { together: setOf(config, group.id).map(({ id }) => id) }),
   };
 }
 
 /** All groups in the order of the configuration, not judged yet; none before one is replicated. */
-function candidatesOf(state: State, nowMs: number, heard: readonly HeardView[]): Candidate[] {
+function candidatesOf(state: State, present: Present): Candidate[] {
   const { config } = state;
   if (config === null) return [];
   return config.groups.flatMap((group) => {
     const current = state.groups[group.id];
     if (current === undefined) return [];
-    const report = (): GroupReport => groupReport(state, config, group, current, nowMs, heard);
+    const report = (): GroupReport => {
+      const input = policyInputOf(state, group.id, present);
+      assert(input !== null, "a group that has a state is configured");
+      return groupReport(state, input);
+    };
     return [{ state: current, sites: group.sites, report }];
   });
 }
@@ -63,23 +62,19 @@ export function movesReport(state: State, groupId: string): MovesReport | null {
 export function explain(
   state: State,
   groupId: string,
-  nowMs: number,
+  present: Present,
   configRefusal: string | null,
-  heard: readonly HeardView[],
 ): Explanation | null {
-  const { config } = state;
-  const group = config === null ? undefined : findGroup(config, groupId);
-  const current = state.groups[groupId];
-  if (config === null || group === undefined || current === undefined) return null;
-  const report = groupReport(state, config, group, current, nowMs, heard);
-  const verdicts = judgeGroup(config, group, state.witnesses, current);
+  const input = policyInputOf(state, groupId, present);
+  if (input === null) return null;
+  const report = groupReport(state, input);
   return {
     group: groupId,
     report,
     recent: state.history
       .filter((record) => record.group === groupId || record.group === null)
       .slice(-RECENT_MAX),
-    missing: explainMissing({ config, group, state: current, verdicts, nowMs, heard }),
+    missing: explainMissing(input),
     asOfIndex: state.appliedIndex,
     configRefusal,
   };
@@ -102,6 +97,7 @@ export function statusReport(input: {
   readonly nowMs: number;
   /** The views that came here. */
   readonly heard: readonly HeardView[];
+  readonly openWindows?: Present["openWindows"];
   /** Undefined: all groups, in full. */
   readonly filter: StatusFilter | undefined;
 }): StatusReport {
@@ -151,8 +147,10 @@ export function statusReport(input: {
     })),
     agents: input.agents,
     ...(state.config?.notify === undefined ? {} : { receivers: receiverReports(state) }),
+    ...(state.maintenance === undefined ? {} : { maintenance: state.maintenance }),
   };
-  const candidates = candidatesOf(state, input.nowMs, input.heard);
+  const { nowMs, heard, openWindows } = input;
+  const candidates = candidatesOf(state, { nowMs, heard, openWindows });
   return input.filter === undefined
     ? { ...status, groups: candidates.map(({ report }) => report()) }
     : filteredStatus(status, candidates, input.filter);

@@ -22,6 +22,7 @@ import { votersOf } from "../model/members.js";
 import type { State } from "../model/state.js";
 import type { HeardView } from "../policy/policy.js";
 import { accessRefusal } from "../state-machine/apply-access.js";
+import { maintenanceRefusal } from "../state-machine/apply-maintenance.js";
 import { judgeMemberWrite, membersReport } from "../state-machine/judge-members.js";
 import { recall } from "../state-machine/sessions.js";
 import type { PeerMessage } from "./contract.js";
@@ -96,7 +97,7 @@ export class RequestHandler {
 
   onRequest(id: string, request: AdminRequest | ExerciseRequest): void {
     if (this.requests.isFull(this.postponed.length)) return this.context.reply(id, TOO_MANY);
-    const { state, role, moment, isLeader, isReady } = this.context;
+    const { state, role, moment, isLeader, isReady, openWindows } = this.context;
     switch (request.kind) {
       case "status":
         if (!request.linearizable) return this.context.reply(id, this.knowledge.status(request.filter));
@@ -111,13 +112,8 @@ export class RequestHandler {
         );
       }
       case "explain": {
-        const explanation = explain(
-          state,
-          request.group,
-          moment.nowMs,
-          this.knowledge.configRefusal(),
-          this.knowledge.heard(),
-        );
+        const present = { nowMs: moment.nowMs, heard: this.knowledge.heard(), openWindows };
+        const explanation = explain(state, request.group, present, this.knowledge.configRefusal());
         const unknown = unknownGroup(state.config, request.group);
         return this.context.reply(id, explanation === null ? unknown : { kind: "explain", explanation });
       }
@@ -151,7 +147,7 @@ export class RequestHandler {
         // A leader of an older release would drop what it cannot read, and the outcome would stay unknown.
         const command = isConfigWrite(request)
           ? commandOfConfigWrite(request)
-          : isAccessWrite(request)
+          : isAccessWrite(request) || request.kind === "maintenance"
             ? request
             : null;
         const tooNew = command === null ? null : this.membership.upgrade.refusalOf(command);
@@ -265,12 +261,16 @@ export class RequestHandler {
       const { session: _, ...command } = write;
       return accessRefusal(state, command) ?? command;
     }
+    if (write.kind === "maintenance") {
+      const { session: _, ...command } = write;
+      return maintenanceRefusal(state, command) ?? command;
+    }
     if (isConfigWrite(write))
       return this.context.isProposed("configure")
         ? refuse("busy", "another change of the configuration is being decided; nothing was done, try again")
         : (configWriteRefusal(state, write) ?? commandOfConfigWrite(write));
     const known = { witnesses: this.knowledge.currentRecords(), heard: this.knowledge.heard() };
-    return judgeGroupWrite(state, known, moment.nowMs, write);
+    return judgeGroupWrite(state, { ...known, openWindows: this.context.openWindows }, moment.nowMs, write);
   }
 
   /** On the leader only: it is not forwarded. */

@@ -63,6 +63,8 @@ export class WitnessContext {
   /** Stands still while the machine sleeps. */
   awakeMs = 0;
   wallMs = 0;
+  /** As the last tick had them. */
+  openWindows?: readonly string[] | undefined;
   /** This witness was asked to stop, and hands over first. */
   isStopping = false;
   private effects: Effect[] = [];

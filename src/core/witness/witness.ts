@@ -17,6 +17,7 @@ import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
 import { lookup, runningPlan } from "../model/group.js";
 import type { State } from "../model/state.js";
+import { setOf } from "../model/together.js";
 import type { Message, ReadState } from "../raft/types.js";
 import { BootstrapDriver } from "./bootstrap-driver.js";
 import { Conductor } from "./conductor.js";
@@ -132,6 +133,11 @@ export class Witness {
     return this.context.state;
   }
 
+  /** The replicated configuration; null before there is one, and before the disk is read. */
+  get config(): ClusterConfig | null {
+    return this.context.replica?.state.config ?? null;
+  }
+
   /** Since this witness last heard of a leader of the current term; 0 on a leader; null before the first. Unit: ms. */
   leaderContactAgeMs(monoMs: number): number | null {
     if (this.context.isLeader) return 0;
@@ -140,10 +146,12 @@ export class Witness {
 
   /** What a request `explain` is answered, read without a step; null: there is no such group, or no state yet. */
   explain(group: string): Explanation | null {
-    const { replica, moment, monoMs } = this.context;
-    return replica === null
-      ? null
-      : explain(replica.state, group, moment.nowMs, null, this.views.newest(monoMs, group));
+    const { replica, moment, monoMs, openWindows } = this.context;
+    if (replica === null) return null;
+    const { state } = replica;
+    const isAlone = state.config === null || setOf(state.config, group).length === 0;
+    const heard = this.views.newest(monoMs, isAlone ? group : undefined);
+    return explain(state, group, { nowMs: moment.nowMs, heard, openWindows }, null);
   }
 
   /**
@@ -284,13 +292,14 @@ export class Witness {
     }
   }
 
-  private onTick({ monoMs, awakeMs, wallMs, busy }: Extract<Input, { kind: "tick" }>): void {
+  private onTick({ monoMs, awakeMs, wallMs, busy, openWindows }: Extract<Input, { kind: "tick" }>): void {
     const { context } = this;
     const gapMs = this.tickedAtMonoMs === null ? 0 : monoMs - this.tickedAtMonoMs;
     this.tickedAtMonoMs = monoMs;
     context.monoMs = monoMs;
     context.awakeMs = awakeMs;
     context.wallMs = wallMs;
+    context.openWindows = openWindows;
     this.conductDue = true;
     const { probes, stalled } = this.detector.tick(monoMs, busy);
     for (const probe of probes) context.emit({ kind: "probe", ...probe });
@@ -387,6 +396,7 @@ export class Witness {
       agents: this.detector.agentsHeard(context.monoMs),
       nowMs: context.moment.nowMs,
       heard: this.views.newest(context.monoMs),
+      openWindows: context.openWindows,
       filter,
     });
     return { kind: "status", status };

@@ -13,6 +13,7 @@ import type { Look } from "../../core/model/observation.js";
 import type { Fault } from "../../core/model/readiness.js";
 import type { FormerRecords } from "../../core/model/records.js";
 import type { GroupState, Plan, Routed, StepKey, StepName, StepOutcome } from "../../core/model/state.js";
+import type { AskBalancer } from "../balancer/contract.js";
 import { resolveSecret, type Secrets } from "../config/secret.js";
 import { stepBindings } from "../log/log.js";
 import { Deadline } from "../net/deadline.js";
@@ -87,6 +88,8 @@ export interface ActuatorOptions {
   readonly log: ActuatorLog;
   /** Where secrets come from. Default: files and environment, as the configuration says. */
   readonly secrets?: Secrets;
+  /** Absent: no agent can be reached. */
+  readonly askBalancer?: AskBalancer;
   /** How DNS is changed and checked. Default: `routeDns` and `verifyDns`. */
   readonly dns?: { readonly route: RouteDns; readonly verify: VerifyDns };
 }
@@ -121,7 +124,7 @@ interface Running {
 
 /** An actuator. */
 export function createActuator(options: ActuatorOptions): Actuator {
-  const { log } = options;
+  const { log, askBalancer } = options;
   const runnings = new Map<string, Running>();
   const secrets = options.secrets ?? fileSecrets(log);
   const dns = options.dns ?? sharedDns();
@@ -135,6 +138,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
     witness: options.witness,
     secrets,
     throttles,
+    askBalancer,
     onBug: (err) => log.warn({ err }, "a preflight check ended with an internal error: please report it"),
   });
   const admitted = new Map<
@@ -182,7 +186,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
       }
       return await carryOut(
         context,
-        { routeDns: dns.route, secrets, completed, throttles, onBug },
+        { routeDns: dns.route, secrets, completed, throttles, askBalancer, onBug },
         dns.verify,
       );
     } catch (error) {
@@ -226,7 +230,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
         { group: group.id, err: error },
         "a look at the names ended with an internal error: please report it",
       );
-    const tools = { routeDns: dns.route, secrets, completed, throttles, onBug };
+    const tools = { routeDns: dns.route, secrets, completed, throttles, askBalancer, onBug };
     const found = await lookAtNames(group, tools, reads, look.signal);
     looks.delete(look);
     return found;
@@ -258,7 +262,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
       looks.add(look);
       const onBug = (error: unknown): void =>
         log.warn({ err: error }, "the check of the routes ended with an internal error: please report it");
-      const tools = { routeDns: dns.route, secrets, completed, throttles, onBug };
+      const tools = { routeDns: dns.route, secrets, completed, throttles, askBalancer, onBug };
       const repeated = await reconcileRoutes(groups, config, options.witness, tools, {
         reads,
         isCurrent,
@@ -347,7 +351,7 @@ async function carryOut(context: StepContext, tools: RouteTools, verifyDns: Veri
     case "fence":
       return group.fence.kind === "exec" ? runHook(group.fence.hook, context) : nothingToDo(key.step);
     case "drain":
-      return drainStep(context);
+      return drainStep(context, tools.askBalancer);
     case "promote":
       return group.promote === null ? nothingToDo(key.step) : runHook(group.promote, context);
     case "route":

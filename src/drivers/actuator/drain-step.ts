@@ -3,6 +3,7 @@
  * ones, then the operator's hook lets the site finish its work.
  */
 import type { StepOutcome } from "../../core/model/state.js";
+import { drainByAgents, NO_AGENTS } from "./balancer-step.js";
 import { drainBalancer } from "./haproxy-step.js";
 import { runHook } from "./hook-step.js";
 import { done, join, type Part } from "./outcome.js";
@@ -10,14 +11,15 @@ import { nameOf } from "./route-step.js";
 import type { StepContext } from "./step-context.js";
 
 /** Drains the site that gives the ticket up. Never rejects for what the world does. */
-export async function drainStep(context: StepContext): Promise<StepOutcome> {
+export async function drainStep(context: StepContext, askBalancer = NO_AGENTS): Promise<StepOutcome> {
   const { route, drain } = context.group;
   const parts = await Promise.all(
-    route.flatMap((one) =>
-      one.kind !== "haproxy" || one.drain === null
-        ? []
-        : [drainBalancer(one, context).then((outcome): Part => ({ name: nameOf(one), outcome }))],
-    ),
+    route.flatMap((one) => {
+      if (!("drain" in one) || one.drain === null) return [];
+      const drained =
+        one.kind === "haproxy" ? drainBalancer(one, context) : drainByAgents(one, context, askBalancer);
+      return [drained.then((outcome): Part => ({ name: nameOf(one), outcome }))];
+    }),
   );
   if (drain === null) return parts.length === 0 ? done("nothing to drain") : join(parts);
   if (parts.some(({ outcome }) => outcome.kind !== "done")) return join(parts);

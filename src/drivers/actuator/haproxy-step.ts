@@ -32,7 +32,7 @@ const FIRST_CHECK_S = 3;
 /** With less time than this no answer means nothing. Unit: ms. */
 const FAIR_MS = 1000;
 /** How long an instance may give no word before it counts as dead. Unit: ms. */
-const SILENCE_MS = 3000;
+export const SILENCE_MS = 3000;
 
 /** The end of the work at one instance. */
 interface InstanceOutcome {
@@ -202,20 +202,21 @@ async function runAtEach(
   const all = await Promise.all(
     route.sockets.map(async (socket) => {
       const result = await runAtOne(socket, route.backend, deadline, isPlanned, context.signal, judge);
-      return { socket, ...result };
+      return { name: socket, ...result };
     }),
   );
+  return joinInstances(all, isPlanned);
+}
+
+/** What the outcomes at the instances of a balancer mean together. */
+export function joinInstances(all: readonly (InstanceOutcome & Part)[], isPlanned: boolean): StepOutcome {
   const silent = isPlanned ? [] : all.filter(({ isSilent }) => isSilent);
   const heard = all.filter((one) => !silent.includes(one));
-  const part = ({ socket, outcome }: InstanceOutcome & { readonly socket: string }): Part => ({
-    name: socket,
-    outcome,
-  });
-  if (heard.length === 0 || silent.length === 0) return join(all.map(part));
-  const outcome = join(heard.map(part));
-  const names = silent.map(({ socket }) => socket).join(", ");
+  if (heard.length === 0 || silent.length === 0) return join(all);
+  const outcome = join(heard);
+  const names = silent.map(({ name }) => name).join(", ");
   const passed = `no answer from ${names}, so the switch went on without: if it still runs, it sends clients to the old site until it can be reached`;
-  return { ...outcome, message: `${outcome.message}; ${passed}`, detail: join(all.map(part)).detail };
+  return { ...outcome, message: `${outcome.message}; ${passed}`, detail: join(all).detail };
 }
 
 async function runAtOne(

@@ -12,6 +12,7 @@ import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
 import { grantEpoch, runningPlan } from "../../core/model/group.js";
 import { canForget, isZoneRoute } from "../../core/model/route.js";
 import type { GroupState } from "../../core/model/state.js";
+import { NO_AGENTS, reconcileByAgents } from "./balancer-step.js";
 import { reconcileBalancer } from "./haproxy-step.js";
 import type { Pacer } from "./pacer.js";
 import { nameOf, type RouteTools, routeProvider } from "./route-step.js";
@@ -90,6 +91,13 @@ async function remind(
       return repeated.map((socket) => ({
         group,
         message: `${nameOf(route)} at ${socket} had lost the last switch, which was repeated: it sends to ${site} again`,
+      }));
+    }
+    if (route.kind === "balancer") {
+      const repeated = await reconcileByAgents(route, context, tools.askBalancer ?? NO_AGENTS);
+      return repeated.map((agent) => ({
+        group,
+        message: `the balancer at ${agent} did not have the last switch, which was repeated: it sends to ${site} again`,
       }));
     }
     const target = targetSite(context);

@@ -15,12 +15,14 @@ import type {
   ZoneRoute,
 } from "../../core/model/route.js";
 import type { Routed, StepOutcome } from "../../core/model/state.js";
+import type { AskBalancer } from "../balancer/contract.js";
 import { requireAllowed, SecretError, type Secrets } from "../config/secret.js";
 import { routesOf } from "../config/zone-names.js";
 import { DnsFormatError } from "../dns/error.js";
 import type { TsigKey } from "../dns/tsig.js";
 import { ProviderError } from "../provider/error.js";
 import type { ZoneApi } from "../provider/zone-api.js";
+import { NO_AGENTS, switchByAgents } from "./balancer-step.js";
 import type { CompletedRoutes } from "./completed-routes.js";
 import { callExec, callWebhook } from "./custom-route.js";
 import type { DnsRouteRequest } from "./dns-route.js";
@@ -44,6 +46,8 @@ export interface RouteTools {
   readonly completed: CompletedRoutes;
   /** By kind of route and URL. */
   readonly throttles: Map<string, Throttle>;
+  /** Absent: no agent can be reached. */
+  readonly askBalancer?: AskBalancer | undefined;
   /** Told of an error that no route may have. */
   readonly onBug: (error: unknown) => void;
 }
@@ -91,6 +95,8 @@ export function nameOf(route: RouteConfig): string {
       return `zone ${route.zone} at ${route.servers.join(", ")}`;
     case "haproxy":
       return `backend ${route.backend} of HAProxy`;
+    case "balancer":
+      return `the balancer at ${route.agents.join(", ")}`;
     case "webhook":
       return `webhook ${showUrl(route.url)}`;
     case "exec":
@@ -115,6 +121,8 @@ function moveRoute(
       return routeZone(route, target, context, tools);
     case "haproxy":
       return switchBalancer(route, context);
+    case "balancer":
+      return switchByAgents(route, context, tools.askBalancer ?? NO_AGENTS);
     case "webhook":
       return tools.completed.once(context.key, route, () =>
         callWebhook(route, target, context, tools.secrets),

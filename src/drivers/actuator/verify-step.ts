@@ -17,6 +17,7 @@ import type { StepOutcome } from "../../core/model/state.js";
 import { SecretError } from "../config/secret.js";
 import type { TsigKey } from "../dns/tsig.js";
 import { probeAddress } from "./address-probe.js";
+import { NO_AGENTS, verifyByAgents } from "./balancer-step.js";
 import type { EpochMark } from "./dns-epoch.js";
 import { findSecondariesFault } from "./dns-secondaries.js";
 import type { DnsVerifyOutcome, DnsVerifyReport, DnsVerifyRequest, ExpectedSet } from "./dns-verify.js";
@@ -81,11 +82,15 @@ export async function verifyStep(
     const key = hasChanged && one.kind === "embedded" ? `embedded ${one.zone}` : one.zone;
     zones.set(key, [...(zones.get(key) ?? []), one]);
   }
-  const balancers = route.flatMap((one) =>
-    one.kind !== "haproxy"
+  const balancers = route.flatMap((one) => {
+    if (one.kind === "balancer")
+      return [
+        partOf(nameOfRoute(one), tools, () => verifyByAgents(one, context, tools.askBalancer ?? NO_AGENTS)),
+      ];
+    return one.kind !== "haproxy"
       ? []
-      : [partOf(nameOfRoute(one), tools, () => verifyBalancer(one, context, context.group.verify.timeoutMs))],
-  );
+      : [partOf(nameOfRoute(one), tools, () => verifyBalancer(one, context, context.group.verify.timeoutMs))];
+  });
   const parts = [...zones.values()].flatMap((routes): Promise<Part> | [] => {
     const [first] = routes;
     if (first === undefined) return [];

@@ -138,6 +138,7 @@ export class AdminCalls {
       Switchover: this.request("Switchover"),
       Hold: this.request("Hold"),
       Resume: this.request("Resume"),
+      SetMaintenance: this.request("SetMaintenance"),
       Plan: this.request("Plan"),
       Approve: this.request("Approve"),
       Reject: this.request("Reject"),

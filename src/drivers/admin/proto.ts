@@ -21,6 +21,7 @@ export type AdminMethodName =
   | "Switchover"
   | "Hold"
   | "Resume"
+  | "SetMaintenance"
   | "Plan"
   | "Approve"
   | "Reject"

@@ -204,6 +204,7 @@ const requests: { readonly [K in Kind]: readonly [RequestMethod, MessageCodec<Fi
   approve: ["Approve", write("approve")],
   reject: ["Reject", write("reject")],
   abort: ["Abort", write("abort")],
+  maintenance: ["SetMaintenance", write("maintenance")],
   transfer: ["TransferLeader", message(tables.transfer)],
   access: ["ListAccess", message<Fields<"access">>({})],
   access_grant: ["GrantAccess", write("access_grant")],

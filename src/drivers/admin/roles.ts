@@ -20,6 +20,7 @@ const NEEDED: Readonly<Record<AdminMethodName, Role>> = {
   Switchover: "operator",
   Hold: "operator",
   Resume: "operator",
+  SetMaintenance: "operator",
   Approve: "operator",
   Reject: "operator",
   Abort: "operator",

@@ -4,6 +4,7 @@ import {
   PLAN_REMEDIES,
   type PlanPreview,
   type PlanRefusal,
+  type SharePreview,
   type StepPreview,
 } from "../../core/model/admin.js";
 import { STEP_ORDER } from "../../core/model/step.js";
@@ -14,6 +15,7 @@ import {
   type MessageCodec,
   message,
   millis,
+  missingIfEmpty,
   nullable,
   oneOf,
   optional,
@@ -22,11 +24,9 @@ import {
 import { refusalCode } from "../protobuf/writes.js";
 import { readiness } from "./wire-readiness.js";
 
-/** PlanPreview. */
-export const planPreview: MessageCodec<PlanPreview> = message<PlanPreview>({
+const ofOneGroup = {
   group: string,
   from: nullable(branded(siteId, string)),
-  to: branded(siteId, string),
   steps: list(
     message<StepPreview>({
       step: oneOf(STEP_ORDER, "STEP_NAME"),
@@ -44,6 +44,18 @@ export const planPreview: MessageCodec<PlanPreview> = message<PlanPreview>({
       remedy: optional(oneOf(PLAN_REMEDIES, "PLAN_REMEDY")),
     }),
   ),
+};
+
+/** PlanPreview. */
+export const planPreview: MessageCodec<PlanPreview> = message<PlanPreview>({
+  group: ofOneGroup.group,
+  from: ofOneGroup.from,
+  to: branded(siteId, string),
+  steps: ofOneGroup.steps,
+  refusal: ofOneGroup.refusal,
   obstacle: optional(string),
   readiness: optional(readiness),
+  together: missingIfEmpty(
+    list(message<SharePreview>({ ...ofOneGroup, after: list(string), onFailure: string })),
+  ),
 });

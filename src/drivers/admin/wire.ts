@@ -15,6 +15,7 @@ import type {
   StatusReport,
   StatusSelection,
 } from "../../core/model/admin.js";
+import type { Maintenance } from "../../core/model/maintenance.js";
 import type { Move, MoveStep } from "../../core/model/move.js";
 import type { Evidence, SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
 import type { OutdatedRecords } from "../../core/model/records.js";
@@ -45,6 +46,7 @@ import {
   type MessageCodec,
   message,
   millis,
+  missingIfEmpty,
   nullable,
   oneOf,
   only,
@@ -240,6 +242,7 @@ const groupReport = message<GroupReport>({
   fence: oneOf(["none", "exec", "agent"], "FENCE"),
   standing,
   readiness: optional(readiness),
+  together: missingIfEmpty(list(string)),
 });
 
 const raftReport = message<StatusReport["raft"]>({
@@ -279,6 +282,17 @@ export const statusReport: MessageCodec<StatusReport> = message<StatusReport>({
   groups: list(groupReport),
   tls: optional(tlsReport),
   receivers: receiverReports,
+  maintenance: missingIfEmpty(
+    list(
+      message<Maintenance>({
+        site: branded(siteId, string),
+        by: string,
+        reason: string,
+        sinceWallMs: millis,
+        groups: list(string),
+      }),
+    ),
+  ),
   selection: optional(
     message<StatusSelection>({ configured: count, matching: count, brief: flag, unknownSite: flag }),
   ),

@@ -11,8 +11,10 @@ import { type SiteId, siteId, witnessId } from "../../core/base/ids.js";
 import type { TlsConfig } from "../../core/model/access.js";
 import type { ExecHook } from "../../core/model/config.js";
 import type { PeerAddress } from "../../core/witness/contract.js";
+import type { BalancerConfig } from "../balancer/contract.js";
 import type { GroupResources, HostConfig, PortFence, RouteAnnouncement } from "../host/contract.js";
 import { checkAgentGroups, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
+import { balancersSchema, buildBalancers } from "./balancer-file.js";
 import { always, exactlyOne, named, oneOrMore, section } from "./combine.js";
 import { DEFAULTS } from "./defaults.js";
 import { readDocument } from "./document.js";
@@ -45,6 +47,8 @@ export interface AgentConfig extends HostConfig {
   /** Where it keeps the highest epochs that it saw. */
   readonly dataDir: string;
   readonly witnesses: readonly PeerAddress[];
+  /** Absent: none. */
+  readonly balancers?: readonly BalancerConfig[];
   /** Absent: it uses TLS as soon as there are files in the usual directory. */
   readonly tls?: Omit<TlsConfig, "metrics">;
 }
@@ -141,6 +145,7 @@ const routeSchema = z
 
 const groupSchema = z.strictObject({
   addresses: oneOrMore(z.strictObject({ address: addressWithPrefix, interface: interfaceName })).optional(),
+  keepalived: filePath.optional(),
   ports: z
     .strictObject({
       tcp: oneOrMore(portRange).optional(),
@@ -165,6 +170,7 @@ export const agentFileSchema = z.strictObject({
   watchdog: filePath.optional(),
   tls: machineTlsSchema.optional(),
   groups: section(() => named("group", groupSchema)),
+  balancers: balancersSchema.optional(),
 });
 const groupsSchema = named("group", z.unknown());
 
@@ -193,9 +199,9 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
   const root = parseSection(agentFileSchema, file, [], findings);
   if (!isMapping(file)) return null;
   const groups: GroupResources[] = [];
-  for (const [name, value] of Object.entries(
-    parseSection(groupsSchema, file["groups"], ["groups"], findings) ?? {},
-  )) {
+  const isBalancerOnly = file["groups"] === undefined && file["balancers"] !== undefined;
+  const sections = isBalancerOnly ? {} : parseSection(groupsSchema, file["groups"], ["groups"], findings);
+  for (const [name, value] of Object.entries(sections ?? {})) {
     const written = parseSection(groupSchema, value, ["groups", name], findings);
     if (written !== null) groups.push(buildGroup(name, written));
   }
@@ -212,16 +218,20 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
     dataDir: root.data ?? DATA_DIR,
     witnesses,
     ...(root.tls === undefined ? {} : { tls: root.tls }),
+    ...(root.balancers === undefined
+      ? {}
+      : { balancers: buildBalancers(root.balancers, root.data ?? DATA_DIR) }),
     watchdog: root.watchdog ?? null,
     groups: groups.filter(isWritable).map(withoutZones),
   };
 }
 
 function buildGroup(group: string, section: GroupSection): GroupResources {
-  const { addresses, ports, routes, drain, promote, demote } = section;
+  const { addresses, keepalived, ports, routes, drain, promote, demote } = section;
   return {
     group,
     addresses: (addresses ?? []).map((one) => ({ ...one.address, interface: one.interface })),
+    ...(keepalived === undefined ? {} : { keepalived }),
     ports: ports === undefined ? null : buildPorts(ports),
     routes: (routes ?? []).map(buildRoute),
     hooks: { drain: buildHook(drain), promote: buildHook(promote), demote: buildHook(demote) },

@@ -46,6 +46,17 @@ function checkHoldings(resources: GroupResources): Finding[] {
     const remedy = "Write `addresses`, `ports` or `routes`: what belongs to whoever is primary.";
     findings.push({ code: "missing", path, message: "has nothing to hold", remedy, value: null });
   }
+  if (resources.keepalived !== undefined && addresses.length === 0) {
+    const remedy =
+      "Write the `addresses` of Keepalived's instance too: only the gate keeps two sites from serving them.";
+    findings.push({
+      code: "missing",
+      path: [...path, "keepalived"],
+      message: "has no addresses",
+      remedy,
+      value: null,
+    });
+  }
   if (ports !== null && ports.ports.length === 0) {
     const place = [...path, "ports"];
     const remedy = "Write `tcp` or `udp` with the ports that answer only while the site is primary.";

@@ -92,10 +92,12 @@ export function buildGroup(
     mode: section.mode ?? "automatic",
     approveWithinMs: section.approveWithin ?? DEFAULTS.approveWithinMs,
     ...(section.priority === undefined ? {} : { priority: section.priority }),
+    ...(section.after === undefined ? {} : { after: section.after }),
+    ...(section.with === undefined ? {} : { with: section.with }),
     sites: withAbsentTypes(
       Object.entries(section.sites).map(([site, at]) => ({
         site: siteId(site),
-        ...(at.agents === undefined ? {} : { agents: at.agents }),
+        ...buildAgents(at.agents),
         targets: Object.entries(at.targets).map(([name, target]) => buildTarget(name, target, defaults)),
         records: buildRecords(at.records ?? {}, [...path, "sites", site, "records"], findings),
       })),
@@ -105,8 +107,7 @@ export function buildGroup(
     ...(section.budget === undefined
       ? {}
       : { budget: { switches: section.budget.switches, withinMs: section.budget.within } }),
-    failback:
-      typeof failback === "object" ? { kind: "automatic", afterMs: failback.automatic } : { kind: "manual" },
+    failback: buildFailback(failback),
     fence: buildFence(fence),
     drain: section.drain === undefined ? null : buildHook(section.drain),
     promote: section.promote === undefined ? null : buildHook(section.promote),
@@ -137,6 +138,19 @@ function withAbsentTypes(sites: readonly GroupSite[]): GroupSite[] {
       .map((set): DnsRecordSet => ({ ...set, values: [], isAbsent: true }));
     return { ...at, records: [...at.records, ...absent] };
   });
+}
+
+function buildAgents(
+  agents: GroupSection["sites"][string]["agents"],
+): Pick<GroupSite, "agents" | "anyAgent"> {
+  if (agents === undefined) return {};
+  return Array.isArray(agents) ? { agents } : { agents: agents.any, anyAgent: true };
+}
+
+function buildFailback(failback: GroupSection["failback"]): GroupConfig["failback"] {
+  if (typeof failback !== "object") return { kind: "manual" };
+  const { automatic: afterMs, within } = failback;
+  return { kind: "automatic", afterMs, ...(within === undefined ? {} : { within }) };
 }
 
 function buildFence(fence: GroupSection["fence"]): FenceConfig {

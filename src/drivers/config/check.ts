@@ -13,13 +13,14 @@ import {
   type Timings,
   WITNESSES_MAX,
 } from "../../core/model/config.js";
-import { agentsAt, holderTimerMs, leaseTerms } from "../../core/model/lease.js";
+import { agentHookMs, agentsAt, holderTimerMs, leaseTerms } from "../../core/model/lease.js";
 import { FRAME_BYTES_MAX, OBSERVATIONS_MAX } from "../limits/peers.js";
 import { checkCommand, commandsOfGroup } from "./commands.js";
 import type { Draft, Find } from "./draft.js";
 import { type Finding, listNames, nearest, type Path, repeated, showValue } from "./problem.js";
 import { checkLongNames, checkLongTtl, checkRoutes, checkSharedBackends } from "./route-check.js";
 import { checkSteps } from "./step-check.js";
+import { checkTogether } from "./together-check.js";
 import { formatDuration, plainHost } from "./values.js";
 import { isInside } from "./zone-names.js";
 
@@ -41,6 +42,7 @@ export function checkDraft(draft: Draft): Finding[] {
   for (const group of draft.groups) checkGroup(group, draft, sites, find);
   checkSharedNames(draft, find);
   checkAgents(draft, find);
+  checkTogether(draft, find);
   checkTargetCount(draft, findNew);
   checkSharedBackends(draft, find, findNew);
   for (const group of draft.groups) {
@@ -319,11 +321,21 @@ function checkUrls({ id, sites, verify, announce, route }: GroupConfig, findNew:
 function checkAgents({ groups }: Draft, find: Find): void {
   const homes = new Map<string, SiteId>();
   for (const group of groups) {
-    for (const { site, agents } of group.sites) {
+    for (const { site, agents, anyAgent } of group.sites) {
       const path = ["groups", group.id, "sites", site, "agents"];
       if (agents !== undefined && group.fence.kind !== "agent") {
         const remedy = "Write `fence: agent` for the group, or leave the agents out.";
         find("contradiction", path, "has no effect, because agents do not fence the group", remedy);
+      }
+      if (anyAgent === true && (agentHookMs(group, "drain") ?? agentHookMs(group, "promote")) !== null) {
+        const remedy =
+          "Write `fence: agent`, and run hooks by the group's `drain` and `promote`, or by Keepalived's `notify`.";
+        find(
+          "contradiction",
+          path,
+          "lets an agent be away, but the switch waits for the hooks of all",
+          remedy,
+        );
       }
       const here = agentsAt(group, site);
       const placeOf = (at: number): Path => (agents === undefined ? path.slice(0, -1) : [...path, at]);

@@ -136,6 +136,7 @@ function readConfig(value: unknown, findings: Finding[]): ClusterConfig | null {
     timings: timings === null ? null : buildTimings(timings),
     dns,
     groups,
+    groupNames: Object.keys(written),
   };
   for (const finding of checkDraft(draft)) findings.push(finding);
   if (root === null || findings.some((finding) => isError(finding, "start"))) return null;

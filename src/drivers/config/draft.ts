@@ -14,6 +14,8 @@ export interface Draft {
   /** `absent`: there is no such section. */
   readonly dns: EmbeddedDnsConfig | "absent" | null;
   readonly groups: readonly GroupConfig[];
+  /** Also of the groups that could not be read. */
+  readonly groupNames: readonly string[];
 }
 
 /** Reports one contradiction. */

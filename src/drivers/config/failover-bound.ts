@@ -15,6 +15,7 @@ import type { ClusterConfig, ExecHook, GroupConfig, TargetConfig } from "../../c
 import * as model from "../../core/model/config.js";
 import { grantorWaitMs, leaseTerms } from "../../core/model/lease.js";
 import { routeMs as routeTimeMs } from "../../core/model/route.js";
+import { comesAfter, setOf } from "../../core/model/together.js";
 import { COSTS } from "./cost.js";
 import { queueWaits } from "./server-queues.js";
 
@@ -39,7 +40,7 @@ export interface FailoverBound {
   readonly openMs: number;
   /** The slowest route; routes run side by side, the servers of one are tried in turn. */
   readonly routeMs: number;
-  /** Where there are other groups: waiting for them, at the witnesses and at servers that take only so many at once. */
+  /** Where there are other groups: waiting for them, at the witnesses, at busy servers, and by `after`. */
   readonly waitMs?: number;
   /** The longest time to live of the group's records: until then caches may hold the old answer. */
   readonly cacheMs: number;
@@ -55,8 +56,35 @@ export interface FailoverBound {
 
 const NOTIFY_DELAY_MS = 5000;
 
-/** The bound of one group. */
+/** The bound of one group. It also fails over when a partner fails, and waits for the groups that it comes after. */
 export function failoverBound(config: ClusterConfig, group: GroupConfig): FailoverBound {
+  const own = boundAlone(config, group);
+  const set = setOf(config, group.id).map((member) => ({ member, bound: boundAlone(config, member) }));
+  if (set.length === 0) return own;
+  const longest = (part: "detectMs" | "detectKilledMs" | "fenceMs"): number =>
+    Math.max(...set.map(({ bound }) => bound[part]));
+  const earlier = set.filter(({ member }) => comesAfter(config, group.id, member.id));
+  const orderMs = earlier.reduce(
+    (sum, { member, bound }) =>
+      sum + bound.promoteMs + bound.openMs + (bound.waitMs ?? 0) + bound.routeMs + member.verify.timeoutMs,
+    earlier.length === 0 ? 0 : longest("fenceMs") - own.fenceMs,
+  );
+  const detectMs = longest("detectMs");
+  const moreMs = detectMs - own.detectMs + orderMs;
+  return {
+    ...own,
+    detectMs,
+    detectKilledMs: longest("detectKilledMs"),
+    waitMs: (own.waitMs ?? 0) + orderMs,
+    totalMs: own.totalMs + moreMs,
+    totalWithElectionMs: own.totalWithElectionMs + moreMs,
+    ...(own.totalWithSlowGateMs === undefined
+      ? {}
+      : { totalWithSlowGateMs: own.totalWithSlowGateMs + orderMs }),
+  };
+}
+
+function boundAlone(config: ClusterConfig, group: GroupConfig): FailoverBound {
   const { heartbeatMs, electionMaxMs, viewIntervalMs } = config.timings;
   const terms = leaseTerms(config.timings);
   const { fence } = group;

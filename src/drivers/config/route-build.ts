@@ -8,7 +8,7 @@ import type { RouteSection } from "./route-schema.js";
 
 /** One route; the schema has seen to it that exactly one kind is there. */
 export function buildRoute(section: RouteSection, profile: Profile): RouteConfig[] {
-  const { rfc2136, embedded, haproxy, webhook, exec } = section;
+  const { rfc2136, embedded, haproxy, balancer, webhook, exec } = section;
   const routes: RouteConfig[] = [];
   if (rfc2136 !== undefined) {
     const { key } = rfc2136;
@@ -27,6 +27,8 @@ export function buildRoute(section: RouteSection, profile: Profile): RouteConfig
   }
   if (embedded !== undefined) routes.push({ kind: "embedded", zone: embedded.zone });
   if (haproxy !== undefined) routes.push(buildHaproxy(haproxy));
+  if (balancer !== undefined)
+    routes.push({ kind: "balancer", agents: balancer.agents, ...buildBalancing(balancer) });
   if (webhook !== undefined) {
     const { url, caFile, timeout, ...rest }: LongWebhook = webhook;
     const trust = caFile === undefined ? {} : { caFile };
@@ -101,12 +103,20 @@ function buildProviders({ powerdns, cloudflare, route53 }: RouteSection, profile
 }
 
 function buildHaproxy(section: NonNullable<RouteSection["haproxy"]>): HaproxyRoute {
-  const drain: { timeout: number; sessions?: number | undefined } | undefined = section.drain;
   return {
     kind: "haproxy",
     sockets: section.socket,
     backend: section.backend,
     servers: Object.entries(section.servers).map(([site, names]) => ({ site: siteId(site), names })),
+    ...buildBalancing(section),
+  };
+}
+
+function buildBalancing(
+  section: Omit<NonNullable<RouteSection["balancer"]>, "agents">,
+): Pick<HaproxyRoute, "drain" | "timeoutMs" | "concurrency"> {
+  const drain: { timeout: number; sessions?: number | undefined } | undefined = section.drain;
+  return {
     drain: drain === undefined ? null : { timeoutMs: drain.timeout, sessions: drain.sessions ?? 0 },
     timeoutMs: section.timeout ?? DEFAULTS.routeTimeoutMs,
     ...buildConcurrency(section),

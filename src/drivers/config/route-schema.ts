@@ -15,6 +15,7 @@ import {
   flag,
   hostPort,
   httpUrl,
+  id,
   integer,
   leaf,
   Refused,
@@ -85,17 +86,21 @@ const haproxySocket = leaf(
 
 const drainTime = duration({ minMs: 100, maxMs: 3_600_000 });
 
+const drain = shortOr(
+  drainTime.transform((limit) => ({ timeout: limit })),
+  z.strictObject({ timeout: drainTime, sessions: integer(0, 1_000_000).optional() }),
+).optional();
+
 const haproxy = z.strictObject({
   socket: oneOrMore(haproxySocket),
   backend: haproxyName,
   servers: named("site", oneOrMore(haproxyName), siteName),
-  drain: shortOr(
-    drainTime.transform((limit) => ({ timeout: limit })),
-    z.strictObject({ timeout: drainTime, sessions: integer(0, 1_000_000).optional() }),
-  ).optional(),
+  drain,
   timeout,
   concurrency,
 });
+
+const balancer = z.strictObject({ agents: oneOrMore(id), drain, timeout, concurrency });
 
 /** Without the slashes at its end, which a pattern would look for from each slash anew. */
 const url = httpUrl.transform((text) => {
@@ -188,6 +193,7 @@ const ways = {
   rfc2136: rfc2136.optional(),
   embedded: embedded.optional(),
   haproxy: haproxy.optional(),
+  balancer: balancer.optional(),
   powerdns: powerdns.optional(),
   cloudflare: cloudflare.optional(),
   route53: route53.optional(),

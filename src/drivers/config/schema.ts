@@ -23,16 +23,19 @@ import {
   httpUrl,
   id,
   integer,
+  leaf,
   needed,
   probability,
   Refused,
   recordName,
   siteName,
+  TEXT,
   text,
   ttl,
   witnessName,
   word,
 } from "./values.js";
+import { readWindow } from "./window.js";
 
 /** The top level; `groups` and the rest are judged one by one. */
 export const rootSchema = z.strictObject({
@@ -203,14 +206,27 @@ const stepSchema = z
   })
   .optional();
 
+const window = leaf(
+  "a window such as Sat 02:00-05:00 Europe/Paris",
+  (value) => {
+    const read = typeof value === "string" ? readWindow(value) : "is not a window";
+    const remedy =
+      "Write days, hours and a time zone: Sat 02:00-05:00 Europe/Paris, or Mon-Fri 22:00-06:00 UTC.";
+    return typeof read === "string" ? new Refused(read, remedy) : read.text;
+  },
+  TEXT,
+);
+
 export const groupSchema = z.strictObject({
   mode: word(["automatic", "approve", "hold"]).optional(),
   approveWithin: duration({ minMs: 10_000 }).optional(),
   priority: integer(-1_000_000, 1_000_000).optional(),
+  after: oneOrMore(id).optional(),
+  with: oneOrMore(id).optional(),
   sites: named(
     "site",
     z.strictObject({
-      agents: oneOrMore(id).optional(),
+      agents: shortOr(oneOrMore(id), z.strictObject({ any: oneOrMore(id) })).optional(),
       targets: named("target", targetSchema),
       records: recordsSchema.optional(),
     }),
@@ -221,7 +237,7 @@ export const groupSchema = z.strictObject({
   budget: z.strictObject({ switches: integer(1, 100), within: duration({ minMs: 1000 }) }).optional(),
   failback: shortOr(
     word(["manual"]),
-    z.strictObject({ automatic: duration() }),
+    z.strictObject({ automatic: duration(), within: oneOrMore(window).optional() }),
     "{ automatic: 1h }",
   ).optional(),
   fence: fenceSchema.optional(),

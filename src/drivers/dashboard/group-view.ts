@@ -5,7 +5,7 @@ import { shortTarget } from "../../cli/render/matrix.js";
 import { renderOutage } from "../../cli/render/readiness.js";
 import { standingWords, withoutHold } from "../../cli/render/status.js";
 import type { Explanation, GroupReport } from "../../core/model/admin.js";
-import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
+import { findGroup, type GroupConfig } from "../../core/model/config.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
 import type { GroupState, State } from "../../core/model/state.js";
@@ -13,6 +13,7 @@ import { previewSteps } from "../../core/plan/preview.js";
 import { standing } from "../../core/policy/policy.js";
 import { abortRefusal } from "../../core/state-machine/abort.js";
 import { resume } from "../../core/state-machine/apply-group.js";
+import { policyInputOf } from "../../core/witness/policy-input.js";
 import { groupFacts, INTERRUPTING } from "./group-facts.js";
 import { healthHistory } from "./health-history.js";
 import { lanesOf } from "./lanes.js";
@@ -65,7 +66,7 @@ export function* groupView({
   yield;
   const lanes = lanesOf(past, state.history);
   yield;
-  const actions = actionsOf(state, cluster, config, current, report, nowMs);
+  const actions = actionsOf(state, config, current, report, nowMs);
   yield;
   const { row, headline, detail, advice, output } = groupFacts(explanation, nowMs);
   return {
@@ -270,7 +271,6 @@ function longestOf(config: GroupConfig, state: GroupState): string | null {
 
 function actionsOf(
   state: State,
-  cluster: ClusterConfig,
   config: GroupConfig,
   current: GroupState,
   report: GroupReport,
@@ -284,8 +284,8 @@ function actionsOf(
     (routed?.site ?? ticket.site) === ticket.site;
   const resumed = resume({ ...state, groups: { [id]: current } }, { kind: "resume", group: id, by: "" });
   const after = resumed.kind === "changed" ? resumed.state.groups[id] : undefined;
-  const then =
-    after && standing({ config: cluster, group: config, state: after, verdicts: report.sites, nowMs });
+  const input = policyInputOf(state, id, { nowMs });
+  const then = after && input ? standing({ ...input, state: after, verdicts: report.sites }) : undefined;
   const refusal = abortRefusal(current);
   const isDown = report.sites.some(({ site, verdict }) => site === proposal?.from && verdict === "down");
   return {

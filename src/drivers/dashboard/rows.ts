@@ -62,8 +62,9 @@ export class Rows {
   }
 }
 
-function isAtRest({ group, standing, readiness }: GroupReport): boolean {
+function isAtRest({ group, standing, readiness, together }: GroupReport): boolean {
   return (
+    together === undefined &&
     standing.code === "primary_up" &&
     group.proposal === null &&
     readiness !== undefined &&
@@ -74,7 +75,7 @@ function isAtRest({ group, standing, readiness }: GroupReport): boolean {
 
 /** The parts of the state are replaced and never changed, so it is enough to compare them by identity. */
 function inputsOf(state: State, id: string, targets: readonly string[], period: number): unknown[] {
-  const inputs: unknown[] = [period, state.config, state.logVersion, state.groups[id]];
+  const inputs: unknown[] = [period, state.config, state.logVersion, state.maintenance, state.groups[id]];
   for (const { stale, abstaining, sinceMs, preflights, observations } of Object.values(state.witnesses)) {
     inputs.push(stale, abstaining, sinceMs, preflights?.[id]);
     for (const target of targets) inputs.push(observations[target]);

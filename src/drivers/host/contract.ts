@@ -58,9 +58,16 @@ export type RouteAnnouncement =
 export interface GroupResources {
   readonly group: string;
   readonly addresses: readonly VirtualAddress[];
+  /** Keepalived adds and announces the addresses, and tracks this file (keepalived.ts). Absent: the agent does. */
+  readonly keepalived?: string;
   readonly ports: PortFence | null;
   readonly routes: readonly RouteAnnouncement[];
   readonly hooks: Readonly<Record<HookOrder["name"], ExecHook | null>>;
+}
+
+/** The addresses that the agent itself adds and announces. The gate guards all of the group's. */
+export function ownAddresses({ addresses, keepalived }: GroupResources): readonly VirtualAddress[] {
+  return keepalived === undefined ? addresses : [];
 }
 
 export interface HostConfig {

@@ -37,6 +37,8 @@ export class LinuxHost implements Host {
   }
 
   async start(): Promise<void> {
+    // An agent that only changes balancers needs no nftables.
+    if (this.#groups.size === 0) return;
     // First the gate: behind it all the rest may take its time.
     const { egress, time } = await this.#gate.start();
     if (!egress)
@@ -85,6 +87,7 @@ export class LinuxHost implements Host {
   }
 
   async stop(): Promise<void> {
+    if (this.#groups.size === 0) return;
     const groups = [...this.#groups.values()];
     await Promise.all(groups.map((group) => group.close().catch(() => {})));
     const isTidy = (await Promise.all(groups.map((group) => group.end()))).every((one) => one);

@@ -9,11 +9,12 @@ import type { Slot } from "../../core/agent/contract.js";
 import { Addresses } from "./addresses.js";
 import { Announcer } from "./announcer.js";
 import { BirdRoute } from "./bird.js";
-import type { GroupResources, RouteAnnouncement } from "./contract.js";
+import { type GroupResources, ownAddresses, type RouteAnnouncement } from "./contract.js";
 import { ExabgpRoute } from "./exabgp.js";
 import type { Gate } from "./gate.js";
 import { HostError } from "./host-error.js";
 import type { IsThere } from "./interface.js";
+import { KeepalivedLease } from "./keepalived.js";
 import { hostMs, type Route, type RouteLease } from "./route.js";
 import { runTool } from "./tools.js";
 
@@ -47,9 +48,13 @@ export class HostedGroup {
     this.#group = group;
     this.#gate = gate;
     this.#onProblem = onProblem;
-    this.#addresses = new Addresses(group.addresses);
+    this.#addresses = new Addresses(ownAddresses(group));
     this.#announcer = new Announcer(onProblem);
-    this.#routes = group.routes.map(routeOf);
+    const { routes, keepalived } = group;
+    this.#routes = [
+      ...routes.map(routeOf),
+      ...(keepalived === undefined ? [] : [new KeepalivedLease(keepalived)]),
+    ];
   }
 
   /** Its lease is over, and the gate was not seen to shut since. */
@@ -135,7 +140,8 @@ export class HostedGroup {
   async end(): Promise<boolean> {
     await this.#inTurn(async () => {});
     for (const route of this.#routes) route.close();
-    return await this.#addresses.isClear();
+    // Keepalived gives its addresses up only a moment later.
+    return (await this.#addresses.isClear()) && this.#group.keepalived === undefined;
   }
 
   /** Addresses, routes and announcements; gives what keeps the group from being served. Never rejects. */

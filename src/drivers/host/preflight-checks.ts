@@ -25,7 +25,12 @@ import {
   toolsOf,
   wrongToolFault,
 } from "./checks.js";
-import type { GroupResources, RouteAnnouncement, VirtualAddress } from "./contract.js";
+import {
+  type GroupResources,
+  ownAddresses,
+  type RouteAnnouncement,
+  type VirtualAddress,
+} from "./contract.js";
 import { lookAtInterfaces } from "./interface.js";
 
 export interface GroupFault extends HostFault {
@@ -57,7 +62,7 @@ const OTHER_NAMES_MS = 20_000;
 /** Interfaces, tools and the data directory. */
 export function hostChecks(groups: readonly GroupResources[], dataDir: string): Check[] {
   const devices = usersOf(groups, ({ addresses }) => addresses.map((one) => one.interface));
-  const tools = usersOf(groups, ({ addresses }) => addresses.flatMap(toolsOf));
+  const tools = usersOf(groups, (group) => ownAddresses(group).flatMap(toolsOf));
   return [
     ...devices.map(([device, users]) => interfaceCheck(device, users)),
     ...tools.map(([tool, users]) => programCheck(tool, users, () => missingToolFault(tool))),
@@ -112,7 +117,7 @@ export function routeChecks(groups: readonly GroupResources[]): Check[] {
 
 /** The programs of which systems have several kinds under one name. Each check starts a process. */
 export function toolChecks(groups: readonly GroupResources[]): Check[] {
-  return usersOf(groups, ({ addresses }) => addresses.flatMap(toolsOf))
+  return usersOf(groups, (group) => ownAddresses(group).flatMap(toolsOf))
     .filter(([tool]) => tool === "ip" || tool === "arping")
     .map(([tool, users]) =>
       check(`program ${tool}`, users, async () =>
@@ -123,7 +128,7 @@ export function toolChecks(groups: readonly GroupResources[]): Check[] {
 
 /** Each check starts a few processes for a batch of addresses. */
 export function addressChecks(groups: readonly GroupResources[], holders: Holders): Check[] {
-  const all = groups.flatMap((group) => group.addresses.map((one) => [one, group] as const));
+  const all = groups.flatMap((group) => ownAddresses(group).map((one) => [one, group] as const));
   return Array.from({ length: Math.ceil(all.length / BATCH) }, (_, at) =>
     addressCheck(new Map(all.slice(at * BATCH, (at + 1) * BATCH)), holders),
   );

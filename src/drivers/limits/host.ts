@@ -40,3 +40,12 @@ export const HOOK_OUTPUT_BYTES_MAX = 4096;
 export const OUTPUT_BURST = { bytes: 1024 * 1024, pauseMs: 10 } as const;
 /** What goes wrong on a host is told in so many characters: it is logged, and sent to the witnesses. */
 export const HOST_MESSAGE_MAX = 2000;
+
+/** `nginx` or `ipvsadm` may take so long, and so may a reload of nginx. Unit: ms. */
+export const BALANCER_TOOL_MS_MAX = 5000;
+
+/** Of what `nginx` or `ipvsadm` prints, so much is read. Unit: bytes. */
+export const BALANCER_OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
+
+/** So many orders for balancers may wait at one agent. */
+export const BALANCER_ORDERS_MAX = 256;

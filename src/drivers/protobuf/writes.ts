@@ -67,6 +67,7 @@ export function writeTables(fields: WriteFields): WriteTables {
     approve: { group, to: nullable(site), by, reason, ifEpoch },
     reject: { group, to: optional(site), by, reason: requiredReason, ifEpoch },
     abort: { group, by, reason, ifEpoch },
+    maintenance: { site, active: flag, by, reason },
     transfer: { to: witness },
     access_grant: { name: fields.name, role: tokenRole, sha256: fields.sha256, expiresWallMs: wallMs, by },
     access_revoke: { name: fields.accessName, untilWallMs: wallMs, by },

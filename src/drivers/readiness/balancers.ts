@@ -1,6 +1,7 @@
 /** The preflight check of a `haproxy` route: at each instance the socket, its level, the backend and its servers. */
 import type { Fault } from "../../core/model/readiness.js";
-import type { HaproxyRoute } from "../../core/model/route.js";
+import type { BalancerRoute, HaproxyRoute } from "../../core/model/route.js";
+import { unreachableText } from "../actuator/balancer-step.js";
 import { judgeBackend } from "../actuator/haproxy-step.js";
 import { ProviderError } from "../provider/error.js";
 import { askHaproxy, type HaproxyServer, type HaproxyView } from "../provider/haproxy.js";
@@ -81,4 +82,39 @@ function judgeView(socket: string, route: HaproxyRoute, view: HaproxyView, check
 /** It would not be up after it is made ready. HAProxy checks no server in maintenance, so little is known of those. */
 function isLost(server: HaproxyServer | undefined): boolean {
   return /^(DOWN|MAINT \((resolution|via ))/.test(server?.status ?? "");
+}
+
+/** Has the agent on each balancer's host check a switch to each standby. Never rejects. */
+export async function checkAgentBalancers({ agents }: BalancerRoute, check: Check): Promise<Fault[]> {
+  const { askBalancer, group, epoch, signal } = check;
+  if (askBalancer === undefined) return [];
+  const faultsAt = async (agent: string): Promise<Fault[] | null> => {
+    const faults: Fault[] = [];
+    for (const { site } of standbysOf(check)) {
+      const order = { action: "check", group: group.id, site, epoch: epoch + 1 } as const;
+      const { answer } = await askBalancer(agent, order, { timeoutMs: EXCHANGE_MS, signal });
+      if (answer === null) return null;
+      const { code } = answer;
+      if (code === "ok") continue;
+      const isOfSite = code === "balancer_not_configured";
+      const message = `agent ${agent}: ${answer.message}`;
+      faults.push({ step: "route", site: isOfSite ? site : null, stops: "any_witness", code, message });
+      if (!isOfSite) break;
+    }
+    return faults;
+  };
+  const found = await Promise.all(agents.map(faultsAt));
+  const reach: Pick<Fault, "stops" | "stopsPlannedMove"> = found.every((faults) => faults === null)
+    ? { stops: "this_witness" }
+    : { stops: "nobody", stopsPlannedMove: true };
+  return agents.flatMap(
+    (agent, at) =>
+      found[at] ?? {
+        step: "route",
+        site: null,
+        ...reach,
+        code: "balancer_unreachable",
+        message: unreachableText(agent),
+      },
+  );
 }

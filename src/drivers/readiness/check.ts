@@ -5,6 +5,7 @@ import type { Fault } from "../../core/model/readiness.js";
 import type { FormerRecords } from "../../core/model/records.js";
 import type { Routed } from "../../core/model/state.js";
 import type { Pacer } from "../actuator/pacer.js";
+import type { AskBalancer } from "../balancer/contract.js";
 import { SecretError, type Secrets } from "../config/secret.js";
 import { DnsError, DnsFormatError } from "../dns/error.js";
 import { ProviderError } from "../provider/error.js";
@@ -32,6 +33,8 @@ export interface Check extends Subject {
   readonly memory: Memory;
   readonly pacer: Pacer;
   readonly budget: RequestBudget;
+  /** Absent: agents do not connect to this process, and their balancers are not checked. */
+  readonly askBalancer?: AskBalancer | undefined;
   /** Remembered results count only up to this age; infinite in a routine check. Unit: ms. */
   readonly maxAgeMs: number;
   /** The witness is stopping. */

@@ -15,7 +15,7 @@ import type { Throttle } from "../actuator/provider-route.js";
 import { nameOf } from "../actuator/route-step.js";
 import { isAnswered } from "../actuator/verify-step.js";
 import { resolveSecret, SecretError, type Secrets } from "../config/secret.js";
-import { checkBalancers } from "./balancers.js";
+import { checkAgentBalancers, checkBalancers } from "./balancers.js";
 import { type Check, findingOf, type Subject } from "./check.js";
 import { checkFiles, checkRehearsals } from "./hooks.js";
 import { Memory } from "./memory.js";
@@ -33,6 +33,7 @@ export interface PreflightOptions {
   readonly secrets?: Secrets;
   /** What providers have told the steps about waiting. */
   readonly throttles?: ReadonlyMap<string, Throttle>;
+  readonly askBalancer?: Check["askBalancer"];
   /** Told of an error that no check may have. */
   readonly onBug?: (error: unknown) => void;
   /** Default: the monotonic clock. Unit: ms. */
@@ -65,7 +66,7 @@ const HOLD_MS = 250;
 const GROUPS_AT_ONCE = 16;
 
 export class Preflights {
-  readonly #tools: Pick<Check, "witness" | "secrets" | "memory" | "pacer" | "budget">;
+  readonly #tools: Pick<Check, "witness" | "secrets" | "memory" | "pacer" | "budget" | "askBalancer">;
   readonly #options: PreflightOptions;
   /** What each part found last, by group and position. */
   readonly #last = new WeakMap<GroupConfig, Map<number, readonly Fault[]>>();
@@ -78,6 +79,7 @@ export class Preflights {
     this.#options = options;
     this.#tools = {
       witness,
+      askBalancer: options.askBalancer,
       secrets:
         options.secrets ??
         (async (ref, form) => (await resolveSecret(ref, process.env, form, "start")).bytes),
@@ -279,6 +281,8 @@ async function checkRoute(route: RouteConfig, check: Check): Promise<RouteResult
         return { states: [], findings: [] };
       case "haproxy":
         return { states: [], findings: await checkBalancers(route, check) };
+      case "balancer":
+        return { states: [], findings: await checkAgentBalancers(route, check) };
       case "webhook":
         return { states: [], findings: await checkWebhook(route, check) };
       case "rfc2136":

@@ -22,6 +22,7 @@ import type { Fault } from "../../core/model/readiness.js";
 import type { AuditRecord, State, StepOutcome } from "../../core/model/state.js";
 import type { Effect, Input, PublishedEvent } from "../../core/witness/contract.js";
 import type { Witness } from "../../core/witness/witness.js";
+import { openWindows } from "../config/window.js";
 import { everyBeat } from "./beat.js";
 
 /** What the effects need of the world. */
@@ -215,7 +216,11 @@ export class Runtime {
     const [before, atMs, idleMs] = [this.waited, performance.now(), performance.nodeTiming.idleTime];
     this.waited = { atMs, idleMs };
     const busy = 1 - Math.min(1, (idleMs - before.idleMs) / Math.max(1, atMs - before.atMs));
-    return { kind: "tick", monoMs, awakeMs: Math.floor(atMs), wallMs: Date.now(), busy };
+    const wallMs = Date.now();
+    const { config } = this.witness;
+    const open = config === null ? [] : openWindows(config, wallMs);
+    const windows = open.length === 0 ? {} : { openWindows: open };
+    return { kind: "tick", monoMs, awakeMs: Math.floor(atMs), wallMs, busy, ...windows };
   }
 
   /**

@@ -7,7 +7,9 @@
  * acknowledged at once, by count. A reply goes to the incarnation that it is for, over every stream of it; where a
  * stream does not take it, the newest waits. Invariant: what is kept is bounded by the agents that the document names.
  */
+import { randomInt } from "node:crypto";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
+import type { AskBalancer, BalancerAnswer, BalancerOrder } from "../balancer/contract.js";
 import type { TlsRefusal } from "../tls/endpoint.js";
 import { REFUSAL_REASONS, type RefusalReason } from "./errors.js";
 import { LatenessGauge } from "./freshness.js";
@@ -19,6 +21,7 @@ import {
   type AgentHello,
   decodeAgentFrame,
   encodeWitnessFrame,
+  type Numbered,
 } from "./wire/agent-stream.js";
 
 export interface AgentInboundOptions {
@@ -40,6 +43,13 @@ export interface AgentInboundOptions {
   readonly onAlive: (remote: string) => void;
 }
 
+/** In place of a site: the agent only changes balancers, and may be anywhere. */
+export const ANY_SITE = "*";
+/** How often it is looked whether an agent that owes an answer is still connected. Unit: ms. */
+const ASK_AGAIN_MS = 500;
+/** An agent sends several frames a second. Unit: ms. */
+const SILENT_MS = 2000;
+
 /** What is known of one agent. */
 interface KnownAgent {
   /** Oldest first. */
@@ -53,6 +63,10 @@ interface KnownAgent {
 export class AgentInbound {
   readonly options: AgentInboundOptions;
   private readonly known = new Map<string, KnownAgent>();
+  /** Who waits for the answer to an order, by agent and number. */
+  private readonly asked = new Map<string, (answer: BalancerAnswer) => void>();
+  /** Random at first, so that an answer to a former process of this witness fits no order. */
+  private orderCount = randomInt(2 ** 47);
 
   constructor(options: AgentInboundOptions) {
     this.options = options;
@@ -67,6 +81,36 @@ export class AgentInbound {
   reply(reply: AgentReply): void {
     for (const stream of this.known.get(reply.agent)?.streams ?? [])
       if (stream.incarnation === reply.incarnation) stream.reply(reply);
+  }
+
+  /** Sends the order over every stream of the agent, again and again, until it answers or falls silent. */
+  readonly ask: AskBalancer = (agent, order, { timeoutMs, signal }) =>
+    new Promise((resolve) => {
+      const id = ++this.orderCount;
+      let isSent = false;
+      const end = (answer: BalancerAnswer | null = null): void => {
+        clearTimeout(timer);
+        clearInterval(again);
+        signal.removeEventListener("abort", giveUp);
+        this.asked.delete(`${agent} ${id}`);
+        resolve({ answer, isSent });
+      };
+      const giveUp = (): void => end();
+      const send = (): void => {
+        const streams = this.known.get(agent)?.streams.filter(({ isAlive }) => isAlive) ?? [];
+        if (streams.length === 0 || signal.aborted) return end();
+        isSent = true;
+        for (const stream of streams) stream.order({ ...order, id });
+      };
+      const timer = setTimeout(giveUp, timeoutMs);
+      const again = setInterval(send, ASK_AGAIN_MS);
+      signal.addEventListener("abort", giveUp);
+      this.asked.set(`${agent} ${id}`, end);
+      send();
+    });
+
+  onAnswer(agent: string, { id, ...answer }: Numbered<BalancerAnswer>): void {
+    this.asked.get(`${agent} ${id}`)?.(answer);
   }
 
   /** Why a hello is refused; null: it is taken. */
@@ -87,7 +131,7 @@ export class AgentInbound {
     const site = siteOf(hello.agent);
     if (site === null)
       return { reason: "unknown_agent", what: `the document names no agent ${quoted(hello.agent)}` };
-    if (site === hello.site) return null;
+    if (site === hello.site || site === ANY_SITE) return null;
     const what = `agent ${quoted(hello.agent)} belongs to site ${quoted(site)}, not to ${quoted(hello.site)}`;
     return { reason: "unknown_agent", what };
   }
@@ -130,6 +174,7 @@ class InboundAgentStream {
   private readonly gauge = new LatenessGauge();
   private hello: AgentHello | null = null;
   private frames = 0;
+  private heardAtMs = 0;
   /** The newest reply that the stream did not take yet. */
   private waiting: AgentReply | null = null;
   private ended = false;
@@ -145,6 +190,16 @@ class InboundAgentStream {
   /** The agent's incarnation; 0 before the hello. */
   get incarnation(): number {
     return this.hello?.incarnation ?? 0;
+  }
+
+  get isAlive(): boolean {
+    return this.inbound.options.nowMs() - this.heardAtMs < SILENT_MS;
+  }
+
+  /** Dropped if the stream is full: orders are repeated. */
+  order(order: Numbered<BalancerOrder>): void {
+    if (!this.ended && !this.stream.isFull)
+      this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, order }));
   }
 
   start(): void {
@@ -178,6 +233,7 @@ class InboundAgentStream {
     if (this.ended) return;
     const nowMs = this.inbound.options.nowMs();
     this.frames += 1;
+    this.heardAtMs = nowMs;
     const frame = decodeAgentFrame(bytes);
     if (frame.kind === "refused") {
       this.refuse(this.hello === null ? "bad_hello" : "malformed", frame.reason);
@@ -186,6 +242,8 @@ class InboundAgentStream {
     const latenessMs = this.gauge.latenessMs(frame.value.sentMs, nowMs);
     if (this.hello === null) this.onHello(frame.value);
     else if (frame.value.body.kind === "report") this.onReport(frame.value.body.report, latenessMs, nowMs);
+    else if (frame.value.body.kind === "answer")
+      this.inbound.onAnswer(this.hello.agent, frame.value.body.answer);
     if (this.ended) return;
     this.inbound.options.onAlive(this.remote);
     const told = this.frames === 1 ? { tlsRequired: this.inbound.options.tlsRequired } : {};

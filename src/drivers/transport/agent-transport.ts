@@ -10,6 +10,7 @@ import { performance } from "node:perf_hooks";
 import type { WitnessId } from "../../core/base/ids.js";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
 import type { PeerAddress } from "../../core/witness/contract.js";
+import type { BalancerAnswer, BalancerOrder } from "../balancer/contract.js";
 import { FRAME_BYTES_MAX } from "../limits/peers.js";
 import { CachedLookup, PEER_NAMES } from "../net/cached-lookup.js";
 import { formatHostPort, type HostPort } from "../net/host-port.js";
@@ -27,6 +28,7 @@ import {
   AGENT_STREAM_PATH,
   decodeWitnessFrame,
   encodeAgentFrame,
+  type Numbered,
 } from "./wire/agent-stream.js";
 
 export interface AgentTransportOptions {
@@ -38,6 +40,8 @@ export interface AgentTransportOptions {
   readonly witnesses: readonly PeerAddress[];
   /** Called for each reply, copies too. Never while `send` or `openAgentTransport` runs. */
   readonly onReply: (reply: AgentReply, from: WitnessId) => void;
+  /** Carries out an order for a balancer, and never rejects. Absent: orders get no answer. */
+  readonly onOrder?: (order: BalancerOrder) => Promise<BalancerAnswer>;
   /** A witness that was out of reach answers again: what its side knew of the network may be out of date. */
   readonly onBack?: (from: WitnessId) => void;
   readonly log: TransportLog;
@@ -142,9 +146,10 @@ class WitnessLink {
           readAnswer: (bytes, isTls) => {
             const answer = decodeWitnessFrame(bytes);
             if (answer.kind !== "ok") return answer;
-            const { reply, tlsRequired } = answer.value;
+            const { reply, tlsRequired, order } = answer.value;
             if (isTls && tlsRequired !== undefined) pins?.set(witness, tlsRequired);
             if (reply !== null) this.onReply(reply);
+            if (order !== undefined) void this.onOrder(order);
             return answer;
           },
         },
@@ -215,6 +220,18 @@ class WitnessLink {
     queueMicrotask(() => {
       if (!this.closed) onReply(reply, this.witness);
     });
+  }
+
+  /** An answer that no connection takes is dropped: the witness asks again. */
+  private async onOrder({ id, ...order }: Numbered<BalancerOrder>): Promise<void> {
+    const answer = await this.options.onOrder?.(order);
+    if (answer === undefined || this.closed) return;
+    const frame = encodeAgentFrame({
+      sentMs: this.options.nowMs(),
+      body: { kind: "answer", answer: { ...answer, id } },
+    });
+    for (const connection of this.pool.connections())
+      if (connection.canTake(frame.length)) connection.write(frame, null);
   }
 
   private onLost(address: string, end: ConnectionEnd): void {

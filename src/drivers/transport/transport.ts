@@ -18,6 +18,7 @@ import { isCount } from "../../core/base/ids.js";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
 import { LOG_VERSION } from "../../core/model/log-version.js";
 import type { PeerAddress, PeerMessage } from "../../core/witness/contract.js";
+import type { AskBalancer } from "../balancer/contract.js";
 import { CHUNK_BYTES_MAX, FRAME_BYTES_MAX, SNAPSHOT_BYTES_MAX } from "../limits/peers.js";
 import { CachedLookup, PEER_NAMES } from "../net/cached-lookup.js";
 import { formatHostPort, type HostPort } from "../net/host-port.js";
@@ -155,6 +156,8 @@ export interface Transport {
   updatePeers(peers: readonly PeerAddress[]): void;
   /** To that incarnation of that agent, over each of its streams to this witness; without one, nothing is done. */
   reply(reply: AgentReply): void;
+  /** Gives an order to an agent that is connected to this witness. */
+  readonly askBalancer: AskBalancer;
   stats(): readonly PeerStats[];
   /**
    * Stops the snapshots that are on their way: this witness leads no longer, and whoever does sends its own.
@@ -333,6 +336,8 @@ class GrpcTransport implements Transport {
       }
     }
   }
+
+  readonly askBalancer: AskBalancer = (...order) => this.agentInbound.ask(...order);
 
   reply(reply: AgentReply): void {
     this.agentInbound.reply(reply);

@@ -80,6 +80,9 @@ interface Case {
   /** What a majority sees of the check that only a primary passes, in the order a, b, c; absent: there is none. */
   readonly writable?: readonly [Opinion, Opinion, Opinion];
   readonly nowMs?: number;
+  /** The group `db`, which this one comes after. */
+  readonly partner?: Pick<Case, "state" | "seen" | "checks">;
+  readonly more?: Pick<PolicyInput, "maintenance" | "openWindows">;
   /** `plan from to`, or the code of a stay. */
   readonly expect: string;
   readonly says?: RegExp;
@@ -88,6 +91,14 @@ interface Case {
 const NOW = 1e7;
 
 function inputOf(of: Omit<Case, "name" | "expect">): PolicyInput {
+  if (of.partner === undefined) return { ...inputAlone(of), ...of.more };
+  const own = inputAlone({ ...of, group: { ...of.group, after: ["db"] } });
+  const db = inputAlone({ ...of.partner, group: { id: "db" }, state: { ...of.partner.state, id: "db" } });
+  const both = config([own.group, db.group]);
+  return { ...own, config: both, partners: [{ ...db, config: both }] };
+}
+
+function inputAlone(of: Omit<Case, "name" | "expect">): PolicyInput {
   const plain = group(of.group ?? {});
   const writable: TargetConfig = { ...target("writable"), required: false, passesAt: "primary" };
   const sites = plain.sites.map((one) => ({ ...one, targets: [...one.targets, writable] }));
@@ -218,7 +229,142 @@ const automatic = { failback: { kind: "automatic", afterMs: 30_000 } } as const;
 
 const ON_B = { site: B, text: "www points there" };
 
+const ALL_UP = ["up", "up", "up"] as const;
+const A_DOWN = ["down", "up", "up"] as const;
+const SATURDAY = "Sat 02:00-05:00 UTC";
+const inWindow = { failback: { ...automatic.failback, within: [SATURDAY] } };
+const closed = (site: SiteId) => ({
+  maintenance: [{ site, by: "ann", reason: "", sinceWallMs: 0, groups: [] }],
+});
+
 const CASES: readonly Case[] = [
+  // Groups that move together.
+  {
+    name: "a healthy group fails over with its partner",
+    state: held,
+    seen: ALL_UP,
+    partner: { state: held, seen: A_DOWN },
+    expect: "failover a b",
+    says: /web of db is seen down.*db, shop move together/,
+  },
+  {
+    name: "a site that a partner cannot use is passed over",
+    state: held,
+    seen: A_DOWN,
+    partner: { state: held, seen: ALL_UP, checks: ["up", "down", "up"] },
+    expect: "failover a c",
+  },
+  {
+    name: "no group moves while its partner is on hold",
+    state: held,
+    seen: A_DOWN,
+    partner: { state: onHold, seen: ALL_UP },
+    expect: "partner_blocks",
+    says: /but db is on hold/,
+  },
+  {
+    name: "nor before its partner's switch is approved",
+    state: held,
+    seen: A_DOWN,
+    partner: { state: { ...held, mode: "approve" }, seen: ALL_UP },
+    expect: "partner_blocks",
+    says: /pointsman approve db/,
+  },
+  {
+    name: "nor in its partner's hold-down",
+    state: held,
+    seen: A_DOWN,
+    partner: { state: switched, seen: ALL_UP },
+    expect: "hold_down",
+  },
+  {
+    name: "nor while its partner is switched",
+    state: held,
+    seen: A_DOWN,
+    partner: { state: deciding("switchover").group, seen: ALL_UP },
+    expect: "partner_moves",
+  },
+  {
+    name: "groups that are linked while they are apart stay where they are",
+    state: onB,
+    seen: A_DOWN,
+    partner: { state: held, seen: ALL_UP },
+    expect: "apart",
+  },
+  {
+    name: "a new partner whose check fails moves nobody",
+    state: held,
+    seen: ALL_UP,
+    partner: { state: fresh, seen: A_DOWN },
+    expect: "primary_up",
+  },
+  {
+    name: "a new group begins where its partner is",
+    state: fresh,
+    seen: ALL_UP,
+    partner: { state: onB, seen: ALL_UP },
+    expect: "initial - b",
+  },
+  {
+    name: "a new group waits for the one that it comes after",
+    state: fresh,
+    seen: ALL_UP,
+    partner: { state: fresh, seen: ALL_UP },
+    expect: "initial_waits",
+  },
+  {
+    name: "after a failed switch a group follows its partner, though its old site is back",
+    state: failed(false),
+    seen: ALL_UP,
+    partner: { state: onB, seen: ALL_UP },
+    expect: "failover a b",
+  },
+  {
+    name: "a group that has arrived goes on with a partner that tries the next site",
+    state: onB,
+    seen: A_DOWN,
+    partner: { state: failed(true), seen: ALL_UP },
+    expect: "failover b c",
+  },
+  // Windows and maintenance.
+  {
+    name: "a failback waits for its window",
+    state: onB,
+    group: inWindow,
+    seen: ALL_UP,
+    expect: "failback_waits",
+    says: /only within Sat 02:00-05:00 UTC/,
+  },
+  {
+    name: "a failback begins in its window",
+    state: onB,
+    group: inWindow,
+    seen: ALL_UP,
+    more: { openWindows: [SATURDAY] },
+    expect: "failback b a",
+  },
+  {
+    name: "a failover needs no window",
+    state: onB,
+    group: inWindow,
+    seen: ["up", "down", "up"],
+    expect: "failover b a",
+  },
+  {
+    name: "a site under maintenance is passed over",
+    state: held,
+    seen: A_DOWN,
+    more: closed(B),
+    expect: "failover a c",
+    says: /site b is under maintenance/,
+  },
+  {
+    name: "the first primary does not wait for a site under maintenance",
+    state: fresh,
+    seen: ALL_UP,
+    more: closed(A),
+    expect: "initial - b",
+  },
   // One cause that hits both sites.
   {
     name: "a site that a majority has not heard since the primary began to fail is waited for",
@@ -783,6 +929,7 @@ test("only what is wrong is noteworthy", () => {
   assert.deepEqual([...noteworthy].sort(), [
     "agents_missing",
     "all_down",
+    "apart",
     "awaits_approval",
     "budget_spent",
     "failover",
@@ -792,6 +939,7 @@ test("only what is wrong is noteworthy", () => {
     "initial_unfit",
     "initial_unknown",
     "no_candidate",
+    "partner_blocks",
     "primary_unknown",
     "rejected",
     "rollback",

@@ -131,7 +131,10 @@ test("the last twenty stay when another group overruns the history, and still te
     ({ step }) => step === "route",
   );
   assert.deepEqual([route?.usualMs, route?.runs], [1, MOVES_MAX]);
-  assert.equal(explain(log.state, "shop", log.nowMs, null, [])?.report.group.moves, undefined);
+  assert.equal(
+    explain(log.state, "shop", { nowMs: log.nowMs, heard: [] }, null)?.report.group.moves,
+    undefined,
+  );
   assert.equal(movesReport(log.state, "constructor"), null);
 });
 

@@ -63,6 +63,7 @@ const places: readonly (readonly [string, string])[] = [
   ],
   ["haproxy", `${GOOD}      - haproxy: { ${stranger} }\n`],
   ["haproxy's drain", `${GOOD}      - haproxy: { drain: { ${stranger} } }\n`],
+  ["a balancer", `${GOOD}      - balancer: { ${stranger} }\n`],
   ["powerdns", `${GOOD}      - powerdns: { ${stranger} }\n`],
   ["cloudflare", `${GOOD}      - cloudflare: { ${stranger} }\n`],
   ["route53", `${GOOD}      - route53: { ${stranger} }\n`],

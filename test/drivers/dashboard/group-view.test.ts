@@ -54,7 +54,7 @@ function failing(log = calm()): Log {
 }
 
 function viewOf({ state, nowMs }: Log, move: number | null = null): GroupView {
-  const explanation = explain(state, "shop", nowMs, null, []) ?? assert.fail();
+  const explanation = explain(state, "shop", { nowMs, heard: [] }, null) ?? assert.fail();
   const work = groupView({ state, explanation, nowMs, nowWallMs: 1.7e12 + nowMs, epoch: move });
   for (;;) {
     const { done, value } = work.next();

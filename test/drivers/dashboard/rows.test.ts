@@ -23,7 +23,7 @@ function scene() {
   log.must(decideCommand());
   runToEnd(log);
   log.nowMs = 10 * REFRESH_MS;
-  const explained = () => explain(log.state, "shop", log.nowMs, null, []) ?? assert.fail();
+  const explained = () => explain(log.state, "shop", { nowMs: log.nowMs, heard: [] }, null) ?? assert.fail();
   let judged = 0;
   const rows = new Rows({
     state: () => log.state,

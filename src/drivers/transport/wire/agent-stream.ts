@@ -4,6 +4,7 @@
  * throw.
  */
 import type { AgentReply, AgentReport } from "../../../core/model/agent.js";
+import type { BalancerAnswer, BalancerOrder } from "../../balancer/contract.js";
 import {
   count,
   flag,
@@ -11,6 +12,7 @@ import {
   type MessageCodec,
   message,
   nullable,
+  oneOf,
   only,
   optional,
   union,
@@ -19,7 +21,7 @@ import {
 import { hasTooManyFields } from "../field-count.js";
 import { agentReply, agentReport } from "./agent.js";
 import { type Ack, clockMs, type Decoded, decodeWire } from "./frame.js";
-import { incarnation, name } from "./text.js";
+import { incarnation, name, text } from "./text.js";
 import { AGENT_FRAME, pack, WITNESS_FRAME } from "./types.js";
 
 /** Full name of the stream method. */
@@ -39,12 +41,16 @@ export interface AgentHello {
   readonly incarnation: number;
 }
 
+/** An order, or the answer to the order with that number. */
+export type Numbered<T> = T & { readonly id: number };
+
 export interface AgentFrame {
   /** The agent's monotonic clock. Unit: ms. */
   readonly sentMs: number;
   readonly body:
     | { readonly kind: "hello"; readonly hello: AgentHello }
     | { readonly kind: "report"; readonly report: AgentReport }
+    | { readonly kind: "answer"; readonly answer: Numbered<BalancerAnswer> }
     /** A sign of life. */
     | { readonly kind: "ping" };
 }
@@ -53,6 +59,7 @@ export interface WitnessFrame extends Ack {
   readonly reply: AgentReply | null;
   /** In the answer to the hello: whether this witness may only be reached with TLS (tls/pins.ts). */
   readonly tlsRequired?: boolean;
+  readonly order?: Numbered<BalancerOrder>;
 }
 
 const FLOOD = { kind: "refused", unreadable: true, reason: "too many fields in one message" } as const;
@@ -70,13 +77,25 @@ type Body = AgentFrame["body"];
 const spoken = union<Exclude<Body, { kind: "ping" }>>("body", {
   hello: only("hello", hello),
   report: only("report", agentReport),
+  answer: only(
+    "answer",
+    message<Numbered<BalancerAnswer>>({
+      id: count,
+      code: name,
+      message: text,
+      changed: flag,
+      sessions: count,
+    }),
+  ),
 });
 const body: MessageCodec<Body> = {
   encode: (value) => (value.kind === "ping" ? {} : spoken.encode(value)),
   decode: (wire) => {
     const kind = wireObject(wire)["body"];
     // What a newer agent says and this version does not know is a sign of life, too.
-    return kind === "hello" || kind === "report" ? spoken.decode(wire) : { kind: "ping" };
+    return kind === "hello" || kind === "report" || kind === "answer"
+      ? spoken.decode(wire)
+      : { kind: "ping" };
   },
 };
 
@@ -86,6 +105,15 @@ const witnessFrame = message<WitnessFrame>({
   heldMs: clockMs,
   reply: nullable(agentReply),
   tlsRequired: optional(flag),
+  order: optional(
+    message<Numbered<BalancerOrder>>({
+      id: count,
+      action: oneOf(["check", "drain", "switch", "verify"]),
+      group: name,
+      site: name,
+      epoch: count,
+    }),
+  ),
 });
 
 /** The bytes of a frame. */

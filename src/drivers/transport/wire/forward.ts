@@ -50,6 +50,7 @@ const unnamedWrite = union<WriteRequest>("write", {
   approve: message(tables.approve),
   reject: message(tables.reject),
   abort: message(tables.abort),
+  maintenance: message(tables.maintenance),
   transfer: message(tables.transfer),
   access_grant: message(tables.access_grant),
   access_revoke: message(tables.access_revoke),

@@ -1,0 +1,53 @@
+/** Reads keepalived.conf, and writes what is imported from it into one folder. */
+import { join } from "node:path";
+import { parseAgentConfig } from "../../drivers/config/agent-file.js";
+import { parseConfig } from "../../drivers/config/config.js";
+import { type ConfigProblem, formatProblem } from "../../drivers/config/problem.js";
+import { readConfigText } from "../../drivers/config/read-file.js";
+import { CliError, EXIT } from "../exit-codes.js";
+import { refuseToReplace, save } from "../setup/tls-folder.js";
+import { printable } from "../terminal.js";
+import { type ImportOptions, importKeepalived } from "./keepalived.js";
+import { readKeepalivedConf } from "./keepalived-conf.js";
+
+/** Overwrites nothing, and writes nothing that the checks would refuse. Throws `CliError`. */
+export async function writeImported(
+  file: string,
+  options: ImportOptions,
+  out: string,
+): Promise<{ readonly files: readonly string[]; readonly notes: readonly string[] }> {
+  const refusal = (message: string): CliError =>
+    new CliError(EXIT.config, "import_failed", printable(`${message}; nothing was written`));
+  const text = await readConfigText(file);
+  if (typeof text !== "string") throw refusal(formatProblem(text));
+  const conf = readKeepalivedConf(text);
+  if (!Array.isArray(conf))
+    throw refusal(`${file}:${conf.line}: ${conf.problem}. \`keepalived -t\` checks the file`);
+  const imported = importKeepalived(conf, options);
+  if (imported === null)
+    throw refusal(
+      `${file} has no vrrp_instance with an interface and a virtual_ipaddress. If it includes other files, give them as one: cat FILES | pointsman import -`,
+    );
+  const configFile = join(out, "pointsman.yaml");
+  const additions = join(out, "keepalived-additions.conf");
+  const agents = imported.agents.map(({ name, text }) => [join(out, `agent-${name}.yaml`), text] as const);
+  const judged = [
+    parseConfig(imported.configuration, configFile),
+    ...agents.map(([path, text]) => parseAgentConfig(text, path)),
+  ];
+  const [error] = judged.flatMap((one): readonly ConfigProblem[] =>
+    one.kind === "refused" ? one.errors : [],
+  );
+  if (error !== undefined)
+    throw refusal(
+      `${file} gives no valid configuration: ${error.path} ${error.message}${error.value === null ? "" : ` (${error.value})`}. ${error.remedy}`,
+    );
+  const texts = new Map([[configFile, imported.configuration], ...agents, [additions, imported.additions]]);
+  for (const path of texts.keys()) await refuseToReplace(path, "give another folder with --out");
+  for (const [path, content] of texts) await save(path, content, 0o644);
+  const last = [
+    `Make the certificates: pointsman tls init ${configFile}`,
+    `When the agents run and hold the lease, add the lines of ${additions} to keepalived.conf on every host.`,
+  ];
+  return { files: [...texts.keys()], notes: [...imported.notes, ...last] };
+}

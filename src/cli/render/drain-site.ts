@@ -1,0 +1,83 @@
+/** The report of `pointsman drain-site`. */
+import { type Paint, printable } from "../terminal.js";
+import { plural, span } from "./format.js";
+import { columns, indent } from "./table.js";
+
+/** What became of one group. `planned`: it could move, and its turn did not come. */
+export interface DrainedGroup {
+  readonly group: string;
+  readonly from: string | null;
+  readonly to: string | null;
+  readonly outcome: "cannot_move" | "failed" | "unknown" | "planned" | "moved";
+  /** Why it is not moved; null: it is, or nothing is wrong. */
+  readonly problem: string | null;
+  /** Null: it is not moved, or the witnesses keep no times. */
+  readonly tookMs: number | null;
+  /** How long its clients were without service (`outageOf` in core/model/move.ts). */
+  readonly outageMs: number | null;
+}
+
+/** The result; also its JSON form. */
+export interface DrainResult {
+  readonly site: string;
+  readonly isBack: boolean;
+  /** False: nothing was changed. */
+  readonly hasBegun: boolean;
+  /** Every group is moved; in a dry run: could be. */
+  readonly isComplete: boolean;
+  readonly isUnderMaintenance: boolean;
+  /** Those that cannot move come first, then the others in their order. */
+  readonly groups: readonly DrainedGroup[];
+}
+
+export function cannotMoveLine({ group, problem }: DrainedGroup): string {
+  return `${group} cannot move: ${problem}`;
+}
+
+export function renderDrain(result: DrainResult, paint: Paint): string {
+  const shown = printable(result);
+  const time = (ms: number | null): string => (ms === null ? "-" : span(ms));
+  const rows = shown.groups.map(({ group, from, to, outcome, problem, tookMs, outageMs }) => {
+    const words = {
+      cannot_move: "cannot move",
+      failed: "failed",
+      unknown: "unknown",
+      planned: "can move",
+      moved: "moved",
+    };
+    const text = `${words[outcome]}${problem === null ? "" : `: ${problem}`}`;
+    return [
+      group,
+      from ?? "-",
+      to ?? "-",
+      time(tookMs),
+      time(outageMs),
+      { text, paint: problem === null ? paint.green : paint.red },
+    ];
+  });
+  const head = ["group", "from", "to", "took", "without service", "result"];
+  return [...(rows.length === 0 ? [] : indent(columns([head, ...rows]), 2)), ...conclusion(shown)].join("\n");
+}
+
+function conclusion({
+  site,
+  isBack,
+  hasBegun,
+  isComplete,
+  isUnderMaintenance,
+  groups,
+}: DrainResult): string[] {
+  const command = `pointsman drain-site ${site}${isBack ? " --back" : ""}`;
+  if (!hasBegun)
+    return [
+      `Nothing was changed. ${isComplete ? `To do it: ${command}` : `To move the others anyway: ${command} --partial`}`,
+    ];
+  const moved = groups.filter(({ outcome }) => outcome === "moved").length;
+  const count = `${moved} of ${plural(groups.length, "group")} moved ${isBack ? "back to" : "away from"} ${site}.`;
+  if (!isUnderMaintenance) return [`${count} Its maintenance has ended.`];
+  if (isComplete) return [`${count} No group fails over to it until you run: ${command} --back`];
+  return [
+    `${count} ${isBack ? "It is still under maintenance." : "It is under maintenance, but NOT empty."}`,
+    `To go on: ${command}. To end the maintenance as things are: pointsman drain-site ${site} --end`,
+  ];
+}

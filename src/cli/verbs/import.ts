@@ -1,0 +1,28 @@
+/** `pointsman import keepalived.conf`: a first configuration, and the files of its agents, from what Keepalived has. */
+import { type Command, Option } from "commander";
+import type { ImportOptions } from "../import/keepalived.js";
+import { listed } from "../render/format.js";
+import { QUESTIONS } from "../setup/questions.js";
+import { type Cli, printable } from "../terminal.js";
+
+/** Adds the verb. */
+export function registerImport(program: Command, cli: Cli): void {
+  const option = ({ flag, text, parse }: (typeof QUESTIONS)[keyof typeof QUESTIONS]): Option =>
+    new Option(flag, text).argParser<unknown>(parse);
+  program
+    .command("import")
+    .description("write a first configuration from the keepalived.conf of one site")
+    .argument("<file>", "keepalived.conf, or - for standard input")
+    .addOption(option(QUESTIONS.cluster).default("main"))
+    .addOption(option(QUESTIONS.sites).default(["a", "b"], "a,b"))
+    .addOption(option(QUESTIONS.witnesses))
+    .option("--out <folder>", "where the files are written", ".")
+    .option("--json", "print JSON for programs", false)
+    .action(async (file: string, options: ImportOptions & { out: string; json: boolean }) => {
+      const { writeImported } = await import("../import/write.js");
+      const result = await writeImported(file, options, options.out);
+      if (options.json) return cli.json(result);
+      const steps = result.notes.map((note) => `- ${note}`);
+      cli.out(printable([`Wrote ${listed(result.files)}.`, "Before you use them:", ...steps]).join("\n"));
+    });
+}

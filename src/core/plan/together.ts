@@ -1,0 +1,36 @@
+/**
+ * What the other plans of a move (model/together.ts) mean for this one.
+ *
+ * The group whose step failed decides by its own `onFailure`. If it is rolled back, so are all. If it ends as failed,
+ * the plans that have not begun and those that come after it end too, and the others finish. Policy then moves the whole
+ * set to the next site, unless that group is on hold.
+ */
+import { isGranted } from "../model/group.js";
+import type { Plan } from "../model/state.js";
+import { awaitedBy, comesAfter, hasArrived, isPlanned, isUntouched, sharesOf } from "../model/together.js";
+import type { PlanAction, PlanInput } from "./types.js";
+
+/** What to do instead of going on, while no step of the plan runs; null: go on. */
+export function togetherAction({ config, state, partners = [] }: PlanInput, plan: Plan): PlanAction | null {
+  if (partners.length === 0) return null;
+  const own = { state, plan };
+  // A rollback goes on whatever becomes of the others.
+  const shares = plan.kind === "rollback" ? [] : sharesOf(plan, partners);
+  const end = ({ group, status, aborted }: Plan, isUndone: boolean): PlanAction => ({
+    kind: "close",
+    status: isUndone && plan.from !== null ? "rolled_back" : "failed",
+    reason: `it moves together with ${group}, whose switch ${aborted !== null ? "was stopped" : status === "failed" ? "failed" : "is rolled back"}`,
+    hold: null,
+    because: group,
+  });
+  const undone = shares.find((share) => share.plan.status === "rolled_back");
+  if (undone !== undefined && (isPlanned(plan) || isUntouched(own))) return end(undone.plan, true);
+  for (const share of shares) {
+    if (share.plan.status === "running" || hasArrived(share)) continue;
+    if (isUntouched(own)) return end(share.plan, isPlanned(plan));
+    if (!isGranted(state, plan) && comesAfter(config, plan.group, share.plan.group))
+      return end(share.plan, false);
+  }
+  const awaited = awaitedBy(config, own, partners);
+  return awaited === null ? null : { kind: "wait", untilMs: null, why: `it waits until ${awaited}` };
+}

@@ -1,0 +1,223 @@
+/**
+ * Policy for groups that move together (model/together.ts). The set is judged as one group that needs all that its
+ * members need: a site is down if it is down for one of them, and a candidate if it is one for all.
+ *
+ * Members that have different primaries, such as after a change of the configuration, are not moved for that alone.
+ */
+import type { SiteId } from "../base/ids.js";
+import { isLastPlanFailed, rollbackOwed, runningPlan } from "../model/group.js";
+import { isUngated } from "../model/lease.js";
+import type { SiteVerdict } from "../model/observation.js";
+import type { PlanKind } from "../model/state.js";
+import { comesAfter, setOf } from "../model/together.js";
+import type { Wanted } from "./approval.js";
+import { budgetLeftMs, isHeardSince, type PolicyInput, verdictOn, whyNotCandidate } from "./candidates.js";
+import { placementOf } from "./placement.js";
+import type { PolicyCode } from "./policy.js";
+
+/** What the set wants of one member. */
+export type SetDecision =
+  /** What policy wants of one group, to be taken as it is. */
+  | Wanted
+  | { readonly kind: "wait"; readonly code: PolicyCode; readonly message: string }
+  | {
+      readonly kind: "move";
+      readonly plan: PlanKind;
+      readonly to: SiteId;
+      readonly reason: string;
+      /** In the order of the set; the member that was asked about is among them. */
+      readonly movers: readonly PolicyInput[];
+    };
+
+type DecideOne = (input: PolicyInput) => Wanted;
+
+/** The group and its partners, in the order of the set. */
+export function membersOf(input: PolicyInput): readonly PolicyInput[] {
+  const all = [input, ...(input.partners ?? [])];
+  return setOf(input.config, input.group.id).flatMap(
+    ({ id }) => all.find(({ group }) => group.id === id) ?? [],
+  );
+}
+
+/** For a member that neither runs a plan nor owes a rollback. `decideOne`: the policy of a group that moves alone. */
+export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDecision {
+  const members = membersOf(input);
+  const busy = members.find(({ state }) => runningPlan(state) !== null || rollbackOwed(state) !== null);
+  if (busy !== undefined)
+    return wait("partner_moves", `it moves together with ${busy.group.id}, whose switch has to end first`);
+  if (!isPlaced(input)) return firstPrimary(input, members, decideOne);
+  const placed = members.filter(isPlaced);
+  const isApart = placed.some((one) => siteOf(one) !== siteOf(input));
+  if (isApart && placed.every((one) => isSettled(one) && !isPrimaryDown(one))) {
+    const places = placed.map((one) => `${one.group.id} at ${siteOf(one)}`).join(", ");
+    return wait(
+      "apart",
+      `groups that move together have different primaries (${places}): switch one of them over to where the others are`,
+    );
+  }
+  const joint = jointInput(input);
+  const wanted = decideOne(joint);
+  if (wanted.kind === "stay") return wait(wanted.standing.code as PolicyCode, wanted.standing.message);
+  const { plan, to, reason } = wanted;
+  const isLeft = (site: SiteId): boolean =>
+    plan === "failback" ||
+    verdictOn(joint, site).verdict === "down" ||
+    joint.state.failedSites.includes(site);
+  const movers = placed.filter((one) => !isSettled(one) || (siteOf(one) !== to && isLeft(siteOf(one) ?? to)));
+  if (!movers.includes(input))
+    return wait(
+      "partner_moves",
+      `it stays at ${siteOf(input)}; of the groups that move together, ${idsOf(movers)} should move to ${to}`,
+    );
+  const isRetry = !placed.every(isSettled);
+  for (const mover of movers) {
+    const why = mover.state.mode === "hold" && mover !== input ? "is on hold" : whyStuck(mover, to, isRetry);
+    if (why !== null)
+      return wait(
+        "partner_blocks",
+        `${idsOf(movers)} should move to ${to} together, but ${mover.group.id} ${why}; ${reason}`,
+      );
+  }
+  const unheard = movers.find(
+    (one) => siteOf(one) !== to && isPrimaryDown(one) && !isHeardSince(one, to, siteOf(one) ?? to),
+  );
+  if (unheard !== undefined)
+    return wait(
+      "failover_waits",
+      `site ${siteOf(unheard)} is down for ${unheard.group.id}, and site ${to} has not answered a majority since that began; one cause may have hit both`,
+    );
+  return { kind: "move", plan, to, reason, movers };
+}
+
+/** What keeps one member from a site that the set wants, as the end of a sentence that begins with its name. */
+function whyStuck(mover: PolicyInput, to: SiteId, isRetry: boolean): string | null {
+  const { group, state } = mover;
+  if (state.ticket.status === "held" && state.ticket.site === to) return null;
+  if (isUngated(group, state.ticket)) return "has agents at its primary that have never run";
+  if (!isRetry && budgetLeftMs(mover) > 0) return "has used up its automatic switches";
+  const why = whyNotCandidate(mover, to, group.stabilityMs);
+  return why === null ? null : `cannot: site ${to} ${why}`;
+}
+
+/** The members that have had a primary, as one group. A member without one has no say, or it could move the others. */
+export function jointInput(input: PolicyInput): PolicyInput {
+  const placed = membersOf(input).filter(isPlaced);
+  const failed = placed.find((one) => !isSettled(one));
+  const lead = failed ?? placed.find(isPrimaryDown) ?? placed[0] ?? input;
+  // After a failed switch the set goes on where members serve, unless that site is down or excluded.
+  const holder =
+    failed && (placed.find(isSettled) ?? placed.find(({ state }) => state.ticket.status === "held"));
+  const highest = (of: (one: PolicyInput) => number): number => Math.max(...placed.map(of));
+  const lastMs = highest(({ state }) => state.lastSwitchAtMs ?? -1);
+  const { config, nowMs, maintenance, openWindows } = input;
+  return {
+    config,
+    nowMs,
+    maintenance,
+    openWindows,
+    verdicts: jointVerdicts(lead, placed),
+    group: {
+      ...lead.group,
+      stabilityMs: highest(({ group }) => group.stabilityMs),
+      holdDownMs: highest(({ group }) => group.holdDownMs),
+    },
+    state: {
+      ...lead.state,
+      ticket: (holder ?? lead).state.ticket,
+      failedSites: [...new Set(placed.flatMap(({ state }) => state.failedSites))],
+      lastSwitchAtMs: lastMs < 0 ? null : lastMs,
+    },
+  };
+}
+
+function jointVerdicts({ group }: PolicyInput, members: readonly PolicyInput[]): SiteVerdict[] {
+  return group.sites.map(({ site }) => {
+    const all = members.map((one) => ({
+      id: one.group.id,
+      isHere: siteOf(one) === site,
+      ...verdictOn(one, site),
+    }));
+    const down = all.filter(({ verdict }) => verdict === "down");
+    const verdict = down.length > 0 ? "down" : all.every((one) => one.verdict === "up") ? "up" : "unknown";
+    const since = (verdict === "down" ? down : all).map(({ sinceMs }) => sinceMs ?? 0);
+    const [fault] = all.flatMap((one) => (one.fault === undefined ? [] : `${one.id}: ${one.fault}`));
+    const [plannedFault] = all.flatMap((one) =>
+      one.plannedFault === undefined ? [] : `${one.id}: ${one.plannedFault}`,
+    );
+    return {
+      site,
+      verdict,
+      sinceMs: verdict === "unknown" ? null : verdict === "down" ? Math.min(...since) : Math.max(...since),
+      // Messages show only the last part of a target's name.
+      targets: all.flatMap(({ id, isHere, targets }) =>
+        targets
+          .filter(({ forPromotion }) => !(isHere && forPromotion === true))
+          .map((one) => ({ ...one, target: `${one.target} of ${id}` })),
+      ),
+      ...(fault === undefined ? {} : { fault }),
+      ...(plannedFault === undefined ? {} : { plannedFault }),
+    };
+  });
+}
+
+/** A member that serves already stays where it serves. The others follow the first one that has a primary. */
+function firstPrimary(
+  input: PolicyInput,
+  members: readonly PolicyInput[],
+  decideOne: DecideOne,
+): SetDecision {
+  const { config, group } = input;
+  const waitsFor = ({ group: { id } }: PolicyInput): SetDecision =>
+    wait("initial_waits", `there is no primary yet; it moves together with ${id}, which gets one first`);
+  const placement = placementOf(input);
+  if (placement.kind !== "order" || placement.isServing === true) return decideOne(input);
+  const unplaced = members.filter((one) => !isPlaced(one));
+  const home = members.map(siteOf).find((site) => site !== null) ?? null;
+  if (home === null) {
+    const mayServe = (one: PolicyInput): boolean => {
+      const found = placementOf(one);
+      return found.kind !== "order" || found.isServing === true;
+    };
+    const first = unplaced.find(mayServe) ?? unplaced[0] ?? input;
+    return first === input
+      ? decideOne({ ...input, verdicts: jointVerdicts(input, members) })
+      : waitsFor(first);
+  }
+  const earlier = unplaced.find((one) => comesAfter(config, group.id, one.group.id));
+  if (earlier !== undefined) return waitsFor(earlier);
+  const why = whyNotCandidate(input, home, group.stabilityMs);
+  if (why !== null) {
+    const code = whyNotCandidate(input, home, 0) === null ? "initial_waits" : "no_candidate";
+    return wait(
+      code,
+      `there is no primary yet; the groups that it moves with are at site ${home}, which ${why}`,
+    );
+  }
+  const reason = `there was no primary yet; the groups that it moves with are at site ${home}`;
+  return { kind: "move", plan: "initial", to: home, reason, movers: [input] };
+}
+
+function wait(code: PolicyCode, message: string): SetDecision {
+  return { kind: "wait", code, message };
+}
+
+function siteOf({ state }: PolicyInput): SiteId | null {
+  return state.ticket.site;
+}
+
+function isPlaced(member: PolicyInput): boolean {
+  return siteOf(member) !== null;
+}
+
+function isSettled({ state }: PolicyInput): boolean {
+  return state.ticket.status === "held" && !isLastPlanFailed(state);
+}
+
+export function isPrimaryDown(member: PolicyInput): boolean {
+  const site = siteOf(member);
+  return site !== null && verdictOn(member, site).verdict === "down";
+}
+
+function idsOf(members: readonly PolicyInput[]): string {
+  return members.map(({ group }) => group.id).join(", ");
+}

@@ -1,0 +1,100 @@
+/** What a witness asks of the agent on a balancer's host, what that answers, and what the agent's file says. */
+
+/** One question or change. Each may be repeated. */
+export interface BalancerOrder {
+  /**
+   * `check`: could a switch to `site` under `epoch` be made? `drain`: no new session goes anywhere. `switch`: sessions
+   * go to `site`. `verify`: the same, and one of its servers accepts a connection from that host.
+   */
+  readonly action: "check" | "drain" | "switch" | "verify";
+  readonly group: string;
+  readonly site: string;
+  readonly epoch: number;
+}
+
+export interface BalancerAnswer {
+  /** `ok`, or one of `BALANCER_CODES`, or `stale_epoch` or `foreign_change`. */
+  readonly code: string;
+  readonly message: string;
+  /** The order changed something. */
+  readonly changed: boolean;
+  /** After `drain`: the sessions that are still open at other sites than the order's. */
+  readonly sessions: number;
+}
+
+/** Asks one agent. Null: it gave no answer. `isSent`: it may have got the order. Never rejects. */
+export type AskBalancer = (
+  agent: string,
+  order: BalancerOrder,
+  limits: { readonly timeoutMs: number; readonly signal: AbortSignal },
+) => Promise<{ readonly answer: BalancerAnswer | null; readonly isSent: boolean }>;
+
+export const BALANCER_CODES = {
+  balancer_unreachable: "the agent on a balancer's host is not connected to this witness, or does not answer",
+  balancer_not_configured: "the agent's file lacks the group, or the servers of one of its sites",
+  balancer_failed: "nginx or ipvsadm refused the change, or is not running",
+  balancer_not_ready: "no server of the new site accepts a connection from the balancer's host",
+} as const;
+
+/** What keeps an order from being carried out; the message names the remedy. */
+export class BalancerError extends Error {
+  override readonly name = "BalancerError";
+  readonly code: keyof typeof BALANCER_CODES;
+
+  constructor(message: string, code: BalancerError["code"] = "balancer_failed") {
+    super(message);
+    this.code = code;
+  }
+}
+
+export interface Server {
+  readonly site: string;
+  /** An IP address, without brackets. */
+  readonly host: string;
+  readonly port: number;
+  /** As in nginx: `weight=2`, `backup`. IPVS knows only the weight. */
+  readonly parameters: readonly string[];
+}
+
+export interface NginxConfig {
+  readonly kind: "nginx";
+  /** The file that the agent writes, and an `upstream` block includes. */
+  readonly file: string;
+  /** nginx's own configuration file. Null: its default. */
+  readonly config: string | null;
+  readonly pidFile: string;
+}
+
+export interface IpvsConfig {
+  readonly kind: "ipvs";
+  /** The virtual service as ipvsadm names it: `["-t", "10.0.0.50:443"]`. */
+  readonly service: readonly [string, string];
+  /** Where the agent keeps the epoch of the last order. */
+  readonly file: string;
+}
+
+/** The balancer of one group on this host. */
+export type BalancerConfig = (NginxConfig | IpvsConfig) & {
+  readonly group: string;
+  readonly servers: readonly Server[];
+};
+
+/** The last order that a balancer took. `site` null: it was drained under that epoch. */
+export interface Setting {
+  readonly group: string;
+  readonly epoch: number;
+  readonly site: string | null;
+}
+
+/** One kind of balancer. Every method rejects with `BalancerError`. */
+export interface Balancer {
+  /** Makes what the balancer needs before the first order. */
+  prepare(): Promise<void>;
+  /** `setting` null: it never took an order. `isInForce` false: the setting was lost, or never took effect. */
+  read(): Promise<{ readonly setting: Setting | null; readonly isInForce: boolean }>;
+  /** Rejects if a change would fail; changes nothing. */
+  check(): Promise<void>;
+  /** Resolves when it is in force. */
+  set(setting: Setting): Promise<void>;
+  sessions(servers: readonly Server[]): Promise<number>;
+}
