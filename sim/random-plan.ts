@@ -22,7 +22,7 @@ export function drawPlan(seed: number): Plan {
   );
 }
 
-/** A few groups move together. Often their own failures are nearly all that goes wrong, so that there are many moves. */
+/** A few groups move together. Often little else goes wrong, so that there are many moves. */
 function drawTogetherPlan(seed: number): Plan {
   const dice = new Dice(seed, "together plan");
   const plan = drawMixedPlan(seed);

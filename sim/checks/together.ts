@@ -10,8 +10,8 @@ import { Violation } from "../violation.js";
 import { leads, type Process, type World } from "../world.js";
 
 export const AS_ONE = "S6 MoveAsOne";
-export const IN_ORDER = "S6 MoveInOrder";
-export const WHEN_ALLOWED = "S5 MoveWhenAllowed";
+const IN_ORDER = "S6 MoveInOrder";
+const WHEN_ALLOWED = "S5 MoveWhenAllowed";
 
 export function watchTogether(world: World, { together, window }: ClusterShape): void {
   const ids = world.options.config.groups.map(({ id }) => id);

@@ -31,8 +31,10 @@ vrrp_instance VI_2 {
 }
 virtual_server 10.50.0.10 80 {
     real_server 10.1.0.11 8080 {
-        HTTP_GET {
-            url { path /health }
+        SSL_GET {
+            url { path /health
+                  status_code 401 }
+            virtualhost shop.example
         }
     }
     real_server 10.1.0.12 8080 {
@@ -61,7 +63,14 @@ for (const [saved, text] of [
     assert.deepEqual(groups["vi-1"].sites.a, {
       agents: { any: ["a-1", "a-2"] },
       targets: {
-        "server-1": { http: "http://10.1.0.11:8080/health" },
+        "server-1": {
+          http: {
+            url: "https://10.1.0.11:8080/health",
+            headers: { Host: "shop.example" },
+            expectStatus: ["401"],
+            tls: { verify: false },
+          },
+        },
         "server-2": { tcp: "10.1.0.12:8081", required: false },
       },
     });
@@ -69,7 +78,7 @@ for (const [saved, text] of [
       { address: "10.50.0.10/24", interface: "eth1" },
       { address: "2001:db8::10/128", interface: "eth2" },
     ]);
-    assert.match(notes.join("\n"), /Line 4 was not read \(include.*VI_2 has no check.*placeholders/s);
+    assert.match(notes.join("\n"), /Line 4 was not read \(include.*VI_2 has no check.*example addresses/s);
     assert.ok(files.every((file) => !readFileSync(file, "utf8").includes("s3cret")));
     await assert.rejects(run(), /exists, and nothing was written/);
   });
@@ -77,7 +86,7 @@ for (const [saved, text] of [
 test("a file that cannot be imported says why, and nothing is written", async (t) => {
   const DAMAGED = [
     [CONF.replace("10.50.0.11 }", "10.50.0.11"), /keepalived\.conf:19: a \{ is not closed/],
-    [`${CONF}}`, /:33: a \} closes nothing/],
+    [`${CONF}}`, /:35: a \} closes nothing/],
     ['notify "x', /:1: a quote is not closed/],
     ["a {".repeat(10_000), /nested too deeply/],
     ["cluster: main", /has no vrrp_instance/],

@@ -225,6 +225,20 @@ test("three groups that depend on each other", async (t) => {
       );
     });
 
+    await act(t, "`abort` for a group that only waits for another one stops all", async () => {
+      writeFileSync(file("web-verify.hold"), "");
+      journal();
+      await client.switchover({ group: "database", to: "b" });
+      await until("web is verified", () => journal().includes("web-verify"));
+      await client.abort({ group: "database" });
+      await until(
+        "web has been stopped",
+        async () => (await cluster.group("w-c", "web")).plan?.kind === "rollback",
+      );
+      rmSync(file("web-verify.hold"));
+      await allAt(scene, "a");
+    });
+
     await act(t, "if one fails in a switchover, all go back", async () => {
       writeFileSync(file("web-route.fail"), "");
       assert.equal((await run("switchover", "database", "--to", "b", "--wait")).exit, 5);

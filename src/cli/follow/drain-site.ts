@@ -45,9 +45,9 @@ export async function drainSite(
   options: DrainOptions,
   cli: Cli,
 ): Promise<DrainResult> {
-  const { back: isBack, partial, by, reason = "" } = options;
+  const { back: isBack, to = null, partial, by, reason = "" } = options;
   const say = (text: string): void => (options.json ? cli.note : cli.out)(printable(text));
-  const status = await client.status({ linearizable: true });
+  const status = await statusAtRest(client, site, options, cli);
   const units = await planUnits(client, status, site, options);
   const blocked = units
     .filter(({ problem }) => problem !== null)
@@ -56,7 +56,15 @@ export async function drainSite(
   if (options.dryRun || (blocked.length > 0 && !partial)) {
     const isUnderMaintenance = status.maintenance?.some((one) => one.site === site) === true;
     const groups = [...blocked, ...movable.flatMap((unit) => rowsOf(unit, "planned"))];
-    return { site, isBack, hasBegun: false, isComplete: blocked.length === 0, isUnderMaintenance, groups };
+    return {
+      site,
+      isBack,
+      to,
+      hasBegun: false,
+      isComplete: blocked.length === 0,
+      isUnderMaintenance,
+      groups,
+    };
   }
   for (const row of blocked) say(cannotMoveLine(row));
   if (!isBack) await client.setMaintenance({ site, active: true, by, reason });
@@ -75,20 +83,46 @@ export async function drainSite(
       options,
       cli,
     );
-    for (const { group, to, problem, outageMs } of rows) {
+    for (const { group, problem, outageMs } of rows) {
       const words =
-        problem ?? `moved to ${to}${outageMs === null ? "" : `, ${span(outageMs)} without service`}`;
+        problem ?? `moved to ${unit.to}${outageMs === null ? "" : `, ${span(outageMs)} without service`}`;
       say(`${at + 1}/${movable.length} ${group}: ${words}`);
     }
     groups.push(...rows);
     // What made one move fail may cost every other group an outage too.
     hasStopped = rows.some(({ outcome }) => outcome === "unknown" || (outcome === "failed" && !partial));
   }
-  if (!isBack) groups.push(...(await latecomers(client, site, groups)));
-  const isComplete = groups.every(({ outcome }) => outcome === "moved");
-  const isOver = isBack && isComplete;
-  if (isOver) await client.setMaintenance({ site, active: false, by, reason });
-  return { site, isBack, hasBegun: true, isComplete, isUnderMaintenance: !isOver, groups };
+  // The report is printed even if no leader answers any more.
+  const noted = (error: unknown): null => {
+    if (!(error instanceof AdminError)) throw error;
+    cli.note(printable(error.message));
+    return null;
+  };
+  if (!isBack) groups.push(...((await latecomers(client, site, groups).catch(noted)) ?? []));
+  const areMoved = groups.every(({ outcome }) => outcome === "moved");
+  const isOver =
+    isBack &&
+    areMoved &&
+    (await client.setMaintenance({ site, active: false, by, reason }).catch(noted)) !== null;
+  const isComplete = isBack ? isOver : areMoved;
+  return { site, isBack, to, hasBegun: true, isComplete, isUnderMaintenance: !isOver, groups };
+}
+
+/** Waits for switches from or to the site, such as one that an interrupted run has begun. */
+async function statusAtRest(
+  client: AdminClient,
+  site: string,
+  options: DrainOptions,
+  cli: Cli,
+): Promise<StatusReport> {
+  for (const deadline = Deadline.in(options.waitTimeout); ; await sleep(LOOK_EVERY_MS)) {
+    const status = await client.status({ linearizable: true });
+    const plan = status.groups
+      .map(({ group }) => runningPlan(group))
+      .find((one) => one?.from === site || one?.to === site);
+    if (plan == null || options.dryRun || deadline.leftMs === 0 || cli.interrupted.aborted) return status;
+    cli.progress(`waiting for the ${plan.kind} of ${plan.group} to ${plan.to}`);
+  }
 }
 
 function isAt({ group }: GroupReport, site: string): boolean {

@@ -63,7 +63,7 @@ async function checkStart(
     const message = "moves are measured once every witness runs this release: see `pointsman members`";
     throw notBegun(exitOfRefusal("older_release"), "older_release", message);
   }
-  const { group: before, sites } = await reportOf(client, group);
+  const { group: before, sites, together = [] } = await reportOf(client, group);
   const { status, site: home } = before.ticket;
   const noWayBack = (why: string): CliError =>
     notBegun(EXIT.refused, "drill_no_way_back", `${why}; see \`pointsman explain ${group}\``);
@@ -73,6 +73,14 @@ async function checkStart(
   if (verdict !== "up") throw noWayBack(`${group} could not come back, because site ${home} is not up`);
   if (fault !== undefined)
     throw noWayBack(`${group} could not come back, because site ${home} fails a preflight check (${fault})`);
+  for (const id of together) {
+    const other = await reportOf(client, id);
+    const there = other.sites.find(({ site }) => site === home);
+    if (other.group.ticket.site !== home || there?.verdict !== "up" || there.fault !== undefined)
+      throw noWayBack(
+        `${id}, which moves together with ${group}, is not at ${home} or could not come back there`,
+      );
+  }
   return { home, before };
 }
 

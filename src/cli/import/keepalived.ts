@@ -10,7 +10,7 @@ import { argumentOf, itemsOf, type Statement, statementsOf } from "./keepalived-
 export interface ImportOptions {
   readonly cluster: string;
   readonly sites: readonly [string, string];
-  /** Hosts: one at each site, and the tie-breaker. Absent: placeholders. */
+  /** Hosts: one at each site, and the tie-breaker. Absent: example addresses. */
   readonly witnesses?: readonly string[] | undefined;
 }
 
@@ -30,7 +30,7 @@ interface Instance {
   readonly block: readonly Statement[];
 }
 
-const PLACEHOLDERS = {
+const EXAMPLES = {
   witnesses: ["192.0.2.5", "198.51.100.5", "203.0.113.5"],
   hosts: ["192.0.2.11", "198.51.100.11"],
 };
@@ -49,14 +49,14 @@ export function importKeepalived(
     );
   const instances = instancesOf(conf, notes);
   if (instances.length === 0) return null;
-  const hosts = options.witnesses ?? PLACEHOLDERS.witnesses;
+  const hosts = options.witnesses ?? EXAMPLES.witnesses;
   const third = ["c", "third", "tie"].find((name) => !sites.includes(name));
   const witnesses = hosts.map((host, at) => ({ id: `w-${sites[at] ?? third}`, site: sites[at], host }));
   const pairOf = (site: string): string[] => [`${site}-1`, `${site}-2`];
   const groups = instances.map((instance) => {
     const checks = checksOf(instance, conf, notes);
     const at = sites.map((site, i) => {
-      const targets = i === 0 && checks !== null ? checks : { service: { icmp: PLACEHOLDERS.hosts[i] } };
+      const targets = i === 0 && checks !== null ? checks : { service: { icmp: EXAMPLES.hosts[i] } };
       return [site, { agents: { any: pairOf(site) }, targets }];
     });
     const partners = partnersOf(instance, instances, conf);
@@ -102,10 +102,10 @@ export function importKeepalived(
   );
   if (options.witnesses === undefined)
     notes.push(
-      `The witnesses have placeholders (${hosts.join(", ")}): write their addresses, or give --witnesses.`,
+      `The witnesses have example addresses (${hosts.join(", ")}): write their addresses, or give --witnesses.`,
     );
   notes.push(
-    `The checks of site ${sites[1]} are placeholders (${PLACEHOLDERS.hosts[1]}), and its agents have the interfaces of site ${sites[0]}: correct both.`,
+    `The checks of site ${sites[1]} have an example address (${EXAMPLES.hosts[1]}), and its agents have the interfaces of site ${sites[0]}: correct both.`,
     "Each group is in mode `approve`, so nothing moves until a person agrees. Remove that line when a drill has worked.",
   );
   return { configuration, agents, additions: instances.map(additionOf).join("\n"), notes };
@@ -166,10 +166,14 @@ function checksOf(
   const own = statementsOf(conf, "virtual_server").filter(({ words }) =>
     addresses.some(({ address }) => address.split("/")[0] === words[1]),
   );
-  const checks = own.flatMap(({ block }) => statementsOf(block, "real_server")).flatMap(checkOf);
+  const checks = own
+    .filter(({ block }) => (argumentOf(block, "protocol") ?? "TCP").toUpperCase() === "TCP")
+    .flatMap(({ block }) =>
+      statementsOf(block, "real_server").flatMap((server) => checkOf(server, block, notes)),
+    );
   if (checks.length === 0) {
     notes.push(
-      `Instance ${name} has no check that witnesses could make, so group ${group} has a placeholder (${PLACEHOLDERS.hosts[0]}).`,
+      `Instance ${name} has no check that witnesses could make, so group ${group} checks an example address (${EXAMPLES.hosts[0]}).`,
     );
     return null;
   }
@@ -182,16 +186,38 @@ function checksOf(
   );
 }
 
-function checkOf({ words: [, server = "", serverPort], block }: Statement): object[] {
-  const [check] = statementsOf(block, "HTTP_GET", "SSL_GET", "TCP_CHECK", "SMTP_CHECK");
-  const details = check?.block ?? [];
+/** `virtual`: the block of the virtual server around it. */
+function checkOf(
+  { words: [, server = "", serverPort], block }: Statement,
+  virtual: readonly Statement[],
+  notes: string[],
+): object[] {
+  const [check] = statementsOf(block, "HTTP_GET", "SSL_GET", "TCP_CHECK");
+  const [url] = statementsOf(check?.block ?? [], "url");
+  const details = [...(url?.block ?? []), ...(check?.block ?? [])];
+  const others = block.filter((one) => one !== check && /_(CHECK|GET)$/.test(one.words[0] ?? ""));
+  for (const { words, line } of [
+    ...others,
+    ...statementsOf(details, "digest", "regex", "url").filter((one) => one !== url),
+  ])
+    notes.push(
+      `Line ${line} (${words[0]}) is not imported, so the check of ${server} asks for less than Keepalived's.`,
+    );
   const host = argumentOf(details, "connect_ip") ?? server;
   const port = Number(argumentOf(details, "connect_port") ?? serverPort);
   if (isIP(host) === 0 || !(port > 0)) return [];
   const address = formatHostPort({ host, port });
-  const scheme = { HTTP_GET: "http", SSL_GET: "https" }[check?.words[0] ?? ""];
-  const path = argumentOf(itemsOf(details, "url"), "path") ?? "/";
-  return [scheme === undefined ? { tcp: address } : { http: `${scheme}://${address}${path}` }];
+  const scheme = check?.words[0] === "HTTP_GET" ? "http" : check?.words[0] === "SSL_GET" ? "https" : null;
+  if (scheme === null) return [{ tcp: address }];
+  const name = argumentOf([...details, ...block, ...virtual], "virtualhost");
+  const http = {
+    url: `${scheme}://${address}${argumentOf(details, "path") ?? "/"}`,
+    headers: name === undefined ? undefined : { Host: name },
+    expectStatus: statementsOf(details, "status_code")[0]?.words.slice(1),
+    // Keepalived checks no certificate.
+    tls: scheme === "https" ? { verify: false } : undefined,
+  };
+  return [{ http }];
 }
 
 function leaseFile(group: string): string {

@@ -14,9 +14,16 @@ import { type Cell, columns, indent } from "./table.js";
 export function renderAgents(report: StatusReport, paint: Paint): string {
   const status = printable(report);
   const groups = status.groups.filter(({ fence }) => fence === "agent");
-  if (groups.length === 0)
+  const others = status.agents.filter((one) => one.groups.length === 0);
+  if (groups.length === 0 && others.length === 0)
     return "no group has agents. To let them guard one, write `fence: agent` in the configuration (docs/agents.md)";
-  return groups.flatMap((group) => groupLines(group, status, paint)).join("\n");
+  return [
+    ...groups.flatMap((group) => groupLines(group, status, paint)),
+    ...others.map(
+      ({ agent, ageMs }) =>
+        `agent ${agent} only changes balancers; ${status.witness} heard it ${span(ageMs)} ago`,
+    ),
+  ].join("\n");
 }
 
 function groupLines(report: GroupReport, status: StatusReport, paint: Paint): string[] {
@@ -54,12 +61,13 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
 const PREFIX = "agent ";
 
 /** The members and the configured agents, named as in their certificates: `witness/w-a`, `agent/a`. */
-export function machinesOf({ members, groups }: StatusReport): string[] {
+export function machinesOf({ members, groups, agents: heard }: StatusReport): string[] {
   const keys = groups.flatMap(({ sites }) =>
     sites.flatMap(({ targets }) => targets.map(({ target }) => target)),
   );
   const agents = keys.filter(isAgent).map((key) => `agent/${shortTarget(key).slice(PREFIX.length)}`);
-  return [...new Set([...members.map(({ member }) => `witness/${member.witness}`), ...agents])];
+  const balancers = heard.filter((one) => one.groups.length === 0).map(({ agent }) => `agent/${agent}`);
+  return [...new Set([...members.map(({ member }) => `witness/${member.witness}`), ...agents, ...balancers])];
 }
 
 function isAgent(key: string): boolean {

@@ -21,6 +21,8 @@ export interface DrainedGroup {
 export interface DrainResult {
   readonly site: string;
   readonly isBack: boolean;
+  /** As `--to` gave it. */
+  readonly to: string | null;
   /** False: nothing was changed. */
   readonly hasBegun: boolean;
   /** Every group is moved; in a dry run: could be. */
@@ -62,12 +64,13 @@ export function renderDrain(result: DrainResult, paint: Paint): string {
 function conclusion({
   site,
   isBack,
+  to,
   hasBegun,
   isComplete,
   isUnderMaintenance,
   groups,
 }: DrainResult): string[] {
-  const command = `pointsman drain-site ${site}${isBack ? " --back" : ""}`;
+  const command = `pointsman drain-site ${site}${isBack ? " --back" : to === null ? "" : ` --to ${to}`}`;
   if (!hasBegun)
     return [
       `Nothing was changed. ${isComplete ? `To do it: ${command}` : `To move the others anyway: ${command} --partial`}`,
@@ -75,7 +78,8 @@ function conclusion({
   const moved = groups.filter(({ outcome }) => outcome === "moved").length;
   const count = `${moved} of ${plural(groups.length, "group")} moved ${isBack ? "back to" : "away from"} ${site}.`;
   if (!isUnderMaintenance) return [`${count} Its maintenance has ended.`];
-  if (isComplete) return [`${count} No group fails over to it until you run: ${command} --back`];
+  if (isComplete)
+    return [`${count} No group fails over to it until you run: pointsman drain-site ${site} --back`];
   return [
     `${count} ${isBack ? "It is still under maintenance." : "It is under maintenance, but NOT empty."}`,
     `To go on: ${command}. To end the maintenance as things are: pointsman drain-site ${site} --end`,

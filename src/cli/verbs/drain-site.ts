@@ -1,4 +1,4 @@
-/** `pointsman drain-site SITE`: move every group away from a site for maintenance, and with `--back` bring them back. */
+/** `pointsman drain-site SITE`: move every group away from a site for maintenance, and bring them back later. */
 import { Argument, type Command, Option } from "commander";
 import { EXIT } from "../exit-codes.js";
 import { type DrainOptions, drainSite } from "../follow/drain-site.js";

@@ -2,8 +2,8 @@
  * What the other plans of a move (model/together.ts) mean for this one.
  *
  * The group whose step failed decides by its own `onFailure`. If it is rolled back, so are all. If it ends as failed,
- * the plans that have not begun and those that come after it end too, and the others finish. Policy then moves the whole
- * set to the next site, unless that group is on hold.
+ * the plans that come after it end too, as do those that have not begun while it has not got the new site. The others
+ * finish. Policy then moves the whole set to the next site, unless that group is on hold.
  */
 import { isGranted } from "../model/group.js";
 import type { Plan } from "../model/state.js";
@@ -27,10 +27,12 @@ export function togetherAction({ config, state, partners = [] }: PlanInput, plan
   if (undone !== undefined && (isPlanned(plan) || isUntouched(own))) return end(undone.plan, true);
   for (const share of shares) {
     if (share.plan.status === "running" || hasArrived(share)) continue;
-    if (isUntouched(own)) return end(share.plan, isPlanned(plan));
+    if (isUntouched(own) && !isGranted(share.state, share.plan)) return end(share.plan, isPlanned(plan));
     if (!isGranted(state, plan) && comesAfter(config, plan.group, share.plan.group))
       return end(share.plan, false);
   }
-  const awaited = awaitedBy(config, own, partners);
+  const stopped = shares.find((share) => share.plan.status === "running" && share.plan.aborted !== null);
+  const awaited =
+    stopped === undefined ? awaitedBy(config, own, partners) : `${stopped.plan.group} has been stopped`;
   return awaited === null ? null : { kind: "wait", untilMs: null, why: `it waits until ${awaited}` };
 }

@@ -112,6 +112,12 @@ export function judgeAnswer(
       "not_ready",
       `${unasked.group} moves with ${group.id}, and its switch is not proposed yet; try again`,
     );
+  const vetoed = input.partners?.find(({ state: other }) => other.proposal?.rejected != null);
+  if (vetoed !== undefined && proposal.rejected === null)
+    return refuse(
+      "outdated",
+      `${group.id} moves with ${vetoed.group.id}, whose switch was rejected by ${vetoed.state.proposal?.rejected?.by}: approve that group, if all are to move anyway`,
+    );
   return { ...wanted, kind: "ok", proposal };
 }
 

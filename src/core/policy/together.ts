@@ -5,7 +5,8 @@
  * Members that have different primaries, such as after a change of the configuration, are not moved for that alone.
  */
 import type { SiteId } from "../base/ids.js";
-import { isLastPlanFailed, rollbackOwed, runningPlan } from "../model/group.js";
+import type { GroupSite } from "../model/config.js";
+import { isGranted, isLastPlanFailed, rollbackOwed, runningPlan } from "../model/group.js";
 import { isUngated } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { PlanKind } from "../model/state.js";
@@ -105,8 +106,13 @@ export function jointInput(input: PolicyInput): PolicyInput {
   const failed = placed.find((one) => !isSettled(one));
   const lead = failed ?? placed.find(isPrimaryDown) ?? placed[0] ?? input;
   // After a failed switch the set goes on where members serve, unless that site is down or excluded.
-  const holder =
-    failed && (placed.find(isSettled) ?? placed.find(({ state }) => state.ticket.status === "held"));
+  const holders = placed.filter(({ state }) => state.ticket.status === "held");
+  const isHalfWay = ({ state }: PolicyInput): boolean =>
+    state.plan?.status === "failed" && isGranted(state, state.plan);
+  const holder = failed && (holders.find(isHalfWay) ?? holders.find(isSettled) ?? holders[0]);
+  // A member that has to leave its site prefers one where others are.
+  const others = placed.filter((one) => isSettled(one) && siteOf(one) !== siteOf(lead)).map(siteOf);
+  const rank = ({ site }: GroupSite): number => (others.includes(site) ? 0 : 1);
   const highest = (of: (one: PolicyInput) => number): number => Math.max(...placed.map(of));
   const lastMs = highest(({ state }) => state.lastSwitchAtMs ?? -1);
   const { config, nowMs, maintenance, openWindows } = input;
@@ -118,6 +124,7 @@ export function jointInput(input: PolicyInput): PolicyInput {
     verdicts: jointVerdicts(lead, placed),
     group: {
       ...lead.group,
+      sites: lead.group.sites.toSorted((a, b) => rank(a) - rank(b)),
       stabilityMs: highest(({ group }) => group.stabilityMs),
       holdDownMs: highest(({ group }) => group.holdDownMs),
     },
@@ -169,15 +176,12 @@ function firstPrimary(
   const { config, group } = input;
   const waitsFor = ({ group: { id } }: PolicyInput): SetDecision =>
     wait("initial_waits", `there is no primary yet; it moves together with ${id}, which gets one first`);
-  const placement = placementOf(input);
-  if (placement.kind !== "order" || placement.isServing === true) return decideOne(input);
   const unplaced = members.filter((one) => !isPlaced(one));
-  const home = members.map(siteOf).find((site) => site !== null) ?? null;
+  const home = members.find(isPlaced)?.state.ticket.site ?? null;
+  const tried = siteOf(input);
+  const isElsewhere = tried !== home && !isPrimaryDown(input) && input.state.failedSites.length === 0;
+  if (tried === null ? mayServe(input) : home === null || isElsewhere) return decideOne(input);
   if (home === null) {
-    const mayServe = (one: PolicyInput): boolean => {
-      const found = placementOf(one);
-      return found.kind !== "order" || found.isServing === true;
-    };
     const first = unplaced.find(mayServe) ?? unplaced[0] ?? input;
     return first === input
       ? decideOne({ ...input, verdicts: jointVerdicts(input, members) })
@@ -197,6 +201,12 @@ function firstPrimary(
   return { kind: "move", plan: "initial", to: home, reason, movers: [input] };
 }
 
+/** It serves already, or that is not known yet. */
+function mayServe(member: PolicyInput): boolean {
+  const placement = placementOf(member);
+  return siteOf(member) !== null || placement.kind !== "order" || placement.isServing === true;
+}
+
 function wait(code: PolicyCode, message: string): SetDecision {
   return { kind: "wait", code, message };
 }
@@ -205,8 +215,9 @@ function siteOf({ state }: PolicyInput): SiteId | null {
   return state.ticket.site;
 }
 
-function isPlaced(member: PolicyInput): boolean {
-  return siteOf(member) !== null;
+/** A group whose first switch has failed has no primary yet, wherever its ticket is. */
+function isPlaced({ state }: PolicyInput): boolean {
+  return state.ticket.site !== null && !(isLastPlanFailed(state) && state.plan?.kind === "initial");
 }
 
 function isSettled({ state }: PolicyInput): boolean {

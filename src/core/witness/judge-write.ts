@@ -18,7 +18,8 @@ import {
 } from "../model/admin.js";
 import type { Command } from "../model/command.js";
 import type { ClusterConfig } from "../model/config.js";
-import type { State } from "../model/state.js";
+import { runningPlan } from "../model/group.js";
+import type { GroupState, State } from "../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../model/together.js";
 import { previewSwitchover } from "../plan/plan.js";
 import {
@@ -158,20 +159,38 @@ export function judgeGroupWrite(
         );
       return { kind: "reject", group: group.id, proposal: proposal.index, by, reason: write.reason };
     }
-    case "abort": {
-      const refusal = abortRefusal(current);
-      if (refusal !== null) return refuse(refusal.code, refusal.message);
-      const { plan } = current;
-      const shares = plan === null || isPlanned(plan) ? [] : sharesOf(plan, input.partners ?? []);
-      const begun = shares.find((share) => !isUntouched(share));
-      if (begun !== undefined)
-        return refuse(
-          "too_late",
-          `${group.id} moves together with ${begun.plan.group}, whose ${begun.plan.kind} has no way back`,
-        );
-      return { kind: "abort", group: group.id, epoch: current.lastEpoch, by, reason: write.reason };
-    }
+    case "abort":
+      return judgeAbort(input, by, write.reason);
     default:
       return assertNever(write, "write");
   }
+}
+
+/** To stop one plan of a move stops all. */
+function judgeAbort({ state, partners = [] }: PolicyInput, by: string, reason: string): Command | Refusal {
+  const plan = runningPlan(state);
+  const shares = plan === null ? [] : sharesOf(plan, partners);
+  const abort = ({ id, lastEpoch }: GroupState): Command => ({
+    kind: "abort",
+    group: id,
+    epoch: lastEpoch,
+    by,
+    reason,
+  });
+  const refusal = abortRefusal(state);
+  if (refusal !== null) {
+    // This group may be at its end, and only wait for another one.
+    const other =
+      plan?.aborted === null && isPlanned(plan)
+        ? shares.find((one) => abortRefusal(one.state) === null)
+        : undefined;
+    return other === undefined ? refuse(refusal.code, refusal.message) : abort(other.state);
+  }
+  const begun = shares.find((share) => !isPlanned(share.plan) && !isUntouched(share))?.plan;
+  return begun === undefined
+    ? abort(state)
+    : refuse(
+        "too_late",
+        `${state.id} moves together with ${begun.group}, whose ${begun.kind} has no way back`,
+      );
 }

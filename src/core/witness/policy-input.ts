@@ -63,6 +63,6 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, isAppr
 }
 
 /** The epoch after `last`. */
-export function nextEpoch(last: Epoch): Epoch {
+function nextEpoch(last: Epoch): Epoch {
   return epoch(last + 1);
 }

@@ -67,7 +67,7 @@ export async function reconcileByAgents(
 }
 
 export function unreachableText(agent: string): string {
-  return `agent ${agent}, which changes a balancer, does not answer: check that it runs and reaches the witnesses (\`pointsman agent check\` on its host)`;
+  return `agent ${agent}, which changes a balancer, does not answer: check that it runs this release and reaches the witnesses (\`pointsman agent check\` on its host)`;
 }
 
 function orderOf(action: BalancerOrder["action"], { key, plan }: StepContext): BalancerOrder {
@@ -90,12 +90,16 @@ async function askEach(
     let last: BalancerAnswer | null = null;
     let mayHaveArrived = false;
     while (!signal.aborted && (last === null ? silence : deadline).leftMs > 0) {
-      const limits = { timeoutMs: deadline.leftMs, signal };
+      // The switch has had all its time already, so an agent that hangs is not waited for again.
+      const limits = {
+        timeoutMs: (action === "verify" && last === null ? silence : deadline).leftMs,
+        signal,
+      };
       const { answer, isSent } = await ask(agent, orderOf(action, context), limits);
       mayHaveArrived ||= isSent;
       last = answer ?? last;
       const outcome = answer === null ? null : outcomeOf(agent, answer, judge);
-      if (outcome !== null) return { name: agent, outcome, isSilent: false };
+      if (outcome !== null) return { name: agent, outcome, isSilent: outcome.code === "balancer_down" };
       await pause(Math.min(INTERVAL_MS, deadline.leftMs), signal);
     }
     if (last !== null && last.code !== "ok")
@@ -118,6 +122,6 @@ function outcomeOf(agent: string, answer: BalancerAnswer, judge: Judge): StepOut
   const outcome =
     answer.code === "ok"
       ? judge(answer)
-      : failed(answer.code, answer.message, answer.code === "balancer_failed");
+      : failed(answer.code, answer.message, ["balancer_failed", "balancer_down"].includes(answer.code));
   return outcome && { ...outcome, message: `agent ${agent}: ${outcome.message}` };
 }

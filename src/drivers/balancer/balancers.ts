@@ -4,8 +4,8 @@
  * The epoch of the last order is on disk beside what it changed, so an order from the past is refused here, also after
  * a restart. Within one epoch the drain comes before the switch.
  */
-import { connect } from "node:net";
 import { BALANCER_ORDERS_MAX } from "../limits/host.js";
+import { dial } from "../net/dial.js";
 import { formatHostPort } from "../net/host-port.js";
 import {
   type Balancer,
@@ -136,13 +136,16 @@ function isUdp(config: BalancerConfig): boolean {
 /** Resolves with the server's address if it accepts a connection. */
 function reach(server: Server): Promise<string> {
   return new Promise((resolve, reject) => {
-    const socket = connect({ host: server.host, port: server.port, timeout: CONNECT_MS });
-    socket.once("connect", () => {
+    const stop = dial({ to: server, timeoutMs: CONNECT_MS }, (end) => {
+      clearTimeout(timer);
+      if (end instanceof Error) return reject(end);
+      end.destroy();
       resolve(formatHostPort(server));
-      socket.destroy();
     });
-    socket.once("timeout", () => socket.destroy());
-    socket.on("error", reject).once("close", reject);
+    const timer = setTimeout(() => {
+      stop();
+      reject(new Error("no answer"));
+    }, CONNECT_MS);
   });
 }
 

@@ -32,7 +32,8 @@ export type AskBalancer = (
 export const BALANCER_CODES = {
   balancer_unreachable: "the agent on a balancer's host is not connected to this witness, or does not answer",
   balancer_not_configured: "the agent's file lacks the group, or the servers of one of its sites",
-  balancer_failed: "nginx or ipvsadm refused the change, or is not running",
+  balancer_down: "nginx is not running",
+  balancer_failed: "nginx or ipvsadm refused the change",
   balancer_not_ready: "no server of the new site accepts a connection from the balancer's host",
 } as const;
 

@@ -41,7 +41,8 @@ export class Nginx implements Balancer {
 
   async read(): ReturnType<Balancer["read"]> {
     const text = await readText(this.#config.file);
-    return { setting: settingIn(text), isInForce: text?.includes(LOADED) === true };
+    const setting = settingIn(text);
+    return { setting, isInForce: setting !== null && text === this.#textOf(setting) + LOADED };
   }
 
   async check(): Promise<void> {
@@ -56,7 +57,7 @@ export class Nginx implements Balancer {
   async set(setting: Setting): Promise<void> {
     const { file } = this.#config;
     const before = await readText(file);
-    const text = `${settingLine(setting)}\n${this.#serverLines(setting.site)}`;
+    const text = this.#textOf(setting);
     await writeText(file, text);
     try {
       await this.#test();
@@ -77,13 +78,17 @@ export class Nginx implements Balancer {
     return rows.filter(([, , remote = "", state]) => state === "01" && remotes.has(remote)).length;
   }
 
+  #textOf(setting: Setting): string {
+    return `${settingLine(setting)}\n${this.#serverLines(setting.site)}`;
+  }
+
   /** Other sites are `down` and never `backup`: else nginx would fail over to them by itself. */
   #serverLines(site: string | null): string {
     const lines = this.#config.servers.map((server) => {
       const words = [formatHostPort(server), ...server.parameters, ...(server.site === site ? [] : ["down"])];
       return `server ${words.join(" ")}; # site ${server.site}\n`;
     });
-    return `# The Pointsman agent rewrites this file at each switch.\n${lines.join("")}`;
+    return `# The Pointsman agent writes this file, and undoes changes to it.\n${lines.join("")}`;
   }
 
   async #test(): Promise<void> {
@@ -115,6 +120,7 @@ export class Nginx implements Balancer {
     if (!(await titleOf(pid)).startsWith("nginx: master process"))
       throw new BalancerError(
         `nginx is not running, or its pid is not in ${pidFile}: start it, or correct \`pidFile\``,
+        "balancer_down",
       );
     signal(pid, 0);
     return pid;

@@ -9,7 +9,7 @@ import { isIPv6 } from "node:net";
 import type { GroupResources, PortFence, VirtualAddress } from "../host/contract.js";
 import { ipv6Hex } from "../host/nft-address.js";
 import { checkCommand, commandsOfAgent } from "./commands.js";
-import { type Finding, type Path, type ProblemCode, showValue } from "./problem.js";
+import { type Finding, type Path, type ProblemCode, repeated, showValue } from "./problem.js";
 import { plainHost } from "./values.js";
 
 interface Range {
@@ -33,8 +33,20 @@ export function checkAgentGroups(groups: readonly GroupResources[]): Finding[] {
   return [
     ...groups.flatMap(checkHoldings),
     ...checkAddresses(groups),
+    ...checkLeaseFiles(groups),
     ...(["tcp", "udp"] as const).flatMap((protocol) => checkPorts(groups, protocol)),
   ];
+}
+
+function checkLeaseFiles(groups: readonly GroupResources[]): Finding[] {
+  const tracked = groups.filter(({ keepalived }) => keepalived !== undefined);
+  return repeated(tracked.map(({ keepalived = "" }) => keepalived)).map(([at, value]) => ({
+    code: "duplicate",
+    path: ["groups", tracked[at]?.group ?? "", "keepalived"],
+    message: "is the file of another group already",
+    remedy: "Give each group its own.",
+    value,
+  }));
 }
 
 function checkHoldings(resources: GroupResources): Finding[] {

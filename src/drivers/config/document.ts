@@ -112,13 +112,13 @@ function readYaml(text: string, file: string): Reading {
   };
   try {
     // The library looks for a key that stands twice by comparing each with each; `repeatedKeys` does not.
-    const tokens = readTokens(text, lines);
+    const tokens = withoutDebugging(() => readTokens(text, lines));
     if (tokens === null) {
       const message = `is nested too deeply, more than ${NESTING_MAX} levels`;
       return { problems: [problemAt(file, 1, 1, "syntax", message, "Is this the right file?")] };
     }
     const composer = new Composer({ prettyErrors: false, uniqueKeys: false });
-    const documents = withoutTraces(() => [...composer.compose(tokens, true, text.length)]);
+    const documents = withoutDebugging(() => [...composer.compose(tokens, true, text.length)]);
     // One is always there, even for an empty text.
     document = documents[0] as Document.Parsed;
     const others = documents
@@ -245,21 +245,26 @@ function readTokens(text: string, lines: LineCounter): CST.Token[] | null {
   lines.addNewLine(0);
   const tokens: CST.Token[] = [];
   for (const lexeme of new Lexer().lex(text)) {
-    tokens.push(...parser.next(lexeme));
+    for (const token of parser.next(lexeme)) tokens.push(token);
     // The document itself and a value at the end stand there, too.
     if (parser.stack.length > NESTING_MAX + 2) return null;
   }
   return [...tokens, ...parser.end()];
 }
 
-/** The library makes an exception of each error, and nobody reads where: noting that takes most of the time. */
-function withoutTraces<T>(work: () => T): T {
-  const usual = Error.stackTraceLimit;
+/**
+ * The library makes an exception with a stack trace of each error, and asks the environment at each token whether to
+ * print it. With many errors or tokens, either takes most of the time.
+ */
+function withoutDebugging<T>(work: () => T): T {
+  const [{ stackTraceLimit }, { env }] = [Error, process];
   Error.stackTraceLimit = 0;
+  process.env = {};
   try {
     return work();
   } finally {
-    Error.stackTraceLimit = usual;
+    Error.stackTraceLimit = stackTraceLimit;
+    process.env = env;
   }
 }
 

@@ -51,6 +51,8 @@ export function checkRoutes(group: GroupConfig, path: Path, draft: Draft, find: 
   group.route.forEach((route, at) => {
     const place = [...path, "route", at, route.kind];
     if (route.kind === "haproxy") checkHaproxy(route, group, place, find);
+    for (const [twice, agent] of route.kind === "balancer" ? repeated(route.agents) : [])
+      find("duplicate", [...place, "agents", twice], "appears twice", "Name each agent once.", agent);
     if (!isZoneRoute(route)) return;
     if (route.kind === "cloudflare" && !route.proxied && route.ttlSeconds < CLOUDFLARE_TTL_MIN) {
       const remedy = `Cloudflare accepts ${CLOUDFLARE_TTL_MIN}s (Enterprise) or 60s and more.`;

@@ -104,17 +104,21 @@ export async function checkAgentBalancers({ agents }: BalancerRoute, check: Chec
     return faults;
   };
   const found = await Promise.all(agents.map(faultsAt));
-  const reach: Pick<Fault, "stops" | "stopsPlannedMove"> = found.every((faults) => faults === null)
-    ? { stops: "this_witness" }
-    : { stops: "nobody", stopsPlannedMove: true };
-  return agents.flatMap(
-    (agent, at) =>
-      found[at] ?? {
+  const isAway = (faults: readonly Fault[] | null): boolean =>
+    faults === null || faults[0]?.code === "balancer_down";
+  return agents.flatMap((agent, at) => {
+    const own = found[at] ?? null;
+    const faults = own ?? [
+      {
         step: "route",
         site: null,
-        ...reach,
+        stops: "this_witness",
         code: "balancer_unreachable",
         message: unreachableText(agent),
       },
-  );
+    ];
+    // A failover passes over a balancer that is away, if there is another one.
+    if (!isAway(own) || found.every(isAway)) return faults;
+    return faults.map((fault): Fault => ({ ...fault, stops: "nobody", stopsPlannedMove: true }));
+  });
 }

@@ -11,6 +11,7 @@ import { duration } from "../../../src/core/policy/evidence-text.js";
 import {
   decide,
   explainMissing,
+  judgeApproval,
   judgeSwitchover,
   POLICY_CODES,
   type PolicyInput,
@@ -183,6 +184,15 @@ function failed(granted: boolean): GroupState {
   return log.group;
 }
 
+/** The first switch got site a, and failed there. */
+function firstFailed(): GroupState {
+  const log = started();
+  log.must(decideCommand({ steps: ["promote"] }));
+  log.must({ kind: "grant", group: "shop", epoch: epoch(1), site: A });
+  log.must({ kind: "close", group: "shop", epoch: epoch(1), status: "failed", reason: "r", hold: null });
+  return log.group;
+}
+
 function deciding(plan: "failover" | "switchover"): Log {
   const log = withPrimary();
   log.must(
@@ -325,6 +335,34 @@ const CASES: readonly Case[] = [
     seen: A_DOWN,
     partner: { state: failed(true), seen: ALL_UP },
     expect: "failover b c",
+  },
+  {
+    name: "a new partner whose first switch has failed moves nobody",
+    state: held,
+    seen: ALL_UP,
+    partner: { state: firstFailed(), seen: ALL_UP },
+    expect: "primary_up",
+  },
+  {
+    name: "nor does it leave by itself",
+    state: firstFailed(),
+    seen: ALL_UP,
+    partner: { state: held, seen: ALL_UP },
+    expect: "no_candidate",
+  },
+  {
+    name: "a resumed group that has got the new site does not go back to its partner",
+    state: { ...failed(true), failedSites: [] },
+    seen: ALL_UP,
+    partner: { state: held, seen: ALL_UP },
+    expect: "failover - b",
+  },
+  {
+    name: "a group that has to leave joins a partner that is elsewhere",
+    state: held,
+    seen: A_DOWN,
+    partner: { state: { ...held, ticket: { ...held.ticket, site: C } }, seen: ALL_UP },
+    expect: "failover a c",
   },
   // Windows and maintenance.
   {
@@ -1065,4 +1103,19 @@ test("each reason why witnesses cannot tell which site serves is told once", () 
   });
   const { message } = standing({ ...input, heard });
   assert.match(message, /which site serves: the key is wrong; www has A 203\.0\.113\.9; see which/);
+});
+
+test("approving one group does not overrule the rejection of its partner", () => {
+  const proposal = { ...rejected, expiresAtMs: NOW + 1 };
+  const stateOf = (isRejected: boolean): GroupState => ({
+    ...held,
+    mode: "approve",
+    proposal: isRejected ? proposal : { ...proposal, rejected: null },
+  });
+  const answer = (own: boolean, other: boolean): string =>
+    judgeApproval(
+      inputOf({ state: stateOf(own), seen: A_DOWN, partner: { state: stateOf(other), seen: ALL_UP } }),
+      null,
+    ).kind;
+  assert.deepEqual([answer(false, false), answer(false, true), answer(true, false)], ["ok", "refused", "ok"]);
 });

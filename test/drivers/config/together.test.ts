@@ -1,4 +1,4 @@
-/** The keys for groups that move together, failback windows, pairs of agents and balancers: what is accepted, and what not. */
+/** The keys for groups that move together, failback windows, pairs of agents, and balancers. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stringify } from "yaml";
@@ -54,6 +54,7 @@ const REFUSED: readonly (readonly [Readonly<Record<string, object>>, RegExp])[] 
     /^groups\.web\.sites differs from the sites of db/,
   ],
   [{ db: {}, web: { with: "db", failback: { automatic: "1h" } } }, /^groups\.web\.failback differs/],
+  [{ web: { route: [{ balancer: { agents: ["lb", "lb"] } }] } }, /balancer\.agents.* appears twice/],
   [many, /moves together with 16 other groups/],
   [{ web: { failback: { automatic: "1h", within: "Sat 02:00-05:00" } } }, /has no time zone/],
   [
@@ -155,5 +156,10 @@ test("an agent's file takes nothing into nginx's configuration but addresses and
   assert.match(
     errorsOf({ groups: { shop: { keepalived: "/run/x", ports: { tcp: 80 } } } }),
     /has no addresses/,
+  );
+  const held = (address: string) => ({ keepalived: "/run/x", addresses: { address, interface: "eth0" } });
+  assert.match(
+    errorsOf({ groups: { x: held("10.0.0.1/24"), y: held("10.0.0.2/24") } }),
+    /^is the file of another group/,
   );
 });

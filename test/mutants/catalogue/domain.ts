@@ -186,8 +186,8 @@ export const DECISIONS: readonly Mutant[] = [
     edits: [
       witness(
         "conductor",
-        "const input = { config, group, state: current, verdicts, nowMs: moment.nowMs, heard };",
-        "const input = { config, group, state: since.nowMs > (current.lastSwitchAtMs ?? 0) ? { ...current, lastSwitchAtMs: null } : current, verdicts, nowMs: moment.nowMs, heard };",
+        "policyInputOf(state, group.id,",
+        "policyInputOf(since.nowMs > (current.lastSwitchAtMs ?? 0) ? { ...state, groups: { ...state.groups, [group.id]: { ...current, lastSwitchAtMs: null } } } : state, group.id,",
       ),
     ],
   },

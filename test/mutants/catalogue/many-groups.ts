@@ -45,7 +45,11 @@ export const MANY_GROUPS: readonly Mutant[] = [
     from: OWN,
     breaks: "S4 FaultIsActedUpon",
     edits: [
-      policy("policy", 'group.failback.kind === "manual" || !betterSites(input, site).some(isUp)', "true"),
+      policy(
+        "policy",
+        'group.failback.kind === "manual" || !betterSites(input, site).some(mayReturn)',
+        "true",
+      ),
     ],
   },
   {

@@ -1,4 +1,4 @@
-/** Family M: groups that belong together and move apart or out of order, and moves at a time or to a site that is closed. */
+/** Family M: linked groups that move apart or out of order, and moves at a time or to a site that is closed. */
 import { type Edit, type Mutant, model, plan, policy, stateMachine, witness } from "../mutant.js";
 
 const AS_ONE = "S6 MoveAsOne";
