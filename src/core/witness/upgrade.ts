@@ -45,6 +45,8 @@ export class Upgrade {
     const readers = this.readers();
     const version = Math.min(...readers.map((reader) => this.versionOf(reader) ?? 0));
     if (readers.length === 0 || version <= before) return;
+    // A member that is being added is not among the readers yet, and would be sent an entry that it may not know.
+    if (this.context.raft.changeRunning) return;
     this.context.propose("upgrade", { kind: "upgrade", version, nodes: readers.map(({ node }) => node) });
   }
 
