@@ -211,9 +211,14 @@ test("IPVS", { skip: skipWithoutNetns() || skipWithout("ipvsadm", "qemu-system-x
     },
     damageWords: /agent lb: the virtual service 10\.0\.2\.15:80 lacks a server/,
   }));
-  const rules = ipvsadm("-S -n").trim().split("\n").slice(1).sort();
+  const rules = ipvsadm("-S -n")
+    .split("\n")
+    .filter((line) => line.startsWith("-a"))
+    .sort();
   assert.deepEqual(rules, [
     `-a -t ${VIRTUAL_SERVICE} -r ${a} -m -w 3`,
     `-a -t ${VIRTUAL_SERVICE} -r ${b} -m -w 0`,
+    `-a -u ${VIRTUAL_SERVICE} -r ${a} -m -w 7`,
+    `-a -u ${VIRTUAL_SERVICE} -r ${b} -m -w 7`,
   ]);
 });

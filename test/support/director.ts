@@ -1,6 +1,7 @@
 /**
  * A host with IPVS for a machine whose kernel may lack it: Debian's kernel under qemu, with this machine's `ipvsadm`.
  * A script of that name passes each command to it. Its real servers are inside too, and answer with their site's name.
+ * A UDP service with the same servers, all of weight 7, is somebody else's.
  */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
@@ -61,14 +62,16 @@ export function prepareDirector(
   const realServers = Object.entries(servers).map(
     ([address, name], at) => `ip addr replace ${address.split(":")[0]}/32 dev lo
 mkdir -p /www/${at} && echo '{"service":"${name}"}' > /www/${at}/index.html && httpd -p ${address} -h /www/${at}
-ipvsadm -a -t ${VIRTUAL_SERVICE} -r ${address} -m -w 0`,
+ipvsadm -a -t ${VIRTUAL_SERVICE} -r ${address} -m -w 0
+ipvsadm -a -u ${VIRTUAL_SERVICE} -r ${address} -m -w 7`,
   );
   const init = `#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mkdir /proc && mount -t proc proc /proc && mount -t devtmpfs dev /dev
 for name in ${MODULES.join(" ")}; do insmod /$name.ko; done
-ip link set lo up && ip addr add 10.0.2.15/24 dev eth0 && ip link set eth0 up
+ip link set lo up && ip addr add 10.0.2.15/24 dev eth0 && ip link set eth0 up && ip route add default via 10.0.2.2
 ipvsadm -A -t ${VIRTUAL_SERVICE} -s wrr
+ipvsadm -A -u ${VIRTUAL_SERVICE} -s wrr
 ${realServers.join("\n")}
 exec nc -ll -p 81 -e /bin/sh
 `;

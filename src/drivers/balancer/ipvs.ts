@@ -71,11 +71,15 @@ export class Ipvs implements Balancer {
 
   async #rules(): Promise<Rule[]> {
     const { service, servers } = this.#config;
-    const saved = (await runBalancerTool(["ipvsadm", "-S", "-n", ...service])) ?? "";
-    const found = [...saved.matchAll(/^-a .* -r (\S+) .*-w (\d+).*$/gm)];
+    // `-S` cannot be limited to one service.
+    const saved = await runBalancerTool(["ipvsadm", "-S", "-n"]);
+    if (saved === null) throw new BalancerError("`ipvsadm -S -n` prints more rules than the agent reads");
+    const found = [...saved.matchAll(/^-a (-\w) (\S+) .*-r (\S+) .*-w (\d+).*$/gm)].filter(
+      ([, flag, name = ""]) => flag === service[0] && plainAddress(name) === plainAddress(service[1]),
+    );
     return servers.map((server) => {
-      const match = found.find(([, address = ""]) => isAt(server, address));
-      if (match !== undefined) return { server, weight: Number(match[2]), line: match[0] };
+      const match = found.find(([, , , address = ""]) => isAt(server, address));
+      if (match !== undefined) return { server, weight: Number(match[4]), line: match[0] };
       const add = `ipvsadm -a ${service.join(" ")} -r ${formatHostPort(server)} -w 0`;
       throw new BalancerError(
         `the virtual service ${service[1]} lacks a server: add it with \`${add}\` and your forwarding method`,
@@ -88,8 +92,14 @@ function weightOf({ parameters }: Server): number {
   return Number(parameters.find((word) => word.startsWith("weight="))?.slice("weight=".length) ?? 1);
 }
 
-function isAt({ host, port }: Server, address: string): boolean {
-  const other = readHostPort(address);
-  const plain = (text: string): string => (isIPv6(text) ? ipv6Hex(text) : text);
-  return typeof other !== "string" && other.port === port && plain(other.host) === plain(host);
+function isAt(server: Server, address: string): boolean {
+  return plainAddress(formatHostPort(server)) === plainAddress(address);
+}
+
+/** One spelling for `host:port`. A firewall mark stays as it is. */
+function plainAddress(text: string): string {
+  const address = readHostPort(text);
+  return typeof address === "string" || !isIPv6(address.host)
+    ? text
+    : `${ipv6Hex(address.host)}:${address.port}`;
 }
