@@ -28,9 +28,15 @@ const ENDLESS_MS = 180_000;
 const SHORT_SECONDS = 20;
 
 /** Plays on in the copy at `path` from where `before` stopped. */
-export function hunt(path: string, arena: ArenaName, before: Search, budget: Budget): Promise<Search> {
+export function hunt(
+  path: string,
+  arena: ArenaName,
+  before: Search,
+  budget: Budget,
+  needs = "",
+): Promise<Search> {
   const { runs: most, seconds, enough } = budget;
-  const args = [arena, before.runs + 1, most, seconds, enough - before.found.length].map(String);
+  const args = [arena, before.runs + 1, most, seconds, enough - before.found.length, needs].map(String);
   const child = spawn(process.execPath, [join(path, "test/mutants/hunt.js"), ...args], {
     stdio: ["ignore", "pipe", "inherit"],
   });

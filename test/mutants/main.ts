@@ -74,7 +74,10 @@ async function huntAll(mutant: Mutant, path: string, before: Result, control: Co
   const isRaft = filesOf(mutant).every((file) => file.startsWith("src/core/raft/"));
   for (const arena of arenas.filter(isArena)) {
     if ((arena === "raft" && !isRaft) || searches[arena].found.length >= budget.enough) continue;
-    searches[arena] = await control.withoutUnplanted(arena, await hunt(path, arena, searches[arena], budget));
+    searches[arena] = await control.withoutUnplanted(
+      arena,
+      await hunt(path, arena, searches[arena], budget, mutant.needs),
+    );
   }
   const result = { ...before, searches };
   if (!arenas.includes("written") || isCaught(result)) return result;

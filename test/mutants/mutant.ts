@@ -24,6 +24,8 @@ export interface Mutant {
   /** The invariant or promise that it breaks. */
   readonly breaks: string;
   readonly edits: readonly Edit[];
+  /** It can show only in simulated clusters that have this, so other seeds are skipped. */
+  readonly needs?: "together" | "window";
 }
 
 /** The families by letter, in the order of the table. */

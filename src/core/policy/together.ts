@@ -60,6 +60,13 @@ export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDec
   const wanted = decideOne(joint);
   if (wanted.kind === "stay") return wait(wanted.standing.code as PolicyCode, wanted.standing.message);
   const { plan, to, reason } = wanted;
+  // Its ticket may be here, and it would try again here while the others leave.
+  const unfinished = members.find((one) => !isPlaced(one) && isLastPlanFailed(one.state));
+  if (plan === "failback" && unfinished !== undefined)
+    return wait(
+      "partner_blocks",
+      `the failback to ${to} waits until the first switch of ${unfinished.group.id} has succeeded`,
+    );
   const isLeft = (site: SiteId): boolean =>
     plan === "failback" ||
     verdictOn(joint, site).verdict === "down" ||

@@ -88,4 +88,5 @@ export const TOGETHER: readonly Mutant[] = BUGS.map(([what, breaks, ...edits], a
   from: "own",
   breaks,
   edits,
+  needs: what.includes("window") ? "window" : "together",
 }));
