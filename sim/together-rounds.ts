@@ -3,6 +3,7 @@
  * Then the service of one of them fails, and all leave; a switchover of one brings all back.
  */
 import type { GroupState, State } from "../src/core/model/state.js";
+import { isResumable } from "../src/core/state-machine/apply-group.js";
 import { AS_ONE } from "./checks/together.js";
 import { demand, type Scene } from "./demand.js";
 import { Dice } from "./dice.js";
@@ -30,8 +31,8 @@ export function playTogether(
     const [site = null, ...others] = new Set(groups().map(({ ticket }) => ticket.site));
     return groups().every(isSettled) && others.length === 0 ? site : null;
   };
-  const needsResume = ({ mode, failedSites, automaticAtMs, proposal }: GroupState): boolean =>
-    mode === "hold" || failedSites.length > 0 || automaticAtMs !== undefined || proposal?.rejected != null;
+  const needsResume = (group: GroupState): boolean =>
+    isResumable(group, world.options.config.groups.find(({ id }) => id === group.id) ?? {});
   const isTold = (): boolean =>
     clients.asked.every(({ wish, answeredAtMs }) => !wish.patient || answeredAtMs !== null);
   let lookedAtMs = Number.NEGATIVE_INFINITY;

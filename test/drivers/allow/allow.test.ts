@@ -133,6 +133,8 @@ test("programs are started, and secrets read, only where the guard stands", () =
   ]);
   assert.deepEqual(having(/configured: (?:null|.*\? null)/), [
     "drivers/actuator/hook-step.ts",
+    // It runs only `nginx` and `ipvsadm`, with what the agent's own file names.
+    "drivers/balancer/tools.ts",
     "drivers/host/tools.ts",
     // It runs only `ping`, with an address.
     "drivers/probe/icmp.ts",
