@@ -184,6 +184,7 @@ test("every call of the proto file is tried with every role", async (t) => {
     "Reject",
     "Abort",
     "TransferLeader",
+    "SetMaintenance",
     "TestNotify",
   ];
   const allowed = { viewer, operator, admin: Object.keys(adminService()) };
