@@ -35,12 +35,7 @@ function drawTogetherPlan(seed: number): Plan {
   const isCalm = dice.chance(0.5);
   const kept = isCalm ? plan.faults.filter(({ kind }) => kind === "crash") : plan.faults;
   const faults = [...kept, ...more].sort((a, b) => a.atMs - b.atMs);
-  return { ...plan, diskMs: fasterDisk(plan), cluster, stormMs, faults, loss: isCalm ? 0 : plan.loss };
-}
-
-/** Many switches keep a disk busy, and two writes of the slowest kind in a row outlast an election timeout. */
-function fasterDisk({ diskMs }: Plan): Plan["diskMs"] {
-  return [diskMs[0], Math.min(diskMs[1], 80)];
+  return { ...plan, cluster, stormMs, faults, loss: isCalm ? 0 : plan.loss };
 }
 
 /** Some failbacks have a window, and some sites need only one of their agents. The first release knew neither. */
@@ -142,7 +137,8 @@ function withManyGroups(plan: Plan): Plan {
     const limit = plan.cluster.groups > 1 && dice.chance(0.5) ? { concurrency: 1 } : {};
     return { ...plan, cluster: { ...plan.cluster, smallParts: dice.chance(0.3), ...limit } };
   }
-  const diskMs = fasterDisk(plan);
+  // Many groups keep a disk busy, and two writes of the slowest kind in a row outlast an election timeout.
+  const diskMs = [plan.diskMs[0], Math.min(plan.diskMs[1], 80)] as const;
   if (groups < 100)
     return { ...plan, diskMs, cluster: { ...plan.cluster, groups, concurrency: dice.between(2, 8) } };
   // Each report of an agent names every group: with hundreds a run would take many minutes.

@@ -6,7 +6,6 @@ import type { StatusReport } from "../src/core/model/admin.js";
 import { findGroup } from "../src/core/model/config.js";
 import type { Readiness } from "../src/core/model/readiness.js";
 import type { GroupState, State } from "../src/core/model/state.js";
-import { sinceMs as onRecordSinceMs } from "./checks/decisions.js";
 import { checkSaid, NOTICED_MS, OBSTACLES_HOLD, READY_IS_TRUE } from "./checks/readiness.js";
 import { demand, type Scene } from "./demand.js";
 import type { Fault } from "./faults/faults.js";
@@ -97,7 +96,6 @@ function expectMove(scene: Scene, said: Readiness, epoch: number, decidedMs: num
   const { world } = scene;
   const person = personAt(scene);
   const isDark = decidedMs === MOVED_WITHIN_MS;
-  const unstable = notYetStable(world);
   const what = `${GROUP} was ready (${JSON.stringify(said)})`;
   demand(world, READY_IS_TRUE, decidedMs, `${what}, and a failover is decided`, () => {
     const group = groupOf(world);
@@ -110,21 +108,8 @@ function expectMove(scene: Scene, said: Readiness, epoch: number, decidedMs: num
   });
   const { plan } = groupOf(world) ?? {};
   // With the witness of a dark site, a majority for the preferred standby may be gone.
-  // And a preferred one may have become stable since the answer.
-  const isExpected = plan?.to === said.to || isDark || unstable.includes(plan?.to ?? "");
-  if (plan?.epoch !== epoch + 1 || plan.status !== "done" || !isExpected)
+  if (plan?.epoch !== epoch + 1 || plan.status !== "done" || (plan.to !== said.to && !isDark))
     throw new Violation(READY_IS_TRUE, `${what}, and then: ${JSON.stringify(plan)}`);
-}
-
-/** The sites that are on record as up, but not for long enough to get the group. */
-function notYetStable(world: World): string[] {
-  const state = newestState(world);
-  const group = state?.config == null ? undefined : findGroup(state.config, GROUP);
-  if (state == null || group === undefined) return [];
-  const stableFromMs = (statusOf(world)?.clusterTimeMs ?? 0) - group.stabilityMs;
-  return group.sites
-    .map(({ site }) => site)
-    .filter((site) => (onRecordSinceMs(state, group, site, "up") ?? stableFromMs) > stableFromMs);
 }
 
 /** Does what only a person can, each time that it is needed. */

@@ -88,12 +88,7 @@ function objection(state: State, command: Decide, atMs: number): string | null {
 }
 
 /** Since when a majority has the site on record as up (all that it needs) or down (any of that); null: it has not. */
-export function sinceMs(
-  state: State,
-  group: GroupConfig,
-  site: string,
-  opinion: "up" | "down",
-): number | null {
+function sinceMs(state: State, group: GroupConfig, site: string, opinion: "up" | "down"): number | null {
   const targets = group.sites.find((each) => each.site === site)?.targets ?? [];
   const current = state.groups[group.id];
   // The site with the ticket is up without a check that has never passed.

@@ -96,20 +96,19 @@ function watchLeases(world: World, hosts: Hosts): () => void {
  */
 function watchPlans(world: World): () => void {
   const sinceMs = new Map<string, number>();
-  const isRunning = (id: string): boolean =>
-    world.processes.some(({ witness }) => witness?.state.groups[id]?.plan?.status === "running");
   world.watch({
     onEffect: (_, effect) => {
       if (effect.kind !== "publish" || effect.event.kind !== "role") return;
-      // Also a plan that has begun since the last look.
-      for (const { id } of world.options.config.groups)
-        if (isRunning(id)) sinceMs.set(id, world.agenda.nowMs + TAKEOVER_MS);
+      for (const id of sinceMs.keys()) sinceMs.set(id, world.agenda.nowMs + TAKEOVER_MS);
     },
   });
   return () => {
     const { nowMs } = world.agenda;
     for (const { id } of world.options.config.groups) {
-      if (!isRunning(id) || world.outside.namesState(id) !== null) sinceMs.delete(id);
+      const isRunning = world.processes.some(
+        ({ witness }) => witness?.state.groups[id]?.plan?.status === "running",
+      );
+      if (!isRunning || world.outside.namesState(id) !== null) sinceMs.delete(id);
       else if (!sinceMs.has(id)) sinceMs.set(id, nowMs);
       const ms = nowMs - (sinceMs.get(id) ?? nowMs);
       if (ms > PLAN_MS)
