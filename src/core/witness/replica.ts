@@ -140,6 +140,7 @@ export class Replica {
   /** The snapshot that is being installed. */
   private installing: StateSnapshot | null = null;
   private ticks = 0;
+  private persistedAtTicks = 0;
   /** Unit: bytes of the entries applied since the last snapshot. */
   private appliedBytes = 0;
   private compacting = false;
@@ -271,13 +272,14 @@ export class Replica {
   }
 
   /**
-   * How long the oldest write has been on its way, in ticks, when that is longer than an election timeout; else null.
+   * How long the disk has been at its oldest write, in ticks, when that is longer than an election timeout; else null.
    * Counted in ticks, so that the time in which this process itself stood still is not held against the disk.
    */
   get storageStalledTicks(): number | null {
     const [oldest] = this.waiting.values();
-    // What waits behind a whole state waits for that.
-    const age = oldest === undefined || oldest.long ? 0 : this.ticks - oldest.ticksBefore;
+    if (oldest === undefined || oldest.long) return null;
+    // The wait behind other writes does not count: a busy disk is no reason to hand over to one that is as busy.
+    const age = this.ticks - Math.max(oldest.ticksBefore, this.persistedAtTicks);
     return age > this.options.electionTick ? age : null;
   }
 
@@ -342,9 +344,7 @@ export class Replica {
     const waiting = this.waiting.get(write);
     if (waiting === undefined) return null;
     this.waiting.delete(write);
-    // The disk turns to the others only now.
-    if (waiting.long)
-      for (const [later, rest] of this.waiting) this.waiting.set(later, { ...rest, ticksBefore: this.ticks });
+    this.persistedAtTicks = this.ticks;
     for (const response of waiting.responses) this.node.step(response);
     return this.takeInstalled();
   }

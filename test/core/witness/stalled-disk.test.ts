@@ -55,6 +55,28 @@ function pass(replica: Replica, ticks: number): void {
   }
 }
 
+test("a disk that keeps finishing writes is not stalled, however long the last of them has waited", () => {
+  const replica = blank();
+  const pending = [1, 2].flatMap((index) => {
+    const entry = {
+      index: logIndex(index),
+      term: term(2),
+      type: "EntryNormal" as const,
+      data: new Uint8Array(1),
+    };
+    const after = { index: logIndex(index - 1), logTerm: term(index === 1 ? 0 : 2) };
+    replica.onMessage(message({ type: "MsgApp", ...fromLeader, ...after, entries: [entry] }));
+    return writes(replica);
+  });
+  assert.equal(pending.length, 2);
+  pass(replica, ELECTION_TICK);
+  replica.onPersisted(pending[0]?.write ?? 0);
+  pass(replica, ELECTION_TICK);
+  assert.equal(replica.storageStalledTicks, null);
+  pass(replica, 1);
+  assert.equal(replica.storageStalledTicks, ELECTION_TICK + 1);
+});
+
 test("appends that wait behind a received state are not held against the disk before that is written", () => {
   const replica = blank();
   const index = logIndex(100);
