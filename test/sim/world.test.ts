@@ -343,3 +343,24 @@ test("a leader that is deposed in the midst of a step cancels what it still runs
   w.run(5000);
   assert.ok(cancelled.includes(first.id), `${first.id} goes on with ${ordered.join()}`);
 });
+
+for (const [hookMs, outcome] of [
+  [200, "done"],
+  [1500, "running"],
+] as const)
+  test(`a transfer during a hook of ${hookMs} ms happens when the plan is ${outcome}`, () => {
+    const w = begun(world(15));
+    w.outside.hookMs.set("promote", hookMs);
+    w.outside.set("shop/a/api", "refused");
+    const former = leader(w);
+    const next = w.processes.find((process) => process !== former);
+    assert.ok(next !== undefined);
+    assert.ok(w.runUntil(() => shop(former)?.ticket.site === "b", 5000));
+    let answer = "";
+    w.request(former, { kind: "transfer", to: next.id }, ({ kind }) => {
+      answer = `${kind} ${shop(former)?.plan?.status}`;
+    });
+    w.run(2000);
+    assert.equal(answer, `accepted ${outcome}`);
+    assert.equal(leader(w), next);
+  });

@@ -50,6 +50,9 @@ interface RequestedTransfer {
   readonly id: string;
   readonly origin: Origin;
   readonly to: WitnessId;
+  /** It waits for running plans, and Raft has not been asked yet. */
+  readonly isWaiting: boolean;
+  /** Of the wait, or else of the transfer. */
   readonly deadlineMonoMs: number;
 }
 
@@ -104,19 +107,30 @@ export class LeadershipTransfer {
     const { raft, state, self, options, monoMs, timings } = this.context;
     const refused = (code: "unknown_witness" | "busy", message: string): void =>
       this.requests.answer(id, origin, refuse(code, message));
-    const node = raft.nodeOf(to);
-    if (node === null) {
+    if (raft.nodeOf(to) === null) {
       const known = (state.config ?? options.config).witnesses.map((witness) => witness.id).join(", ");
       return refused("unknown_witness", `no witness ${to}; there are: ${known}`);
     }
     if (to === self) return this.accept(id, origin, `${to} leads already`);
     if (this.requested !== null) return refused("busy", `a transfer to ${this.requested.to} is under way`);
-    this.requested = { id, origin, to, deadlineMonoMs: monoMs + 2 * timings.electionMaxMs };
-    raft.node.transferLeader(node);
+    this.requested = { id, origin, to, isWaiting: true, deadlineMonoMs: monoMs + timings.electionMaxMs };
+    this.startRequested();
   }
 
-  /** Ends the transfer that took too long. */
+  /** Plans get a moment to end first: the next leader would have to wait until their hooks must have ended. */
+  private startRequested(): void {
+    const { requested } = this;
+    if (requested?.isWaiting !== true) return;
+    const { raft, state, monoMs, timings, isLeader } = this.context;
+    if (isLeader && monoMs < requested.deadlineMonoMs && goingWell(state.groups).length > 0) return;
+    this.requested = { ...requested, isWaiting: false, deadlineMonoMs: monoMs + 2 * timings.electionMaxMs };
+    const node = raft.nodeOf(requested.to);
+    if (isLeader && node !== null) raft.node.transferLeader(node);
+  }
+
+  /** Starts the transfer that has waited, or ends the one that took too long. */
   onTick(): void {
+    this.startRequested();
     if (this.requested === null || this.context.monoMs < this.requested.deadlineMonoMs) return;
     const { id, origin, to } = this.requested;
     this.requested = null;
