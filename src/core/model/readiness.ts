@@ -182,6 +182,7 @@ export const READINESS_CODES = {
   primary_down: "the primary is down already, and the group has not moved",
   no_majority: "without the primary's site, too few witnesses would be left to decide",
   standby_unseen: "without the primary's site, too few witnesses would see the standby up",
+  standby_changes: "a preferred standby is about to become stable, so either of two sites might take over",
   unchecked: "no witness that would carry out the switch has finished its preflight check",
 } as const satisfies Record<string, string>;
 

@@ -178,24 +178,27 @@ export interface Hindrance {
 interface Successor {
   readonly to: SiteId | null;
   readonly hindrance: Hindrance | null;
+  /** A preferred standby that may be stable by the time at which a failure is noticed, and is then chosen instead. */
+  readonly next?: SiteId;
 }
 
 /**
  * What `decide` would do if `primary`, which holds the ticket, were down now and the group not on hold. `to`: the site
  * that would take over, at once or when a hindrance has passed. `unseen`: a target of that site which no majority
- * would see up if the witnesses at `primary` failed too.
+ * would see up if the witnesses at `primary` failed too. `noticedMs`: how long a failure may take to be noticed.
  */
 export function ifPrimaryFailed(
   input: PolicyInput,
   primary: SiteId,
+  noticedMs: number,
 ): Successor & { readonly unseen?: TargetVerdict } {
-  const found = successorOf(input, primary);
+  const found = successorOf(input, primary, noticedMs);
   const whole = input.partners === undefined ? input : jointInput(input);
   const unseen = found.to === null ? undefined : unseenWithout(whole, found.to, primary);
   return unseen === undefined ? found : { ...found, unseen };
 }
 
-function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId): Successor {
+function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId, noticedMs: number): Successor {
   const { group, state, verdicts, partners } = input;
   const own: PolicyInput = {
     ...input,
@@ -204,13 +207,17 @@ function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId): Succ
     verdicts: verdicts.map((one) => (one.site === primary ? { ...one, verdict: "down", targets: [] } : one)),
   };
   const wanted = wantedOf(own);
-  if (wanted.kind === "switch") return { to: wanted.to, hindrance: null };
+  const now = partners === undefined ? own : jointInput(own);
+  const choiceAt = (nowMs: number) => firstCandidate({ ...now, nowMs }, otherSites(now, primary));
+  if (wanted.kind === "switch") {
+    const next = choiceAt(now.nowMs + noticedMs).site;
+    const isSame = next === null || next === wanted.to || next === choiceAt(now.nowMs).site;
+    return { to: wanted.to, hindrance: null, ...(isSame ? {} : { next }) };
+  }
   const { code, message } = wanted.standing;
   if (code === "partner_moves" || code === "partner_blocks")
     return { to: null, hindrance: { code, message, passes: code === "partner_moves" } };
-  const now = partners === undefined ? own : jointInput(own);
-  const later = { ...now, nowMs: Number.POSITIVE_INFINITY };
-  const { site: to, passed } = firstCandidate(later, otherSites(now, primary));
+  const { site: to, passed } = choiceAt(Number.POSITIVE_INFINITY);
   const hindered = (code: PolicyCode, message: string, passes: boolean) => ({
     to,
     hindrance: { code, message, passes },

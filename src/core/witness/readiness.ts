@@ -39,7 +39,9 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
   if (input.verdicts.some(({ site, verdict }) => site === primary && verdict === "down"))
     return unsettled(input, "primary_down");
 
-  const { to, hindrance, unseen } = ifPrimaryFailed(input, primary);
+  const outage = expectedOutage(config, group, current, primary);
+  const noticedMs = Math.max(outage.serviceMs, outage.siteMs);
+  const { to, next, hindrance, unseen } = ifPrimaryFailed(input, primary, noticedMs);
   const heard = config.witnesses.filter(({ id }) => lookup(state.witnesses, id)?.stale === false);
   const left = heard.filter(({ site }) => site !== primary).map(({ id }) => id);
   const able = left.length > 0 ? left : heard.map(({ id }) => id);
@@ -50,6 +52,7 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
       ? [lasting("hold", `the group is on hold: \`pointsman resume ${group.id}\``)]
       : []),
     ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [] }]),
+    ...(next === undefined ? [] : [changeOfStandby(to, next)]),
     ...preflight.obstacles,
     ...partners.flatMap((partner) =>
       judgePreflights(state, partner, to, able).obstacles.map((one) => ({
@@ -64,7 +67,7 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
     state: stays.length > 0 ? "not_ready" : found.length > 0 ? "pending" : "ready",
     to,
     needsApproval: [input, ...partners].some((one) => workingMode(one.group) === "approve"),
-    outage: to === null ? null : expectedOutage(config, group, current, primary),
+    outage: to === null ? null : outage,
     obstacles: [...stays, ...found.filter(({ passes }) => passes)].map(({ passes: _, ...one }) => one),
     warnings: preflight.warnings,
   };
@@ -93,6 +96,12 @@ function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Rea
 
 function lasting(code: string, message: string): Found {
   return { code, message, witnesses: [], passes: false };
+}
+
+/** The group would move, but where to depends on the moment at which the failure is noticed. */
+function changeOfStandby(to: SiteId | null, next: SiteId): Found {
+  const message = `site ${to} would take over now, but the preferred site ${next} will be stable in a moment`;
+  return { code: "standby_changes", message, witnesses: [], passes: true };
 }
 
 /** What would stop the failover if the witnesses at the primary's site went with it. `left`: those that would not. */

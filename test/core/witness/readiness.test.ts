@@ -275,3 +275,19 @@ test("a result counts only for the switch and the document for which it was made
   });
   assert.equal(reported(), undefined);
 });
+
+test("while a preferred standby is about to become stable, no site is promised", () => {
+  const log = report(settled(), W, []);
+  const input = inputOf(log);
+  const { stabilityMs } = input.group;
+  const upFor = (ms: number): string => {
+    const verdicts = input.verdicts.map((one) =>
+      one.site === B ? { ...one, sinceMs: log.nowMs - ms } : one,
+    );
+    const { state, to, obstacles } = readinessOf(log.state, { ...input, verdicts });
+    return [state, to, ...obstacles.map(({ code }) => code)].join(" ");
+  };
+  assert.equal(upFor(stabilityMs), "ready b");
+  assert.equal(upFor(stabilityMs - 100), "pending c standby_changes");
+  assert.equal(upFor(0), "ready c");
+});
