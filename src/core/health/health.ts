@@ -75,6 +75,8 @@ export interface ProbeOrder {
 interface Schedule {
   readonly watch: TargetWatch;
   group: GroupConfig;
+  /** One of many new targets waits for its turn until then. */
+  readonly startsAtMs?: number;
   /** The next regular probe: on a grid of `intervalMs` with a random phase. */
   gridMs: number;
   /** The next probe is due: the regular one, or one before it. Null before the first tick. */
@@ -299,6 +301,7 @@ export class Detector {
     const old = new Map(this.#schedules);
     this.#schedules.clear();
     const hosts = new Set<string>();
+    let newCount = 0;
     for (const { key, group, target } of allTargets(config)) {
       const host = hostOf(target.probe, key);
       hosts.add(host);
@@ -316,7 +319,9 @@ export class Detector {
         this.#schedules.set(key, kept);
       } else {
         const watch = new TargetWatch(key, target, path);
-        this.#schedules.set(key, { watch, group, gridMs: 0, dueMs: null, running: null });
+        const waitMs = (1000 * Math.floor(newCount++ / NEW_A_SECOND)) % target.intervalMs;
+        const turn = this.#nowMs === null || waitMs === 0 ? {} : { startsAtMs: this.#nowMs + waitMs };
+        this.#schedules.set(key, { watch, group, ...turn, gridMs: 0, dueMs: null, running: null });
       }
     }
     for (const host of [...this.#paths.keys()]) if (!hosts.has(host)) this.#paths.delete(host);
@@ -335,7 +340,12 @@ export class Detector {
 
   #awaitFreshResults(): void {
     this.#unprobed.clear();
-    for (const { watch } of this.#turns) if (!watch.fresh) this.#unprobed.add(watch.key);
+    for (const schedule of this.#turns)
+      if (!schedule.watch.fresh && !this.#waitsForTurn(schedule)) this.#unprobed.add(schedule.watch.key);
+  }
+
+  #waitsForTurn({ startsAtMs }: Schedule): boolean {
+    return startsAtMs !== undefined && (this.#nowMs ?? 0) < startsAtMs;
   }
 
   #touchAll(): void {
@@ -350,6 +360,7 @@ export class Detector {
     this.#stallSeen = true;
     this.#agents.restart(nowMs);
     for (const schedule of this.#schedules.values()) {
+      if (this.#waitsForTurn(schedule)) continue;
       schedule.running = null;
       schedule.watch.onStall(gapMs);
       // What is asked once in an hour is asked now: until then this witness would have nothing to say.
@@ -373,6 +384,7 @@ export class Detector {
     const { watch } = schedule;
     const { intervalMs, timeoutMs, probe: spec } = watch.config;
     if (schedule.dueMs === null) {
+      if (this.#waitsForTurn(schedule)) return null;
       // What is asked once in an hour is asked now too: a witness that was restarted has nothing to say until then.
       schedule.dueMs = nowMs + this.#phaseOf(schedule, Math.min(intervalMs, REVIVAL_MS));
       schedule.gridMs = nowMs + this.#phaseOf(schedule, intervalMs);
@@ -411,6 +423,11 @@ export class Detector {
 
 /** A target that is asked seldom is asked within this time after a start, a stall, or a failure elsewhere. Unit: ms. */
 const REVIVAL_MS = 1000;
+/**
+ * So many targets that a change brings are begun each second, in the order of the document and within their interval.
+ * Each first result travels and is written to the log: thousands at once would cost the cluster its leader.
+ */
+const NEW_A_SECOND = 100;
 /** On top of twice the timeout: how long a probe's result is waited for before the driver is given up on. */
 const GIVE_UP_MS = 5000;
 

@@ -115,6 +115,6 @@ function flawOf(value: unknown, release: Release): string | null {
   }
   const isKnown =
     Object.hasOwn(KINDS, envelope.command.kind) &&
-    !(release.versionOf(envelope.command) > release.logVersion);
+    !(release.versionOf(envelope.command, release.logVersion) > release.logVersion);
   return isKnown ? null : `command ${envelope.command.kind} is of a newer release: install that one here too`;
 }

@@ -376,20 +376,21 @@ export function majority(config: ClusterConfig): number {
 }
 
 /** Every target of every group, in the order of the document. */
-export function allTargets(
-  config: ClusterConfig,
-): { key: TargetKey; group: GroupConfig; site: SiteId; target: TargetConfig }[] {
-  return config.groups.flatMap((group) =>
-    group.sites.flatMap((at) =>
-      at.targets.map((target) => ({
-        key: targetKey(group.id, at.site, target.id),
-        group,
-        site: at.site,
-        target,
-      })),
+export const allTargets = memoize(
+  (
+    config: ClusterConfig,
+  ): readonly { key: TargetKey; group: GroupConfig; site: SiteId; target: TargetConfig }[] =>
+    config.groups.flatMap((group) =>
+      group.sites.flatMap((at) =>
+        at.targets.map((target) => ({
+          key: targetKey(group.id, at.site, target.id),
+          group,
+          site: at.site,
+          target,
+        })),
+      ),
     ),
-  );
-}
+);
 
 /** The longest time to live that any route of the group gives. Unit: s. */
 export function cacheSeconds(config: ClusterConfig, group: GroupConfig): number {

@@ -117,8 +117,11 @@ export function logVersionOf({ logVersion }: Pick<State, "logVersion">): number 
 export interface Release {
   /** The newest log version that it can read and apply. */
   readonly logVersion: number;
-  /** The log version from which on the command may be written. */
-  readonly versionOf: (command: Command) => number;
+  /**
+   * The log version from which on the command may be written. What came with versions up to `known` is not looked
+   * for, which saves many walks through a large document.
+   */
+  readonly versionOf: (command: Command, known?: number) => number;
 }
 
 /** This release. Tests and the simulator let a witness play another one: `{ ...THIS_RELEASE, logVersion: 0 }`. */
@@ -141,10 +144,12 @@ export function releaseWith(newWords: typeof LOG_ADDITIONS): Release {
       byKind.set(kind, [...(byKind.get(kind) ?? []), { version: at + 1, path, value }]);
     }
   }
-  const versionOf = (command: Command): number => {
+  const versionOf = (command: Command, known = 0): number => {
     // Whoever reads it has to know what follows.
     if (command.kind === "upgrade" && typeof command.version === "number") return command.version;
-    const used = (byKind.get(command.kind) ?? []).filter(({ path, value }) => isUsed(command, path, value));
+    const used = (byKind.get(command.kind) ?? []).filter(
+      ({ version, path, value }) => version > known && isUsed(command, path, value),
+    );
     return Math.max(0, ...used.map(({ version }) => version));
   };
   return { logVersion: newWords.length, versionOf };

@@ -27,7 +27,7 @@ export function changedChecks(state: State, config: ClusterConfig): ReadonlySet<
     allTargets(state.config).map(({ key, target }) => [key, JSON.stringify(target.probe)]),
   );
   const changed = allTargets(config).filter(
-    ({ key, target }) => before.get(key) !== JSON.stringify(target.probe),
+    ({ key, target }) => !before.has(key) || before.get(key) !== JSON.stringify(target.probe),
   );
   return new Set(changed.map(({ key }) => key));
 }

@@ -27,6 +27,12 @@ const RELAY_MAX = 7;
 const SMALL_VIEW = 64;
 /** A part holds this many times as many observations as a small view. */
 const PART_FACTOR = 4;
+/**
+ * A sending of thousands of observations takes its time to arrive, and meanwhile looks incomplete. Requests are ignored
+ * for so long for each observation, or the repetitions would crowd each other out without end. Unit: ms.
+ */
+const ARRIVAL_MS = 0.5;
+const LARGE_SENDING = 1024;
 /** From this log version on every member knows parts. */
 const PARTS_SINCE_VERSION = 3;
 
@@ -47,6 +53,8 @@ export class ViewExchange {
   /** Somebody lacks what changed after this sending; and when that was last sent again. */
   private lackedAfterSeq: number | null = null;
   private resentAtMonoMs = Number.NEGATIVE_INFINITY;
+  /** Until then a large sending may still be on its way. */
+  private arrivedByMonoMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     context: WitnessContext,
@@ -108,6 +116,8 @@ export class ViewExchange {
     // Parts of other groups are repeated at their own pace, however much changes.
     if (isDue || isWhole) this.sentAtMonoMs = monoMs;
     const messages = isWhole ? [this.whole()] : this.parts(afterSeq, isDue);
+    const count = messages.reduce((sum, message) => sum + observationsInPart(message), 0);
+    if (count > LARGE_SENDING) this.arrivedByMonoMs = monoMs + ARRIVAL_MS * count;
     const { leader } = role;
     // A witness keeps its own parts in any role: once it leads, it could ask nobody for them.
     if (leader === self || !isWhole) for (const message of messages) this.keep(message);
@@ -162,11 +172,11 @@ export class ViewExchange {
 
   /** Somebody lacks parts of a view. The leader's request is passed on, as the view was. */
   onRequest(from: WitnessId, request: ViewRequest): void {
-    const { self, raft, role, options } = this.context;
+    const { self, raft, role, options, monoMs } = this.context;
     if (request.witness !== self) {
       if (from === role.leader && raft.nodeOf(request.witness) !== null)
         this.context.send(request.witness, { kind: "view_request", request });
-    } else if (request.incarnation === options.incarnation)
+    } else if (request.incarnation === options.incarnation && monoMs >= this.arrivedByMonoMs)
       this.lackedAfterSeq = Math.min(request.afterSeq, this.lackedAfterSeq ?? request.afterSeq);
   }
 
@@ -179,15 +189,19 @@ export class ViewExchange {
 
   /** Full parts come in numbers, and must not stand in the way of heartbeats. */
   private send(to: WitnessId, message: ViewMessage): void {
-    const groups = message.kind === "view" ? [] : message.part.groups;
-    const count = groups.reduce((sum, { observations }) => sum + observations.length, 0);
-    this.context.emit({ kind: "send", to, message, urgent: count < PART_FACTOR * this.smallView });
+    const urgent = observationsInPart(message) < PART_FACTOR * this.smallView;
+    this.context.emit({ kind: "send", to, message, urgent });
   }
 
   private others(): readonly WitnessId[] {
     const { self, state, options } = this.context;
     return (state.config ?? options.config).witnesses.flatMap(({ id }) => (id === self ? [] : [id]));
   }
+}
+
+function observationsInPart(message: ViewMessage): number {
+  const groups = message.kind === "view" ? [] : message.part.groups;
+  return groups.reduce((sum, { observations }) => sum + observations.length, 0);
 }
 
 function withPreflights<T extends ViewContent>(view: T, preflights: readonly Preflight[]): T {

@@ -136,7 +136,8 @@ export class WitnessContext {
 
   /** Whether every member can read the command, as far as the log says. */
   isReadable(command: Command): boolean {
-    return this.release.versionOf(command) <= logVersionOf(this.state);
+    const inForce = logVersionOf(this.state);
+    return this.release.versionOf(command, inForce) <= inForce;
   }
 
   /** Returns the effects that were added, and begins a new list. */
