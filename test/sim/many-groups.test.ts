@@ -105,3 +105,29 @@ test("a group that waits for its failback is judged although nothing happens to 
   setSite("a", "up");
   restAt("a", 9000);
 });
+
+test("a large view that is slow to arrive is not sent again and again", () => {
+  const { world, config } = settled({ groups: 300 });
+  const [leader, other] = [world.processes.find(leads), world.processes.find((one) => !leads(one))];
+  assert.ok(leader !== undefined && other !== undefined);
+  const { incarnation } = other;
+  let sent = 0;
+  world.watch({
+    onEffect: ({ id }, effect) => {
+      if (id !== other.id || effect.kind !== "send" || effect.to !== leader.id) return;
+      const { message } = effect;
+      if (message.kind === "view_part" && message.part.witness === id) sent += message.part.groups.length;
+    },
+  });
+  for (let ms = 0; ms < 2000; ms += 50) {
+    const request = { witness: other.id, incarnation, afterSeq: 0 };
+    world.input(other, incarnation, {
+      kind: "message",
+      from: leader.id,
+      disk: leader.disk.id,
+      message: { kind: "view_request", request },
+    });
+    world.run(50);
+  }
+  assert.equal(Math.floor(sent / config.groups.length), 3, "all 1,800 observations once in 900 ms");
+});

@@ -31,3 +31,36 @@ test("targets that were all asked in the first second are spread over their whol
     `${perSecond}`,
   );
 });
+
+/** A detector that has watched `web` for a while, and is given 500 more targets. */
+function afterLargeChange(intervalMs: number): Bench {
+  const bench = new Bench(configOf({ a: [targetOf("web")] }));
+  bench.run(1000);
+  const more = Array.from({ length: 500 }, (_, i) => targetOf(`t${i}`, { intervalMs }));
+  bench.detector.reconfigure(configOf({ a: [targetOf("web"), ...more] }), bench.nowMs);
+  return bench;
+}
+
+function begunEachSecond(bench: Bench, seconds: number): number[] {
+  bench.tick(10);
+  return Array.from({ length: seconds }, () => {
+    bench.run(1000);
+    const begun = new Set(bench.orders.map(({ target }) => target)).size - 1;
+    return Math.round(begun / 100) * 100;
+  });
+}
+
+test("targets that a change brings are begun a hundred each second, and all within their interval", () => {
+  assert.deepEqual(begunEachSecond(afterLargeChange(300_000), 6), [100, 200, 300, 400, 500, 500]);
+  assert.deepEqual(begunEachSecond(afterLargeChange(2000), 2), [300, 500]);
+});
+
+test("after a stall a witness judges again without waiting for targets whose turn has not come", () => {
+  const bench = afterLargeChange(300_000);
+  assert.ok(bench.tick(600).stalled);
+  bench.run(1100);
+  assert.equal(bench.seen().opinion, "up");
+  assert.equal(bench.seen("shop/a/t499").evidence.kind, "start");
+  bench.run(6000);
+  assert.equal(bench.seen("shop/a/t499").opinion, "up");
+});
