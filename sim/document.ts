@@ -43,6 +43,8 @@ export interface ClusterShape {
   readonly window?: boolean;
   /** One agent of a site is enough. */
   readonly anyAgent?: boolean;
+  /** The `confirm` of all targets; `web` is then an HTTP check, whose connection stays open. */
+  readonly confirmMs?: number;
 }
 
 export const SMALL_CLUSTER: ClusterShape = {
@@ -90,6 +92,16 @@ export function isWrongPort(probe: ProbeSpec): boolean {
   return probe.kind === "tcp" && probe.host === WRONG_PORT.host && probe.port === WRONG_PORT.port;
 }
 
+const PAGE: ProbeSpec = {
+  kind: "http",
+  url: "http://192.0.2.1/",
+  method: "GET",
+  headers: [],
+  expectStatus: [[200, 200]],
+  expectBody: null,
+  tls: { verify: true, caFile: null, serverName: null },
+};
+
 /** The groups that most clusters have. Further ones are probed less often, as in a large document. */
 export const FIRST_GROUPS = ["shop", "mail"];
 const TARGETS = ["web", "api", "db"];
@@ -119,15 +131,16 @@ export function documentOf(shape: ClusterShape): ClusterConfig {
 }
 
 function targetOf(id: string, shape: ClusterShape, ticks: number): TargetConfig {
-  const { promotionChecks = false, tickMs = TICK_MS } = shape;
+  const { promotionChecks = false, tickMs = TICK_MS, confirmMs } = shape;
   return {
     id,
     required: id !== OPTIONAL,
     ...(promotionChecks && id === OPTIONAL ? { forPromotion: true } : {}),
-    probe: { kind: "tcp", host: "192.0.2.1", port: 80 },
+    probe: confirmMs !== undefined && id === "web" ? PAGE : { kind: "tcp", host: "192.0.2.1", port: 80 },
     intervalMs: ticks * tickMs,
     timeoutMs: 200,
     fall: 3,
+    ...(confirmMs === undefined ? {} : { confirmMs }),
     rise: 2,
     falseAlarm: 1e-6,
   };

@@ -62,6 +62,7 @@ const CLUSTER: Shape = {
   together: optional(oneOf("chain", "star", "with")),
   window: optional(isFlag),
   anyAgent: optional(isFlag),
+  confirmMs: optional(isTime),
   concurrency: optional(whole(1, 1000)),
 };
 

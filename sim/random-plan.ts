@@ -38,14 +38,18 @@ function drawTogetherPlan(seed: number): Plan {
   return { ...plan, cluster, stormMs, faults, loss: isCalm ? 0 : plan.loss };
 }
 
-/** Some failbacks have a window, and some sites need only one of their agents. The first release knew neither. */
+/**
+ * Some failbacks have a window, some sites need only one of their agents, and some checks have `confirm`. The first
+ * release knew none of these.
+ */
 function withOptions(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "options");
   const { cluster, firstRelease } = plan;
   if (firstRelease === true) return plan;
   const window = dice.chance(0.3) && cluster.failbackMs !== null ? { window: true } : {};
   const anyAgent = dice.chance(0.3) && cluster.agents === 2 ? { anyAgent: true } : {};
-  return { ...plan, cluster: { ...cluster, ...window, ...anyAgent } };
+  const confirm = dice.chance(0.2) ? { confirmMs: dice.pick([0, 50, 100, 300, 400]) } : {};
+  return { ...plan, cluster: { ...cluster, ...window, ...anyAgent, ...confirm } };
 }
 
 /** In some clusters people change the configuration again and again, while primaries fail and are switched over. */

@@ -11,6 +11,7 @@ import { watchBounds } from "./checks/bounds.js";
 import { checkBudget } from "./checks/budget.js";
 import { watchClusterTime } from "./checks/cluster-time.js";
 import { watchConfig } from "./checks/config.js";
+import { watchConfirmation } from "./checks/confirmation.js";
 import { watchCost } from "./checks/cost.js";
 import { watchDecisions } from "./checks/decisions.js";
 import { watchDurability } from "./checks/durability.js";
@@ -147,6 +148,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   watchTogether(world, plan.cluster);
   watchStaleViews(world);
   watchAlarms(world, hosts);
+  watchConfirmation(world);
   watchBounds(world);
   watchCost(world);
   watchRouteSlots(world);

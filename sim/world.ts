@@ -533,6 +533,14 @@ export class World {
         : isWrongPort(effect.spec) && !this.outside.isWrongPortOpen
           ? ({ kind: "definite", rttMs, text: "connection refused" } as const)
           : this.outside.probe(target, process.id, rttMs, this.agenda.nowMs);
+    if (effect.keepOpenMs !== undefined && effect.spec.kind === "http") {
+      const onClosed = (): void => {
+        const ms = this.network.travelMs(site, process.id);
+        if (ms !== null)
+          this.agenda.in(ms, () => this.input(process, incarnation, { kind: "probe_closed", target }));
+      };
+      this.outside.keep(target, process.id, result.kind === "ok" ? onClosed : null);
+    }
     const isOpen = result.kind === "ambiguous" || result.kind === "failed";
     const judgeMs = result.kind === "failed" ? this.outside.judgeMs(target, process.id) : 0;
     this.agenda.in((isOpen ? timeoutMs : rttMs) + judgeMs, () =>

@@ -42,18 +42,34 @@ export function watchAlarms(world: World, hosts: Hosts): void {
     );
 
   /**
-   * The results of probes, as the configuration counts them: `fall` failures without a success, then `rise` successes.
+   * The results of probes, as the configuration counts them: `fall` failures without a success, over `confirm` by
+   * the witness's own clock; then `rise` successes.
    */
-  const results = new Map<string, { bad: number; good: number; downMs: number }>();
+  const results = new Map<
+    string,
+    { bad: number; good: number; badMs: number; isDown: boolean; downMs: number }
+  >();
+  const tickedMs = new Map<string, number>();
   const limits = new Map(allTargets(config).map(({ key, target }) => [key, target]));
+  const hasConfirm = allTargets(config).some(({ target }) => target.confirmMs !== undefined);
   const count = (witness: string, target: TargetKey, isOk: boolean): void => {
-    const { fall = 1, rise = 1 } = limits.get(target) ?? {};
-    const one = results.get(`${witness} ${target}`) ?? { bad: 0, good: 0, downMs: Number.NEGATIVE_INFINITY };
+    const { fall = 1, rise = 1, confirmMs = 0 } = limits.get(target) ?? {};
+    const one = results.get(`${witness} ${target}`) ?? {
+      bad: 0,
+      good: 0,
+      badMs: 0,
+      isDown: false,
+      downMs: Number.NEGATIVE_INFINITY,
+    };
     results.set(`${witness} ${target}`, one);
     one.good = isOk ? one.good + 1 : 0;
-    if (!isOk) one.bad++;
-    else if (one.bad < fall || one.good >= rise) one.bad = 0;
-    if (one.bad >= fall) one.downMs = world.agenda.nowMs;
+    const ownMs = tickedMs.get(witness) ?? 0;
+    // The clock of a new incarnation may begin anywhere.
+    if (one.bad === 0 || ownMs < one.badMs) one.badMs = ownMs;
+    one.bad = isOk ? 0 : one.bad + 1;
+    if (one.bad >= fall && ownMs - one.badMs >= confirmMs) one.isDown = true;
+    if (one.good >= rise) one.isDown = false;
+    if (one.isDown) one.downMs = world.agenda.nowMs;
   };
 
   const judgeWitnesses = ({ witnesses, appliedIndex: now }: State): void => {
@@ -83,6 +99,7 @@ export function watchAlarms(world: World, hosts: Hosts): void {
 
   world.watch({
     onInput: ({ id }, input) => {
+      if (input.kind === "tick" && hasConfirm) tickedMs.set(id, input.monoMs);
       // What could not be judged says nothing of the target.
       if (input.kind === "probed" && input.result.kind !== "failed")
         count(id, input.target, input.result.kind === "ok");

@@ -155,7 +155,9 @@ class Opinions {
       const isUp = opinion === "up";
       if (isUp && !run.isUp && !run.isAnswered)
         throw new Violation("S8 UnjudgedIsUnknown", `${witness} calls ${target} up, and had no good answer`);
-      if (run.refusals >= config.fall && opinion !== "down")
+      // One an interval at least, so that many more have lasted for `confirm`.
+      const more = config.confirmMs ? Math.ceil(config.confirmMs / config.intervalMs) + 1 : 0;
+      if (run.refusals >= config.fall + more && opinion !== "down")
         throw new Violation(
           "S8 RefusalsCount",
           `${witness} calls ${target} ${opinion} after ${run.refusals} refusals without a good answer`,

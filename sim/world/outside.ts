@@ -104,6 +104,8 @@ export class Outside {
   readonly edited = new Set<string>();
   /** How many answers were contradictions. */
   #contradictions = 0;
+  /** By target and witness: who hears that an open connection was closed. */
+  readonly #kept = new Map<TargetKey, Map<string, () => void>>();
   /** How the hooks of a step end. */
   readonly hooks = new Map<StepName, HookState>();
   /** The same for one group: "shop promote". */
@@ -122,6 +124,20 @@ export class Outside {
     if (witness === null) this.#services.set(target, state);
     else if (state === "up") this.#seenBy.delete(`${witness} ${target}`);
     else this.#seenBy.set(`${witness} ${target}`, state);
+    // Whatever else happens to a service ends its connections, also a reload that leaves it up.
+    if (state === "silent" || state === "slow") return;
+    for (const id of witness === null ? (this.#kept.get(target)?.keys() ?? []) : [witness]) {
+      this.#kept.get(target)?.get(id)?.();
+      this.#kept.get(target)?.delete(id);
+    }
+  }
+
+  /** The witness has a connection to the target, in place of an earlier one; null: it has none any more. */
+  keep(target: TargetKey, witness: string, onClosed: (() => void) | null): void {
+    const kept = this.#kept.get(target) ?? new Map<string, () => void>();
+    this.#kept.set(target, kept);
+    if (onClosed === null) kept.delete(witness);
+    else kept.set(witness, onClosed);
   }
 
   /** The target gives these answers by turns, to `witness` alone or to everybody; returns what ends that. */

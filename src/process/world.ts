@@ -61,8 +61,12 @@ export class WitnessWorld implements World {
     this.#drivers.transport.send(to, message, { urgent });
   }
 
-  async probe({ target, spec, timeoutMs }: Of<"probe">): ReturnType<World["probe"]> {
-    const result = await this.#drivers.prober.run(spec, timeoutMs, target);
+  async probe(
+    { target, spec, timeoutMs, keepOpenMs }: Of<"probe">,
+    onClosed: () => void,
+  ): ReturnType<World["probe"]> {
+    const keepOpen = keepOpenMs === undefined ? undefined : { forMs: keepOpenMs, onClosed };
+    const result = await this.#drivers.prober.run(spec, timeoutMs, target, keepOpen);
     this.#drivers.tallies.onProbed(target, result);
     return result;
   }

@@ -3,7 +3,7 @@
  * real agents, network namespaces. Needs root, `ip`, `nft`, `named`, `ping`, `arping` and faketime.
  *
  *   --only WHAT   dns (names at a BIND) or agents (an address under a lease); default: both
- *   --agent-rounds N  of each case with agents, at each of two settings (default 15)
+ *   --agent-rounds N  of each case with agents, at each of three settings (default 15)
  *   --minutes N   of 30 % loss between all sites during which nothing may move (default 5)
  *   --rounds N    failovers measured without loss, and again under loss (default 10 each)
  *   --loss N      per cent (default 30)

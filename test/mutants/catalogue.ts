@@ -2,6 +2,7 @@
 
 import { ACCESS } from "./catalogue/access.js";
 import { CONFIG } from "./catalogue/config.js";
+import { CONFIRMATION } from "./catalogue/confirmation.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
@@ -39,4 +40,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...CONFIG,
   ...NOTIFICATIONS,
   ...TOGETHER,
+  ...CONFIRMATION,
 ];

@@ -25,7 +25,7 @@ export interface Mutant {
   readonly breaks: string;
   readonly edits: readonly Edit[];
   /** It can show only in simulated clusters that have this, so other seeds are skipped. */
-  readonly needs?: "together" | "window";
+  readonly needs?: "together" | "window" | "confirmMs";
 }
 
 /** The families by letter, in the order of the table. */
@@ -46,6 +46,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   K: "Changes of the configuration while the cluster runs",
   N: "Notifications",
   M: "Groups that move together, windows and maintenance",
+  Q: "Quick confirmation of failures",
 };
 
 const edit =

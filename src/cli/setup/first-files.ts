@@ -53,6 +53,7 @@ export function firstFiles(answers: Answers): FirstFiles {
         ]),
       ),
       sites,
+      probes: { confirm: "300ms" },
       dns: isEmbedded ? { zones: { [move]: zone } } : undefined,
       groups: { [cluster]: groupOf(answers) },
     },

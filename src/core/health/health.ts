@@ -69,6 +69,8 @@ export interface ProbeOrder {
   readonly probe: number;
   readonly spec: ProbeSpec;
   readonly timeoutMs: number;
+  /** If the target allows it, the connection stays open for so long, and its end is reported. Absent: it is closed. */
+  readonly keepOpenMs?: number;
 }
 
 /** A watched target and when to probe it. */
@@ -81,6 +83,8 @@ interface Schedule {
   gridMs: number;
   /** The next probe is due: the regular one, or one before it. Null before the first tick. */
   dueMs: number | null;
+  /** When a sign of a failure last brought a probe forward. */
+  askedAgainMs?: number;
   running: { readonly probe: number; readonly sentMs: number; readonly giveUpMs: number } | null;
 }
 
@@ -105,6 +109,7 @@ export class Detector {
   #changed = false;
   /** The groups whose view may have changed since `takeTouched`. */
   #touched = new Set<string>();
+  readonly #refused: TargetKey[] = [];
   #stallSeen = false;
   /** How many targets gave no answer to their last probe. */
   #silentCount = 0;
@@ -218,9 +223,42 @@ export class Detector {
     const running = schedule?.running;
     if (schedule === undefined || running === null || running?.probe !== probe) return stalled;
     const changed = this.#takeResult(schedule, result, running.sentMs, nowMs);
+    if (result.kind === "definite") this.#confirm(schedule, nowMs);
     if (changed && schedule.watch.opinion === "down") this.#askUnheard(schedule.group, nowMs);
     else if (result.kind === "ok") this.#noteHeard(schedule.group);
     return this.#onFresh(target) || changed;
+  }
+
+  /**
+   * There is a sign that the target has failed. If it has `confirm`, it is probed at the next tick, but only once in an
+   * interval: neither a server that closes every connection nor another witness can cause a flood.
+   */
+  askAgain(target: TargetKey, nowMs: number): void {
+    const schedule = this.#schedules.get(target);
+    if (schedule?.dueMs == null) return;
+    const { config, opinion, refusals } = schedule.watch;
+    if (config.confirmMs === undefined || opinion !== "up" || refusals > 0) return;
+    if (nowMs - (schedule.askedAgainMs ?? Number.NEGATIVE_INFINITY) < config.intervalMs) return;
+    schedule.askedAgainMs = nowMs;
+    schedule.dueMs = Math.min(schedule.dueMs, nowMs);
+  }
+
+  /** The required targets with `confirm` that have begun to refuse since the last call. */
+  takeRefused(): readonly TargetKey[] {
+    return this.#refused.splice(0);
+  }
+
+  /** The target has refused. The standbys are asked too, because a failover waits for their answers (unheard.ts). */
+  #confirm(schedule: Schedule, nowMs: number): void {
+    const { watch, group } = schedule;
+    if (watch.config.confirmMs === undefined) return;
+    const { confirmAtMs } = watch;
+    if (confirmAtMs !== null) schedule.dueMs = Math.min(schedule.dueMs ?? confirmAtMs, confirmAtMs);
+    if (watch.refusals > 1 || !watch.config.required) return;
+    this.#refused.push(watch.key);
+    const watched = watchedOf(group);
+    const failing = watched.find(({ key }) => key === watch.key)?.site;
+    for (const { key, site } of watched) if (site !== failing) this.askAgain(key, nowMs);
   }
 
   /** True when the opinion changed. */
@@ -382,7 +420,7 @@ export class Detector {
 
   #startIfDue(schedule: Schedule, nowMs: number): ProbeOrder | null {
     const { watch } = schedule;
-    const { intervalMs, timeoutMs, probe: spec } = watch.config;
+    const { intervalMs, timeoutMs, confirmMs, probe: spec } = watch.config;
     if (schedule.dueMs === null) {
       if (this.#waitsForTurn(schedule)) return null;
       // What is asked once in an hour is asked now too: a witness that was restarted has nothing to say until then.
@@ -403,7 +441,8 @@ export class Detector {
     if (watch.isNew) schedule.dueMs = Math.min(schedule.dueMs, nowMs + Math.max(REVIVAL_MS, timeoutMs));
     this.#probe++;
     schedule.running = { probe: this.#probe, sentMs: nowMs, giveUpMs: nowMs + 2 * timeoutMs + GIVE_UP_MS };
-    return { target: watch.key, probe: this.#probe, spec, timeoutMs };
+    const order = { target: watch.key, probe: this.#probe, spec, timeoutMs };
+    return confirmMs === undefined ? order : { ...order, keepOpenMs: intervalMs + timeoutMs };
   }
 
   /** The target has brought a result. True when abstention ended with that. */

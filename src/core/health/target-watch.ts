@@ -2,8 +2,8 @@
  * One witness's opinion of one target, from the results of its probes.
  *
  *   up     after `rise` successes
- *   down   after `fall` definite failures, or after a run of silences that a healthy target on this path gives with a
- *          chance below `falseAlarm` (silence.ts), and not before `fall` silences
+ *   down   after `fall` definite failures that span `confirm`, or after a run of silences that a healthy target on this
+ *          path gives with a chance below `falseAlarm` (silence.ts), and not before `fall` silences
  *   unknown at the start, after a stall of the witness, when it cannot probe at all, or when checks give no opinion
  *
  * Successes and definite failures reset each other. Silence in between neither counts nor resets: on a line that loses
@@ -54,6 +54,8 @@ export class TargetWatch {
   #fresh = false;
   #successes = 0;
   #definites = 0;
+  /** When the first of the definite failures came. */
+  #refusedSinceMs = 0;
   #silences = 0;
   #failures = 0;
   /** When the first silent probe of the run was sent. */
@@ -93,6 +95,23 @@ export class TargetWatch {
     return this.#silences > 0;
   }
 
+  /** How many definite failures it has had since its last good answer. */
+  get refusals(): number {
+    return this.#definites;
+  }
+
+  /** When the next probe is due that confirms its failures; null: there is nothing to confirm, or no hurry. */
+  get confirmAtMs(): number | null {
+    const { confirmMs, fall } = this.config;
+    if (confirmMs === undefined || this.#definites === 0 || this.#isRefusing) return null;
+    return this.#refusedSinceMs + confirmMs * Math.min(1, this.#definites / (fall - 1));
+  }
+
+  /** It is down by its own word. */
+  get #isRefusing(): boolean {
+    return this.opinion === "down" && this.#definites >= this.config.fall;
+  }
+
   /** See `HeardTimes`. */
   get times(): HeardTimes {
     return {
@@ -111,7 +130,7 @@ export class TargetWatch {
     if (result.kind !== "failed") this.path.neighbours.note(this.key, sentMs, result.kind === "ambiguous");
     if (result.kind === "failed") this.#onFailed();
     else if (result.kind === "ambiguous") this.#onSilence(sentMs, nowMs);
-    else this.#onAnswer(result);
+    else this.#onAnswer(result, sentMs, nowMs);
     if (result.kind === "ok") {
       this.#answeredMs = sentMs;
       if (this.opinion !== "down") this.#failingSinceMs = null;
@@ -155,14 +174,14 @@ export class TargetWatch {
     };
   }
 
-  #onAnswer(result: Extract<ProbeResult, { kind: "ok" | "definite" }>): void {
+  #onAnswer(result: Extract<ProbeResult, { kind: "ok" | "definite" }>, sentMs: number, nowMs: number): void {
     if (this.#calledAt === null) this.path.loss.learn(this.#silences);
     else if (result.kind === "ok") this.path.loss.learnAlarm(this.#silences, this.#calledAt);
     this.path.host.onAnswer(result.kind === "ok");
     this.#silences = 0;
     this.#calledAt = null;
     this.#failures = 0;
-    const { fall, rise } = this.config;
+    const { fall, rise, confirmMs } = this.config;
     if (result.kind === "ok") {
       this.#rttMs = this.#rttMs === null ? result.rttMs : this.#rttMs + (result.rttMs - this.#rttMs) / 8;
       this.#successes++;
@@ -170,10 +189,13 @@ export class TargetWatch {
       const known = this.#agrees("up");
       if (this.#successes >= rise || known) this.#settle("up", "ok", result.text, this.#successes);
     } else {
+      // Not when it was sent: the service may have been well until just before this answer.
+      if (this.#definites === 0) this.#refusedSinceMs = nowMs;
       this.#definites++;
       this.#successes = 0;
       const known = this.#agrees("down");
-      if (this.#definites >= fall || known) {
+      const hasLasted = !confirmMs || sentMs - this.#refusedSinceMs >= confirmMs;
+      if ((this.#definites >= fall && hasLasted) || known) {
         this.#settle("down", "definite", sayCount(result.text, this.#definites), this.#definites);
       }
     }
@@ -196,7 +218,7 @@ export class TargetWatch {
     // Answers from before the silence do not help it up again.
     this.#successes = 0;
     // The site's own word weighs more than silence: a definite "down" keeps its evidence.
-    if (this.#definites >= fall) return;
+    if (this.#isRefusing) return;
     const host = together < alone ? `, ${this.path.host.length} with those of the host's other targets` : "";
     const text =
       `no answer for ${sayMs(nowMs - this.#silentSinceMs)}: ${this.#silences} unanswered probes in a row${host}` +
@@ -246,10 +268,12 @@ export class TargetWatch {
   #meanwhile(): string {
     const { opinion, kind } = this.#settled;
     const parts: string[] = [];
-    const { fall, rise, falseAlarm } = this.config;
+    const { fall, rise, falseAlarm, confirmMs = 0 } = this.config;
     if (this.#successes > 0 && opinion !== "up")
       parts.push(`${this.#successes} of the ${rise} answers that it needs to be up`);
-    if (this.#definites > 0 && opinion !== "down")
+    if (this.#definites >= fall && opinion !== "down")
+      parts.push(`failures that mean down when they have lasted ${sayMs(confirmMs)} (${this.#lastText})`);
+    else if (this.#definites > 0 && opinion !== "down")
       parts.push(`${this.#definites} of the ${fall} failures that mean down (${this.#lastText})`);
     if (this.#silences > 0 && kind !== "ambiguous") {
       const needed = Math.max(fall, this.path.loss.requiredRun(falseAlarm, this.#floor()));

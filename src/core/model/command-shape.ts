@@ -117,6 +117,7 @@ const target = shape<TargetConfig>({
   intervalMs: amount,
   timeoutMs: amount,
   fall: count,
+  confirmMs: optional(amount),
   rise: count,
   falseAlarm: amount,
 });

@@ -205,6 +205,11 @@ export interface TargetConfig {
   readonly timeoutMs: number;
   /** Consecutive definite failures before down, and the least silences. */
   readonly fall: number;
+  /**
+   * The least time from the first of those failures to the last. With it, the target is probed again as soon as there is
+   * a sign of a failure. Absent: it is probed at its interval only.
+   */
+  readonly confirmMs?: number;
   /** Consecutive successes before up. */
   readonly rise: number;
   /** Silence means down when a healthy target would give such a run with less than this probability. */

@@ -103,6 +103,8 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "configure.config.groups[].sites[].anyAgent",
     "configure.config.groups[].route[]:balancer",
   ],
+  // 7: also witnesses ask each other to probe again (witness/first-refusals.ts).
+  ["configure.config.groups[].sites[].targets[].confirmMs"],
 ];
 
 /** The newest log version that this release can read and apply. */

@@ -153,3 +153,6 @@ export interface SiteVerdict {
   /** The same for a planned move, whoever leads it. It also counts faults that concern every site. */
   readonly plannedFault?: string;
 }
+
+/** So many targets may stand in one request to probe again. */
+export const PROBE_AGAIN_MAX = 64;

@@ -59,6 +59,8 @@ export type PeerMessage =
   | { readonly kind: "view"; readonly view: View }
   | { readonly kind: "view_part"; readonly part: ViewPart }
   | { readonly kind: "view_request"; readonly request: ViewRequest }
+  /** The sender's probes of these targets were just refused. */
+  | { readonly kind: "probe_again"; readonly targets: readonly TargetKey[] }
   /** Before the cluster has begun, and to whoever does not know that it has. */
   | BootstrapMessage
   /**
@@ -138,6 +140,8 @@ export type Input =
       readonly probe: number;
       readonly result: ProbeResult;
     }
+  /** The target has ended a connection that its last probe had left open. */
+  | { readonly kind: "probe_closed"; readonly target: TargetKey }
   | { readonly kind: "looked"; readonly look: Look }
   /** Also unasked, of a check that somebody else has had made. */
   | { readonly kind: "preflighted"; readonly result: PreflightResult }
@@ -201,6 +205,8 @@ export type Effect =
       readonly probe: number;
       readonly spec: ProbeSpec;
       readonly timeoutMs: number;
+      /** If the target allows it, keep the connection for so long; its end before that is a `probe_closed`. */
+      readonly keepOpenMs?: number;
     }
   /** Find out where the group's names point, and change nothing. Answered by `looked`, within seconds. */
   | { readonly kind: "look"; readonly group: GroupConfig }

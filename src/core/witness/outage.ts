@@ -32,7 +32,12 @@ export function expectedOutage(
   const required =
     group.sites.find(({ site }) => site === primary)?.targets.filter((one) => one.required) ?? [];
   // A failure falls halfway between two probes, on average. Any one service may fail; of a dead site the first counts.
-  const refusedMs = Math.max(0, ...required.map(({ intervalMs, fall }) => intervalMs * (fall - 0.5)));
+  const refusedMs = Math.max(
+    0,
+    ...required.map(
+      ({ intervalMs, fall, confirmMs }) => intervalMs / 2 + (confirmMs ?? intervalMs * (fall - 1)),
+    ),
+  );
   const silences = required.map(({ intervalMs, timeoutMs, fall, falseAlarm }) => {
     const count = Math.max(fall, silencesNeeded(falseAlarm));
     return intervalMs / 2 + (count - 1) * Math.max(intervalMs, timeoutMs) + timeoutMs;

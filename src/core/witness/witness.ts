@@ -23,6 +23,7 @@ import { BootstrapDriver } from "./bootstrap-driver.js";
 import { Conductor } from "./conductor.js";
 import type { Effect, Input } from "./contract.js";
 import { FirstLook } from "./first-look.js";
+import { FirstRefusals } from "./first-refusals.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
 import { isOfLeader, Membership, type Sender } from "./membership.js";
 import { Notifier } from "./notifier.js";
@@ -53,6 +54,7 @@ export class Witness {
   private readonly recordUpdates: RecordUpdates;
   private readonly detector: Detector;
   private readonly firstLook: FirstLook;
+  private readonly firstRefusals: FirstRefusals;
   private readonly preflights: Preflights;
   private readonly readinessNotes: ReadinessNotes;
   private readonly tickets: Tickets;
@@ -109,6 +111,7 @@ export class Witness {
       // A gap between ticks that is longer than this is this witness's own stall.
       stallMs: Math.max(4 * timings.tickMs, timings.electionMinMs),
     });
+    this.firstRefusals = new FirstRefusals(context, this.detector);
     this.firstLook = new FirstLook(context, this.detector);
     this.preflights = new Preflights(context, this.detector);
     this.readinessNotes = new ReadinessNotes(context);
@@ -206,7 +209,10 @@ export class Witness {
       }
       case "probed":
         this.detector.onProbed(input.target, input.probe, input.result, context.monoMs);
+        if (input.result.kind === "definite") this.firstRefusals.send();
         return;
+      case "probe_closed":
+        return this.detector.askAgain(input.target, context.monoMs);
       case "looked":
         return this.firstLook.onLooked(input.look);
       case "preflighted":
@@ -303,6 +309,7 @@ export class Witness {
     this.conductDue = true;
     const { probes, stalled } = this.detector.tick(monoMs, busy);
     for (const probe of probes) context.emit({ kind: "probe", ...probe });
+    this.firstRefusals.send();
     this.firstLook.onTick();
     this.preflights.onTick();
     this.viewExchange.onTick();
@@ -352,6 +359,9 @@ export class Witness {
         return;
       case "view_request":
         return this.viewExchange.onRequest(from, message.request);
+      case "probe_again":
+        for (const target of message.targets) this.detector.askAgain(target, context.monoMs);
+        return;
       case "forward":
         return this.requestHandler.onForward(from, message);
       case "forwarded":

@@ -194,6 +194,7 @@ function buildHook({ exec, rehearse, timeout }: HookSection): ExecHook {
 }
 
 function buildTarget(id: string, target: TargetSection, { profile, probes }: GroupDefaults): TargetConfig {
+  const confirmMs = target.confirm ?? probes.confirm;
   return {
     id,
     required: (target.required ?? target.passesAt === undefined) === true,
@@ -203,6 +204,7 @@ function buildTarget(id: string, target: TargetSection, { profile, probes }: Gro
     intervalMs: target.interval ?? probes.interval ?? profile.probe.intervalMs,
     timeoutMs: target.timeout ?? probes.timeout ?? profile.probe.timeoutMs,
     fall: target.fall ?? probes.fall ?? profile.probe.fall,
+    ...(confirmMs === undefined ? {} : { confirmMs }),
     rise: target.rise ?? probes.rise ?? profile.probe.rise,
     falseAlarm: target.falseAlarm ?? probes.falseAlarm ?? profile.probe.falseAlarm,
   };

@@ -85,11 +85,12 @@ export function failoverBound(config: ClusterConfig, group: GroupConfig): Failov
 }
 
 function boundAlone(config: ClusterConfig, group: GroupConfig): FailoverBound {
-  const { heartbeatMs, electionMaxMs, viewIntervalMs } = config.timings;
+  const { tickMs, heartbeatMs, electionMaxMs, viewIntervalMs } = config.timings;
   const terms = leaseTerms(config.timings);
   const { fence } = group;
   const isLeased = fence.kind === "agent";
-  const detectMs = slowest(group, silentMs);
+  const detectKilledMs = slowest(group, (target) => killedMs(target, tickMs));
+  const detectMs = Math.max(slowest(group, silentMs), detectKilledMs);
   const agreeMs = viewIntervalMs + 2 * heartbeatMs;
   const electMs = 2 * electionMaxMs;
   const fenceMs = isLeased ? grantorWaitMs(terms) : fence.kind === "exec" ? hookMs(fence.hook) : 0;
@@ -104,7 +105,7 @@ function boundAlone(config: ClusterConfig, group: GroupConfig): FailoverBound {
   const totalMs = detectMs + agreeMs + fenceMs + promoteMs + openMs + waitMs + routeMs;
   return {
     detectMs,
-    detectKilledMs: slowest(group, killedMs),
+    detectKilledMs,
     agreeMs,
     electMs,
     fenceMs,
@@ -154,8 +155,9 @@ function slowest(group: GroupConfig, ms: (target: TargetConfig) => number): numb
   return Math.max(0, ...required.map(ms));
 }
 
-function killedMs({ intervalMs, fall, timeoutMs }: TargetConfig): number {
-  return intervalMs * fall + timeoutMs;
+/** Each probe that confirms a refusal starts with a tick. */
+function killedMs({ intervalMs, fall, timeoutMs, confirmMs }: TargetConfig, tickMs: number): number {
+  return (confirmMs === undefined ? intervalMs * fall : intervalMs + confirmMs + fall * tickMs) + timeoutMs;
 }
 
 /** Probes of one target do not overlap, so each silence costs its timeout when that is the longer. */

@@ -100,6 +100,7 @@ const probeShape = {
   interval: duration({ minMs: 20, maxMs: 3_600_000 }).optional(),
   timeout: duration({ minMs: 10, maxMs: 600_000 }).optional(),
   fall: integer(1, 100).optional(),
+  confirm: duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
   rise: integer(1, 100).optional(),
   falseAlarm: probability.optional(),
 };

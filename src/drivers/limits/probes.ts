@@ -28,3 +28,5 @@ export const JUDGE_WAIT_MS = 3000;
 export const SLOW_REST_MS = 10_000;
 /** What the thread that judges answers may hold; 64 KiB of JSON never make more than 5 MB. Unit: MB. */
 export const JUDGE_MEMORY_MB = 16;
+/** So many connections stay open between two probes; the other targets are noticed at their next probe. */
+export const KEPT_CONNECTIONS_MAX = 256;

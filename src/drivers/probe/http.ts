@@ -29,9 +29,11 @@ const HEADERS: readonly (readonly [string, string[]])[] = [
   ["accept", ["*/*"]],
   ["accept-encoding", ["identity"]],
 ];
+const KEEP_ALIVE: readonly [string, string[]] = ["connection", ["keep-alive"]];
 
 type Judge = (answer: Answer) => Promise<ProbeResult>;
-type Asked = HttpProbe & { readonly judge: Judge | undefined };
+type Keep = (socket: Socket) => void;
+type Asked = HttpProbe & { readonly judge: Judge | undefined; readonly keep: Keep | undefined };
 
 export class HttpProber {
   readonly #lookup: LookupFunction;
@@ -40,8 +42,17 @@ export class HttpProber {
     this.#lookup = lookup;
   }
 
-  /** Sends one request. Never rejects. `judge`: reads the whole answer, in place of `spec.expectBody`. */
-  run(spec: HttpProbe, timeoutMs: number, signal: AbortSignal, judge?: Judge): Promise<ProbeResult> {
+  /**
+   * Sends one request. Never rejects. `judge`: reads the whole answer, in place of `spec.expectBody`. `keep`: is given
+   * the connection after a whole answer with the expected status, if the server keeps it alive.
+   */
+  run(
+    spec: HttpProbe,
+    timeoutMs: number,
+    signal: AbortSignal,
+    judge?: Judge,
+    keep?: Keep,
+  ): Promise<ProbeResult> {
     let url: URL;
     try {
       url = new URL(spec.url);
@@ -60,13 +71,13 @@ export class HttpProber {
       const connection = httpConnection({ url, caFile, verify, serverName, timeoutMs, lookup: this.#lookup });
       self.onEnd(() => connection.stop());
       const { request } = url.protocol === "https:" ? https : http;
-      const options = { ...connection.options, ...requestOptions(spec, url) };
-      exchange(self, { ...spec, judge }, request(options), where, progress);
+      const options = { ...connection.options, ...requestOptions(spec, url, keep !== undefined) };
+      exchange(self, { ...spec, judge, keep }, request(options), where, progress);
     });
   }
 }
 
-function requestOptions(spec: HttpProbe, url: URL): http.RequestOptions {
+function requestOptions(spec: HttpProbe, url: URL, keepsAlive: boolean): http.RequestOptions {
   const own = new Map<string, string[]>();
   // node refuses names and values with line breaks when the request is made: no header can smuggle in another.
   for (const [name, value] of spec.headers) {
@@ -77,7 +88,7 @@ function requestOptions(spec: HttpProbe, url: URL): http.RequestOptions {
     ...hostPortOf(url),
     path: `${url.pathname}${url.search}`,
     method: spec.method,
-    headers: joinSingles(new Map([...HEADERS, ...own])),
+    headers: joinSingles(new Map([...HEADERS, ...(keepsAlive ? [KEEP_ALIVE] : []), ...own])),
     // Scripts that answer with bare line feeds, and the like: other clients take that, too. What is strict protects
     // those that pass answers on, or read a second one from the connection.
     insecureHTTPParser: true,
@@ -104,7 +115,8 @@ function exchange(
   where: string,
   progress: { stage: string },
 ): void {
-  self.onEnd(() => request.destroy());
+  let isKept = false;
+  self.onEnd(() => isKept || request.destroy());
   let broken: Error | null = null;
   let hasAnswer = false;
   const fail = (error: Error): void => self.end(classify(broken ?? error, where, self.elapsedMs()));
@@ -139,6 +151,12 @@ function exchange(
   self.on(request, "response", (response: http.IncomingMessage) => {
     hasAnswer = true;
     self.on(response, "error", fail);
+    const { socket } = response;
+    if (spec.keep !== undefined)
+      self.on(response, "end", () => {
+        isKept = !self.ended && request.shouldKeepAlive && !socket.destroyed;
+        if (isKept) spec.keep?.(socket);
+      });
     onResponse(self, spec, response, where, progress);
   });
   request.end();

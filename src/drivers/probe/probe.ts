@@ -21,6 +21,7 @@ import { probeExec } from "./exec.js";
 import { probeGrpc } from "./grpc.js";
 import { HttpProber } from "./http.js";
 import { probeIcmp } from "./icmp.js";
+import { type KeepOpen, KeptConnections } from "./kept-connections.js";
 import { probeMonitor } from "./monitors.js";
 import { probeTcp } from "./tcp.js";
 
@@ -30,8 +31,11 @@ export interface ProberOptions {
 }
 
 export interface Prober {
-  /** Runs one probe; never rejects. `target` is told to exec probes as POINTSMAN_TARGET. */
-  run(spec: ProbeSpec, timeoutMs: number, target?: TargetKey): Promise<ProbeResult>;
+  /**
+   * Runs one probe; never rejects. `target` is told to exec probes as POINTSMAN_TARGET. `keepOpen` concerns only HTTP,
+   * where a server says whether it allows an idle connection.
+   */
+  run(spec: ProbeSpec, timeoutMs: number, target?: TargetKey, keepOpen?: KeepOpen): Promise<ProbeResult>;
   /** Ends all probes under way as `failed`; later ones fail at once. */
   close(): void;
 }
@@ -46,8 +50,14 @@ export function createProber(options: ProberOptions = {}): Prober {
   setMaxListeners(0, closing.signal);
   const { lookup } = new CachedLookup(TARGET_NAMES);
   const http = new HttpProber(lookup);
+  const kept = new KeptConnections();
 
-  const dispatch = (spec: ProbeSpec, timeoutMs: number, target: TargetKey): Promise<ProbeResult> => {
+  const dispatch = (
+    spec: ProbeSpec,
+    timeoutMs: number,
+    target: TargetKey,
+    keepOpen?: KeepOpen,
+  ): Promise<ProbeResult> => {
     const net = { timeoutMs, signal: closing.signal, lookup };
     switch (spec.kind) {
       case "tcp":
@@ -62,7 +72,13 @@ export function createProber(options: ProberOptions = {}): Prober {
       case "alertmanager":
         return probeMonitor(spec, http, timeoutMs, closing.signal);
       case "http":
-        return http.run(spec, timeoutMs, closing.signal);
+        // First, so that a server which serves one connection at a time can take the next.
+        kept.close(target);
+        return keepOpen === undefined || !kept.hasRoom
+          ? http.run(spec, timeoutMs, closing.signal)
+          : http.run(spec, timeoutMs, closing.signal, undefined, (socket) =>
+              kept.keep(target, socket, keepOpen),
+            );
       case "exec":
         return probeExec(spec, { timeoutMs, signal: closing.signal, target, env: options.env ?? {} });
       default:
@@ -71,12 +87,12 @@ export function createProber(options: ProberOptions = {}): Prober {
   };
 
   return {
-    async run(spec, timeoutMs, target = "") {
+    async run(spec, timeoutMs, target = "", keepOpen) {
       if (closing.signal.aborted) return { kind: "failed", text: "this witness is stopping" };
       const startedAt = performance.now();
       let result: ProbeResult;
       try {
-        result = await dispatch(spec, timeoutMs, target);
+        result = await dispatch(spec, timeoutMs, target, keepOpen);
       } catch (error) {
         const cause = oneLine(error instanceof Error ? error.message : String(error));
         result = { kind: "failed", text: `cannot probe ${target} (${spec.kind}): ${cause}` };
@@ -88,6 +104,9 @@ export function createProber(options: ProberOptions = {}): Prober {
       }
       return result;
     },
-    close: () => closing.abort(),
+    close() {
+      closing.abort();
+      kept.closeAll();
+    },
   };
 }

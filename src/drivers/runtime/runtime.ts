@@ -34,7 +34,8 @@ export interface World {
   compact(effect: Extract<Effect, { kind: "compact" }>): Promise<LogIndex>;
   peers(effect: Extract<Effect, { kind: "peers" }>): void;
   send(effect: Extract<Effect, { kind: "send" }>): void;
-  probe(effect: Extract<Effect, { kind: "probe" }>): Promise<ProbeResult>;
+  /** `onClosed`: the target has ended the connection that was kept open afterwards. */
+  probe(effect: Extract<Effect, { kind: "probe" }>, onClosed: () => void): Promise<ProbeResult>;
   look(effect: Extract<Effect, { kind: "look" }>): Promise<Look>;
   /** Null: no result yet; the core asks again. */
   preflight(effect: Extract<Effect, { kind: "preflight" }>): Promise<readonly Fault[] | null>;
@@ -252,11 +253,13 @@ export class Runtime {
         return this.world.peers(effect);
       case "send":
         return this.world.send(effect);
-      case "probe":
-        void this.world.probe(effect).then((result) => {
-          this.post({ kind: "probed", target: effect.target, probe: effect.probe, result });
-        });
+      case "probe": {
+        const { target, probe } = effect;
+        void this.world
+          .probe(effect, () => this.postSoon({ kind: "probe_closed", target }))
+          .then((result) => this.post({ kind: "probed", target, probe, result }));
         return;
+      }
       case "look":
         void this.world.look(effect).then((look) => this.post({ kind: "looked", look }));
         return;

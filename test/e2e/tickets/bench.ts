@@ -1,6 +1,7 @@
 /**
- * How long a client is without an answer when agents hold the address: four cases, with the defaults (profile `wan`)
- * and with `fast`. Quicker numbers are accepted too, and want a machine that never makes a process wait.
+ * How long a client is without an answer when agents hold the address: four cases, with the defaults (profile `wan`),
+ * with `confirm: 300ms` besides, and with `fast`. Quicker numbers are accepted too, and want a machine that never makes
+ * a process wait.
  */
 import {
   type ActReport,
@@ -22,6 +23,7 @@ const CASES = {
 /** Nothing but what the profiles have; the scene's own pauses between two switches are no part of a failover. */
 const SETTINGS: Readonly<Record<string, SceneOptions>> = {
   wan: { timings: { profile: "wan" }, probes: {} },
+  wanConfirmed: { timings: { profile: "wan" }, probes: { confirm: "300ms" } },
   fast: { timings: { profile: "fast" }, probes: {} },
 };
 
@@ -43,7 +45,7 @@ function summary(reports: readonly ActReport[]): object {
   };
 }
 
-/** Plays each case `rounds` times at both settings; `say` is told of each round. */
+/** Plays each case `rounds` times at each setting; `say` is told of each round. */
 export async function benchAgents(rounds: number, say: (line: string) => void): Promise<object> {
   const result: Record<string, Record<string, object>> = {};
   for (const [name, options] of Object.entries(SETTINGS)) {

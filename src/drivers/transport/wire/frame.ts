@@ -7,6 +7,7 @@
  */
 import { memoize } from "../../../core/base/memoize.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
+import { PROBE_AGAIN_MAX } from "../../../core/model/observation.js";
 import type { PeerMessage } from "../../../core/witness/contract.js";
 import {
   type Codec,
@@ -125,6 +126,7 @@ const peerMessage = union<PeerMessage>(
     view: only("view", view),
     view_part: only("part", viewPart),
     view_request: only("request", viewRequest),
+    probe_again: message<Of<"probe_again">>({ targets: list(name, PROBE_AGAIN_MAX) }),
     forward,
     forwarded,
     config_version: message<Of<"config_version">>({ version: count, isQuestion: flag }),

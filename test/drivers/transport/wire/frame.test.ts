@@ -191,6 +191,7 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
     kind: fc.constant("view_request"),
     request: fc.record({ witness: name.map(witnessId), incarnation: count, afterSeq: count }),
   }),
+  fc.record({ kind: fc.constant("probe_again"), targets: fc.array(name, { maxLength: 3 }) }),
   fc.record({ kind: fc.constant("forward"), request: name, term: count.map(term), write }),
   fc.record({ kind: fc.constant("forwarded"), request: name, response }),
   fc.record({
@@ -455,6 +456,8 @@ function checkFrame({ seq, sentMs: at, body }: Frame): void {
       else assert.ok(isCount(command.index) && isCount(command.attempt));
       return;
     }
+    case "probe_again":
+      return assert.ok(body.message.targets.every((target) => typeof target === "string" && target !== ""));
     case "view_request":
       return assert.ok(isCount(body.message.request.incarnation) && isCount(body.message.request.afterSeq));
     case "forward": {

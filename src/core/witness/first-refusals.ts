@@ -1,0 +1,33 @@
+/**
+ * Tells the other witnesses of targets that have just refused for the first time, so that they probe now and not at
+ * their next interval. It is only a request to look: each witness still judges by its own probes.
+ */
+import type { Detector } from "../health/health.js";
+import { logVersionOf } from "../model/log-version.js";
+import { PROBE_AGAIN_MAX } from "../model/observation.js";
+import type { WitnessContext } from "./witness-context.js";
+
+/** From this log version on every member knows the message. */
+const SINCE_VERSION = 7;
+
+export class FirstRefusals {
+  private readonly context: Pick<WitnessContext, "self" | "state" | "monoMs" | "send">;
+  private readonly detector: Pick<Detector, "takeRefused">;
+  private sentAtMonoMs: number | null = null;
+
+  constructor(context: FirstRefusals["context"], detector: FirstRefusals["detector"]) {
+    this.context = context;
+    this.detector = detector;
+  }
+
+  /** Sends at most once a tick. What does not fit is left to the regular probes. */
+  send(): void {
+    const { self, state, monoMs } = this.context;
+    if (monoMs === this.sentAtMonoMs) return;
+    const targets = this.detector.takeRefused().slice(0, PROBE_AGAIN_MAX);
+    if (targets.length === 0 || logVersionOf(state) < SINCE_VERSION) return;
+    this.sentAtMonoMs = monoMs;
+    for (const { id } of state.config?.witnesses ?? [])
+      if (id !== self) this.context.send(id, { kind: "probe_again", targets });
+  }
+}

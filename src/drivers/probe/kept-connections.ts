@@ -1,0 +1,50 @@
+/**
+ * Connections that a probe has left open. When a service dies, its host closes them at once, long before the next
+ * probe. That is no evidence, since servers close idle connections too: it is only a reason to probe now.
+ */
+import type { Socket } from "node:net";
+import type { TargetKey } from "../../core/model/config.js";
+import { KEPT_CONNECTIONS_MAX } from "../limits/probes.js";
+
+/** For how long a connection is kept, and who hears if the target ends it before. Unit: ms. */
+export interface KeepOpen {
+  readonly forMs: number;
+  readonly onClosed: () => void;
+}
+
+export class KeptConnections {
+  /** What closes each of them without a word. */
+  readonly #closers = new Map<TargetKey, () => void>();
+
+  get hasRoom(): boolean {
+    return this.#closers.size < KEPT_CONNECTIONS_MAX;
+  }
+
+  /** Takes over the socket, in place of an earlier one of that target. */
+  keep(target: TargetKey, socket: Socket, { forMs, onClosed }: KeepOpen): void {
+    this.close(target);
+    const close = (): void => {
+      clearTimeout(timer);
+      this.#closers.delete(target);
+      socket.destroy();
+    };
+    const onEvent = (): void => {
+      if (this.#closers.get(target) !== close) return;
+      close();
+      onClosed();
+    };
+    const timer = setTimeout(close, forMs).unref();
+    this.#closers.set(target, close);
+    // Nobody has asked anything, so data can only be a farewell, such as HTTP 408.
+    for (const event of ["data", "end", "error", "close"]) socket.on(event, onEvent);
+    socket.resume().unref();
+  }
+
+  close(target: TargetKey): void {
+    this.#closers.get(target)?.();
+  }
+
+  closeAll(): void {
+    for (const close of this.#closers.values()) close();
+  }
+}

@@ -1,0 +1,101 @@
+/** `confirm` in virtual time, with the default interval of one second. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { watchConfirmation } from "../../sim/checks/confirmation.js";
+import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
+import { leads, World } from "../../sim/world.js";
+import type { TargetConfig } from "../../src/core/model/config.js";
+
+const TICK_MS = 50;
+const CONFIRM_MS = 300;
+const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
+
+/** Site a serves; `web` is an HTTP check and `api` a TCP check. */
+function settled(seed: number, change: Partial<TargetConfig> = { confirmMs: CONFIRM_MS }): World {
+  const plain = documentOf({ ...SMALL_CLUSTER, tickMs: TICK_MS, confirmMs: 0 });
+  const groups = plain.groups.map((group) => ({
+    ...group,
+    sites: group.sites.map((at) => ({
+      ...at,
+      targets: at.targets.map(({ confirmMs: _, ...target }) => ({ ...target, intervalMs: 1000, ...change })),
+    })),
+  }));
+  const world = new World({ seed, config: { ...plain, groups }, loss: 0, delayMs: [1, 2] });
+  watchConfirmation(world);
+  world.run(10_000 + 137 * seed);
+  assert.equal(epochOf(world), 1);
+  return world;
+}
+
+function epochOf(world: World): number | undefined {
+  return world.processes.find(leads)?.witness?.state.groups["shop"]?.lastEpoch;
+}
+
+/** How long it takes until a failover is decided. Unit: ms. */
+function decidedAfter(world: World, target: string): number {
+  const fromMs = world.agenda.nowMs;
+  world.outside.set(target, "refused");
+  assert.ok(world.runUntil(() => epochOf(world) === 2, 20_000));
+  return world.agenda.nowMs - fromMs;
+}
+
+test("a service that closes its connections is left as soon as it has refused for `confirm`", () => {
+  for (const seed of SEEDS) {
+    const ms = decidedAfter(settled(seed), "shop/a/web");
+    assert.ok(ms >= CONFIRM_MS && ms <= CONFIRM_MS + 4 * TICK_MS, `seed ${seed}: ${ms} ms`);
+  }
+});
+
+test("without a kept connection, all witnesses probe as soon as one of them was refused", () => {
+  for (const seed of SEEDS) {
+    const world = settled(seed);
+    let firstMs: number | null = null;
+    world.watch({
+      onInput: (_, input) => {
+        if (input.kind === "probed" && input.result.kind === "definite") firstMs ??= world.agenda.nowMs;
+      },
+    });
+    decidedAfter(world, "shop/a/api");
+    const ms = world.agenda.nowMs - (firstMs ?? 0);
+    assert.ok(ms >= CONFIRM_MS && ms <= CONFIRM_MS + 4 * TICK_MS, `seed ${seed}: ${ms} ms`);
+  }
+});
+
+for (const [what, change, downMs] of [
+  ["shorter than `confirm`", { confirmMs: CONFIRM_MS }, CONFIRM_MS - 10],
+  ["shorter than a `confirm` of many intervals", { confirmMs: 6000 }, 5900],
+  ["of less than two intervals without `confirm`", {}, 1900],
+] as const)
+  test(`a restart ${what} moves nothing`, () => {
+    for (const seed of SEEDS) {
+      const world = settled(seed, change);
+      world.outside.set("shop/a/web", "refused");
+      world.run(downMs);
+      world.outside.set("shop/a/web", "up");
+      world.run(3000);
+      assert.equal(epochOf(world), 1, `seed ${seed}`);
+    }
+  });
+
+test("a service that refuses and then falls silent before `confirm` is over is down all the same", () => {
+  const world = settled(1, { confirmMs: 6000 });
+  world.outside.set("shop/a/web", "refused");
+  world.run(4500);
+  world.outside.set("shop/a/web", "silent");
+  assert.ok(world.runUntil(() => epochOf(world) === 2, 20_000));
+});
+
+test("a server that closes every connection at once is probed twice an interval", () => {
+  const world = settled(1);
+  let probes = 0;
+  world.watch({
+    onEffect: ({ id }, effect) => {
+      if (id === "w-a" && effect.kind === "probe" && effect.target === "shop/a/web") probes++;
+    },
+  });
+  for (let ms = 0; ms < 10_000; ms += 20) {
+    world.outside.set("shop/a/web", "up");
+    world.run(20);
+  }
+  assert.ok(probes > 15 && probes <= 21, `${probes} probes`);
+});
