@@ -14,7 +14,7 @@ import { lookup } from "../model/group.js";
 import { memberByNode } from "../model/members.js";
 import { currentFaults, type RecordedPreflight } from "../model/readiness.js";
 import type { GroupState, State, StepRecord } from "../model/state.js";
-import { isUnreadable, lacksMeans } from "../model/step.js";
+import { isUnreadable, lacksMeans, type StepName } from "../model/step.js";
 import { TRIES_OF_ONE, whoTried } from "../model/turns.js";
 import type { ProgressStatus } from "../raft/types.js";
 import type { Origin, PendingRequests } from "./pending-requests.js";
@@ -244,7 +244,17 @@ export class LeadershipTransfer {
     if (this.isTransferBarred()) return false;
     // Whoever had the offer for this step and did not take it is passed over until all others have had it.
     const last = offered.step === step ? offered.to : raft.adopted.node;
-    const next = this.nextInTurn(last, whoTried(state, plan));
+    const tried = whoTried(state, plan);
+    // The first offer goes to one that is not known to fail too. Not every offer: its check may be out of date.
+    const able = this.candidates().filter((one) => {
+      const witness = raft.witnessOf(one.id);
+      return witness !== null && !tried.has(witness) && !this.failsPreflight(witness, id, record.step);
+    });
+    const next = this.nextInTurn(
+      offered.step !== step && able.length > 0 ? able : this.candidates(),
+      last,
+      tried,
+    );
     if (next === null) return false;
     this.offered = { step, attempt, to: next };
     raft.node.transferLeader(next);
@@ -268,6 +278,12 @@ export class LeadershipTransfer {
     });
     const successor = this.bestSuccessor(able);
     if (successor !== null) raft.node.transferLeader(successor);
+  }
+
+  /** Whether the witness's last preflight check, from before the switch, says that it would fail at that step. */
+  private failsPreflight(witness: WitnessId, group: string, step: StepName): boolean {
+    const report = lookup(lookup(this.context.state.witnesses, witness)?.preflights ?? {}, group);
+    return report?.faults.some((fault) => fault.step === step && fault.stops === "this_witness") === true;
   }
 
   private isTransferBarred(): boolean {
@@ -300,12 +316,15 @@ export class LeadershipTransfer {
   }
 
   /**
-   * The first voter after `last` that answers, so that all take turns; those that have not `tried` come before the
+   * The first of the `voters` after `last`, so that all take turns; those that have not `tried` come before the
    * others. Only in the first round are those preferred whose log is up to date: the most distant witness is always a
    * little behind, and would otherwise never have its turn again.
    */
-  private nextInTurn(last: NodeId, tried: ReadonlySet<WitnessId>): NodeId | null {
-    const voters = this.candidates();
+  private nextInTurn(
+    voters: readonly ProgressStatus[],
+    last: NodeId,
+    tried: ReadonlySet<WitnessId>,
+  ): NodeId | null {
     const fresh = voters.filter(({ id }) => {
       const witness = this.context.raft.witnessOf(id);
       return witness !== null && !tried.has(witness);
