@@ -48,7 +48,7 @@ function withOptions(plan: Plan): Plan {
   if (firstRelease === true) return plan;
   const window = dice.chance(0.3) && cluster.failbackMs !== null ? { window: true } : {};
   const anyAgent = dice.chance(0.3) && cluster.agents === 2 ? { anyAgent: true } : {};
-  const confirm = dice.chance(0.2) ? { confirmMs: dice.pick([0, 50, 100, 300, 400]) } : {};
+  const confirm = dice.chance(0.08) ? { confirmMs: dice.pick([0, 50, 100, 300, 400]) } : {};
   return { ...plan, cluster: { ...cluster, ...window, ...anyAgent, ...confirm } };
 }
 

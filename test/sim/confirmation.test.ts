@@ -87,15 +87,63 @@ test("a service that refuses and then falls silent before `confirm` is over is d
 
 test("a server that closes every connection at once is probed twice an interval", () => {
   const world = settled(1);
-  let probes = 0;
-  world.watch({
-    onEffect: ({ id }, effect) => {
-      if (id === "w-a" && effect.kind === "probe" && effect.target === "shop/a/web") probes++;
-    },
-  });
+  const probes = probesOf(world, "w-a");
   for (let ms = 0; ms < 10_000; ms += 20) {
     world.outside.set("shop/a/web", "up");
     world.run(20);
   }
-  assert.ok(probes > 15 && probes <= 21, `${probes} probes`);
+  assert.ok(probes.count > 15 && probes.count <= 21, `${probes.count} probes`);
+});
+
+test("two short restarts do not add up", () => {
+  const world = settled(1, { confirmMs: 3000 });
+  for (let restart = 0; restart < 2; restart++) {
+    world.outside.set("shop/a/web", "refused");
+    world.run(2500);
+    world.outside.set("shop/a/web", "up");
+    world.run(3000);
+  }
+  assert.equal(epochOf(world), 1);
+});
+
+/** Counts the probes of `web` at site a that the witness starts from now on. */
+function probesOf(world: World, witness: string): { count: number } {
+  const probes = { count: 0 };
+  world.watch({
+    onEffect: ({ id }, effect) => {
+      if (id === witness && effect.kind === "probe" && effect.target === "shop/a/web") probes.count++;
+    },
+  });
+  return probes;
+}
+
+test("a refusal that only one witness gets makes the others look, and moves nothing", () => {
+  for (const seed of SEEDS) {
+    const world = settled(seed);
+    let isTold = false;
+    world.watch({
+      onInput: ({ id }, input) => {
+        isTold ||= id === "w-b" && input.kind === "message" && input.message.kind === "probe_again";
+      },
+    });
+    world.outside.set("shop/a/web", "refused", "w-a");
+    assert.ok(
+      world.runUntil(() => isTold, 5000),
+      `seed ${seed}`,
+    );
+    const probes = probesOf(world, "w-b");
+    world.run(TICK_MS + 5);
+    assert.ok(probes.count > 0, `seed ${seed}`);
+    world.run(2000);
+    assert.equal(epochOf(world), 1);
+  }
+});
+
+test("a service that is down is probed at its interval", () => {
+  const world = settled(1);
+  decidedAfter(world, "shop/a/web");
+  world.run(1000);
+  const probes = probesOf(world, "w-a");
+  world.run(5000);
+  assert.equal(probes.count, 5);
 });

@@ -206,8 +206,8 @@ export interface TargetConfig {
   /** Consecutive definite failures before down, and the least silences. */
   readonly fall: number;
   /**
-   * The least time from the first of those failures to the last. With it, the target is probed again as soon as there is
-   * a sign of a failure. Absent: it is probed at its interval only.
+   * The least time from the first of those failures to the last. With it, the target is probed again at the first
+   * sign of a failure. Absent: it is probed at its interval only.
    */
   readonly confirmMs?: number;
   /** Consecutive successes before up. */

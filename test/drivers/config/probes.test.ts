@@ -6,7 +6,7 @@ import { THIS_RELEASE } from "../../../src/core/model/log-version.js";
 import { atNewAddress } from "../../../src/drivers/actuator/address-probe.js";
 import { differencesOf } from "../../../src/drivers/config/difference.js";
 import { formatProblem } from "../../../src/drivers/config/problem.js";
-import { accept, changed, refuse, targetOf, withCheck } from "./fixture.js";
+import { accept, changed, GOOD, refuse, targetOf, withCheck } from "./fixture.js";
 
 const TLS = { verify: true, caFile: null, serverName: null };
 const PROMETHEUS = 'url: "http://p:9090", query: up';
@@ -89,4 +89,15 @@ test("verify expects the group's name in the certificate at the new site's addre
     port: 993,
     tls: { ...TLS, serverName: "www.example.com" },
   });
+});
+
+test("confirm comes from the target, else from `probes`, else is absent, and needs log version 7", () => {
+  const confirmsOf = (text: string) =>
+    accept(text).config.groups[0]?.sites[0]?.targets.map((one) => one.confirmMs);
+  assert.equal(confirmsOf(GOOD)?.[0], undefined);
+  const shared = changed(["sites: [a", "probes: { confirm: 300ms }\nsites: [a"]);
+  assert.deepEqual([...new Set(confirmsOf(shared))], [300]);
+  const own = shared.replace("exec: [/bin/check, 10.1.0.10]", "exec: [/bin/check, 10.1.0.10], confirm: 0s");
+  assert.deepEqual([...new Set(confirmsOf(own))].sort(), [0, 300]);
+  assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config: accept(shared).config, hash: "" }), 7);
 });

@@ -80,8 +80,8 @@ export const DETECTION: readonly Mutant[] = [
     edits: [
       health(
         "target-watch",
-        "if (this.#definites >= fall || known) {",
-        "if (this.#definites >= 1 || known) {",
+        "(this.#definites >= fall && hasLasted) || known",
+        "this.#definites >= 1 || known",
       ),
       health("target-watch", "if (this.#silences < fall)", "if (this.#silences < 1)"),
       health(
@@ -492,7 +492,11 @@ export const PLANS: readonly Mutant[] = [
     from: "a second reader's",
     breaks: "S4 FaultIsSeen",
     edits: [
-      health("target-watch", "this.#definites >= fall || known", "this.#definites >= 10 * fall || known"),
+      health(
+        "target-watch",
+        "this.#definites >= fall && hasLasted",
+        "this.#definites >= 10 * fall && hasLasted",
+      ),
       health(
         "target-watch",
         "if (chance >= falseAlarm && this.#silences < RUN_MAX && this.#calledAt === null)",
