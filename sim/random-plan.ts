@@ -16,7 +16,9 @@ export function drawPlan(seed: number): Plan {
   if (new Dice(seed, "readiness").chance(1 / 8)) return drawReadinessPlan(seed);
   if (new Dice(seed, "together").chance(1 / 10))
     return withReceivers(withChanges(withServed(withOptions(drawTogetherPlan(seed)))));
-  const plan = withOptions(withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed))))));
+  const plan = withEndedProcesses(
+    withOptions(withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed)))))),
+  );
   return withReceivers(
     withChanges(withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan)),
   );
@@ -50,6 +52,17 @@ function withOptions(plan: Plan): Plan {
   const anyAgent = dice.chance(0.3) && cluster.agents === 2 ? { anyAgent: true } : {};
   const confirm = dice.chance(0.08) ? { confirmMs: dice.pick([0, 50, 100, 300, 400]) } : {};
   return { ...plan, cluster: { ...cluster, ...window, ...anyAgent, ...confirm } };
+}
+
+/** At some hosts a process ends that the agent watches. */
+function withEndedProcesses(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "processes");
+  if (!plan.cluster.agents || !dice.chance(0.08)) return plan;
+  const targets = faultTargetsOf(plan.cluster, dice);
+  const more = Array.from({ length: dice.between(2, 8) }, () =>
+    drawFault(dice, targets, ["process_ends"], plan.stormMs),
+  );
+  return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
 /** In some clusters people change the configuration again and again, while primaries fail and are switched over. */

@@ -14,9 +14,11 @@ import type { AgentConfig } from "./drivers/config/agent-file.js";
 import { commandsOfAgent } from "./drivers/config/commands.js";
 import { loadInChild } from "./drivers/config/load-in-child.js";
 import { formatProblem } from "./drivers/config/problem.js";
+import { describeWatch, type Found } from "./drivers/host/find-process.js";
 import { addressesFound } from "./drivers/host/found-addresses.js";
 import { LinuxHost } from "./drivers/host/host.js";
 import { HostPreflight } from "./drivers/host/preflight.js";
+import { watchProcess } from "./drivers/host/watch-process.js";
 import { createLog, type Log, type LogFormat, type LogLevel } from "./drivers/log/log.js";
 import { AgentRuntime } from "./drivers/runtime/agent-runtime.js";
 import { sleepClock } from "./drivers/runtime/sleep-clock.js";
@@ -156,7 +158,16 @@ function run(
 ): RunningAgent {
   const { cluster, agent, site, groups } = config;
   const incarnation = randomInt(2 ** 47);
-  const holder = new Holder({ agent, site, incarnation, groups: groups.map(({ group }) => group), found });
+  const watches = Object.fromEntries(groups.map(({ group, watches = [] }) => [group, watches]));
+  const holder = new Holder({
+    agent,
+    site,
+    incarnation,
+    groups: groups.map(({ group }) => group),
+    found,
+    watches,
+  });
+  const ending = new AbortController();
   let end: (code: number) => void = () => undefined;
   const ended = new Promise<number>((resolve) => {
     end = resolve;
@@ -189,6 +200,7 @@ function run(
   const close = async (code: number): Promise<void> => {
     stopClock();
     preflight.stop();
+    ending.abort();
     await transport.settle(LAST_REPORT_MS);
     transport.close();
     stopWatching();
@@ -223,7 +235,24 @@ function run(
   runtime.post({ kind: "restored", monoMs: monoMs(), memory: epochs.memory });
   stopClock = runtime.startClock(TICK_MS, { monoMs, asleepMs: sleepClock() });
   preflight.start();
+  watchProcesses(config, runtime, log, ending.signal);
   return { ended, stop: () => runtime.post({ kind: "stop" }) };
+}
+
+function watchProcesses({ groups }: AgentConfig, runtime: AgentRuntime, log: Log, signal: AbortSignal): void {
+  for (const { group, watches = [] } of groups)
+    for (const [at, watch] of watches.entries()) {
+      const onFound = (found: Found): void => {
+        if (found.kind === "unknown") {
+          const message = `cannot tell whether ${describeWatch(watch)} runs: ${found.why}`;
+          return log.warn({ code: "hands_tool_failed", group }, message);
+        }
+        const absent = found.kind === "absent" ? found.why : null;
+        runtime.post({ kind: "watched", group, watch: at, absent });
+        log.info({ event: "watch", group }, `${group}: ${absent ?? `${describeWatch(watch)} runs`}`);
+      };
+      void watchProcess(watch, onFound, signal);
+    }
 }
 
 /**

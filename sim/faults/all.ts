@@ -38,7 +38,16 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
   const isHosts = (kind: FaultKind): boolean => Object.hasOwn(HOSTS, kind);
   // A witness's clock that is wrong beyond the limit would end a lease before its time: then nothing is promised.
   const isDrawnApart = (kind: FaultKind): boolean =>
-    ["release", "means", "apply", "names_edited", "host_unable", "group_hook", "maintenance"].includes(kind);
+    [
+      "release",
+      "means",
+      "apply",
+      "names_edited",
+      "host_unable",
+      "process_ends",
+      "group_hook",
+      "maintenance",
+    ].includes(kind);
   const kinds = FAULT_KINDS.filter((kind) => !HOSTILE_KINDS.includes(kind) && !isDrawnApart(kind));
   return kinds.filter((kind) => (agents.length === 0 ? !isHosts(kind) : kind !== "clock_rate"));
 }

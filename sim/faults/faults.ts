@@ -122,6 +122,8 @@ export interface FaultParams {
 
   /** The interface is gone: the agent runs on, and could not open its gate. */
   readonly host_unable: { readonly agent: string };
+  /** A process that the agent watches has ended. */
+  readonly process_ends: { readonly agent: string };
 
   readonly ask: ClientRequest;
   /**

@@ -17,6 +17,7 @@ export const HOSTS: Family<
   | "host_rate"
   | "host_tools"
   | "host_unable"
+  | "process_ends"
 > = {
   agent_crash: {
     weight: 2,
@@ -115,6 +116,21 @@ export const HOSTS: Family<
         host,
         () => host.setUnable(true),
         () => host.setUnable(false),
+      );
+    },
+  },
+  process_ends: {
+    weight: 1,
+    lastsMs: LASTS,
+    draw: (dice, { agents }) => ({ agent: dice.pick(agents) }),
+    begin: (context, { agent }) => {
+      const host = context.hosts.host(agent);
+      return once(
+        context,
+        "ended",
+        host,
+        () => host.setProcess("ended"),
+        () => host.setProcess("runs"),
       );
     },
   },

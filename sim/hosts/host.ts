@@ -16,6 +16,10 @@ import { KernelGate } from "./kernel.js";
 
 type Order = Extract<AgentEffect, { kind: "arm" | "open" | "close" }>;
 
+/** For so long the watched process of a host may be absent. Unit: ms. */
+export const PROCESS_CONFIRM_MS = 200;
+const PROCESS_ENDED = "the process has ended";
+
 /** What a host needs around it. */
 export interface Surroundings {
   readonly agenda: Agenda;
@@ -42,6 +46,8 @@ export class Host {
   tools: "work" | "fail" | "crawl" | "too slow" = "work";
   /** When an order to the kernel last failed. Unit: ms, virtual. */
   failedAtMs = Number.NEGATIVE_INFINITY;
+  /** Since when its watched process is absent; null: it runs. Unit: ms, virtual. */
+  processEndedAtMs: number | null = null;
   #isUnable = false;
   readonly #around: Surroundings;
   readonly #dice: Dice;
@@ -85,7 +91,12 @@ export class Host {
   /** Nothing keeps the agent from its work. */
   get isSound(): boolean {
     return (
-      this.#holder !== null && !this.#isStopped && !this.#isAsleep && this.tools === "work" && !this.#isUnable
+      this.#holder !== null &&
+      !this.#isStopped &&
+      !this.#isAsleep &&
+      this.tools === "work" &&
+      !this.#isUnable &&
+      this.processEndedAtMs === null
     );
   }
 
@@ -107,6 +118,17 @@ export class Host {
       this.#when(() => this.#input(incarnation, { kind: "checked", group, faults }));
   }
 
+  setProcess(state: "runs" | "ended"): void {
+    this.processEndedAtMs = state === "runs" ? null : this.#around.agenda.nowMs;
+    this.#watch(this.#incarnation);
+  }
+
+  #watch(incarnation: number): void {
+    const absent = this.processEndedAtMs === null ? null : PROCESS_ENDED;
+    for (const group of this.gates.keys())
+      this.#when(() => this.#input(incarnation, { kind: "watched", group, watch: 0, absent }));
+  }
+
   /** Traffic of the group passes now. */
   passes(group: string): boolean {
     return !this.#isAsleep && this.gates.get(group)?.passes(this.#around.agenda.nowMs) === true;
@@ -125,10 +147,17 @@ export class Host {
       site: this.site,
       incarnation: this.#dice.between(1, 1e9),
       groups: [...this.gates.keys()],
+      watches: Object.fromEntries(
+        [...this.gates.keys()].map((group) => [
+          group,
+          [{ confirmMs: PROCESS_CONFIRM_MS, isOnlyAtPrimary: false }],
+        ]),
+      ),
     });
     this.#tickedAtMs = this.#around.agenda.nowMs;
     this.#input(incarnation, { kind: "restored", monoMs: this.#monoMs, memory: this.memory });
     if (this.#isUnable) this.#check(incarnation);
+    if (this.processEndedAtMs !== null) this.#watch(incarnation);
     this.#tick(incarnation);
   }
 

@@ -8,7 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { openBalancer } from "../../drivers/balancer/balancers.js";
 import { type AgentConfig, loadAgentConfig } from "../../drivers/config/agent-file.js";
 import type { ConfigProblem } from "../../drivers/config/problem.js";
-import type { GroupResources } from "../../drivers/host/contract.js";
+import type { GroupResources, ProcessWatch } from "../../drivers/host/contract.js";
+import { describeWatch, findProcess } from "../../drivers/host/find-process.js";
 import type { TlsEndpoint } from "../../drivers/tls/endpoint.js";
 import { expiryWarning } from "../../drivers/tls/warnings.js";
 import { openAgentTransport, type WitnessContact } from "../../drivers/transport/agent-transport.js";
@@ -47,7 +48,8 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
   const balancers = (config.balancers ?? []).map((one) =>
     finding(`${one.kind} for group ${one.group}`, () => openBalancer(one).check()),
   );
-  const host = [...found, ...(await Promise.all(balancers)), ...checkCertificate(tls)];
+  const watches = config.groups.flatMap((group) => (group.watches ?? []).map(checkWatch));
+  const host = [...found, ...(await Promise.all([...balancers, ...watches])), ...checkCertificate(tls)];
   const isFit = host.every(({ problem, isNeeded }) => problem === null || !isNeeded);
   return {
     // Whom a majority does not hear is taken for lost.
@@ -59,6 +61,17 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
     host,
     witnesses,
     groups: config.groups.map((group) => ({ group: group.group, holds: holdings(group) })),
+  };
+}
+
+/** A process that does not run may be about to start; one that cannot be looked for is never watched. */
+async function checkWatch(watch: ProcessWatch): Promise<HostFinding> {
+  const found = await findProcess(watch);
+  const isExpected = found.kind === "running" || (found.kind === "absent" && watch.isOnlyAtPrimary);
+  return {
+    what: `watch ${describeWatch(watch)}`,
+    problem: isExpected ? null : found.why,
+    isNeeded: found.kind === "unknown",
   };
 }
 

@@ -18,6 +18,7 @@ import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js
 import { Gate } from "./gate.js";
 import { HolderContext } from "./holder-context.js";
 import { Orders } from "./orders.js";
+import { Watches, type WatchRule } from "./watches.js";
 
 export interface HolderOptions {
   /** Its name in the configuration. */
@@ -30,6 +31,8 @@ export interface HolderOptions {
   readonly groups: readonly string[];
   /** By group: what served it on this host when the process began, in words. */
   readonly found?: Readonly<Record<string, string>>;
+  /** By group: the processes that it needs here. Absent: none. */
+  readonly watches?: Readonly<Record<string, readonly WatchRule[]>>;
 }
 
 /** What people see of one group at this host. */
@@ -46,6 +49,7 @@ interface HeldGroup {
   readonly id: string;
   readonly gate: Gate;
   readonly orders: Orders;
+  readonly watches: Watches;
   memory: GroupMemory;
   /** What of it is on disk. */
   durable: GroupMemory;
@@ -93,7 +97,8 @@ export class Holder {
     const orders = new Orders(id, this.context);
     const gate = new Gate(id, memory.own, this.context);
     const nothing = { isRefusing: false, isMisplaced: false, ordered: [], ended: null, faults: [] };
-    return { id, gate, orders, memory, durable: memory, ...nothing };
+    const watches = new Watches(lookup(this.options.watches ?? {}, id) ?? []);
+    return { id, gate, orders, watches, memory, durable: memory, ...nothing };
   }
 
   /** What people see, by group. */
@@ -134,6 +139,10 @@ export class Holder {
         return;
       case "checked":
         return this.onChecked(input.group, input.faults);
+      case "watched":
+        return this.groups
+          .find(({ id }) => id === input.group)
+          ?.watches.onWatched(input.watch, input.absent, monoMs);
       case "stop":
         this.stoppingUntilMonoMs ??= monoMs + STOP_PATIENCE_MS;
         return this.closeAll("the agent was asked to stop");
@@ -261,6 +270,7 @@ export class Holder {
     for (const group of this.groups) {
       group.gate.tick(monoMs, terms, group.durable.own);
       this.runHooks(group);
+      if (group.watches.judge(monoMs, group.gate.serving(monoMs) !== null)) this.context.isReportDue = true;
     }
     if (this.context.isReportDue || monoMs - this.reportedAtMonoMs >= terms.renewEveryMs) this.report();
   }
@@ -291,7 +301,15 @@ export class Holder {
     this.context.emit({ kind: "report", report });
   }
 
-  private claim({ id, gate, orders, memory: { seen }, isRefusing, faults }: HeldGroup): AgentGroupReport {
+  private claim({
+    id,
+    gate,
+    orders,
+    watches,
+    memory: { seen },
+    isRefusing,
+    faults,
+  }: HeldGroup): AgentGroupReport {
     // After its first epoch whatever a former incarnation left was Pointsman's own.
     const found = seen === NONE ? lookup(this.options.found ?? {}, id) : undefined;
     return {
@@ -302,7 +320,9 @@ export class Holder {
       renew: gate.ask,
       serving: gate.serving(this.monoMs),
       released: gate.released,
-      trouble: isRefusing ? `it has seen epoch ${seen}, later than the ticket's` : gate.trouble(this.monoMs),
+      trouble: isRefusing
+        ? `it has seen epoch ${seen}, later than the ticket's`
+        : (gate.trouble(this.monoMs) ?? watches.trouble),
       outcomes: orders.outcomes,
     };
   }

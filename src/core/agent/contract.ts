@@ -47,6 +47,13 @@ export type AgentInput =
   | { readonly kind: "hooked"; readonly run: number; readonly outcome: StepOutcome }
   /** What the host's preflight check of the group finds from now on. */
   | { readonly kind: "checked"; readonly group: string; readonly faults: readonly HostFault[] }
+  /** One of the group's watched processes, by its place among them. `absent`: why, in words; null: it runs. */
+  | {
+      readonly kind: "watched";
+      readonly group: string;
+      readonly watch: number;
+      readonly absent: string | null;
+    }
   /** The process was asked to stop: everything is closed, then `halt`. */
   | { readonly kind: "stop" };
 

@@ -12,7 +12,14 @@ import type { TlsConfig } from "../../core/model/access.js";
 import type { ExecHook } from "../../core/model/config.js";
 import type { PeerAddress } from "../../core/witness/contract.js";
 import type { BalancerConfig } from "../balancer/contract.js";
-import type { GroupResources, HostConfig, PortFence, RouteAnnouncement } from "../host/contract.js";
+import {
+  type GroupResources,
+  type HostConfig,
+  type PortFence,
+  type ProcessWatch,
+  type RouteAnnouncement,
+  WATCH_KINDS,
+} from "../host/contract.js";
 import { checkAgentGroups, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
 import { balancersSchema, buildBalancers } from "./balancer-file.js";
 import { always, exactlyOne, named, oneOrMore, section } from "./combine.js";
@@ -143,6 +150,32 @@ const routeSchema = z
   })
   .superRefine(exactlyOne(["bird", "exabgp"]), always);
 
+/** Of a process, a unit or a container. */
+const watchedName = leaf(
+  "a name such as nginx",
+  (value) => {
+    const name = scalarText(value);
+    return /^[^/\p{Cc}]{1,255}$/u.test(name)
+      ? name
+      : new Refused(
+          "is not a name",
+          "Write it without a directory, as `ps -e`, `systemctl` or `docker ps` shows it.",
+        );
+  },
+  TEXT,
+);
+
+const watchSchema = z
+  .strictObject({
+    pidFile: filePath.optional(),
+    process: watchedName.optional(),
+    unit: watchedName.optional(),
+    container: watchedName.optional(),
+    confirm: duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
+    runsAt: word(["all", "primary"]).optional(),
+  })
+  .superRefine(exactlyOne(WATCH_KINDS), always);
+
 const groupSchema = z.strictObject({
   addresses: oneOrMore(z.strictObject({ address: addressWithPrefix, interface: interfaceName })).optional(),
   keepalived: filePath.optional(),
@@ -155,6 +188,7 @@ const groupSchema = z.strictObject({
     })
     .optional(),
   routes: oneOrMore(routeSchema).optional(),
+  watch: oneOrMore(watchSchema).optional(),
   drain: hook.optional(),
   promote: hook.optional(),
   demote: hook.optional(),
@@ -227,7 +261,7 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
 }
 
 function buildGroup(group: string, section: GroupSection): GroupResources {
-  const { addresses, keepalived, ports, routes, drain, promote, demote } = section;
+  const { addresses, keepalived, ports, routes, watch, drain, promote, demote } = section;
   return {
     group,
     addresses: (addresses ?? []).map((one) => ({ ...one.address, interface: one.interface })),
@@ -235,7 +269,17 @@ function buildGroup(group: string, section: GroupSection): GroupResources {
     ports: ports === undefined ? null : buildPorts(ports),
     routes: (routes ?? []).map(buildRoute),
     hooks: { drain: buildHook(drain), promote: buildHook(promote), demote: buildHook(demote) },
+    ...(watch === undefined ? {} : { watches: watch.flatMap(buildWatch) }),
   };
+}
+
+/** The schema has seen to it that exactly one kind is there. */
+function buildWatch(section: z.output<typeof watchSchema>): ProcessWatch[] {
+  const rule = { confirmMs: section.confirm ?? 0, isOnlyAtPrimary: section.runsAt === "primary" };
+  return WATCH_KINDS.flatMap((kind) => {
+    const name = section[kind];
+    return name === undefined ? [] : [{ kind, name, ...rule }];
+  });
 }
 
 function buildPorts(section: NonNullable<GroupSection["ports"]>): PortFence {

@@ -7,6 +7,7 @@
  * process.
  */
 import type { AgentEffect, HookOrder } from "../../core/agent/contract.js";
+import type { WatchRule } from "../../core/agent/watches.js";
 import type { ExecHook } from "../../core/model/config.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import type { HostError } from "./host-error.js";
@@ -54,6 +55,14 @@ export type RouteAnnouncement =
       readonly nextHop: string;
     };
 
+export const WATCH_KINDS = ["pidFile", "process", "unit", "container"] as const;
+
+/** A process without which the group cannot be served here. `name`: a path for `pidFile`. */
+export interface ProcessWatch extends WatchRule {
+  readonly kind: (typeof WATCH_KINDS)[number];
+  readonly name: string;
+}
+
 /** What the ticket of one group means on this host. */
 export interface GroupResources {
   readonly group: string;
@@ -63,6 +72,8 @@ export interface GroupResources {
   readonly ports: PortFence | null;
   readonly routes: readonly RouteAnnouncement[];
   readonly hooks: Readonly<Record<HookOrder["name"], ExecHook | null>>;
+  /** Absent: none. */
+  readonly watches?: readonly ProcessWatch[];
 }
 
 /** The addresses that the agent itself adds and announces. The gate guards all of the group's. */

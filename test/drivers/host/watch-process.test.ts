@@ -1,0 +1,126 @@
+/** Watching real processes. systemctl and docker are scripts here, which print what the real ones document. */
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { ProcessWatch } from "../../../src/drivers/host/contract.js";
+import { findProcess } from "../../../src/drivers/host/find-process.js";
+import { watchProcess } from "../../../src/drivers/host/watch-process.js";
+import { until } from "../../e2e/until.js";
+
+const skip = process.platform === "linux" ? false : "needs /proc";
+const RULE = { confirmMs: 0, isOnlyAtPrimary: false };
+
+function scene(t: TestContext) {
+  const directory = mkdtempSync(join(tmpdir(), "pointsman-watch-"));
+  const ending = new AbortController();
+  const path = process.env["PATH"];
+  process.env["PATH"] = directory;
+  t.after(() => {
+    ending.abort();
+    process.env["PATH"] = path;
+    rmSync(directory, { recursive: true });
+  });
+  /** Longer than the kernel keeps, and with what /proc itself uses to set names off. */
+  const name = `${process.pid}) (x long-name`;
+  const program = join(directory, name);
+  copyFileSync("/bin/sh", program);
+  return {
+    directory,
+    name,
+    async start(): Promise<ChildProcess> {
+      const child = spawn(program, ["-c", "read line"]);
+      t.after(() => child.kill("SIGKILL"));
+      await once(child, "spawn");
+      return child;
+    },
+    tool(tool: string, prints: string, exit = 0): void {
+      writeFileSync(join(directory, `${tool}.out`), prints);
+      const script = `#!/bin/sh\n/bin/cat "$0.out"\nexit ${exit}\n`;
+      writeFileSync(join(directory, tool), script, { mode: 0o755 });
+    },
+    watch(kind: ProcessWatch["kind"], watched: string) {
+      const told: string[] = [];
+      const onFound: Parameters<typeof watchProcess>[1] = (found) =>
+        void told.push(found.kind === "running" ? "runs" : found.why);
+      void watchProcess({ kind, name: watched, ...RULE }, onFound, ending.signal);
+      return { told, hears: (count: number) => until(`${count} changes`, () => told.length >= count) };
+    },
+  };
+}
+
+test("by its pid file: it is missing, starts, is stopped, hands over to a successor, and dies", {
+  skip,
+}, async (t) => {
+  const { directory, start, watch } = scene(t);
+  const file = join(directory, "service.pid");
+  const { told, hears } = watch("pidFile", file);
+  await hears(1);
+  const [first, second] = [await start(), await start()];
+  writeFileSync(file, `${first.pid}\r\n/var/lib/postgresql\n`);
+  await hears(2);
+  first.kill("SIGSTOP");
+  await sleep(150);
+  writeFileSync(file, `${second.pid}\n`);
+  first.kill("SIGKILL");
+  await sleep(150);
+  second.kill("SIGKILL");
+  await hears(3);
+  assert.deepEqual(told, [`there is no ${file}`, "runs", `process ${second.pid} of ${file} has ended`]);
+});
+
+test("by its name: it runs while any process has that name", { skip }, async (t) => {
+  const { name, start, watch } = scene(t);
+  const [first, second] = [await start(), await start()];
+  const { told, hears } = watch("process", name);
+  await hears(1);
+  first.kill("SIGKILL");
+  await sleep(300);
+  assert.deepEqual(told, ["runs"]);
+  second.kill("SIGKILL");
+  await hears(2);
+  await start();
+  await hears(3);
+  assert.deepEqual(told, ["runs", `no process is named ${name}`, "runs"]);
+});
+
+test("the end of a unit's main process is told before systemd knows of it", { skip }, async (t) => {
+  const { start, tool, watch } = scene(t);
+  const main = await start();
+  tool("systemctl", `MainPID=${main.pid}\nActiveState=active\n`);
+  const { told, hears } = watch("unit", "db.service");
+  await hears(1);
+  main.kill("SIGKILL");
+  await hears(2);
+  await sleep(300);
+  tool("systemctl", "MainPID=0\nActiveState=failed\n");
+  await hears(3);
+  assert.deepEqual(told, [
+    "runs",
+    "the main process of unit db.service has ended",
+    "unit db.service is failed",
+  ]);
+});
+
+test("a manager that cannot be asked says nothing of the process", { skip }, async (t) => {
+  const { tool } = scene(t);
+  const container = async (): Promise<string> => {
+    const found = await findProcess({ kind: "container", name: "web", ...RULE });
+    return `${found.kind}: ${found.kind === "running" ? found.pid : found.why}`;
+  };
+  assert.equal(await container(), "unknown: docker or podman could not be started (ENOENT)");
+  tool("podman", "running 42\n");
+  assert.equal(await container(), "running: 42");
+  tool("docker", "exited 0\n");
+  assert.equal(await container(), "absent: container web is exited");
+  tool("docker", "Error response from daemon: No such container: web\n", 1);
+  assert.equal(await container(), "absent: there is no container web");
+  tool("docker", "Cannot connect to the Docker daemon", 1);
+  assert.equal(await container(), "unknown: docker or podman said: Cannot connect to the Docker daemon");
+  tool("systemctl", "Failed to connect to bus: Host is down", 1);
+  assert.equal((await findProcess({ kind: "unit", name: "db", ...RULE })).kind, "unknown");
+});

@@ -1,0 +1,55 @@
+/** Failures that are noticed long before the next regular probe, with real witnesses, services and agents. */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { withCluster } from "./cluster.js";
+import { LOOPBACK } from "./machine.js";
+import { VIP } from "./tickets/network.js";
+import { skipTickets, TicketsScene } from "./tickets/scene.js";
+
+test("with `confirm`, a killed service is left although it is probed only once an hour", async () => {
+  const options = {
+    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    embeddedDns: true,
+    extra: { probes: { interval: "1h", timeout: "2s", confirm: "300ms" } },
+  };
+  await withCluster(options, async (cluster) => {
+    await cluster.settled("w-c", "a");
+    await cluster.calm("w-c");
+    await cluster.kill("a/web");
+    const { plan } = await cluster.settled("w-c", "b");
+    assert.match(plan?.evidence.join("\n") ?? "", /refused/);
+  });
+});
+
+test("a site is left when a process ends that its agent watches, although its service answers", {
+  skip: skipTickets(),
+}, async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "pointsman-watched-"));
+  const watched = { a: spawn("sleep", ["600"]), b: spawn("sleep", ["600"]) };
+  t.after(() => {
+    for (const child of Object.values(watched)) child.kill();
+    rmSync(directory, { recursive: true });
+  });
+  for (const [host, { pid }] of Object.entries(watched)) writeFileSync(join(directory, host), `${pid}\n`);
+  const scene = await TicketsScene.create({
+    timings: { profile: "wan" },
+    probes: {},
+    holds: (host) => ({
+      addresses: { address: `${VIP}/24`, interface: "lan0" },
+      watch: { pidFile: join(directory, host) },
+    }),
+  });
+  try {
+    assert.equal(await scene.calm(), "a");
+    watched.a.kill("SIGKILL");
+    await scene.served("b");
+    const decision = (await scene.history()).findLast(({ kind }) => kind === "decision");
+    assert.match(decision?.detail.join("\n") ?? "", new RegExp(`process ${watched.a.pid} of \\S+ has ended`));
+  } finally {
+    await scene.destroy();
+  }
+});
