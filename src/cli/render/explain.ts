@@ -13,6 +13,7 @@ import { type Paint, printable } from "../terminal.js";
 import { listed, span } from "./format.js";
 import { evidenceText, shortTarget } from "./matrix.js";
 import { renderPlan } from "./plan.js";
+import { renderReach } from "./reach.js";
 import { renderOutage, renderReadiness } from "./readiness.js";
 import { renderRecords } from "./record.js";
 import { fenceWords, LEADERLESS, primaryWords, standingWords, withoutHold } from "./status.js";
@@ -69,6 +70,10 @@ export function renderExplanation(
       lines.push(...indent(targetWords(target, status?.witnesses ?? null, paint), 4));
     }
   }
+  const reach = isLed
+    ? renderReach(report.sites, status?.witnesses ?? [], status?.members.map(({ member }) => member) ?? [])
+    : [];
+  if (reach.length > 0) lines.push("", title("Who reaches which site"), ...indent(reach, 2));
   lines.push("", title("What would have to change"));
   const missing = explanation.missing.map((line) => withoutHold(report, line));
   if (!isLed) missing.unshift("a majority of the witnesses has to run, reach each other and elect a leader");
