@@ -470,7 +470,7 @@ const NEW_A_SECOND = 100;
 /** On top of twice the timeout: how long a probe's result is waited for before the driver is given up on. */
 const GIVE_UP_MS = 5000;
 
-/** What a path leads to: the host of the probe. A command or a monitoring server tells nothing of the way there. */
+/** What a path leads to: the host of the probe. Commands, monitors and combined checks have no single one. */
 function hostOf(spec: ProbeSpec, key: TargetKey): string {
   switch (spec.kind) {
     case "tcp":
@@ -485,6 +485,7 @@ function hostOf(spec: ProbeSpec, key: TargetKey): string {
     case "exec":
     case "prometheus":
     case "alertmanager":
+    case "combined":
       return `own path of ${key}`;
   }
 }

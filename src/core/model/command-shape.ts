@@ -12,6 +12,7 @@ import type { Command, DecideCommand, Envelope } from "./command.js";
 import type {
   AnnounceConfig,
   ClusterConfig,
+  CombinedProbe,
   DnsRecordSet,
   EmbeddedDnsConfig,
   EmbeddedZoneConfig,
@@ -22,6 +23,7 @@ import type {
   HttpProbe,
   ProbeSpec,
   ProbeTls,
+  SingleProbe,
   SiteConfig,
   TargetConfig,
   Timings,
@@ -98,7 +100,7 @@ const netProbe = {
 
 const monitor = { url: text, headers: list(pair(text)), tls: probeTls };
 
-const probe = union<ProbeSpec>({
+const singleProbe = {
   ...netProbe,
   exec: { command: list(text), expectExit: count, alsoExpectExit: optional(list(count)) },
   grpc: { host: text, port: count, service: text, tls: orNull(probeTls) },
@@ -106,6 +108,17 @@ const probe = union<ProbeSpec>({
   icmp: { host: text },
   prometheus: { ...monitor, query: text, above: orNull(finite), below: orNull(finite), forMs: amount },
   alertmanager: { ...monitor, alert: text, labels: list(pair(text)) },
+};
+
+const probe = union<ProbeSpec>({
+  ...singleProbe,
+  combined: {
+    listedAs: oneOf("any", "all", "of"),
+    atLeast: positive,
+    parts: list(
+      shape<CombinedProbe["parts"][number]>({ probe: union<SingleProbe>(singleProbe), weight: positive }),
+    ),
+  },
 });
 
 const target = shape<TargetConfig>({

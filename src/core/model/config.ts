@@ -216,7 +216,18 @@ export interface TargetConfig {
   readonly falseAlarm: number;
 }
 
-export type ProbeSpec =
+export type ProbeSpec = SingleProbe | CombinedProbe;
+
+/** Passes when the weights of the parts that pass add up to `atLeast`. */
+export interface CombinedProbe {
+  readonly kind: "combined";
+  /** The key of its list in the document. */
+  readonly listedAs: "any" | "all" | "of";
+  readonly atLeast: number;
+  readonly parts: readonly { readonly probe: SingleProbe; readonly weight: number }[];
+}
+
+export type SingleProbe =
   | TcpProbe
   | HttpProbe
   | ExecProbe

@@ -104,7 +104,10 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "configure.config.groups[].route[]:balancer",
   ],
   // 7: also witnesses ask each other to probe again (witness/first-refusals.ts).
-  ["configure.config.groups[].sites[].targets[].confirmMs"],
+  [
+    "configure.config.groups[].sites[].targets[].confirmMs",
+    "configure.config.groups[].sites[].targets[].probe:combined",
+  ],
 ];
 
 /** The newest log version that this release can read and apply. */

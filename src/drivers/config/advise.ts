@@ -4,6 +4,7 @@
  * Functions of the configuration, and of round trips where somebody measured them; patterns are tried, which takes
  * time. A warning never stops a witness: a laboratory has two sites on one host, and knows it.
  */
+
 import type { WitnessId } from "../../core/base/ids.js";
 import type {
   ClusterConfig,
@@ -23,6 +24,7 @@ import { CORES_SENSIBLE, MEMORY_SENSIBLE, startsProgram, witnessCost } from "./c
 import { isSecretName, type Path } from "./problem.js";
 import { adviseRecords } from "./record-advise.js";
 import { adviseRoutes } from "./route-advise.js";
+import { singleProbes } from "./single-probes.js";
 import { formatDuration, plainHost } from "./values.js";
 import { isInside } from "./zone-names.js";
 
@@ -229,7 +231,7 @@ function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): voi
 }
 
 function adviseTarget(target: TargetConfig, path: Path, warn: Warn): void {
-  const { probe, intervalMs, timeoutMs, falseAlarm } = target;
+  const { intervalMs, timeoutMs, falseAlarm } = target;
   if (timeoutMs > Math.max(intervalMs, TIMEOUT_SENSIBLE_MS)) {
     const message = `timeout ${formatDuration(timeoutMs)} is longer than the interval ${formatDuration(intervalMs)}`;
     warn(
@@ -247,10 +249,16 @@ function adviseTarget(target: TargetConfig, path: Path, warn: Warn): void {
     const remedy = `Write ${FALSE_ALARM_SENSIBLE.min} to ${FALSE_ALARM_SENSIBLE.max}; the default is 1e-6.`;
     warn("false_alarm_extreme", [...path, "falseAlarm"], `with ${falseAlarm} ${effect}`, remedy);
   }
-  if (startsProgram(probe) && intervalMs < EXEC_INTERVAL_SENSIBLE_MS) {
+  const probes = singleProbes(target.probe, path);
+  const program = probes.find(({ probe }) => startsProgram(probe))?.probe;
+  if (program !== undefined && intervalMs < EXEC_INTERVAL_SENSIBLE_MS) {
     const message = `every witness starts a process each ${formatDuration(intervalMs)}`;
-    warn("exec_probe_fast", [...path, "interval"], message, `Write 1s or more for ${probe.kind} probes.`);
+    warn("exec_probe_fast", [...path, "interval"], message, `Write 1s or more for ${program.kind} probes.`);
   }
+  for (const one of probes) adviseProbe(one.probe, one.path, warn);
+}
+
+function adviseProbe(probe: ProbeSpec, path: Path, warn: Warn): void {
   if (probe.kind === "exec") {
     if (PLUGIN.test(probe.command[0] ?? "") && probe.expectExit === 0 && probe.alsoExpectExit === undefined) {
       const message =
@@ -287,7 +295,9 @@ function advisePatterns({ groups }: ClusterConfig, warn: Warn): void {
   for (const group of groups) {
     const path = ["groups", group.id];
     for (const { site, targets } of group.sites)
-      for (const { id, probe } of targets) advise(probe, [...path, "sites", site, "targets", id]);
+      for (const { id, probe } of targets)
+        for (const one of singleProbes(probe, [...path, "sites", site, "targets", id]))
+          advise(one.probe, one.path);
     advise(group.verify?.probe, [...path, "verify", "probe"]);
   }
 }

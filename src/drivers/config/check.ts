@@ -4,6 +4,7 @@
  * Runs on whatever could be read (`Draft`), so that these problems are reported together with those of form. What is
  * legal and unwise is advise.ts.
  */
+
 import type { SiteId } from "../../core/base/ids.js";
 import {
   type ClusterConfig,
@@ -19,6 +20,7 @@ import { checkCommand, commandsOfGroup } from "./commands.js";
 import type { Draft, Find } from "./draft.js";
 import { type Finding, listNames, nearest, type Path, repeated, showValue } from "./problem.js";
 import { checkLongNames, checkLongTtl, checkRoutes, checkSharedBackends } from "./route-check.js";
+import { singleProbes } from "./single-probes.js";
 import { checkSteps } from "./step-check.js";
 import { checkTogether } from "./together-check.js";
 import { formatDuration, plainHost } from "./values.js";
@@ -295,10 +297,12 @@ function checkUrls({ id, sites, verify, announce, route }: GroupConfig, findNew:
   const group = ["groups", id];
   const urls: (readonly [Path, string | null])[] = [
     ...sites.flatMap(({ site, targets }) =>
-      targets.map(({ id: target, probe }): [Path, string | null] => [
-        [...group, "sites", site, "targets", target, probe.kind, "url"],
-        "url" in probe ? probe.url : null,
-      ]),
+      targets
+        .flatMap((target) => singleProbes(target.probe, [...group, "sites", site, "targets", target.id]))
+        .map(({ probe, path }): [Path, string | null] => [
+          [...path, probe.kind, "url"],
+          "url" in probe ? probe.url : null,
+        ]),
     ),
     [[...group, "verify", "probe", "http", "url"], verify.probe?.kind === "http" ? verify.probe.url : null],
     ...announce.map((one, at): [Path, string | null] => [

@@ -1,6 +1,7 @@
 /**
  * The commands that a configuration names, in one list: whatever judges a command judges them all.
  */
+
 import type { ClusterConfig, ExecHook, GroupConfig } from "../../core/model/config.js";
 import type { ReceiverConfig } from "../../core/model/notify.js";
 import type { StepName } from "../../core/model/step.js";
@@ -9,6 +10,7 @@ import { startFault } from "../exec/start-fault.js";
 import type { GroupResources } from "../host/contract.js";
 import type { Advice } from "./advice-codes.js";
 import type { Finding, Path } from "./problem.js";
+import { singleProbes } from "./single-probes.js";
 
 /** A program of the user's with its arguments. */
 export interface ConfiguredCommand {
@@ -55,9 +57,11 @@ export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
       one.kind === "exec" ? [commandAt(id, "announce", ["announce", at], one.hook.command)] : [],
     ),
     ...sites.flatMap(({ site, targets }) =>
-      targets.flatMap(({ id: target, probe }) =>
-        probe.kind === "exec" ? [commandAt(id, null, ["sites", site, "targets", target], probe.command)] : [],
-      ),
+      targets
+        .flatMap((target) => singleProbes(target.probe, ["sites", site, "targets", target.id]))
+        .flatMap(({ probe, path }) =>
+          probe.kind === "exec" ? [commandAt(id, null, path, probe.command)] : [],
+        ),
     ),
   ];
 }

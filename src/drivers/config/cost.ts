@@ -2,7 +2,9 @@
  * What a configuration costs each witness, estimated from figures that `npm run bench:scale` measures. Every witness
  * probes every target, so more witnesses do not share the cost.
  */
+
 import type { ClusterConfig, ProbeSpec } from "../../core/model/config.js";
+import { singleProbes } from "./single-probes.js";
 
 /** On a virtual machine with two cores (docs/performance.md). */
 export const COSTS = {
@@ -35,10 +37,11 @@ export interface WitnessCost {
 export function witnessCost({ groups }: Pick<ClusterConfig, "groups">): WitnessCost {
   const targets = groups.flatMap(({ sites }) => sites.flatMap((at) => at.targets));
   let [probesPerSecond, cpuCores]: [number, number] = [0, COSTS.restCores];
-  for (const { probe, intervalMs } of targets) {
-    probesPerSecond += 1000 / intervalMs;
-    cpuCores += (startsProgram(probe) ? COSTS.execProbeMs : COSTS.probeMs) / intervalMs;
-  }
+  for (const { probe: spec, intervalMs } of targets)
+    for (const { probe } of singleProbes(spec)) {
+      probesPerSecond += 1000 / intervalMs;
+      cpuCores += (startsProgram(probe) ? COSTS.execProbeMs : COSTS.probeMs) / intervalMs;
+    }
   return {
     targets: targets.length,
     probesPerSecond: Math.round(probesPerSecond * 100) / 100,

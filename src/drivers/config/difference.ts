@@ -100,7 +100,7 @@ function ofRecords(before: readonly DnsRecordSet[], after: readonly DnsRecordSet
   );
 }
 
-function probeText({ probe }: TargetConfig): string {
+function probeText({ probe }: Pick<TargetConfig, "probe">): string {
   switch (probe.kind) {
     case "exec":
       return `exec ${probe.command.join(" ")}`;
@@ -115,6 +115,8 @@ function probeText({ probe }: TargetConfig): string {
     case "prometheus":
     case "alertmanager":
       return `${probe.kind} ${probe.url}`;
+    case "combined":
+      return `${probe.listedAs === "of" ? `at least ${probe.atLeast}` : probe.listedAs} of ${probe.parts.map(probeText).join(", ")}`;
   }
 }
 

@@ -1,8 +1,8 @@
 /** From a check as it was written (probe-schema.ts) to its `ProbeSpec`, with all defaults filled in. */
-import type { HttpProbe, ProbeSpec, ProbeTls, VerifyProbe } from "../../core/model/config.js";
+import type { HttpProbe, ProbeSpec, ProbeTls, SingleProbe, VerifyProbe } from "../../core/model/config.js";
 import { type HostPort, readHostPort } from "../net/host-port.js";
 import { DEFAULTS } from "./defaults.js";
-import type { ProbeSection, TlsSection } from "./probe-schema.js";
+import type { ProbeSection, SingleSection, TlsSection } from "./probe-schema.js";
 
 /** The long form of a kind that also has a short one; `Key` is one of the keys that only the long one has. */
 type Long<Kind extends keyof ProbeSection, Key extends string> = Extract<
@@ -12,6 +12,16 @@ type Long<Kind extends keyof ProbeSection, Key extends string> = Extract<
 
 /** The schema has seen to it that exactly one kind is there. */
 export function buildProbe(target: ProbeSection): ProbeSpec {
+  const listedAs = (["any", "all", "of"] as const).find((key) => target[key] !== undefined);
+  if (listedAs === undefined) return buildSingleProbe(target);
+  const written: readonly (SingleSection & { readonly weight?: number | undefined })[] =
+    target[listedAs] ?? [];
+  const parts = written.map((part) => ({ probe: buildSingleProbe(part), weight: part.weight ?? 1 }));
+  const atLeast = target.atLeast ?? (listedAs === "all" ? parts.length : 1);
+  return { kind: "combined", listedAs, atLeast, parts };
+}
+
+function buildSingleProbe(target: SingleSection): SingleProbe {
   const { dns, icmp, prometheus, alertmanager } = target;
   if (target.exec !== undefined) {
     const exec: Long<"exec", "expectExit"> = target.exec;

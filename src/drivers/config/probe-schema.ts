@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { z } from "zod";
 import { QUESTION_TYPES } from "../../core/model/config.js";
-import { PART_HERE_MAX } from "../limits/probes.js";
+import { COMBINED_PARTS_MAX, PART_HERE_MAX } from "../limits/probes.js";
 import { readHostPort } from "../net/host-port.js";
 import { parseJsonPath } from "../probe/json-path.js";
 import { always, exactlyOne, oneOrMore, report, shortOr } from "./combine.js";
@@ -320,8 +320,7 @@ const alertmanagerSchema = z.strictObject({
   labels: z.record(labelName as z.ZodType<string, string>, text("the label's value")).optional(),
 });
 
-/** A target has exactly one of these keys. */
-export const probeKinds = {
+const singleKinds = {
   http: httpSchema.optional(),
   tcp: tcpSchema.optional(),
   exec: execProbeSchema.optional(),
@@ -332,5 +331,56 @@ export const probeKinds = {
   alertmanager: alertmanagerSchema.optional(),
 };
 
-export type ProbeSection = z.output<z.ZodObject<typeof probeKinds>>;
+function partsOf<Part extends object>(part: z.ZodType<Part, unknown>) {
+  const checked = part.superRefine(exactlyOne(Object.keys(singleKinds)), always);
+  return oneOrMore(checked).superRefine((parts, context) => {
+    if (parts.length <= COMBINED_PARTS_MAX) return;
+    const remedy = `Write at most ${COMBINED_PARTS_MAX}, or several targets.`;
+    report(
+      context,
+      parts,
+      new Refused(`has ${parts.length} checks`, remedy, { code: "out_of_range", hide: true }),
+    );
+  });
+}
+
+const plainParts = partsOf(z.strictObject(singleKinds));
+
+/** A target has exactly one of these keys. */
+export const probeKinds = {
+  ...singleKinds,
+  any: plainParts.optional(),
+  all: plainParts.optional(),
+  of: partsOf(z.strictObject({ ...singleKinds, weight: integer(1, 255).optional() })).optional(),
+};
+
+/** What goes with `of`. */
+export const atLeastSchema = integer(1, 10_000);
+
+/** Refuses `atLeast` without `of`, `of` without it, and more than all checks together can give. */
+export function checkAtLeast({ of, atLeast }: ProbeSection, context: z.core.$RefinementCtx): void {
+  const remedy = "Write both: { atLeast: 2, of: [{ tcp: … }, { tcp: … }, { tcp: … }] }.";
+  if (of === undefined || atLeast === undefined) {
+    const [given, lacking] = of === undefined ? (["atLeast", "of"] as const) : (["of", "atLeast"] as const);
+    if (of !== atLeast)
+      report(
+        context,
+        of ?? atLeast,
+        new Refused(`needs ${lacking}`, remedy, { code: "missing", hide: true }),
+        [given],
+      );
+    return;
+  }
+  const total = of.reduce((sum, { weight = 1 }) => sum + weight, 0);
+  if (atLeast <= total) return;
+  const refused = new Refused("is more than all checks together give", `Write at most ${total}.`, {
+    code: "contradiction",
+  });
+  report(context, atLeast, refused, ["atLeast"]);
+}
+
+export type SingleSection = z.output<z.ZodObject<typeof singleKinds>>;
+export type ProbeSection = z.output<z.ZodObject<typeof probeKinds>> & {
+  readonly atLeast?: number | undefined;
+};
 export type TlsSection = z.output<typeof tlsSchema>;

@@ -8,7 +8,7 @@ import { z } from "zod";
 import { TLS_DIRECTORY } from "../tls/credentials.js";
 import { always, byName, exactlyOne, listOf, named, oneOrMore, report, section, shortOr } from "./combine.js";
 import { notifySchema } from "./notify.js";
-import { probeKinds } from "./probe-schema.js";
+import { atLeastSchema, checkAtLeast, probeKinds } from "./probe-schema.js";
 import { routeSchema } from "./route-schema.js";
 import {
   clockDrift,
@@ -124,11 +124,13 @@ const recordsSchema = byName(
 const targetSchema = z
   .strictObject({
     ...probeKinds,
+    atLeast: atLeastSchema.optional(),
     required: needed.optional(),
     passesAt: word(["primary"]).optional(),
     ...probeShape,
   })
   .superRefine(exactlyOne(Object.keys(probeKinds)), always)
+  .superRefine(checkAtLeast)
   .superRefine(({ passesAt, required }, context) => {
     if (passesAt === undefined || required === undefined || required === false) return;
     const remedy =

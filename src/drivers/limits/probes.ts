@@ -30,3 +30,5 @@ export const SLOW_REST_MS = 10_000;
 export const JUDGE_MEMORY_MB = 16;
 /** So many connections stay open between two probes; the other targets are noticed at their next probe. */
 export const KEPT_CONNECTIONS_MAX = 256;
+/** So many checks may make up one target; all of them run at once. */
+export const COMBINED_PARTS_MAX = 16;

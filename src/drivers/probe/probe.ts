@@ -16,6 +16,7 @@ import type { ProbeSpec, TargetKey } from "../../core/model/config.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../log/printable.js";
 import { CachedLookup, TARGET_NAMES } from "../net/cached-lookup.js";
+import { probeCombined } from "./combined.js";
 import { probeDns } from "./dns.js";
 import { probeExec } from "./exec.js";
 import { probeGrpc } from "./grpc.js";
@@ -81,12 +82,14 @@ export function createProber(options: ProberOptions = {}): Prober {
             );
       case "exec":
         return probeExec(spec, { timeoutMs, signal: closing.signal, target, env: options.env ?? {} });
+      case "combined":
+        return probeCombined(spec, (part) => prober.run(part, timeoutMs, target));
       default:
         return assertNever(spec, "probe");
     }
   };
 
-  return {
+  const prober: Prober = {
     async run(spec, timeoutMs, target = "", keepOpen) {
       if (closing.signal.aborted) return { kind: "failed", text: "this witness is stopping" };
       const startedAt = performance.now();
@@ -109,4 +112,5 @@ export function createProber(options: ProberOptions = {}): Prober {
       kept.closeAll();
     },
   };
+  return prober;
 }

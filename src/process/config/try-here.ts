@@ -2,6 +2,7 @@
  * One witness tries what is new in a configuration, and changes nothing: it runs each new check, and the preflight
  * check of each group whose way of switching differs. What its local file does not allow is not tried.
  */
+
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import {
   allTargets,
@@ -19,6 +20,7 @@ import { usesIn } from "../../drivers/allow/uses.js";
 import { isSame } from "../../drivers/config/difference.js";
 import { secretOfReceiver } from "../../drivers/config/notify-secret.js";
 import { resolveSecret, SecretError } from "../../drivers/config/secret.js";
+import { singleProbes } from "../../drivers/config/single-probes.js";
 import { startFault } from "../../drivers/exec/start-fault.js";
 import { TRIAL_FINDINGS_MAX, TRIAL_MS_MAX } from "../../drivers/limits/peers.js";
 import { oneLine } from "../../drivers/log/printable.js";
@@ -133,7 +135,8 @@ function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: Tria
     if (old !== undefined && old.timeoutMs <= target.timeoutMs && isSame(meaning(old), meaning(target)))
       return [];
     return async () => {
-      const question = target.probe.kind === "exec" ? key : JSON.stringify([target.probe, target.timeoutMs]);
+      const runsProgram = singleProbes(target.probe).some(({ probe }) => probe.kind === "exec");
+      const question = runsProgram ? key : JSON.stringify([target.probe, target.timeoutMs]);
       const asked = results.get(question) ?? ask(target, key);
       results.set(question, asked);
       const { kind, text } = await asked;

@@ -124,7 +124,7 @@ test("the complete file and the examples of checks in docs/configuration.md are 
     [...text.matchAll(/```yaml\n([^`]*)```/g)].map(([, one = ""]) => one);
   accept(examples(page)[0] ?? "");
   const checks = examples(page.slice(page.indexOf("### Exit codes"), page.indexOf("### New checks")));
-  assert.equal(checks.length, 7);
+  assert.equal(checks.length, 8);
   for (const check of checks)
     accept(GOOD.replace(/ {10}web: .*\n {10}db: .*\n/, check.replace(/^(?=.)/gm, " ".repeat(10))));
 });

@@ -57,6 +57,14 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   ['alertmanager: { url: "http://a/#/alerts", alert: X }', /is not the root of the server/],
   ['alertmanager: { url: "http://a", alert: X, labels: { "a b": c } }', /is not the name of a label/],
   ["icmp: h, grpc: h:1", /has grpc and icmp/],
+  ["any: []", /any: is an empty list/],
+  ["any: [{ tcp: h:1, icmp: h }]", /any\[0\]: .*has tcp and icmp/],
+  ["any: [{ tcp: h:1, weight: 2 }]", /any\[0\]\.weight/],
+  ["of: [{ tcp: h:1 }]", /needs atLeast/],
+  ["tcp: h:1, atLeast: 1", /needs of/],
+  ["atLeast: 4, of: [{ tcp: h:1, weight: 2 }, { tcp: h:2 }]", /Write at most 3/],
+  [`all: [${"{ tcp: h:1 }, ".repeat(17)}]`, /has 17 checks/],
+  ["all: [{ tcp: h:1 }, { exec: [/bin/check -x] }]", /all\[1\]\.exec: .*in one word/],
 ];
 
 for (const [check, words] of REFUSED)
@@ -100,4 +108,21 @@ test("confirm comes from the target, else from `probes`, else is absent, and nee
   const own = shared.replace("exec: [/bin/check, 10.1.0.10]", "exec: [/bin/check, 10.1.0.10], confirm: 0s");
   assert.deepEqual([...new Set(confirmsOf(own))].sort(), [0, 300]);
   assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config: accept(shared).config, hash: "" }), 7);
+});
+
+test("any, all and atLeast are one kind of check, whose parts are judged as single checks are", () => {
+  const parts = "[{ tcp: h:1 }, { grpc: { address: h:2, tls: { verify: false } } }, { tcp: h:3 }]";
+  const needed = [`any: ${parts}`, `all: ${parts}`, `atLeast: 2, of: ${parts}`].map((check) => {
+    const { config, hash, warnings } = accept(withCheck(check));
+    assert.equal(configFlaw(JSON.parse(JSON.stringify(config))), null);
+    assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config, hash }), 7);
+    assert.deepEqual(warnings.find(({ code }) => code === "tls_unverified")?.path.slice(-3), [
+      1,
+      "grpc",
+      "tls",
+    ]);
+    const { probe } = targetOf(check);
+    return probe.kind === "combined" ? probe.atLeast : null;
+  });
+  assert.deepEqual(needed, [1, 3, 2]);
 });
