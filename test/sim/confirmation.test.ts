@@ -147,3 +147,14 @@ test("a service that is down is probed at its interval", () => {
   world.run(5000);
   assert.equal(probes.count, 5);
 });
+
+test("no failover goes to a standby that has begun to refuse, although it is not down yet", () => {
+  const world = settled(1, { confirmMs: 8000 });
+  world.outside.set("shop/a/web", "refused");
+  world.run(4000);
+  world.outside.set("shop/b/web", "refused");
+  world.run(10_000);
+  assert.equal(epochOf(world), 1);
+  world.outside.set("shop/b/web", "up");
+  assert.ok(world.runUntil(() => epochOf(world) === 2, 10_000));
+});

@@ -116,7 +116,8 @@ export class TargetWatch {
   get times(): HeardTimes {
     return {
       isDown: this.opinion === "down",
-      answeredMs: this.#answeredMs,
+      // With a long `confirm` it is still up long after it has begun to refuse, and no failover should go there.
+      answeredMs: this.config.confirmMs !== undefined && this.#definites > 0 ? null : this.#answeredMs,
       failingSinceMs: this.#failingSinceMs,
     };
   }
@@ -189,7 +190,7 @@ export class TargetWatch {
       const known = this.#agrees("up");
       if (this.#successes >= rise || known) this.#settle("up", "ok", result.text, this.#successes);
     } else {
-      // Not when it was sent: the service may have been well until just before this answer.
+      // Counted from the answer, because the service may have been well when the probe was sent.
       if (this.#definites === 0) this.#refusedSinceMs = nowMs;
       this.#definites++;
       this.#successes = 0;
@@ -272,7 +273,7 @@ export class TargetWatch {
     if (this.#successes > 0 && opinion !== "up")
       parts.push(`${this.#successes} of the ${rise} answers that it needs to be up`);
     if (this.#definites >= fall && opinion !== "down")
-      parts.push(`failures that mean down when they have lasted ${sayMs(confirmMs)} (${this.#lastText})`);
+      parts.push(`failing (${this.#lastText}); down if that lasts ${sayMs(confirmMs)}`);
     else if (this.#definites > 0 && opinion !== "down")
       parts.push(`${this.#definites} of the ${fall} failures that mean down (${this.#lastText})`);
     if (this.#silences > 0 && kind !== "ambiguous") {

@@ -65,6 +65,11 @@ const BUGS: readonly (readonly [what: string, breaks: string, ...edits: Edit[]])
     "S4 FaultIsSeen",
     health("target-watch", "if (this.#isRefusing)", "if (this.#definites >= fall)"),
   ],
+  [
+    "a standby that has begun to refuse counts as heard",
+    "S5 OneCauseMovesNothing",
+    health("target-watch", "this.config.confirmMs !== undefined && this.#definites > 0", "false"),
+  ],
 ];
 
 export const CONFIRMATION: readonly Mutant[] = BUGS.map(([what, breaks, ...edits], at) => ({
