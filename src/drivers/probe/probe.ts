@@ -16,7 +16,7 @@ import type { ProbeSpec, TargetKey } from "../../core/model/config.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../log/printable.js";
 import { CachedLookup, TARGET_NAMES } from "../net/cached-lookup.js";
-import { probeCombined } from "./combined.js";
+import { CombinedProber } from "./combined.js";
 import { probeDns } from "./dns.js";
 import { probeExec } from "./exec.js";
 import { probeGrpc } from "./grpc.js";
@@ -51,6 +51,7 @@ export function createProber(options: ProberOptions = {}): Prober {
   setMaxListeners(0, closing.signal);
   const { lookup } = new CachedLookup(TARGET_NAMES);
   const http = new HttpProber(lookup);
+  const combined = new CombinedProber();
   const kept = new KeptConnections();
 
   const dispatch = (
@@ -83,7 +84,7 @@ export function createProber(options: ProberOptions = {}): Prober {
       case "exec":
         return probeExec(spec, { timeoutMs, signal: closing.signal, target, env: options.env ?? {} });
       case "combined":
-        return probeCombined(spec, (part) => prober.run(part, timeoutMs, target));
+        return combined.run(spec, (part) => prober.run(part, timeoutMs, target));
       default:
         return assertNever(spec, "probe");
     }

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { test } from "node:test";
 import type { SingleProbe } from "../../../src/core/model/config.js";
+import { CombinedProber } from "../../../src/drivers/probe/combined.js";
 import { createProber } from "../../../src/drivers/probe/probe.js";
 
 test("the result is what the checks that are sure allow", async (t) => {
@@ -46,5 +47,21 @@ test("the result is what the checks that are sure allow", async (t) => {
     cases,
   );
   assert.match(results[4]?.text ?? "", /^1 of 2 checks pass, 2 needed; .* exit 2, expected 0$/);
-  assert.match(results[9]?.text ?? "", /^2 of 5 by weight, 3 needed; /);
+  assert.match(results[9]?.text ?? "", /^passing checks weigh 2 of 5, 3 needed; /);
+});
+
+test("silence lasts only while the same check stays silent", async () => {
+  const parts = [0, 1, 2].map((port) => ({ probe: { kind: "tcp", host: "h", port } as const, weight: 1 }));
+  const spec = { kind: "combined", listedAs: "all", atLeast: 3, parts } as const;
+  const prober = new CombinedProber();
+  const kinds: string[] = [];
+  for (const silent of [[0], [1], [1, 2], [1], [1, 0], [0], [0]]) {
+    const result = await prober.run(spec, async (probe) =>
+      "port" in probe && silent.includes(probe.port)
+        ? { kind: "ambiguous", text: "" }
+        : { kind: "ok", rttMs: 1, text: "" },
+    );
+    kinds.push(result.kind);
+  }
+  assert.deepEqual(kinds, ["ambiguous", "ok", "ambiguous", "ambiguous", "ambiguous", "ok", "ambiguous"]);
 });
