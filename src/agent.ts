@@ -245,7 +245,7 @@ function watchProcesses({ groups }: AgentConfig, runtime: AgentRuntime, log: Log
       const onFound = (found: Found): void => {
         if (found.kind === "unknown") {
           const message = `cannot tell whether ${describeWatch(watch)} runs: ${found.why}`;
-          return log.warn({ code: "hands_tool_failed", group }, message);
+          return log.warn({ code: "hands_watch_failed", group }, message);
         }
         const absent = found.kind === "absent" ? found.why : null;
         runtime.post({ kind: "watched", group, watch: at, absent });

@@ -129,5 +129,5 @@ test("a large view that is slow to arrive is not sent again and again", () => {
     });
     world.run(50);
   }
-  assert.equal(Math.floor(sent / config.groups.length), 3, "all 1,800 observations once in 900 ms");
+  assert.equal(Math.floor(sent / config.groups.length), 3, "once in half a view timeout, which is 750 ms");
 });

@@ -64,15 +64,18 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
   };
 }
 
-/** A process that does not run may be about to start; one that cannot be looked for is never watched. */
+/** An agent that starts with a watch that fails takes its site down at once. */
 async function checkWatch(watch: ProcessWatch): Promise<HostFinding> {
+  const what = `watch ${describeWatch(watch)}`;
   const found = await findProcess(watch);
+  if (found.kind === "running" && found.pid === null)
+    return {
+      what,
+      problem: "it has no main process, so a crash may go unnoticed: name the unit that runs the service",
+      isNeeded: false,
+    };
   const isExpected = found.kind === "running" || (found.kind === "absent" && watch.isOnlyAtPrimary);
-  return {
-    what: `watch ${describeWatch(watch)}`,
-    problem: isExpected ? null : found.why,
-    isNeeded: found.kind === "unknown",
-  };
+  return { what, problem: isExpected ? null : found.why, isNeeded: true };
 }
 
 function checkCertificate({ files: { current, problem } }: TlsEndpoint): HostFinding[] {

@@ -91,6 +91,8 @@ const HOST_REMEDIES: Readonly<Record<HostCode, string>> = {
   hands_no_tool: "install the package that the message names",
   hands_tool_failed:
     "run the command in the message by hand; until it works, addresses stay as they are until their lifetime ends",
+  hands_watch_failed:
+    "correct `watch` in the agent's file, or repair `systemctl` or `docker`; `pointsman agent check` tries it",
   hands_gate_refused: "the message includes nft's output; the gate shuts by itself when the lease expires",
   hands_gate_lost:
     "the next renewal opens it again; do not let a restart of the firewall flush all rules, and give each agent its own name",

@@ -73,7 +73,12 @@ export function renderExplanation(
   const reach = isLed
     ? renderReach(report.sites, status?.witnesses ?? [], status?.members.map(({ member }) => member) ?? [])
     : [];
-  if (reach.length > 0) lines.push("", title("Who reaches which site"), ...indent(reach, 2));
+  if (reach.length > 0)
+    lines.push(
+      "",
+      title("Who reaches which site, as of each witness's last change of opinion"),
+      ...indent(reach, 2),
+    );
   lines.push("", title("What would have to change"));
   const missing = explanation.missing.map((line) => withoutHold(report, line));
   if (!isLed) missing.unshift("a majority of the witnesses has to run, reach each other and elect a leader");

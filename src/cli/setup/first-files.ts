@@ -53,7 +53,6 @@ export function firstFiles(answers: Answers): FirstFiles {
         ]),
       ),
       sites,
-      probes: { confirm: "300ms" },
       dns: isEmbedded ? { zones: { [move]: zone } } : undefined,
       groups: { [cluster]: groupOf(answers) },
     },
@@ -84,7 +83,7 @@ function groupOf(answers: Answers): object {
   const sites = Object.fromEntries(
     SITES.map((at) => {
       const address = movesAddress(answers) ? undefined : addresses?.[at];
-      const targets = { service: { [services[at].kind]: services[at].target } };
+      const targets = { service: { [services[at].kind]: services[at].target, confirm: "300ms" } };
       return [answers.sites[at], { targets, records: address && { [move]: { [typeOf(address)]: address } } }];
     }),
   );

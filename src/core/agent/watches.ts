@@ -42,7 +42,8 @@ export class Watches {
       const rule = this.rules[watch];
       if (rule === undefined || monoMs - sinceMonoMs < rule.confirmMs) continue;
       const servingMs = monoMs - (this.servingSinceMonoMs ?? monoMs);
-      if (!rule.isOnlyAtPrimary || servingMs >= START_MS) this.trouble ??= cutFaultText(why);
+      if (!rule.isOnlyAtPrimary || servingMs >= Math.max(START_MS, rule.confirmMs))
+        this.trouble ??= cutFaultText(why);
     }
     return this.trouble !== before;
   }

@@ -117,7 +117,7 @@ export class LeadershipTransfer {
     this.startRequested();
   }
 
-  /** Plans get a moment to end first: the next leader would have to wait until their hooks must have ended. */
+  /** Plans get a moment to end first: the next leader would have to wait for the timeouts of their hooks. */
   private startRequested(): void {
     const { requested } = this;
     if (requested?.isWaiting !== true) return;
@@ -245,7 +245,7 @@ export class LeadershipTransfer {
     // Whoever had the offer for this step and did not take it is passed over until all others have had it.
     const last = offered.step === step ? offered.to : raft.adopted.node;
     const tried = whoTried(state, plan);
-    // The first offer goes to one that is not known to fail too. Not every offer: its check may be out of date.
+    // The first offer avoids witnesses that are known to fail too. Later ones do not, as a check may be out of date.
     const able = this.candidates().filter((one) => {
       const witness = raft.witnessOf(one.id);
       return witness !== null && !tried.has(witness) && !this.failsPreflight(witness, id, record.step);

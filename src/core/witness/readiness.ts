@@ -100,7 +100,7 @@ function lasting(code: string, message: string): Found {
 
 /** The group would move, but where to depends on the moment at which the failure is noticed. */
 function changeOfStandby(to: SiteId | null, next: SiteId): Found {
-  const message = `site ${to} would take over now, but the preferred site ${next} will be stable in a moment`;
+  const message = `site ${to} or ${next} would take over: ${next} is preferred, and about to become stable`;
   return { code: "standby_changes", message, witnesses: [], passes: true };
 }
 

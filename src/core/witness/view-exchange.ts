@@ -117,7 +117,9 @@ export class ViewExchange {
     if (isDue || isWhole) this.sentAtMonoMs = monoMs;
     const messages = isWhole ? [this.whole()] : this.parts(afterSeq, isDue);
     const count = messages.reduce((sum, message) => sum + observationsInPart(message), 0);
-    if (count > LARGE_SENDING) this.arrivedByMonoMs = monoMs + ARRIVAL_MS * count;
+    // A part that was really lost has to be repeated before this witness counts as stale.
+    if (count > LARGE_SENDING)
+      this.arrivedByMonoMs = monoMs + Math.min(ARRIVAL_MS * count, timings.viewTimeoutMs / 2);
     const { leader } = role;
     // A witness keeps its own parts in any role: once it leads, it could ask nobody for them.
     if (leader === self || !isWhole) for (const message of messages) this.keep(message);

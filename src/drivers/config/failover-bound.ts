@@ -155,9 +155,10 @@ function slowest(group: GroupConfig, ms: (target: TargetConfig) => number): numb
   return Math.max(0, ...required.map(ms));
 }
 
-/** Each probe that confirms a refusal starts with a tick. */
+/** The probes that confirm a refusal do not overlap, and each starts with a tick. */
 function killedMs({ intervalMs, fall, timeoutMs, confirmMs }: TargetConfig, tickMs: number): number {
-  return (confirmMs === undefined ? intervalMs * fall : intervalMs + confirmMs + fall * tickMs) + timeoutMs;
+  if (confirmMs === undefined) return intervalMs * fall + timeoutMs;
+  return intervalMs + confirmMs + (fall + 2) * (timeoutMs + tickMs);
 }
 
 /** Probes of one target do not overlap, so each silence costs its timeout when that is the longer. */

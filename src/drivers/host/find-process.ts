@@ -77,9 +77,12 @@ async function byName(name: string): Promise<Found> {
 }
 
 async function byUnit(name: string): Promise<Found> {
-  const result = await run(["systemctl", "show", "--property=ActiveState,MainPID", "--", name]);
+  const result = await run(["systemctl", "show", "--property=LoadState,ActiveState,MainPID", "--", name]);
   const state = /^ActiveState=(\S+)$/m.exec(result.output)?.[1];
   if (state === undefined) return noAnswer("systemctl", result);
+  // More likely a misspelt name than a failure of the site.
+  if (/^LoadState=not-found$/m.test(result.output))
+    return { kind: "unknown", why: `there is no unit ${name}` };
   if (!["active", "reloading", "refreshing"].includes(state))
     return { kind: "absent", why: `unit ${name} is ${state}` };
   return { kind: "running", pid: Number(/^MainPID=(\d+)$/m.exec(result.output)?.[1]) || null };

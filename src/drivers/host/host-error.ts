@@ -10,6 +10,7 @@ export const HOST_CODES = {
     "nftables cannot be used on this host: the program, a permission or a kernel feature is missing",
   hands_no_tool: "a program that is needed for addresses or announcements is missing",
   hands_tool_failed: "a program of the host did not end in time, or its output cannot be read",
+  hands_watch_failed: "the agent cannot tell whether a watched process runs, and keeps its last finding",
   hands_gate_refused: "nftables refused a change of the gate",
   hands_gate_lost:
     "somebody else changed or removed the agent's table in nftables; it was installed again, and blocks until the next lease",

@@ -30,3 +30,10 @@ test("what runs only at the primary is not missed at a standby, nor in the first
   assert.deepEqual(serving, [null, null, "it is inactive"]);
   assert.equal(troubleAt(watches, 64_100), null);
 });
+
+test("a new primary has all of `confirm` to start it", () => {
+  const watches = new Watches([{ confirmMs: 60_000, isOnlyAtPrimary: true }]);
+  watches.onWatched(0, "it is activating", 0);
+  const serving = [100_000, 159_999, 160_000].map((monoMs) => troubleAt(watches, monoMs, true));
+  assert.deepEqual(serving, [null, null, "it is activating"]);
+});

@@ -121,6 +121,22 @@ test("a manager that cannot be asked says nothing of the process", { skip }, asy
   assert.equal(await container(), "absent: there is no container web");
   tool("docker", "Cannot connect to the Docker daemon", 1);
   assert.equal(await container(), "unknown: docker or podman said: Cannot connect to the Docker daemon");
+  tool("systemctl", "MainPID=0\nLoadState=not-found\nActiveState=inactive\n");
+  assert.deepEqual(await findProcess({ kind: "unit", name: "bd", ...RULE }), {
+    kind: "unknown",
+    why: "there is no unit bd",
+  });
   tool("systemctl", "Failed to connect to bus: Host is down", 1);
   assert.equal((await findProcess({ kind: "unit", name: "db", ...RULE })).kind, "unknown");
+});
+
+test("a container that is paused is absent, although its process lives", { skip }, async (t) => {
+  const { start, tool, watch } = scene(t);
+  const main = await start();
+  tool("docker", `running ${main.pid}\n`);
+  const { told, hears } = watch("container", "web");
+  await hears(1);
+  tool("docker", `paused ${main.pid}\n`);
+  await hears(2);
+  assert.deepEqual(told, ["runs", "container web is paused"]);
 });
