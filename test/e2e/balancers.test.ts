@@ -109,8 +109,11 @@ async function play(t: TestContext, lab: NetLab, productIn: (cluster: Cluster) =
       await cluster.kill("lb");
       product.fallBack();
       await until("clients reach a", async () => (await answer()) === "a/web");
+      const logged = (): string => readFileSync(join(cluster.directory, "lb.log"), "utf8");
+      const before = logged().length;
       startAgent();
-      await until("clients reach b", async () => (await answer()) === "b/web");
+      // One answer of b proves nothing: during a reload of nginx, old and new workers both accept for a moment.
+      await until("the agent has switched again", () => logged().slice(before).includes("sends to b"));
       await serves("b");
     });
     await act(t, "what would make the switch fail is named before", async () => {
