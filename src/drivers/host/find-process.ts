@@ -1,9 +1,10 @@
 /** Finds the process behind a pid file, a name, a systemd unit or a container. Linux only: it reads /proc. */
 import { readFileSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
-import { baseEnvironment, type CommandResult, runCommand } from "../exec/run-command.js";
+import type { CommandResult } from "../exec/run-command.js";
 import { TOOL_MS_MAX } from "../limits/host.js";
 import type { ProcessWatch } from "./contract.js";
+import { tryTool } from "./tools.js";
 
 export type Found =
   /** `pid` null: there is no single process, as with a unit that only set something up. */
@@ -77,7 +78,7 @@ async function byName(name: string): Promise<Found> {
 }
 
 async function byUnit(name: string): Promise<Found> {
-  const result = await run(["systemctl", "show", "--property=LoadState,ActiveState,MainPID", "--", name]);
+  const result = await tryTool("systemctl", ["show", "--property=LoadState,ActiveState,MainPID", "--", name]);
   const state = /^ActiveState=(\S+)$/m.exec(result.output)?.[1];
   if (state === undefined) return noAnswer("systemctl", result);
   // More likely a misspelt name than a failure of the site.
@@ -90,8 +91,8 @@ async function byUnit(name: string): Promise<Found> {
 
 async function byContainer(name: string): Promise<Found> {
   const words = ["container", "inspect", "--format", "{{.State.Status}} {{.State.Pid}}", "--", name];
-  let result = await run(["docker", ...words]);
-  if (result.spawnError?.code === "ENOENT") result = await run(["podman", ...words]);
+  let result = await tryTool("docker", words);
+  if (result.spawnError?.code === "ENOENT") result = await tryTool("podman", words);
   if (/no such (container|object)/i.test(result.output))
     return { kind: "absent", why: `there is no container ${name}` };
   const [, state, pid] = /^(\w+) (\d+)$/m.exec(result.output) ?? [];
@@ -99,15 +100,6 @@ async function byContainer(name: string): Promise<Found> {
   return state === "running"
     ? { kind: "running", pid: Number(pid) || null }
     : { kind: "absent", why: `container ${name} is ${state}` };
-}
-
-function run(command: readonly string[]): Promise<CommandResult> {
-  return runCommand({
-    command,
-    configured: null,
-    env: baseEnvironment({ LC_ALL: "C" }),
-    timeoutMs: TOOL_MS_MAX,
-  });
 }
 
 function noAnswer(tool: string, { spawnError, timedOut, output }: CommandResult): Found {

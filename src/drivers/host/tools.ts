@@ -1,5 +1,5 @@
 /**
- * The few programs besides `nft` that touch a host: `ip`, `arping`, `ndptool`. Each is run to its end, with a limit.
+ * The few programs besides `nft` that change a host or ask about it. Each is run to its end, with a limit.
  */
 import { baseEnvironment, type CommandResult, runCommand } from "../exec/run-command.js";
 import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../limits/host.js";
@@ -15,12 +15,13 @@ export const TOOL_PACKAGES = {
 
 export type Tool = keyof typeof TOOL_PACKAGES;
 
-/**
- * Rejects with `hands_no_tool` when the program is not there, and with `hands_tool_failed` when it does not end: what
- * it printed until then says nothing. How it ended is up to the caller.
- */
-export async function runTool(tool: Tool, args: readonly string[], stdinText = ""): Promise<CommandResult> {
-  const result = await runCommand({
+/** Never rejects: the result says if the program is missing, or did not end. */
+export function tryTool(
+  tool: Tool | "systemctl" | "docker" | "podman",
+  args: readonly string[],
+  stdinText = "",
+): Promise<CommandResult> {
+  return runCommand({
     command: [tool, ...args],
     configured: null,
     env: baseEnvironment({ LC_ALL: "C" }),
@@ -28,6 +29,14 @@ export async function runTool(tool: Tool, args: readonly string[], stdinText = "
     timeoutMs: TOOL_MS_MAX,
     outputLimit: TOOL_OUTPUT_BYTES_MAX,
   });
+}
+
+/**
+ * Rejects with `hands_no_tool` when the program is not there, and with `hands_tool_failed` when it does not end: what
+ * it printed until then says nothing. How it ended is up to the caller.
+ */
+export async function runTool(tool: Tool, args: readonly string[], stdinText = ""): Promise<CommandResult> {
+  const result = await tryTool(tool, args, stdinText);
   if (result.timedOut) throw toolFailed(tool, args, `did not end within ${TOOL_MS_MAX} ms`);
   if (result.spawnError === null) return result;
   const { code } = result.spawnError;
