@@ -134,9 +134,10 @@ const isReal = (file: string): boolean => /^(e2e|upgrade)/.test(file);
 /**
  * These load the machine on purpose, or must keep a lease that they could lose on a busy one: the processes of two
  * scenes with agents, which all have the highest priority, need more than two cores while witnesses restart.
+ * In `ask-again` the command has to start within an election timeout.
  */
 const isAlone = (file: string): boolean =>
-  /^(e2e.(hostile|slow-gate|dashboard.many-groups)|upgrade.upgrade)/.test(file);
+  /^(e2e.(ask-again|hostile|slow-gate|dashboard.many-groups)|upgrade.upgrade)/.test(file);
 const computes = (file: string): boolean => /^(core|sim|fuzz)/.test(file);
 const waits = (file: string): boolean => !computes(file) && !isReal(file);
 const reports = [

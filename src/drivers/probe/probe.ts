@@ -16,13 +16,13 @@ import type { ProbeSpec, TargetKey } from "../../core/model/config.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../log/printable.js";
 import { CachedLookup, TARGET_NAMES } from "../net/cached-lookup.js";
+import { type KeepOpen, KeptConnections } from "../net/kept-connections.js";
 import { CombinedProber } from "./combined.js";
 import { probeDns } from "./dns.js";
 import { probeExec } from "./exec.js";
 import { probeGrpc } from "./grpc.js";
 import { HttpProber } from "./http.js";
 import { probeIcmp } from "./icmp.js";
-import { type KeepOpen, KeptConnections } from "./kept-connections.js";
 import { probeMonitor } from "./monitors.js";
 import { probeTcp } from "./tcp.js";
 

@@ -3,7 +3,6 @@
  * probe. That is no evidence, since servers close idle connections too: it is only a reason to probe now.
  */
 import type { Socket } from "node:net";
-import type { TargetKey } from "../../core/model/config.js";
 import { KEPT_CONNECTIONS_MAX } from "../limits/probes.js";
 
 /** For how long a connection is kept, and who hears if the target ends it before. Unit: ms. */
@@ -14,14 +13,14 @@ export interface KeepOpen {
 
 export class KeptConnections {
   /** What closes each of them without a word. */
-  readonly #closers = new Map<TargetKey, () => void>();
+  readonly #closers = new Map<string, () => void>();
 
   get hasRoom(): boolean {
     return this.#closers.size < KEPT_CONNECTIONS_MAX;
   }
 
   /** Takes over the socket, in place of an earlier one of that target. */
-  keep(target: TargetKey, socket: Socket, { forMs, onClosed }: KeepOpen): void {
+  keep(target: string, socket: Socket, { forMs, onClosed }: KeepOpen): void {
     this.close(target);
     const close = (): void => {
       clearTimeout(timer);
@@ -40,7 +39,7 @@ export class KeptConnections {
     socket.resume().unref();
   }
 
-  close(target: TargetKey): void {
+  close(target: string): void {
     this.#closers.get(target)?.();
   }
 
