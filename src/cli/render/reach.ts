@@ -70,7 +70,7 @@ function meanings(sites: readonly SiteVerdict[], rows: readonly Row[]): string[]
       ];
 }
 
-/** Null unless no witness elsewhere reaches the site. */
+/** What it means that no witness elsewhere reaches the site; null: one does, or none can tell. */
 function ofSite(site: string, rows: readonly Row[]): string | null {
   const outside = rows.filter(({ home }) => home !== site).map(({ reach }) => reach.get(site));
   if (outside.includes("yes") || !outside.includes("no")) return null;

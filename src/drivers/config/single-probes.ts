@@ -1,4 +1,4 @@
-/** Whatever judges a check judges each part of a combined one. */
+/** Lists the parts of a combined check, so that each is validated like a single one. */
 import type { ProbeSpec, SingleProbe } from "../../core/model/config.js";
 import type { Path } from "./problem.js";
 

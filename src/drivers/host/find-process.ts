@@ -21,7 +21,10 @@ export function describeWatch({ kind, name }: ProcessWatch): string {
   return kind === "pidFile" ? `the process of ${name}` : `${kind} ${name}`;
 }
 
-/** When the process began, in ticks since boot, which tells it from a later one with its pid; null: it has ended. */
+/**
+ * When the process began, in ticks since boot, which tells it from a later one with its pid; null: it has ended.
+ * Throws if /proc cannot be read.
+ */
 export function startOf(pid: number): number | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");

@@ -12,7 +12,7 @@ export interface KeepOpen {
 }
 
 export class KeptConnections {
-  /** What closes each of them without a word. */
+  /** By target: closes its connection without calling `onClosed`. */
   readonly #closers = new Map<string, () => void>();
 
   get hasRoom(): boolean {
@@ -34,7 +34,7 @@ export class KeptConnections {
     };
     const timer = setTimeout(close, forMs).unref();
     this.#closers.set(target, close);
-    // Nobody has asked anything, so data can only be a farewell, such as HTTP 408.
+    // Nobody has asked anything, so data can only announce the end, such as HTTP 408.
     for (const event of ["data", "end", "error", "close"]) socket.on(event, onEvent);
     socket.resume().unref();
   }

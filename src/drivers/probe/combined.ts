@@ -8,7 +8,7 @@ import type { CombinedProbe, SingleProbe } from "../../core/model/config.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../log/printable.js";
 
-/** Of the words of all checks that did not pass. Unit: characters. */
+/** The longest text of a result, which names all checks that did not pass. Unit: characters. */
 const TEXT_MAX = 400;
 
 export class CombinedProber {
