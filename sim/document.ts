@@ -45,6 +45,10 @@ export interface ClusterShape {
   readonly anyAgent?: boolean;
   /** The `confirm` of all targets; `web` is then an HTTP check, whose connection stays open. */
   readonly confirmMs?: number;
+  /** The target `api` is a heartbeat. */
+  readonly heartbeats?: boolean;
+  /** The target that is not required has a weight, which grows from site to site. */
+  readonly weights?: boolean;
 }
 
 export const SMALL_CLUSTER: ClusterShape = {
@@ -106,7 +110,7 @@ const PAGE: ProbeSpec = {
 export const FIRST_GROUPS = ["shop", "mail"];
 const TARGETS = ["web", "api", "db"];
 /** Watched, and no reason to move. */
-const OPTIONAL = "db";
+export const OPTIONAL = "db";
 
 /** The document of a cluster: sites a, b, …, witnesses w-a, w-b, …, groups shop, mail, g3, g4, … */
 export function documentOf(shape: ClusterShape): ClusterConfig {
@@ -128,6 +132,19 @@ export function documentOf(shape: ClusterShape): ClusterConfig {
     dns: null,
     ...(shape.notify === true ? { notify: RECEIVERS } : {}),
   };
+}
+
+/** Where the cluster has heartbeats, this target sends them so often. Unit: ms. */
+export const BEATING = { target: "api", everyMs: 500 } as const;
+
+function targetsOf(group: string, site: SiteId, shape: ClusterShape, ticks: number): TargetConfig[] {
+  return TARGETS.map((id) => {
+    const target = targetOf(id, shape, ticks);
+    if (shape.weights === true && id === OPTIONAL) return { ...target, weight: 10 + 5 * SITES.indexOf(site) };
+    if (shape.heartbeats !== true || id !== BEATING.target) return target;
+    const { confirmMs: _, ...rest } = target;
+    return { ...rest, probe: { kind: "heartbeat", name: `${group}-${site}` }, intervalMs: BEATING.everyMs };
+  });
 }
 
 function targetOf(id: string, shape: ClusterShape, ticks: number): TargetConfig {
@@ -173,7 +190,7 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
       site,
       ...(shape.anyAgent === true ? { anyAgent: true } : {}),
       ...(agents === 0 ? {} : { agents: Array.from({ length: agents }, (_, n) => `${site}-${n + 1}`) }),
-      targets: TARGETS.map((target) => targetOf(target, shape, ticks)),
+      targets: targetsOf(id, site, shape, ticks),
       records: [{ name: `${id}.example.test`, type: "A", values: [`192.0.2.${10 + i}`] }],
     })),
     stabilityMs: 1000,

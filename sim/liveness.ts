@@ -17,6 +17,7 @@ import { demand, type Scene } from "./demand.js";
 import { FIRST_GROUPS } from "./document.js";
 import type { Ending } from "./plan.js";
 import { isFirstRelease } from "./releases.js";
+import { playSigns } from "./sign-rounds.js";
 import { playTogether } from "./together-rounds.js";
 import { Violation } from "./violation.js";
 import { contentOf, NAMES } from "./world/outside.js";
@@ -205,6 +206,24 @@ function heal(
   }
   if (groups.length > FIRST_GROUPS.length)
     failTogether({ world, clients }, core, groups.slice(FIRST_GROUPS.length), fails);
+  for (const group of isTogether ? [] : world.options.config.groups.slice(0, 1)) {
+    const { id } = group;
+    const current = (): GroupState | undefined => groupOf(core, id);
+    const settle = (): void => {
+      demand(
+        world,
+        "S6 EveryPlanEnds",
+        SETTLED_WITHIN_MS,
+        `${id} is not moving`,
+        () => current()?.plan?.status !== "running",
+      );
+      clients.ask({ wish: "resume", group: id, at: names[0] ?? "", patient: true });
+      demand(world, "S6 EveryPlanEnds", SETTLED_WITHIN_MS, `${id} has a settled primary`, () =>
+        isSettled(world, core, id),
+      );
+    };
+    playSigns({ world, core, group, current, settle });
+  }
   // Who asked something new now could not be told in time.
   isOver = true;
   world.runUntil(told, ALL_TOLD_MS);

@@ -63,6 +63,8 @@ const CLUSTER: Shape = {
   window: optional(isFlag),
   anyAgent: optional(isFlag),
   confirmMs: optional(isTime),
+  heartbeats: optional(isFlag),
+  weights: optional(isFlag),
   concurrency: optional(whole(1, 1000)),
 };
 

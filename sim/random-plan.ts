@@ -5,7 +5,7 @@
 import { targetKey } from "../src/core/model/config.js";
 import { allAgents } from "../src/core/model/lease.js";
 import { Dice } from "./dice.js";
-import { type ClusterShape, documentOf } from "./document.js";
+import { BEATING, type ClusterShape, documentOf, OPTIONAL } from "./document.js";
 import { FAULTS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
 import type { Ending, Plan, ReadinessRound } from "./plan.js";
@@ -51,7 +51,34 @@ function withOptions(plan: Plan): Plan {
   const window = dice.chance(0.3) && cluster.failbackMs !== null ? { window: true } : {};
   const anyAgent = dice.chance(0.3) && cluster.agents === 2 ? { anyAgent: true } : {};
   const confirm = dice.chance(0.08) ? { confirmMs: dice.pick([0, 50, 100, 300, 400]) } : {};
-  return { ...plan, cluster: { ...cluster, ...window, ...anyAgent, ...confirm } };
+  return withBursts(withOtherSigns({ ...plan, cluster: { ...cluster, ...window, ...anyAgent, ...confirm } }));
+}
+
+/** In some small clusters a target sends heartbeats, or has a weight; that target then fails often. */
+function withOtherSigns(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "heartbeats and weights");
+  const [heartbeats, weights] = [dice.chance(0.06), dice.chance(0.06)];
+  if (plan.cluster.groups > 30 || !(heartbeats || weights)) return plan;
+  const cluster = { ...plan.cluster, ...(heartbeats && { heartbeats }), ...(weights && { weights }) };
+  const all = faultTargetsOf(cluster, dice);
+  const isSign = (key: string): boolean =>
+    (heartbeats && key.endsWith(BEATING.target)) || (weights && key.endsWith(OPTIONAL));
+  const targets = { ...all, targets: all.targets.filter(isSign) };
+  const more = Array.from({ length: dice.between(2, 10) }, () =>
+    drawFault(dice, targets, ["service"], plan.stormMs),
+  );
+  return { ...plan, cluster, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
+}
+
+/** Lines lose packets in bursts, mostly where checks have `confirm`. */
+function withBursts(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "bursts");
+  if (!dice.chance(plan.cluster.confirmMs === undefined ? 0.02 : 0.5)) return plan;
+  const targets = faultTargetsOf(plan.cluster, dice);
+  const more = Array.from({ length: dice.between(1, 6) }, () =>
+    drawFault(dice, targets, ["bursts"], plan.stormMs),
+  );
+  return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
 /** At some hosts a process ends that the agent watches. */

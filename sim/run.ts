@@ -18,6 +18,7 @@ import { watchDurability } from "./checks/durability.js";
 import { watchElections } from "./checks/elections.js";
 import { watchEpochs } from "./checks/epochs.js";
 import { watchFirstPrimary } from "./checks/first-primary.js";
+import { watchHeartbeats } from "./checks/heartbeats.js";
 import { checkHistory } from "./checks/history.js";
 import { watchHooks } from "./checks/hooks.js";
 import { hasOnlyOutsiderFaults, watchHostileOutsiders } from "./checks/hostile-outsiders.js";
@@ -149,6 +150,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   watchStaleViews(world);
   watchAlarms(world, hosts);
   watchConfirmation(world);
+  watchHeartbeats(world);
   watchBounds(world);
   watchCost(world);
   watchRouteSlots(world);

@@ -19,6 +19,7 @@ import { Digest } from "./digest.js";
 import { isWrongPort, WINDOW } from "./document.js";
 import { witnessOf } from "./releases.js";
 import { Agenda } from "./world/agenda.js";
+import { BeatSenders } from "./world/beat-senders.js";
 import { MachineClock } from "./world/clock.js";
 import { Disk } from "./world/disk.js";
 import { DiskWriter } from "./world/disk-writer.js";
@@ -119,7 +120,7 @@ const SNAPSHOT_BYTES = [4000, 300] as const;
 /** No probe waits longer. Unit: ms. */
 const PROBE_MS = 200;
 /** What waits for the end of a turn in production too; all else is taken at once, with what waits before it. */
-const WAITS: ReadonlySet<Input["kind"]> = new Set(["message", "persisted", "agent_report"]);
+const WAITS: ReadonlySet<Input["kind"]> = new Set(["message", "persisted", "agent_report", "beat"]);
 /** A look at the names ends after so long. Unit: ms. */
 const LOOK_MS = 1000;
 /** A tenth of the time in production, so that a run sees several rounds. Unit: ms. */
@@ -135,6 +136,7 @@ export class World {
   readonly outside = new Outside();
   readonly network: Network;
   readonly receivers: Receivers;
+  readonly beats: BeatSenders;
   readonly processes: Process[];
   /** Of everything that happened, for comparing two runs. */
   readonly digest = new Digest();
@@ -163,6 +165,7 @@ export class World {
     this.diskMs = options.diskMs ?? DISK_MS;
     this.processes = options.config.witnesses.map(({ id }) => this.#made(id, options.config));
     for (const process of this.processes) this.start(process);
+    this.beats = new BeatSenders(this);
   }
 
   #made(id: WitnessId, config: ClusterConfig): Process {

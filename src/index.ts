@@ -1,6 +1,7 @@
 /** What `import … from "pointsman"` gives; docs/api.md shows how it is used. */
 // biome-ignore lint/performance/noBarrelFile: the entry point of the package
 export { AdminClient, type HistoryOptions, type RequestOf } from "./client/admin-client.js";
+export type { BeatResult } from "./client/beat.js";
 export { AdminError, type AdminErrorKind } from "./client/error.js";
 export type { AdminClientOptions } from "./client/settings.js";
 export type { BackupOptions, Taken as Backup } from "./client/take-backup.js";

@@ -7,10 +7,13 @@
 import { allTargets, type TargetKey } from "../../src/core/model/config.js";
 import type { State } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";
+import type { Input } from "../../src/core/witness/contract.js";
 import { isWrongPort } from "../document.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
-import type { World } from "../world.js";
+import type { Process, World } from "../world.js";
+
+type Probed = Extract<Input, { kind: "probed" }>;
 
 /** From a fault's end to the last switch that it may cause: detection, hold-down, a plan that runs. Unit: ms. */
 const MEMORY_MS = 12_000;
@@ -72,6 +75,16 @@ export function watchAlarms(world: World, hosts: Hosts): void {
     if (one.isDown) one.downMs = world.agenda.nowMs;
   };
 
+  /** Where probes overlap, a result is outdated once a later probe was answered. */
+  const answered = new Map<string, number>();
+  const isOvertaken = ({ id, incarnation }: Process, { target, probe, result }: Probed): boolean => {
+    if (!hasConfirm) return false;
+    const place = `${id} ${incarnation} ${target}`;
+    if (probe < (answered.get(place) ?? 0)) return true;
+    if (result.kind !== "ambiguous") answered.set(place, probe);
+    return false;
+  };
+
   const judgeWitnesses = ({ witnesses, appliedIndex: now }: State): void => {
     const from = appliedIndex;
     appliedIndex = Math.max(from, now);
@@ -81,12 +94,26 @@ export function watchAlarms(world: World, hosts: Hosts): void {
       judgedRecords.add(observations);
       for (const [target, { opinion, index, evidence }] of Object.entries(observations)) {
         if (opinion !== "down" || index <= from || target.includes("/agent ")) continue;
+        // heartbeats.ts judges these.
+        if (limits.get(target)?.probe.kind === "heartbeat") continue;
         if ((results.get(`${witness} ${target}`)?.downMs ?? -WORD_MS) < world.agenda.nowMs - WORD_MS)
           throw new Violation(
             "S5 NoFalseAlarm",
             `${witness} calls ${target} down without a reason: ${evidence.text}`,
           );
       }
+    }
+  };
+
+  /** When a beat last came to a witness itself: "w-a shop-a". */
+  const beatMs = new Map<string, number>();
+  const heartbeats = allTargets(config).filter(({ target }) => target.probe.kind === "heartbeat");
+  /** One beat that is lost is no reason. */
+  const noteBeats = (witness: string): void => {
+    for (const { group, site, target } of heartbeats) {
+      const name = target.probe.kind === "heartbeat" ? target.probe.name : "";
+      if (world.agenda.nowMs - (beatMs.get(`${witness} ${name}`) ?? 0) > 2.5 * target.intervalMs)
+        troubledMs.set(`${witness} ${group.id}/${site}`, world.agenda.nowMs);
     }
   };
 
@@ -98,10 +125,13 @@ export function watchAlarms(world: World, hosts: Hosts): void {
   };
 
   world.watch({
-    onInput: ({ id }, input) => {
+    onInput: (process, input) => {
+      const { id } = process;
       if (input.kind === "tick" && hasConfirm) tickedMs.set(id, input.monoMs);
+      if (input.kind === "tick") noteBeats(id);
+      if (input.kind === "beat") beatMs.set(`${id} ${input.name}`, world.agenda.nowMs);
       // What could not be judged says nothing of the target.
-      if (input.kind === "probed" && input.result.kind !== "failed")
+      if (input.kind === "probed" && input.result.kind !== "failed" && !isOvertaken(process, input))
         count(id, input.target, input.result.kind === "ok");
     },
     onEffect: ({ id, witness }, effect) => {

@@ -8,7 +8,7 @@ import type { AuditRecord } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";
 import { Violation } from "../violation.js";
 
-const MOVE = /^(failover|failback) of \S+ from .* by policy: /;
+const MOVE = /^(failover|failback|switchover) of \S+ from .* by policy: /;
 
 /** To be called at the end, with every audit record of the run in order. */
 export function checkBudget(config: ClusterConfig, records: readonly AuditRecord[]): void {

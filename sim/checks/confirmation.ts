@@ -1,13 +1,15 @@
 /**
  * Targets with `confirm` are probed again as soon as there is a sign of a failure (S4), and never much more often than
- * their interval says (S8). That their failures have lasted is checked in alarms.ts.
+ * their interval says (S8). That their refusals have lasted is checked in alarms.ts, and that their silence has, here.
  *
  * Times are those of the witness's own ticks, so the rate of its clock does not matter.
  */
 import { allTargets, type TargetConfig, type TargetKey } from "../../src/core/model/config.js";
+import type { Observation } from "../../src/core/model/observation.js";
 import type { Input } from "../../src/core/witness/contract.js";
 import { Violation } from "../violation.js";
 import type { Process, World } from "../world.js";
+import { ownObservations } from "./heartbeats.js";
 
 /** With more targets, a tick may have to leave some probes to the next one. */
 const UNPACED_MAX = 32;
@@ -21,6 +23,10 @@ interface Probing {
   successes: number;
   /** When the probes of the last interval began. */
   sentMs: readonly number[];
+  /** The last probe that ended brought no answer. */
+  isSilent: boolean;
+  /** When the probes began that were sent during a silence, in the time that one takes at the regular pace. */
+  inRunMs: readonly number[];
   /** When its connection was last closed. */
   closedMs: number;
   /** The first tick from `atMs` on at which no probe runs has to start one. */
@@ -43,9 +49,16 @@ export function watchConfirmation(world: World): void {
     },
     onEffect: (process, effect) => {
       if (effect.kind === "probe") watches.get(process)?.onProbe(effect.target, effect.probe);
+      if (effect.kind === "send")
+        for (const one of ownObservations(process, effect.message)) watches.get(process)?.judge(one);
     },
     onStep: (process) => watches.get(process)?.onStep(),
   });
+}
+
+/** Whether its silence is confirmed by probes close together. The simulator has no other kinds than TCP and HTTP. */
+function isQuick({ confirmMs = Infinity, fall, intervalMs }: TargetConfig): boolean {
+  return confirmMs < (fall - 1) * intervalMs;
 }
 
 /** One incarnation of a witness. */
@@ -54,6 +67,11 @@ class ProbeWatch {
   readonly #configs: ReadonlyMap<TargetKey, TargetConfig>;
   readonly #tickMs: number;
   readonly #targets = new Map<TargetKey, Probing>();
+  /** By target: the probes sent since the last one that was answered, and whether they have ever spanned enough. */
+  readonly #unanswered = new Map<
+    TargetKey,
+    { probes: { probe: number; atMs: number }[]; hasLasted: boolean }
+  >();
   #nowMs = 0;
   #document: unknown;
   /** When it last met a refusal, heard of one, or forgot: it may have probed early for that. */
@@ -75,15 +93,45 @@ class ProbeWatch {
   onProbe(target: TargetKey, probe: number): void {
     const config = this.#configs.get(target);
     if (config === undefined) return;
-    const probing = this.#targets.get(target) ?? { config, successes: 0, sentMs: [], closedMs: 0 };
-    const sentMs = [...probing.sentMs.filter((ms) => this.#nowMs - ms < config.intervalMs), this.#nowMs];
-    this.#targets.set(target, { ...probing, running: probe, sentMs, owed: null });
+    const fresh = { config, successes: 0, sentMs: [], isSilent: false, inRunMs: [], closedMs: 0 };
+    const probing = this.#targets.get(target) ?? fresh;
+    const regularMs = Math.max(config.intervalMs, config.timeoutMs);
+    const isInRun = probing.isSilent && isQuick(config);
+    const within = (times: readonly number[], spanMs: number, isOne: boolean): number[] => [
+      ...times.filter((ms) => this.#nowMs - ms < spanMs),
+      ...(isOne ? [this.#nowMs] : []),
+    ];
+    const sentMs = within(probing.sentMs, config.intervalMs, !isInRun);
+    const inRunMs = within(probing.inRunMs, regularMs, isInRun);
+    this.#targets.set(target, { ...probing, running: probe, sentMs, inRunMs, owed: null });
+    const run = this.#unanswered.get(target) ?? { probes: [], hasLasted: false };
+    this.#unanswered.set(target, run);
+    run.probes.push({ probe, atMs: this.#nowMs });
+    run.hasLasted ||= this.#nowMs - (run.probes[0]?.atMs ?? 0) >= (config.fall - 1) * regularMs;
+    // Four steps, one more that ticks bring in, the one at the least time, and a regular one.
+    if (inRunMs.length > 7)
+      throw new Violation(
+        "S8 Cost",
+        `${this.#process.id} probes ${target} ${inRunMs.length} times in ${regularMs} ms`,
+      );
     // Two regular ones, one early one, and those that confirm a refusal of each kind.
     if (sentMs.length > 3 + 2 * (config.fall - 1))
       throw new Violation(
         "S8 Cost",
         `${this.#process.id} probes ${target} ${sentMs.length} times in one interval`,
       );
+  }
+
+  judge({ target, opinion, evidence }: Observation): void {
+    const [config, run] = [this.#configs.get(target), this.#unanswered.get(target)];
+    if (config === undefined || run === undefined || !isQuick(config)) return;
+    if (opinion === "down" && evidence.kind === "ambiguous" && !run.hasLasted)
+      throw new Violation(
+        "S5 SilenceLasts",
+        `${this.#process.id} calls ${target} down too soon: ${evidence.text}`,
+      );
+    if (opinion === "up" && this.#targets.get(target)?.isSilent === false && run.probes.length <= 1)
+      run.hasLasted = false;
   }
 
   onStep(): void {
@@ -112,9 +160,18 @@ class ProbeWatch {
 
   #onResult({ target, probe, result }: Extract<Input, { kind: "probed" }>): void {
     if (result.kind === "definite") this.#alertedMs = this.#nowMs;
+    const run = this.#unanswered.get(target);
+    if (run?.probes.some((one) => one.probe === probe) !== true) return;
+    const isAnswer = result.kind === "ok" || result.kind === "definite";
+    if (isAnswer) run.probes = run.probes.filter((one) => one.probe > probe);
     const probing = this.#targets.get(target);
-    if (probing?.running !== probe) return;
-    const { confirmMs = 0 } = probing.config;
+    if (probing === undefined) return;
+    if (isAnswer) probing.inRunMs = [];
+    if (result.kind !== "failed") probing.isSilent = !isAnswer;
+    if (probing.running !== probe) return;
+    const { confirmMs = 0, rise } = probing.config;
+    if (result.kind === "ambiguous" && probing.successes >= rise && isQuick(probing.config))
+      probing.owed = { atMs: this.#nowMs, why: "its last probe got no answer", isDue: false };
     if (result.kind === "definite" && probing.successes > 0)
       probing.owed ??= { atMs: this.#nowMs + confirmMs, why: `it refused ${confirmMs} ms ago`, isDue: false };
     probing.running = null;

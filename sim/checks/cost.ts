@@ -75,7 +75,9 @@ function watchJudgements(world: World): void {
 function needsNothing({ group, state, verdicts }: PolicyInput): boolean {
   const isWell = verdicts.every(({ verdict }) => verdict === "up") && state.plan?.status === "done";
   const isFirst = group.failback.kind === "manual" || state.ticket.site === group.sites[0]?.site;
-  return isWell && isFirst && state.proposal === null && state.ticket.ungated === undefined;
+  const own = verdicts.find(({ site }) => site === state.ticket.site)?.targets ?? [];
+  const isDegraded = own.some(({ weight, verdict }) => weight !== undefined && verdict === "down");
+  return isWell && isFirst && !isDegraded && state.proposal === null && state.ticket.ungated === undefined;
 }
 
 function recordsOf({ witnesses, config }: State, group: PolicyInput["group"]): readonly unknown[] {

@@ -67,6 +67,11 @@ function objection(state: State, command: Decide, atMs: number): string | null {
     checks?.some(({ id }) => targetSinceMs(state, `${group.id}/${to}/${id}`, "up") === Infinity)
   )
     return `${to} is not on record as passing its checks for promotion`;
+  const isPlanned = plan === "failback" || (plan === "switchover" && command.by === "policy");
+  if (isPlanned && from !== null && state.config !== null && setOf(state.config, group.id).length === 0) {
+    const gain = lostWeight(state, group, from, "down", atMs) - lostWeight(state, group, to, "up", atMs);
+    if (gain < (plan === "failback" ? 0 : 1)) return `${to} is not on record as healthier than ${from}`;
+  }
   if (plan === "switchover" || from === null) return null;
   // Groups that move together share their reasons.
   const set = [group, ...(state.config === null ? [] : setOf(state.config, group.id))];
@@ -85,6 +90,16 @@ function objection(state: State, command: Decide, atMs: number): string | null {
   }
   const isHeldDown = atMs - (was.lastSwitchAtMs ?? Number.NEGATIVE_INFINITY) < group.holdDownMs;
   return isHeldDown ? "the hold-down runs" : null;
+}
+
+/** The weights of the site's targets that have been down for the group's stability, or have not been up for it. */
+function lostWeight(state: State, group: GroupConfig, site: string, by: "up" | "down", atMs: number): number {
+  const targets = group.sites.find((each) => each.site === site)?.targets ?? [];
+  const lost = targets.filter(({ id }) => {
+    const hasLasted = atMs - targetSinceMs(state, `${group.id}/${site}/${id}`, by) >= group.stabilityMs;
+    return hasLasted === (by === "down");
+  });
+  return lost.reduce((sum, { weight = 0 }) => sum + weight, 0);
 }
 
 /** Since when a majority has the site on record as up (all that it needs) or down (any of that); null: it has not. */

@@ -45,6 +45,7 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
       "names_edited",
       "host_unable",
       "process_ends",
+      "bursts",
       "group_hook",
       "maintenance",
     ].includes(kind);

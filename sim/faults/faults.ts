@@ -72,6 +72,8 @@ export interface FaultParams {
   readonly flap: { readonly from: string; readonly to: string; readonly everyMs: number };
   readonly clog: { readonly from: string; readonly to: string };
   readonly loss: { readonly from: string; readonly to: string; readonly share: number };
+  /** Both ways, all is lost for that share of the time, for 0.2 to 2 s at a time. */
+  readonly bursts: { readonly from: string; readonly to: string; readonly share: number };
   readonly copies: { readonly from: string; readonly to: string; readonly share: number };
   readonly late: { readonly from: string; readonly to: string; readonly ms: number };
   readonly narrow: { readonly from: string; readonly to: string; readonly bytesPerMs: number };

@@ -1,11 +1,13 @@
 /** Lines between places: cut, flapping, clogged, lossy, late; each direction for itself. */
-import type { Dice } from "../dice.js";
+import { Dice } from "../dice.js";
 import { ANYWHERE, type Condition } from "../world/network.js";
 import { NAMES } from "../world/outside.js";
+import type { World } from "../world.js";
 import type { Family, FaultContext, FaultTargets } from "./faults.js";
 import { onAndOff } from "./machines.js";
 
 const LASTS = [100, 15_000] as const;
+const BURST_MS = [200, 2000] as const;
 
 function place(dice: Dice, { witnesses, sites }: FaultTargets): string {
   return dice.pick([...witnesses, ...witnesses, ...sites.map((site) => `site ${site}`), NAMES]);
@@ -26,8 +28,40 @@ function impose(
   return world.network.impose(from, to, condition);
 }
 
+/** Begins the fault `bursts`; returns what ends it. */
+export function loseInBursts(
+  { agenda, network, options }: World,
+  from: string,
+  to: string,
+  share: number,
+): () => void {
+  const dice = new Dice(options.seed, `bursts ${from} ${to} ${agenda.nowMs}`);
+  const both = (condition: Condition): (() => void) => {
+    const ends = [network.impose(from, to, condition), network.impose(to, from, condition)];
+    return () => {
+      for (const end of ends) end();
+    };
+  };
+  const meanPauseMs = ((BURST_MS[0] + BURST_MS[1]) / 2) * (1 / share - 1);
+  let isOver = false;
+  // Also between two bursts the line is not sound.
+  let lift = both({});
+  const turn = (isCut: boolean): void => {
+    if (isOver) return;
+    lift();
+    lift = both({ cut: isCut });
+    const pauseMs = Math.ceil(-meanPauseMs * Math.log(dice.between(1, 1000) / 1000));
+    agenda.in(isCut ? dice.between(...BURST_MS) : pauseMs, () => turn(!isCut));
+  };
+  turn(false);
+  return () => {
+    isOver = true;
+    lift();
+  };
+}
+
 export const LINES: Family<
-  "cut" | "isolate" | "flap" | "clog" | "loss" | "copies" | "late" | "narrow" | "reset"
+  "cut" | "isolate" | "flap" | "clog" | "loss" | "bursts" | "copies" | "late" | "narrow" | "reset"
 > = {
   cut: {
     weight: 4,
@@ -67,6 +101,12 @@ export const LINES: Family<
     lastsMs: LASTS,
     draw: (dice, targets) => ({ ...line(dice, targets), share: dice.pick([0.1, 0.3, 0.6, 0.9]) }),
     begin: (context, { share: loss, ...way }) => impose(context, way, { loss }),
+  },
+  bursts: {
+    weight: 1,
+    lastsMs: [5000, 30_000],
+    draw: (dice, targets) => ({ ...line(dice, targets), share: dice.pick([0.1, 0.3, 0.5]) }),
+    begin: ({ world }, { from, to, share }) => loseInBursts(world, from, to, share),
   },
   copies: {
     weight: 1,

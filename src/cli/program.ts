@@ -13,6 +13,7 @@ import { registerAgent } from "./verbs/agent.js";
 import { registerAgents } from "./verbs/agents.js";
 import { registerApprove } from "./verbs/approve.js";
 import { registerBackup } from "./verbs/backup.js";
+import { registerBeat } from "./verbs/beat.js";
 import { registerCodes } from "./verbs/codes.js";
 import { registerConfigApply } from "./verbs/config-apply.js";
 import { registerConfigCheck } from "./verbs/config-check.js";
@@ -88,6 +89,7 @@ export function buildProgram(cli: Cli): Command {
   program.commandsGroup("Run it:");
   registerRun(program, cli);
   registerAgent(program, cli);
+  registerBeat(program, cli);
 
   program.commandsGroup("Prepare and try out:");
   registerInit(program, cli, user);

@@ -22,6 +22,7 @@ import type {
 import type { NotifyTestReport } from "../core/model/notify.js";
 import type { AdminConnection, ExerciseAnswer } from "../drivers/admin/client.js";
 import {
+  beatQuery,
   historyQuery,
   isRefusal,
   type NotifyTestQuery,
@@ -48,6 +49,7 @@ import type { Deadline } from "../drivers/net/deadline.js";
 import type { MessageCodec } from "../drivers/protobuf/codec.js";
 import { type Answered, type AnswerOf, ask, expectKind } from "./ask.js";
 import { askPatiently, newSession, repeatPatiently } from "./ask-patiently.js";
+import { type BeatResult, sendBeat } from "./beat.js";
 import { AdminError, errorOfRefusal } from "./error.js";
 import { type AdminClientOptions, type Settings, settingsOf } from "./settings.js";
 import { type BackupOptions, type Taken, takeBackup } from "./take-backup.js";
@@ -199,6 +201,12 @@ export class AdminClient {
       throw new AdminError("usage", "usage", "receivers is not an array of names");
     const query = valid(readQuery(notifyTestQuery, notifyTestQuery.encode({ receivers, by })));
     return (await this.withWitness((witness) => witness.testNotify(query, NOTIFY_TEST_MS))).answer;
+  }
+
+  /** Sends one beat of a heartbeat to all addresses at once. Fails only if none of them takes it. */
+  async beat(request: { readonly name: string }): Promise<BeatResult> {
+    const { name } = fieldsOf("beat", request);
+    return sendBeat(this.#settings, valid(readQuery(beatQuery, { name })).name);
   }
 
   /** The witnesses that take part in the log. */

@@ -7,6 +7,7 @@ import { resolve } from "node:path";
 import type { AdminResponse } from "../core/model/admin.js";
 import type { ClusterConfig, WitnessConfig } from "../core/model/config.js";
 import type { Witness } from "../core/witness/witness.js";
+import { beatTaker, type TakeBeat } from "../drivers/admin/beat.js";
 import type { AdminBackend } from "../drivers/admin/calls.js";
 import { startAdminServer } from "../drivers/admin/server.js";
 import type { ConfigBackend } from "../drivers/admin/wire-config.js";
@@ -79,6 +80,7 @@ async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBacke
       return response;
     },
     testNotify: ({ receivers, by }) => drivers.notifications.test(runtime.state().config, receivers, by),
+    beat: beatsOf(served),
     config: served.changes,
     history: () => runtime.history(),
     state: () => runtime.state(),
@@ -98,6 +100,14 @@ async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBacke
     if (event.kind === "role") admin.setServing(event.leader !== null);
   });
   return backend;
+}
+
+function beatsOf({ self, runtime }: Served): TakeBeat {
+  return beatTaker(
+    self.id,
+    () => runtime.state().config,
+    (name) => runtime.postSoon({ kind: "beat", name }),
+  );
 }
 
 function withTls(response: AdminResponse, { config, logins, drivers }: Served): AdminResponse {
@@ -152,6 +162,7 @@ async function startMetrics(served: Served, dns: DnsServer | null, closers: Clos
         served,
       ),
     logins,
+    beat: beatsOf(served),
     isOpen: config.tls?.metrics === "open",
     peers: () => transport.stats(),
     disk: () => storage.stats,

@@ -2,8 +2,9 @@
  * `npm run bench:failover`: how long a failover takes, and what packet loss does to it. Real witnesses, a real BIND,
  * real agents, network namespaces. Needs root, `ip`, `nft`, `named`, `ping`, `arping` and faketime.
  *
- *   --only WHAT   dns (names at a BIND) or agents (an address under a lease); default: both
- *   --agent-rounds N  of each case with agents, at each of three settings (default 15)
+ *   --only WHAT   with commas: dns (names at a BIND), silent (the same, and the site is cut off), agents (an address
+ *                 under a lease), loss (nothing may move with `confirm`: tickets/lossy-lines.ts); default: all
+ *   --agent-rounds N  of each case with agents, at each of four settings (default 15)
  *   --minutes N   of 30 % loss between all sites during which nothing may move (default 5)
  *   --rounds N    failovers measured without loss, and again under loss (default 10 each)
  *   --loss N      per cent (default 30)
@@ -19,8 +20,9 @@ import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
 import { SERVICES, type SiteName } from "./document.js";
-import { type Scene, skipSites, withSites } from "./sites.js";
+import { lead, PLACE, type Scene, skipSites, withSites } from "./sites.js";
 import { benchAgents } from "./tickets/bench.js";
+import { benchLoss } from "./tickets/lossy-lines.js";
 import { skipTickets } from "./tickets/scene.js";
 
 const values = readOptions(import.meta.url, {
@@ -28,20 +30,20 @@ const values = readOptions(import.meta.url, {
   rounds: { type: "string", default: "10" },
   loss: { type: "string", default: "30" },
   against: { type: "string" },
-  only: { type: "string" },
+  only: { type: "string", default: "dns,silent,agents,loss" },
   "agent-rounds": { type: "string", default: "15" },
 });
 const minutes = Number(values.minutes);
 const rounds = Number(values.rounds);
 const loss = Number(values.loss);
 const agentRounds = Number(values["agent-rounds"]);
-const { only } = values;
+const only = values.only.split(",");
 if (![minutes, rounds, loss, agentRounds].every(Number.isFinite)) {
   console.error("--minutes, --rounds, --agent-rounds and --loss take numbers");
   process.exit(2);
 }
-if (only !== undefined && only !== "dns" && only !== "agents") {
-  console.error("--only takes dns or agents");
+if (!only.every((part) => ["dns", "silent", "agents", "loss"].includes(part))) {
+  console.error("--only takes dns, silent, agents and loss, with commas");
   process.exit(2);
 }
 const other = values.against === undefined ? null : resolve(values.against);
@@ -49,7 +51,8 @@ if (other !== null && !existsSync(join(other, "dist/src/cli/main.js"))) {
   console.error(`${other} is no built checkout: run npm ci and npm run build there`);
   process.exit(2);
 }
-const reason = (only === "agents" ? false : skipSites("bind")) || (only === "dns" ? false : skipTickets());
+const wants = (...parts: readonly string[]): boolean => parts.some((part) => only.includes(part));
+const reason = (wants("dns", "silent") && skipSites("bind")) || (wants("agents", "loss") && skipTickets());
 if (reason !== false) {
   console.error(`cannot measure here: ${reason}`);
   process.exit(2);
@@ -154,7 +157,7 @@ async function decisions(scene: Scene): Promise<number> {
   return (await scene.cluster.history("w-c")).filter(({ kind }) => kind === "decision").length;
 }
 
-function summary({ times, parts }: Series): object {
+function summary({ times, parts }: Pick<Series, "times" | "parts">): object {
   const part = (name: keyof Phases): number | null => median(parts.map((each) => each[name]));
   return {
     median: median(times),
@@ -216,6 +219,29 @@ async function measureNames(scene: Scene): Promise<object> {
   };
 }
 
+/** The defaults with `confirm: 300ms`. Each round has a new cluster: one that has seen a site come back waits longer. */
+async function measureSilence(): Promise<object> {
+  const prepare = async () => ({
+    extra: { timings: { profile: "wan" }, probes: { confirm: "300ms" } },
+    group: { stability: "1s" },
+  });
+  const all: Pick<Series, "times" | "parts"> = { times: [], parts: [] };
+  for (let round = 1; round <= rounds; round++)
+    await withSites({ nameServer: "bind", prepare }, async (scene) => {
+      await atRest(scene);
+      await lead(scene, "w-c");
+      await sleep((round * 618) % 1000);
+      scene.lab.isolate(PLACE.a);
+      const [cutAtMs, cutWallMs] = [performance.now(), Date.now()];
+      await scene.named("b");
+      all.times.push(Math.round(performance.now() - cutAtMs));
+      await scene.cluster.settled("w-c", "b");
+      all.parts.push(await phases(scene, cutWallMs));
+      say(`silent site, round ${round}: ${all.times.at(-1)} ms, ${JSON.stringify(all.parts.at(-1))}`);
+    });
+  return summary(all);
+}
+
 let names: object = {};
 if (other !== null) {
   await withSites(SCENARIO, (mine) =>
@@ -223,10 +249,14 @@ if (other !== null) {
       names = await compare(mine, theirs);
     }),
   );
-} else if (only !== "agents") {
+} else if (wants("dns")) {
   await withSites(SCENARIO, async (scene) => {
     names = await measureNames(scene);
   });
 }
-const agents = only === "dns" || other !== null ? {} : { agents: await benchAgents(agentRounds, say) };
-console.log(JSON.stringify({ ...names, ...agents }));
+const plays = (part: string): boolean => other === null && wants(part);
+const silent = plays("silent") ? { silentSiteMs: await measureSilence() } : {};
+const agents = plays("agents") ? { agents: await benchAgents(agentRounds, say) } : {};
+const lossy = plays("loss") ? await benchLoss(loss, minutes, say) : null;
+if (Object.values(lossy ?? {}).some(({ moves, overlapMs }) => moves + overlapMs > 0)) process.exitCode = 1;
+console.log(JSON.stringify({ ...names, ...silent, ...agents, ...(lossy && { loss: lossy }) }));

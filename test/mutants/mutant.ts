@@ -25,7 +25,7 @@ export interface Mutant {
   readonly breaks: string;
   readonly edits: readonly Edit[];
   /** It can show only in simulated clusters that have this, so other seeds are skipped. */
-  readonly needs?: "together" | "window" | "confirmMs";
+  readonly needs?: "together" | "window" | "confirmMs" | "heartbeats" | "weights";
 }
 
 /** The families by letter, in the order of the table. */

@@ -202,6 +202,15 @@ export class NetLab {
     this.apply();
   }
 
+  /** Cuts the lines between these pairs of sites, both ways, and ends every other fault in the same moment. */
+  cutOnly(lines: readonly (readonly [number, number])[]): void {
+    this.faults = lines.flatMap(([a, b]) => [
+      { from: a, to: b, carrier: null, lossPercent: 100 },
+      { from: b, to: a, carrier: null, lossPercent: 100 },
+    ]);
+    this.apply();
+  }
+
   /** Ends every fault. */
   heal(): void {
     this.faults = [];

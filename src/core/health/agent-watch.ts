@@ -8,6 +8,9 @@
  * and had served well under its ticket before: whoever never did is not left for a site that may be no better, so that
  * a group does not go back and forth. (A switch to a site that does not open at all fails by itself.)
  *
+ * Where the site's checks are quick to call it silent (quick-silence.ts), so is this: it waits for the lease alone on a
+ * line that has been clean, and for longer on one that has had bursts of loss.
+ *
  * Nobody has to ask: agents report at each renewal. What a stall of this witness swallowed is no agent's silence.
  */
 import type { Epoch } from "../base/ids.js";
@@ -18,6 +21,7 @@ import { targetKey } from "../model/config.js";
 import { agentsAt, agentTarget, grantorWaitMs, type LeaseTerms, leaseTerms } from "../model/lease.js";
 import type { Evidence, Observation, Opinion } from "../model/observation.js";
 import { sayMs } from "./evidence-text.js";
+import { quickSilenceOf } from "./quick-silence.js";
 import type { HeardTimes } from "./unheard.js";
 
 interface Watched {
@@ -26,6 +30,8 @@ interface Watched {
   readonly target: TargetKey;
   /** Since when the document names it with these terms; an agent that nobody expected had no reason to speak. */
   readonly sinceMonoMs: number;
+  /** A check that its site needs is quick to call it silent. */
+  readonly isQuick: boolean;
 }
 
 /** What is said of an agent in most cases; always the same. */
@@ -33,6 +39,8 @@ const REPORTS = { opinion: "up", evidence: evidence("ok", "reports") } as const;
 
 interface Heard {
   readonly atMonoMs: number;
+  /** The longest time without a report that did not mean down, fading. */
+  readonly gapMs: number;
   readonly report: AgentReport;
   /** The groups of that report. */
   readonly claims: ReadonlyMap<string, AgentGroupReport>;
@@ -47,6 +55,11 @@ interface Served {
 
 /** So many leases without a break are no lucky moment of a slow host. */
 const STEADY_LEASES = 2;
+/** A quick witness waits so many times the longest gap between two reports, and for so many leases at most. */
+const GAP_FACTOR = 3;
+const LEASES_MAX = 4;
+/** A gap counts half after this time. Unit: ms. */
+const GAP_HALF_LIFE_MS = 600_000;
 
 export class AgentWatch {
   private readonly heard = new Map<string, Heard>();
@@ -85,9 +98,21 @@ export class AgentWatch {
     // It speaks over several connections, and one may be slower.
     if (last?.incarnation === report.incarnation && report.seq < last.seq) return;
     const claims = new Map(report.groups.map((claim) => [claim.group, claim]));
-    this.heard.set(report.agent, { atMonoMs: monoMs, report, claims });
+    this.heard.set(report.agent, { atMonoMs: monoMs, gapMs: this.gapAfter(report, monoMs), report, claims });
     for (const { group, serving } of report.groups)
       this.onServing(placeOf(report.agent, group), serving, monoMs);
+  }
+
+  /** A restart, this witness's own stall and a silence that meant down say nothing of the line. */
+  private gapAfter({ agent, incarnation }: AgentReport, monoMs: number): number {
+    const heard = this.heard.get(agent);
+    if (heard === undefined || this.watched === null) return 0;
+    const gapMs = monoMs - heard.atMonoMs;
+    const isOfLine =
+      heard.report.incarnation === incarnation &&
+      heard.atMonoMs >= (this.sinceMonoMs ?? monoMs) &&
+      gapMs <= quickPatienceMs(heard, this.watched.terms);
+    return Math.max(heard.gapMs * 0.5 ** (gapMs / GAP_HALF_LIFE_MS), isOfLine ? gapMs : 0);
   }
 
   private onServing(place: string, epoch: Epoch | null, monoMs: number): void {
@@ -175,10 +200,11 @@ export class AgentWatch {
       const isSame = JSON.stringify(this.watched?.terms) === JSON.stringify(terms);
       const since = new Map(isSame ? this.watched?.agents.map((one) => [one.target, one.sinceMonoMs]) : []);
       const agents = config.groups.flatMap((group) =>
-        group.sites.flatMap(({ site }) =>
+        group.sites.flatMap(({ site, targets }) =>
           agentsAt(group, site).map((agent) => {
             const target = targetKey(group.id, site, agentTarget(agent));
-            return { agent, group: group.id, target, sinceMonoMs: since.get(target) ?? monoMs };
+            const isQuick = targets.some((one) => one.required && quickSilenceOf(one) !== null);
+            return { agent, group: group.id, target, sinceMonoMs: since.get(target) ?? monoMs, isQuick };
           }),
         ),
       );
@@ -189,14 +215,14 @@ export class AgentWatch {
   }
 
   private opinionOf(
-    { agent, group, target, sinceMonoMs }: Watched,
+    { agent, group, target, sinceMonoMs, isQuick }: Watched,
     monoMs: number,
     patienceMs: number,
-    { renewEveryMs }: LeaseTerms,
+    terms: LeaseTerms,
   ): { readonly opinion: Opinion; readonly evidence: Evidence } {
     const heard = this.heard.get(agent);
     const silentMs = monoMs - Math.max(heard?.atMonoMs ?? 0, this.sinceMonoMs ?? monoMs, sinceMonoMs);
-    if (silentMs > patienceMs) {
+    if (silentMs > (isQuick && heard !== undefined ? quickPatienceMs(heard, terms) : patienceMs)) {
       const text =
         heard === undefined
           ? `agent ${agent} has never reported here: does it run, and does its file list this witness?`
@@ -212,13 +238,18 @@ export class AgentWatch {
     if (claim.trouble !== null) return { opinion: "down", evidence: evidence("definite", claim.trouble) };
     // Until its last report: what it has done since is not known here.
     const shutMs = heard.atMonoMs - (this.shut.get(placeOf(agent, group)) ?? monoMs);
-    if (shutMs > patienceMs + renewEveryMs) {
+    if (shutMs > patienceMs + terms.renewEveryMs) {
       const text = `agent ${agent} is heard, and has let nothing in for ${sayMs(shutMs)} although its site holds the ticket: its host is too slow, or does not hear the leader`;
       return { opinion: "down", evidence: evidence("definite", text) };
     }
     this.wellMs.set(target, heard.atMonoMs);
     return REPORTS;
   }
+}
+
+function quickPatienceMs({ gapMs }: Heard, terms: LeaseTerms): number {
+  const leaseMs = grantorWaitMs(terms);
+  return Math.min(LEASES_MAX * leaseMs, Math.max(leaseMs, GAP_FACTOR * gapMs));
 }
 
 function placeOf(agent: string, group: string): string {

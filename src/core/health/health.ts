@@ -21,16 +21,20 @@ import {
   findGroup,
   type GroupConfig,
   type ProbeSpec,
+  type TargetConfig,
   type TargetKey,
   targetKey,
 } from "../model/config.js";
+import { type BeatAge, beatLimitMs } from "../model/heartbeat.js";
 import { agentTarget, watchedOf } from "../model/lease.js";
 import type { GroupView, Look, ProbeResult, UnheardSite, View, ViewHeader } from "../model/observation.js";
 import type { HostFault } from "../model/readiness.js";
 import { AgentWatch } from "./agent-watch.js";
+import { HeartbeatWatch } from "./heartbeat-watch.js";
 import { HostRun } from "./host-run.js";
 import { Neighbours } from "./neighbours.js";
 import { ProbePace } from "./probe-pace.js";
+import { quickSilenceOf } from "./quick-silence.js";
 import { PathLoss } from "./silence.js";
 import { type Path, TargetWatch } from "./target-watch.js";
 import { unheardSites } from "./unheard.js";
@@ -50,6 +54,19 @@ export const judgeGroup = verdict.judgeGroup;
  */
 export function silencesNeeded(falseAlarm: number): number {
   return new PathLoss().requiredRun(falseAlarm);
+}
+
+/** How long one witness takes to call a target down that is silent from a random moment on, on average. Unit: ms. */
+export function expectedSilenceMs(target: TargetConfig): number {
+  const { intervalMs, timeoutMs, fall, falseAlarm } = target;
+  if (target.probe.kind === "heartbeat") return beatLimitMs(target) - intervalMs / 2;
+  const count = Math.max(fall, silencesNeeded(falseAlarm));
+  const quick = quickSilenceOf(target);
+  const runMs =
+    quick === null
+      ? (count - 1) * Math.max(intervalMs, timeoutMs)
+      : Math.max(quick.leastMs, timeoutMs + (count - 2) * quick.stepMs);
+  return intervalMs / 2 + runMs + timeoutMs;
 }
 
 export interface DetectorOptions {
@@ -85,7 +102,14 @@ interface Schedule {
   dueMs: number | null;
   /** When a sign of a failure last brought a probe forward. */
   askedAgainMs?: number;
-  running: { readonly probe: number; readonly sentMs: number; readonly giveUpMs: number } | null;
+  /** The probes under way, oldest first; several only while a silence is confirmed. */
+  running: readonly Running[];
+}
+
+interface Running {
+  readonly probe: number;
+  readonly sentMs: number;
+  readonly giveUpMs: number;
 }
 
 export class Detector {
@@ -93,6 +117,7 @@ export class Detector {
   readonly #schedules = new Map<TargetKey, Schedule>();
   readonly #paths = new Map<string, Path>();
   readonly #agents = new AgentWatch();
+  readonly #heartbeats = new HeartbeatWatch();
   readonly #pace = new ProbePace();
   #config: ClusterConfig;
   /** The schedules, and where the next tick begins among them: with those that the last one had to leave out. */
@@ -152,7 +177,8 @@ export class Detector {
 
   /**
    * Time has come to `nowMs`: which probes to start now, and whether a stall was noticed since the last tick.
-   * At most one probe of a target runs at a time; one that is due while another runs starts at the tick after its end.
+   * A probe that is due while another of its target runs starts at the tick after that one's end, unless it is to
+   * confirm a silence (quick-silence.ts).
    * `busy`: see `ProbePace.onTick`.
    */
   tick(nowMs: number, busy = 0): { readonly probes: readonly ProbeOrder[]; readonly stalled: boolean } {
@@ -169,7 +195,32 @@ export class Detector {
       if (order !== null) probes.push(order);
     }
     this.#judgeAgents(nowMs);
+    this.#judgeHeartbeats(nowMs);
     return { probes, stalled };
+  }
+
+  #judgeHeartbeats(nowMs: number): void {
+    for (const group of this.#heartbeats.judge(nowMs)) {
+      this.#touched.add(group);
+      this.#changed = true;
+    }
+  }
+
+  /** A target has sent a beat to this witness itself. It counts from the next tick on. */
+  onBeat(name: string, nowMs: number): void {
+    this.#passTo(nowMs);
+    this.#heartbeats.onBeat(name, nowMs);
+  }
+
+  /** Another witness says when beats came to it. */
+  onBeatAges(ages: readonly BeatAge[], nowMs: number): void {
+    this.#passTo(nowMs);
+    this.#heartbeats.onAges(ages, nowMs);
+  }
+
+  /** See `HeartbeatWatch.takeAges`. */
+  takeBeatAges(which: "new" | "all", nowMs: number): readonly BeatAge[] {
+    return this.#heartbeats.takeAges(which, nowMs);
   }
 
   #judgeAgents(nowMs: number): void {
@@ -220,9 +271,9 @@ export class Detector {
   onProbed(target: TargetKey, probe: number, result: ProbeResult, nowMs: number): boolean {
     const stalled = this.#passTo(nowMs);
     const schedule = this.#schedules.get(target);
-    const running = schedule?.running;
-    if (schedule === undefined || running === null || running?.probe !== probe) return stalled;
-    const changed = this.#takeResult(schedule, result, running.sentMs, nowMs);
+    const running = schedule?.running.find((one) => one.probe === probe);
+    if (schedule === undefined || running === undefined) return stalled;
+    const changed = this.#takeResult(schedule, result, running, nowMs);
     if (result.kind === "definite") this.#confirm(schedule, nowMs);
     if (changed && schedule.watch.opinion === "down") this.#askUnheard(schedule.group, nowMs);
     else if (result.kind === "ok") this.#noteHeard(schedule.group);
@@ -262,8 +313,10 @@ export class Detector {
   }
 
   /** True when the opinion changed. */
-  #takeResult(schedule: Schedule, result: ProbeResult, sentMs: number, nowMs: number): boolean {
-    schedule.running = null;
+  #takeResult(schedule: Schedule, result: ProbeResult, { probe, sentMs }: Running, nowMs: number): boolean {
+    // An answer makes the results of all earlier probes outdated.
+    const isAnswer = result.kind === "ok" || result.kind === "definite";
+    schedule.running = schedule.running.filter((one) => (isAnswer ? one.probe > probe : one.probe !== probe));
     this.#touched.add(schedule.group.id);
     const { watch } = schedule;
     const wasSilent = watch.silent;
@@ -297,7 +350,8 @@ export class Detector {
     else this.#awaited.delete(id);
     const observations = watchedOf(group).flatMap(({ key }) => {
       const watch = this.#schedules.get(key)?.watch;
-      if (watch === undefined) return this.#agents.observationOf(key) ?? [];
+      if (watch === undefined)
+        return this.#heartbeats.observationOf(key) ?? this.#agents.observationOf(key) ?? [];
       if (this.#unprobed.size > 0) return watch.abstention();
       return watch.observation(this.#blindnessRemark());
     });
@@ -305,7 +359,8 @@ export class Detector {
   }
 
   #unheardSince(group: GroupConfig, since: "any failure" | "down"): readonly UnheardSite[] {
-    const timesOf = (key: TargetKey) => this.#schedules.get(key)?.watch.times ?? this.#agents.timesOf(key);
+    const timesOf = (key: TargetKey) =>
+      this.#schedules.get(key)?.watch.times ?? this.#heartbeats.timesOf(key) ?? this.#agents.timesOf(key);
     const isFailing = watchedOf(group).some(({ key }) => timesOf(key)?.failingSinceMs != null);
     return isFailing ? unheardSites({ groups: [group] }, timesOf, since) : [];
   }
@@ -332,6 +387,8 @@ export class Detector {
     this.#config = config;
     this.#watchAll(config);
     this.#agents.judge(config, nowMs);
+    this.#heartbeats.configure(config, nowMs);
+    this.#judgeHeartbeats(nowMs);
     this.#changed = true;
   }
 
@@ -341,7 +398,9 @@ export class Detector {
     const hosts = new Set<string>();
     let newCount = 0;
     for (const { key, group, target } of allTargets(config)) {
-      const host = hostOf(target.probe, key);
+      if (target.probe.kind === "heartbeat") continue;
+      // Runs of silence that are counted in other steps of time cannot be compared.
+      const host = `${hostOf(target.probe, key)} ${quickSilenceOf(target)?.stepMs ?? ""}`;
       hosts.add(host);
       const path = this.#paths.get(host) ?? {
         loss: new PathLoss(),
@@ -353,13 +412,14 @@ export class Detector {
       if (kept !== undefined && sameProbe(kept.watch.config.probe, target.probe)) {
         if (kept.watch.config.intervalMs !== target.intervalMs) kept.dueMs = null;
         kept.watch.config = target;
+        kept.watch.path = path;
         kept.group = group;
         this.#schedules.set(key, kept);
       } else {
         const watch = new TargetWatch(key, target, path);
         const waitMs = (1000 * Math.floor(newCount++ / NEW_A_SECOND)) % target.intervalMs;
         const turn = this.#nowMs === null || waitMs === 0 ? {} : { startsAtMs: this.#nowMs + waitMs };
-        this.#schedules.set(key, { watch, group, ...turn, gridMs: 0, dueMs: null, running: null });
+        this.#schedules.set(key, { watch, group, ...turn, gridMs: 0, dueMs: null, running: [] });
       }
     }
     for (const host of [...this.#paths.keys()]) if (!hosts.has(host)) this.#paths.delete(host);
@@ -392,14 +452,17 @@ export class Detector {
 
   /** Moves the clock. True when the gap was a stall and opinions changed with it. */
   #passTo(nowMs: number): boolean {
+    if (this.#nowMs === null) this.#heartbeats.configure(this.#config, nowMs);
     const gapMs = this.#nowMs === null ? 0 : nowMs - this.#nowMs;
     this.#nowMs = nowMs;
     if (gapMs <= this.#options.stallMs) return false;
     this.#stallSeen = true;
     this.#agents.restart(nowMs);
+    this.#heartbeats.onStall(gapMs, nowMs);
+    this.#heartbeats.judge(nowMs);
     for (const schedule of this.#schedules.values()) {
       if (this.#waitsForTurn(schedule)) continue;
-      schedule.running = null;
+      schedule.running = [];
       schedule.watch.onStall(gapMs);
       // What is asked once in an hour is asked now: until then this witness would have nothing to say.
       if (schedule.dueMs !== null)
@@ -427,20 +490,23 @@ export class Detector {
       schedule.dueMs = nowMs + this.#phaseOf(schedule, Math.min(intervalMs, REVIVAL_MS));
       schedule.gridMs = nowMs + this.#phaseOf(schedule, intervalMs);
     }
-    if (schedule.running !== null && nowMs >= schedule.running.giveUpMs) {
+    const oldest = schedule.running[0];
+    if (oldest !== undefined && nowMs >= oldest.giveUpMs) {
       // The driver owes a result within the timeout; that it brought none is no evidence about the target.
-      const { sentMs } = schedule.running;
+      const { sentMs } = oldest;
       const text = `the probe gave no result within ${Math.round(nowMs - sentMs)} ms, though its timeout is ${timeoutMs} ms`;
-      this.#takeResult(schedule, { kind: "failed", text }, sentMs, nowMs);
+      this.#takeResult(schedule, { kind: "failed", text }, oldest, nowMs);
       this.#onFresh(watch.key);
     }
-    if (schedule.running !== null || nowMs < schedule.dueMs) return null;
+    if ((schedule.running.length > 0 || nowMs < schedule.dueMs) && !watch.isDueInRun(nowMs)) return null;
+    if (watch.silent) watch.onSentInRun(nowMs);
     // Back on the grid: neither drift from late ticks, nor a volley to make up for what was missed.
     schedule.gridMs += intervalMs * (Math.floor((nowMs - schedule.gridMs) / intervalMs) + 1);
     schedule.dueMs = schedule.gridMs;
     if (watch.isNew) schedule.dueMs = Math.min(schedule.dueMs, nowMs + Math.max(REVIVAL_MS, timeoutMs));
     this.#probe++;
-    schedule.running = { probe: this.#probe, sentMs: nowMs, giveUpMs: nowMs + 2 * timeoutMs + GIVE_UP_MS };
+    const giveUpMs = nowMs + 2 * timeoutMs + GIVE_UP_MS;
+    schedule.running = [...schedule.running, { probe: this.#probe, sentMs: nowMs, giveUpMs }];
     const order = { target: watch.key, probe: this.#probe, spec, timeoutMs };
     return confirmMs === undefined ? order : { ...order, keepOpenMs: intervalMs + timeoutMs };
   }
@@ -486,6 +552,7 @@ function hostOf(spec: ProbeSpec, key: TargetKey): string {
     case "prometheus":
     case "alertmanager":
     case "combined":
+    case "heartbeat":
       return `own path of ${key}`;
   }
 }

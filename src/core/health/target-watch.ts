@@ -4,6 +4,7 @@
  *   up     after `rise` successes
  *   down   after `fall` definite failures that span `confirm`, or after a run of silences that a healthy target on this
  *          path gives with a chance below `falseAlarm` (silence.ts), and not before `fall` silences
+ *          (with a short `confirm`: not before a least time, quick-silence.ts)
  *   unknown at the start, after a stall of the witness, when it cannot probe at all, or when checks give no opinion
  *
  * Successes and definite failures reset each other. Silence in between neither counts nor resets: on a line that loses
@@ -18,6 +19,7 @@ import type { Evidence, EvidenceKind, Observation, Opinion, ProbeResult } from "
 import { sayChance, sayCount, sayLoss, sayMs } from "./evidence-text.js";
 import type { HostRun } from "./host-run.js";
 import type { Neighbours } from "./neighbours.js";
+import { quickSilenceOf, SPEED_UP } from "./quick-silence.js";
 import { type PathLoss, RUN_MAX } from "./silence.js";
 import type { HeardTimes } from "./unheard.js";
 
@@ -39,7 +41,7 @@ interface Settled {
 
 export class TargetWatch {
   readonly key: TargetKey;
-  readonly path: Path;
+  path: Path;
   config: TargetConfig;
   #settled: Settled = {
     opinion: "unknown",
@@ -60,6 +62,8 @@ export class TargetWatch {
   #failures = 0;
   /** When the first silent probe of the run was sent. */
   #silentSinceMs = 0;
+  /** When the next probe of the run is due, if they follow close together. */
+  #nextInRunMs = 0;
   /** The length at which the run was taken for death; null while it is not. */
   #calledAt: number | null = null;
   #lastText = "";
@@ -105,6 +109,22 @@ export class TargetWatch {
     const { confirmMs, fall } = this.config;
     if (confirmMs === undefined || this.#definites === 0 || this.#isRefusing) return null;
     return this.#refusedSinceMs + confirmMs * Math.min(1, this.#definites / (fall - 1));
+  }
+
+  /** Whether a probe is due to confirm its silence, even while others are under way. */
+  isDueInRun(nowMs: number): boolean {
+    const isOpen = this.#silences > 0 && this.#calledAt === null;
+    return isOpen && nowMs >= this.#nextInRunMs && quickSilenceOf(this.config) !== null;
+  }
+
+  /** A probe was sent while it is silent. */
+  onSentInRun(nowMs: number): void {
+    const quick = quickSilenceOf(this.config);
+    if (quick === null) return;
+    // Ticks round each wait up; the steps keep their length on average, and late ones bring no volley.
+    const nextMs = Math.max(this.#nextInRunMs + quick.stepMs, nowMs + quick.stepMs / 2);
+    const enoughMs = this.#silentSinceMs + quick.leastMs;
+    this.#nextInRunMs = nowMs < enoughMs ? Math.min(nextMs, enoughMs) : nextMs;
   }
 
   /** It is down by its own word. */
@@ -176,8 +196,7 @@ export class TargetWatch {
   }
 
   #onAnswer(result: Extract<ProbeResult, { kind: "ok" | "definite" }>, sentMs: number, nowMs: number): void {
-    if (this.#calledAt === null) this.path.loss.learn(this.#silences);
-    else if (result.kind === "ok") this.path.loss.learnAlarm(this.#silences, this.#calledAt);
+    this.#learn(result.kind === "ok", sentMs);
     this.path.host.onAnswer(result.kind === "ok");
     this.#silences = 0;
     this.#calledAt = null;
@@ -202,16 +221,29 @@ export class TargetWatch {
     }
   }
 
+  /** Teaches the path the run that has ended with the answer to a probe sent at `sentMs`. */
+  #learn(isOk: boolean, sentMs: number): void {
+    const quick = this.#silences === 0 ? null : quickSilenceOf(this.config);
+    // The second probe of a run was sent when the first had timed out.
+    const restMs = sentMs - this.#silentSinceMs - this.config.timeoutMs;
+    const run = Math.max(this.#silences, quick === null ? 0 : 1 + Math.round(restMs / quick.stepMs));
+    if (this.#calledAt === null) this.path.loss.learn(Math.min(run, RUN_MAX));
+    else if (isOk) this.path.loss.learnAlarm(run, this.#calledAt * (quick === null ? 1 : SPEED_UP));
+  }
+
   #onSilence(sentMs: number, nowMs: number): void {
     this.#failures = 0;
-    if (this.#silences === 0) this.#silentSinceMs = sentMs;
+    if (this.#silences === 0) [this.#silentSinceMs, this.#nextInRunMs] = [sentMs, nowMs];
     this.#silences++;
     // One that is taken for dead alone (hung, say) has no more to say about its host.
     if (this.#calledAt === null) this.path.host.onSilence();
     const { fall, falseAlarm } = this.config;
     if (this.#silences < fall) return;
+    const quick = quickSilenceOf(this.config);
+    if (quick !== null && sentMs - this.#silentSinceMs < quick.leastMs) return;
     const alone = this.path.loss.chance(this.#silences, this.#floor());
-    const together = this.path.host.chance(this.#silences, falseAlarm);
+    // Probes of several targets within one step of time are lost together.
+    const together = quick === null ? this.path.host.chance(this.#silences, falseAlarm) : 1;
     const chance = Math.min(alone, together);
     if (chance >= falseAlarm && this.#silences < RUN_MAX && this.#calledAt === null) return;
     this.#calledAt ??= this.#silences;
@@ -278,7 +310,7 @@ export class TargetWatch {
       parts.push(`${this.#definites} of the ${fall} failures that mean down (${this.#lastText})`);
     if (this.#silences > 0 && kind !== "ambiguous") {
       const needed = Math.max(fall, this.path.loss.requiredRun(falseAlarm, this.#floor()));
-      const of = opinion === "down" ? "" : ` of ${needed} that mean down`;
+      const of = opinion === "down" || this.#silences >= needed ? "" : ` of ${needed} that mean down`;
       parts.push(
         `${this.#silences} unanswered ${this.#silences === 1 ? "probe" : "probes in a row"}${of} (${this.#lastText})`,
       );

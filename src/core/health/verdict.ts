@@ -30,13 +30,13 @@ import type { GroupState, State } from "../model/state.js";
 type Records = State["witnesses"];
 
 /** What a target is asked for. */
-type AskedTarget = Pick<TargetConfig, "id" | "required" | "forPromotion">;
+type AskedTarget = Pick<TargetConfig, "id" | "required" | "forPromotion" | "weight">;
 
 /** The majority's conclusion on one target, with the evidence of those that say down. */
 export function judgeTarget(
   config: ClusterConfig,
   target: TargetKey,
-  { required, forPromotion }: Omit<AskedTarget, "id">,
+  { required, forPromotion, weight }: Omit<AskedTarget, "id">,
   witnesses: Records,
 ): TargetVerdict {
   const voters: Record<Opinion, WitnessId[]> = { up: [], down: [], unknown: [] };
@@ -58,6 +58,7 @@ export function judgeTarget(
     target,
     required,
     ...(forPromotion === true ? { forPromotion } : {}),
+    ...(weight === undefined ? {} : { weight }),
     verdict,
     ...voters,
     sinceMs: verdict === "unknown" ? null : quorumSince(since[verdict], quorum),

@@ -9,8 +9,17 @@
 export const ROLES = ["viewer", "operator", "admin"] as const;
 export type Role = (typeof ROLES)[number];
 
-/** A token is easier to lose than a key, so none has the role admin. */
-export const TOKEN_ROLES = ["viewer", "operator"] as const;
+/** A token is easier to lose than a key, so none has the role admin. `heartbeat`: it may only send its own beats. */
+export const TOKEN_ROLES = ["viewer", "operator", "heartbeat"] as const;
+
+/** Any role that a caller can have, or a call can need. */
+export type CallerRole = Role | "heartbeat";
+
+/** Whether a caller with that role may make a call that needs `needed`. Operators may send beats too; viewers not. */
+export function isAllowed(role: CallerRole, needed: CallerRole): boolean {
+  if (role === "heartbeat") return needed === "heartbeat";
+  return ROLES.indexOf(role) >= ROLES.indexOf(needed === "heartbeat" ? "operator" : needed);
+}
 
 /** What a certificate can be for. */
 export const IDENTITY_KINDS = ["witness", "agent", ...ROLES] as const;

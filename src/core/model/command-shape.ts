@@ -112,6 +112,7 @@ const singleProbe = {
 
 const probe = union<ProbeSpec>({
   ...singleProbe,
+  heartbeat: { name: text },
   combined: {
     listedAs: oneOf("any", "all", "of"),
     atLeast: positive,
@@ -126,6 +127,7 @@ const target = shape<TargetConfig>({
   required: flag,
   forPromotion: optional(flag),
   passesAt: optional(oneOf("primary")),
+  weight: optional(positive),
   probe,
   intervalMs: amount,
   timeoutMs: amount,

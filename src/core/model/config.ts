@@ -199,6 +199,8 @@ export interface TargetConfig {
   readonly forPromotion?: boolean;
   /** It passes only at the site that serves: a database that takes writes. Tells where the first primary is. */
   readonly passesAt?: "primary";
+  /** Of a target that is not required: by how much its failure degrades the site (policy/degraded.ts). Absent: 0. */
+  readonly weight?: number;
   readonly probe: ProbeSpec;
   readonly intervalMs: number;
   /** One budget for the whole exchange. */
@@ -216,7 +218,13 @@ export interface TargetConfig {
   readonly falseAlarm: number;
 }
 
-export type ProbeSpec = SingleProbe | CombinedProbe;
+export type ProbeSpec = SingleProbe | CombinedProbe | HeartbeatProbe;
+
+/** Nothing is asked: the target itself sends a beat under this name, once in each `intervalMs`. */
+export interface HeartbeatProbe {
+  readonly kind: "heartbeat";
+  readonly name: string;
+}
 
 /** Passes when the weights of the parts that pass add up to `atLeast`. */
 export interface CombinedProbe {

@@ -7,7 +7,7 @@
  */
 import type { Epoch, SiteId } from "../base/ids.js";
 import type { GroupConfig } from "./config.js";
-import type { GroupState, Plan, PlanKind, Proposal, StepRecord, Ticket } from "./state.js";
+import type { GroupState, Plan, PlanKind, Proposal, State, StepRecord, Ticket } from "./state.js";
 import { needsTicket } from "./step.js";
 
 /**
@@ -88,4 +88,14 @@ export function isExpired(proposal: Proposal, nowMs: number): boolean {
 /** A value of a record by a key that came from outside; never one of `Object.prototype`. */
 export function lookup<T>(record: Readonly<Record<string, T>>, key: string): T | undefined {
   return Object.hasOwn(record, key) ? record[key] : undefined;
+}
+
+/** Before this log version a person could write `policy` as their name, and only people asked for switchovers. */
+const POLICY_SWITCHOVERS_SINCE_VERSION = 8;
+
+/** Whether policy itself decided this switchover, because the primary is degraded. */
+export function isPolicySwitchover(state: Pick<State, "logVersion">, kind: PlanKind, by: string): boolean {
+  return (
+    kind === "switchover" && by === "policy" && (state.logVersion ?? 0) >= POLICY_SWITCHOVERS_SINCE_VERSION
+  );
 }

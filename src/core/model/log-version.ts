@@ -108,6 +108,12 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "configure.config.groups[].sites[].targets[].confirmMs",
     "configure.config.groups[].sites[].targets[].probe:combined",
   ],
+  // 8: also witnesses pass beats on, and a switchover by policy counts as automatic (model/group.ts).
+  [
+    "configure.config.groups[].sites[].targets[].probe:heartbeat",
+    "configure.config.groups[].sites[].targets[].weight",
+    "access_grant.role=heartbeat",
+  ],
 ];
 
 /** The newest log version that this release can read and apply. */

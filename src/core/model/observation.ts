@@ -132,6 +132,8 @@ export interface TargetVerdict {
   readonly forPromotion?: boolean;
   /** No majority has seen it pass yet: it does not take down the site that holds the ticket. */
   readonly isNew?: boolean;
+  /** By how much its failure degrades the site; absent: 0. */
+  readonly weight?: number;
   readonly verdict: Opinion;
   readonly up: readonly WitnessId[];
   readonly down: readonly WitnessId[];

@@ -422,8 +422,8 @@ function giveUp(group: GroupConfig, plan: Plan, record: StepRecord): PlanAction 
 }
 
 /** Whether nobody answers for the data of the new site: a person who asks for it was told, and the holder has them. */
-function isJudgedAlone({ state }: PlanInput, { kind, to }: Plan): boolean {
-  return kind !== "switchover" && kind !== "rollback" && state.ticket.site !== to;
+function isJudgedAlone({ state }: PlanInput, { kind, to, by }: Plan): boolean {
+  return (kind !== "switchover" || by === "policy") && kind !== "rollback" && state.ticket.site !== to;
 }
 
 /** Is the target fit to take over at this moment? Null: what this leader has not heard yet may say so. */

@@ -46,7 +46,8 @@ function closeAction({ state }: PlanInput, plan: Plan): PlanAction {
   const { by = "?", reason = "" } = plan.aborted ?? {};
   const why = `stopped by ${by}${reason === "" ? "" : `: ${reason}`}`;
   const isBack = plan.from !== null;
-  const comesAgain = state.mode === "automatic" && (plan.kind !== "switchover" || !isBack);
+  const comesAgain =
+    state.mode === "automatic" && (plan.kind !== "switchover" || plan.by === "policy" || !isBack);
   const hold = `the ${plan.kind} to ${plan.to} was ${why}. Resume when the group may decide by itself again`;
   return {
     kind: "close",

@@ -32,7 +32,7 @@ function targetLine(target: TargetVerdict, nowMs: number): string {
     ? isNewText(target)
     : target.forPromotion === true
       ? " (for promotion)"
-      : " (not required)";
+      : ` (not required${target.weight === undefined ? "" : `, weight ${target.weight}`})`;
   const verdict =
     target.verdict === "unknown" ? "neither up nor down for a majority" : `${target.verdict}${since}`;
   const sides = [

@@ -20,6 +20,7 @@
  *   one began to fail: what takes both down is often seen at one of them first.
  * - A site that served before its group had agents is not moved away from until they run: nothing else ends what it
  *   serves.
+ * - A primary that is only degraded is left by a planned move, under the limits of a failback (degraded.ts).
  * - The first grant starts no hold-down; every other finished plan does, a person's switchover too.
  */
 import type { SiteId } from "../base/ids.js";
@@ -61,6 +62,7 @@ import {
   whyUnable,
   whyUnfit,
 } from "./candidates.js";
+import { degrading, leastDegradedFirst, whyDegraded, whyNotHealthy } from "./degraded.js";
 import { duration, names, siteBecause, siteEvidence } from "./evidence-text.js";
 import { type Placement, placementOf } from "./placement.js";
 import { decideTogether, isPrimaryDown, jointInput, membersOf } from "./together.js";
@@ -73,9 +75,11 @@ export const POLICY_CODES = {
   initial: "the group gets its first primary",
   failover: "the primary is down and a candidate takes over",
   failback: "a site of higher priority takes over again, as configured",
+  switchover: "the primary is degraded, and a healthier site takes over",
   rollback: "a failed switchover or failback is undone",
   plan_running: "a plan is under way",
   primary_up: "the primary is up; nothing to do",
+  primary_degraded: "the primary is up but degraded, and no healthier site can take over now",
   failover_waits: "the primary is down; the new site has to answer once more first",
   failback_waits: "the primary is up; the site to fail back to is not ready yet",
   primary_unknown: "no majority agrees on whether the primary is up or down",
@@ -165,6 +169,7 @@ export function isAtRest(input: PolicyInput): boolean {
   const isUp = (one: SiteId): boolean => verdictOn(input, one).verdict === "up";
   const mayReturn = (one: SiteId): boolean => isUp(one) && whyExcluded(input, one) === null;
   if (input.partners?.every(isAtRest) === false) return false;
+  if (degrading(input, site).length > 0) return false;
   return isUp(site) && (group.failback.kind === "manual" || !betterSites(input, site).some(mayReturn));
 }
 
@@ -281,7 +286,11 @@ export function explainMissing(input: PolicyInput): readonly string[] {
   const first = state.ticket.site === null && !isLastPlanFailed(state) ? wantedOf(input) : null;
   if (first?.kind === "stay") lines.push(first.standing.message);
   const { code } = decision.standing;
-  if (code === "failover_waits" || (isLastPlanFailed(state) && code === "primary_unknown"))
+  if (
+    code === "failover_waits" ||
+    code === "primary_degraded" ||
+    (isLastPlanFailed(state) && code === "primary_unknown")
+  )
     lines.push(decision.standing.message);
   const ungated = whyUngated(input);
   if (ungated !== null) lines.push(ungated);
@@ -518,13 +527,32 @@ function unplaced(input: PolicyInput, placement: Exclude<Placement, { readonly k
 }
 
 function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
+  const why = whyDegraded(input, primary);
+  if (why === null) return failBack(input, primary);
+  const degraded = `site ${primary} is primary and degraded: ${why}`;
+  const judged = otherSites(input, primary).map((site) => ({
+    site,
+    flaw:
+      whyNoPlannedMove(input, site, input.group.stabilityMs) ?? whyNotHealthy(input, site, primary, "better"),
+  }));
+  const to = judged.find(({ flaw }) => flaw === null)?.site;
+  const limits = limitsOf(input);
+  if (to !== undefined && limits.length === 0)
+    return switchTo(input, "switchover", to, `${degraded}; site ${to} is healthier`);
+  const back = failBack(input, primary);
+  if (back.kind === "switch") return back;
+  const obstacles = to === undefined ? judged.map(({ site, flaw }) => `site ${site} ${flaw}`) : limits;
+  return stay(input, "primary_degraded", [degraded, ...obstacles].join("; "));
+}
+
+function failBack(input: PolicyInput, primary: SiteId): Wanted {
   const { failback } = input.group;
   const better = betterSites(input, primary);
   if (failback.kind === "manual" || better.length === 0) {
     return stay(input, "primary_up", `site ${primary} is primary and up`);
   }
   const upForMs = Math.max(failback.afterMs, input.group.stabilityMs);
-  const ready = better.find((site) => whyNoFailback(input, site, upForMs) === null);
+  const ready = better.find((site) => whyNoFailback(input, site, primary, upForMs) === null);
   const isAllowed = holdDownLeftMs(input) === 0 && budgetLeftMs(input) === 0;
   if (ready !== undefined && isAllowed && awaitedWindows(input).length === 0) {
     return switchTo(
@@ -541,11 +569,15 @@ function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
   );
 }
 
+function whyNoFailback(input: PolicyInput, site: SiteId, primary: SiteId, upForMs: number): string | null {
+  return whyNoPlannedMove(input, site, upForMs) ?? whyNotHealthy(input, site, primary, "as good");
+}
+
 /**
- * Why there is no failback to `site` now, as the end of a sentence that begins with its name; null: there may be one.
+ * Why policy begins no planned move to `site` now, as the end of a sentence that begins with its name; null: it may.
  * One that failed in its precheck blames no site, so without a pause it would be repeated without end.
  */
-function whyNoFailback(input: PolicyInput, site: SiteId, upForMs: number): string | null {
+function whyNoPlannedMove(input: PolicyInput, site: SiteId, upForMs: number): string | null {
   const { group, state, nowMs } = input;
   const { plannedFault } = verdictOn(input, site);
   const pauseMs =
@@ -562,15 +594,22 @@ function failbackObstacles(input: PolicyInput, primary: SiteId): string[] {
   const { failback, stabilityMs } = input.group;
   const upForMs = failback.kind === "automatic" ? Math.max(failback.afterMs, stabilityMs) : 0;
   const lines = betterSites(input, primary).flatMap((site) => {
-    const why = whyNoFailback(input, site, upForMs);
+    const why = whyNoFailback(input, site, primary, upForMs);
     return why === null ? [] : [`site ${site} ${why}`];
   });
-  const leftMs = holdDownLeftMs(input);
-  if (leftMs > 0) lines.push(`the hold-down ends in ${duration(leftMs)}`);
-  if (budgetLeftMs(input) > 0) lines.push(describeBudget(input));
+  lines.push(...limitsOf(input));
   const windows = awaitedWindows(input);
   if (windows.length > 0) lines.push(`it may begin only within ${windows.join(" or ")}`);
   return lines;
+}
+
+/** The hold-down and the budget, while they stop automatic switches; one line each. */
+function limitsOf(input: PolicyInput): string[] {
+  const leftMs = holdDownLeftMs(input);
+  return [
+    ...(leftMs > 0 ? [`the hold-down ends in ${duration(leftMs)}`] : []),
+    ...(budgetLeftMs(input) > 0 ? [describeBudget(input)] : []),
+  ];
 }
 
 /** The windows of which one has to open for a failback; none while it may begin. */
@@ -666,6 +705,7 @@ function held(input: PolicyInput, wanted: Wanted): Wanted {
 /** The stays that are worth a note: something is wrong, and nothing is done about it. */
 const NOTEWORTHY: ReadonlySet<PolicyCode> = new Set<PolicyCode>([
   "primary_unknown",
+  "primary_degraded",
   "agents_missing",
   "all_down",
   "hold_down",
@@ -751,7 +791,8 @@ function betterSites(input: PolicyInput, primary: SiteId): SiteId[] {
   return sites.slice(0, Math.max(0, sites.indexOf(primary)));
 }
 
-/** All sites but `primary`, in the order of priority. */
+/** All sites but `primary`: the least degraded first, and else in the order of priority. */
 function otherSites(input: PolicyInput, primary: SiteId | null): SiteId[] {
-  return input.group.sites.map(({ site }) => site).filter((site) => site !== primary);
+  const others = input.group.sites.map(({ site }) => site).filter((site) => site !== primary);
+  return leastDegradedFirst(input, others);
 }

@@ -62,15 +62,14 @@ export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDec
   const { plan, to, reason } = wanted;
   // Its ticket may be here, and it would try again here while the others leave.
   const unfinished = members.find((one) => !isPlaced(one) && isLastPlanFailed(one.state));
-  if (plan === "failback" && unfinished !== undefined)
+  const isPlanned = plan === "failback" || plan === "switchover";
+  if (isPlanned && unfinished !== undefined)
     return wait(
       "partner_blocks",
-      `the failback to ${to} waits until the first switch of ${unfinished.group.id} has succeeded`,
+      `the ${plan} to ${to} waits until the first switch of ${unfinished.group.id} has succeeded`,
     );
   const isLeft = (site: SiteId): boolean =>
-    plan === "failback" ||
-    verdictOn(joint, site).verdict === "down" ||
-    joint.state.failedSites.includes(site);
+    isPlanned || verdictOn(joint, site).verdict === "down" || joint.state.failedSites.includes(site);
   const movers = placed.filter((one) => !isSettled(one) || (siteOf(one) !== to && isLeft(siteOf(one) ?? to)));
   if (!movers.includes(input))
     return wait(

@@ -20,6 +20,7 @@ import {
   isGrantDue,
   isGranted,
   isLeased,
+  isPolicySwitchover,
   isSameSwitch,
   lookup,
   rollbackOwed,
@@ -52,17 +53,18 @@ export function decide(state: State, stamp: Stamp, command: Of<"decide">): Chang
   const group = lookup(state.groups, command.group);
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
-  const refusal = decideRefusal(group, command) ?? approvalRefusal(group, command, stamp.nowMs);
+  const isAutomatic =
+    AUTOMATIC.has(command.plan) ||
+    command.approves !== undefined ||
+    isPolicySwitchover(state, command.plan, command.by);
+  const refusal =
+    decideRefusal(group, command, isAutomatic) ?? approvalRefusal(group, command, isAutomatic, stamp.nowMs);
   if (refusal !== null) return refused(refusal);
   if (!config.sites.some(({ site }) => site === command.to)) {
     return refused(`${command.group} has no site ${command.to}`);
   }
   // Decided before the maintenance was known.
-  if (
-    AUTOMATIC.has(command.plan) &&
-    group.ticket.site !== command.to &&
-    isUnderMaintenance(state, command.to)
-  )
+  if (isAutomatic && group.ticket.site !== command.to && isUnderMaintenance(state, command.to))
     return refused(`site ${command.to} is under maintenance`);
   const plan: Plan = {
     group: group.id,
@@ -122,7 +124,7 @@ export function decideTogether(before: State, stamp: Stamp, { decisions }: Of<"d
  */
 const AUTOMATIC: ReadonlySet<PlanKind> = new Set<PlanKind>(["initial", "failover", "failback"]);
 
-function decideRefusal(group: GroupState, command: Of<"decide">): string | null {
+function decideRefusal(group: GroupState, command: Of<"decide">, isAutomatic: boolean): string | null {
   const running = runningPlan(group);
   if (running !== null) return `a plan of ${group.id} runs (epoch ${running.epoch})`;
   if (command.epoch !== group.lastEpoch + 1) {
@@ -132,7 +134,7 @@ function decideRefusal(group: GroupState, command: Of<"decide">): string | null 
   if (command.from !== from)
     return `the ticket is taken from ${from ?? "nobody"}, not ${command.from ?? "nobody"}`;
   // Decided before the hold was known: the two were on their way to the log together.
-  if (group.mode === "hold" && AUTOMATIC.has(command.plan)) return `${group.id} is on hold`;
+  if (group.mode === "hold" && isAutomatic) return `${group.id} is on hold`;
   if (group.ticket.ungated !== undefined && from !== null)
     return `nothing ends what ${from} serves before its agents run`;
   if (isLeased(group.ticket) && from !== null && !command.steps.includes("fence"))
@@ -147,10 +149,15 @@ function decideRefusal(group: GroupState, command: Of<"decide">): string | null 
 }
 
 /** Whether the decision has the approval that it needs, and the approval is of this very switch. */
-function approvalRefusal(group: GroupState, command: Of<"decide">, nowMs: number): string | null {
+function approvalRefusal(
+  group: GroupState,
+  command: Of<"decide">,
+  isAutomatic: boolean,
+  nowMs: number,
+): string | null {
   const { approves } = command;
   if (approves === undefined) {
-    const needsOne = group.mode === "approve" && AUTOMATIC.has(command.plan);
+    const needsOne = group.mode === "approve" && isAutomatic;
     return needsOne ? `a ${command.plan} of ${group.id} has to be approved` : null;
   }
   const { proposal } = group;
@@ -315,7 +322,8 @@ export function close(state: State, stamp: Stamp, command: Of<"close">): Change 
   const after: GroupState = {
     ...group,
     plan: ended,
-    failedSites: command.because === undefined ? failedSitesAfter(group, plan, status) : group.failedSites,
+    failedSites:
+      command.because === undefined ? failedSitesAfter(state, group, plan, status) : group.failedSites,
     ...(status === "done" ? { notedCode: null } : {}),
     // The first grant and one that goes back to its own site move nothing, so no hold-down follows them.
     ...(status === "done" && plan.from !== null ? { lastSwitchAtMs: stamp.nowMs } : {}),
@@ -343,7 +351,9 @@ function automaticSwitches(
   stamp: Stamp,
 ): Pick<GroupState, "automaticAtMs"> {
   const { budget } = (state.config === null ? undefined : findGroup(state.config, group.id)) ?? {};
-  const isAutomatic = plan.by === "policy" && (plan.kind === "failover" || plan.kind === "failback");
+  const isAutomatic =
+    (plan.by === "policy" && (plan.kind === "failover" || plan.kind === "failback")) ||
+    isPolicySwitchover(state, plan.kind, plan.by);
   if (budget === undefined || !isAutomatic || plan.from === null) return {};
   return { automaticAtMs: [...(group.automaticAtMs ?? []), stamp.nowMs].slice(-budget.switches) };
 }
@@ -357,13 +367,18 @@ function endWords(plan: Plan, status: Of<"close">["status"]): string {
 /**
  * Which sites are left behind after a plan. A target is blamed when the switch was already its own to carry
  * (the ticket was granted to it), not for a precheck or for a fence that failed elsewhere. A failback that
- * got past its precheck is blamed in any case, so that it is not tried again and again by itself; a
- * switchover is a person's, who may try again.
+ * got past its precheck is blamed in any case, so that it is not tried again and again by itself, and so is
+ * a switchover by policy; a person may try theirs again.
  */
-function failedSitesAfter(group: GroupState, plan: Plan, status: Of<"close">["status"]): readonly SiteId[] {
+function failedSitesAfter(
+  state: State,
+  group: GroupState,
+  plan: Plan,
+  status: Of<"close">["status"],
+): readonly SiteId[] {
   if (status === "done") return group.failedSites.filter((site) => site !== plan.to);
   const blamed =
-    plan.kind === "failback"
+    plan.kind === "failback" || isPolicySwitchover(state, plan.kind, plan.by)
       ? currentStep(plan)?.step !== "precheck"
       : (plan.kind === "failover" || plan.kind === "initial") && isGranted(group, plan);
   return blamed && !group.failedSites.includes(plan.to) ? [...group.failedSites, plan.to] : group.failedSites;

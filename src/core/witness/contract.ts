@@ -10,6 +10,7 @@ import type { AdminRequest, AdminResponse, ExerciseRequest, WriteRequest } from 
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { GroupConfig, ProbeSpec, TargetKey } from "../model/config.js";
 import type { ConfigMessage } from "../model/config-change.js";
+import type { BeatAge } from "../model/heartbeat.js";
 import type {
   CredentialWarning,
   DeliveryKey,
@@ -61,6 +62,8 @@ export type PeerMessage =
   | { readonly kind: "view_request"; readonly request: ViewRequest }
   /** The sender's probes of these targets were just refused. */
   | { readonly kind: "probe_again"; readonly targets: readonly TargetKey[] }
+  /** When these heartbeats last came to the sender itself. */
+  | { readonly kind: "beats"; readonly ages: readonly BeatAge[] }
   /** Before the cluster has begun, and to whoever does not know that it has. */
   | BootstrapMessage
   /**
@@ -142,6 +145,8 @@ export type Input =
     }
   /** The target has ended a connection that its last probe had left open. */
   | { readonly kind: "probe_closed"; readonly target: TargetKey }
+  /** A beat of that heartbeat, from somebody who may send it. */
+  | { readonly kind: "beat"; readonly name: string }
   | { readonly kind: "looked"; readonly look: Look }
   /** Also unasked, of a check that somebody else has had made. */
   | { readonly kind: "preflighted"; readonly result: PreflightResult }

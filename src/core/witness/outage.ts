@@ -1,7 +1,7 @@
 /** How long a failover would leave clients without service: detection by the document, the switch by the last moves. */
 import type { SiteId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
-import { silencesNeeded } from "../health/health.js";
+import { expectedSilenceMs } from "../health/health.js";
 import { type ClusterConfig, cacheSeconds, type GroupConfig } from "../model/config.js";
 import { outageOf, readMove } from "../model/move.js";
 import type { Outage } from "../model/readiness.js";
@@ -34,14 +34,14 @@ export function expectedOutage(
   // A failure falls halfway between two probes, on average. Any one service may fail; of a dead site the first counts.
   const refusedMs = Math.max(
     0,
-    ...required.map(
-      ({ intervalMs, fall, confirmMs }) => intervalMs / 2 + (confirmMs ?? intervalMs * (fall - 1)),
-    ),
+    ...required.map((target) => {
+      const { intervalMs, fall, confirmMs, probe } = target;
+      return probe.kind === "heartbeat"
+        ? expectedSilenceMs(target)
+        : intervalMs / 2 + (confirmMs ?? intervalMs * (fall - 1));
+    }),
   );
-  const silences = required.map(({ intervalMs, timeoutMs, fall, falseAlarm }) => {
-    const count = Math.max(fall, silencesNeeded(falseAlarm));
-    return intervalMs / 2 + (count - 1) * Math.max(intervalMs, timeoutMs) + timeoutMs;
-  });
+  const silences = required.map(expectedSilenceMs);
   // Silent agents are noticed when their lease is over, and the switch has to wait for that anyway.
   const silentMs = ticket.lease?.waitMs ?? (silences.length === 0 ? 0 : Math.min(...silences));
   const last = measured(moves);

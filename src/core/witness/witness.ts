@@ -19,6 +19,7 @@ import { lookup, runningPlan } from "../model/group.js";
 import type { State } from "../model/state.js";
 import { setOf } from "../model/together.js";
 import type { Message, ReadState } from "../raft/types.js";
+import { BeatRelay } from "./beat-relay.js";
 import { BootstrapDriver } from "./bootstrap-driver.js";
 import { Conductor } from "./conductor.js";
 import type { Effect, Input } from "./contract.js";
@@ -55,6 +56,7 @@ export class Witness {
   private readonly detector: Detector;
   private readonly firstLook: FirstLook;
   private readonly firstRefusals: FirstRefusals;
+  private readonly beatRelay: BeatRelay;
   private readonly preflights: Preflights;
   private readonly readinessNotes: ReadinessNotes;
   private readonly tickets: Tickets;
@@ -112,6 +114,7 @@ export class Witness {
       stallMs: Math.max(4 * timings.tickMs, timings.electionMinMs),
     });
     this.firstRefusals = new FirstRefusals(context, this.detector);
+    this.beatRelay = new BeatRelay(context, this.detector);
     this.firstLook = new FirstLook(context, this.detector);
     this.preflights = new Preflights(context, this.detector);
     this.readinessNotes = new ReadinessNotes(context);
@@ -213,6 +216,8 @@ export class Witness {
         return;
       case "probe_closed":
         return this.detector.askAgain(input.target, context.monoMs);
+      case "beat":
+        return this.detector.onBeat(input.name, context.monoMs);
       case "looked":
         return this.firstLook.onLooked(input.look);
       case "preflighted":
@@ -310,6 +315,7 @@ export class Witness {
     const { probes, stalled } = this.detector.tick(monoMs, busy);
     for (const probe of probes) context.emit({ kind: "probe", ...probe });
     this.firstRefusals.send();
+    this.beatRelay.onTick();
     this.firstLook.onTick();
     this.preflights.onTick();
     this.viewExchange.onTick();
@@ -362,6 +368,8 @@ export class Witness {
       case "probe_again":
         for (const target of message.targets) this.detector.askAgain(target, context.monoMs);
         return;
+      case "beats":
+        return this.detector.onBeatAges(message.ages, context.monoMs);
       case "forward":
         return this.requestHandler.onForward(from, message);
       case "forwarded":

@@ -2,23 +2,23 @@
  * Checks the caller's role (roles.ts) before a handler sees a call, and for as long as it is open.
  */
 import { type Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/grpc-js";
-import type { Role } from "../../core/model/access.js";
+import type { CallerRole } from "../../core/model/access.js";
 import type { Refusal } from "../../core/model/admin.js";
 import type { Caller } from "../tls/logins.js";
 import { toGrpcStatus } from "./grpc-status.js";
 import { roleFor } from "./roles.js";
 
 /** `remote`: `address:port`, or "unknown". `authorization`: that header, or empty. */
-export type CheckCaller = (remote: string, authorization: string, needed: Role) => Caller | Refusal;
+export type CheckCaller = (remote: string, authorization: string, needed: CallerRole) => Caller | Refusal;
 
 /** How often an idle stream is checked. Unit: ms. */
 const RECHECK_MS = 1000;
 
-const callers = new WeakMap<Metadata, string>();
+const callers = new WeakMap<Metadata, Caller>();
 
-/** The name of whoever made the call that has this metadata. */
-export function callerOf(metadata: Metadata): string {
-  return callers.get(metadata) ?? "unknown";
+/** Whoever made the call that has this metadata. */
+export function callerOf(metadata: Metadata): Caller {
+  return callers.get(metadata) ?? { kind: "caller", name: "unknown", role: "heartbeat" };
 }
 
 /** Ends a call with the refusal that `check` gives. */
@@ -46,7 +46,7 @@ export function authorizing(check: CheckCaller): ServerInterceptor {
             authorization = String(metadata.get("authorization")[0] ?? "");
             const caller = admit();
             if (caller === null) return;
-            callers.set(metadata, caller.name);
+            callers.set(metadata, caller);
             if (method.responseStream) timer = setInterval(admit, RECHECK_MS).unref();
             next(metadata);
           },

@@ -39,12 +39,14 @@ import type { TlsEndpoint } from "../tls/endpoint.js";
 import { formatDate } from "../tls/verify.js";
 import { callerOf } from "./authorize.js";
 import { serveBackup } from "./backup.js";
+import { beatReceipt, type TakeBeat } from "./beat.js";
 import { configCalls } from "./config-calls.js";
 import { type Exercise, serveExercise } from "./exercise.js";
 import { type GrpcStatus, toGrpcStatus } from "./grpc-status.js";
 import { historyAnswer } from "./history.js";
 import type { AdminMethodName } from "./proto.js";
 import {
+  beatQuery,
   historyQuery,
   isRefusal,
   type NotifyTestQuery,
@@ -74,6 +76,8 @@ export interface AdminBackend {
   subscribe(listener: (event: PublishedEvent) => void): () => void;
   /** Sends test messages from this witness. Absent: it cannot. */
   testNotify?(query: NotifyTestQuery): Promise<NotifyTestReport | Refusal>;
+  /** Absent: it takes no beats. */
+  readonly beat?: TakeBeat;
 }
 
 /** What the server needs of a log. */
@@ -146,6 +150,7 @@ export class AdminCalls {
       TransferLeader: this.request("TransferLeader"),
       Exercise: (call) => this.exercise(call),
       TestNotify: this.unary("TestNotify", (wire, _, caller) => this.testNotify(backend, wire, caller)),
+      Beat: this.answered<UnaryCall>("Beat", async (call) => beat(backend, call)),
       GetConfig: this.unary("GetConfig", config.get),
       TryConfig: this.answered<UploadCall>("TryConfig", config.try),
       ApplyConfig: this.answered<UploadCall>("ApplyConfig", config.apply),
@@ -211,7 +216,7 @@ export class AdminCalls {
         // After a cancellation grpc-js drops what is sent; nothing is left to tell the client.
         answer();
       };
-      work(call, gone.signal, callerOf(call.metadata)).then(
+      work(call, gone.signal, callerOf(call.metadata).name).then(
         (answer) =>
           finish(() => (isRefusal(answer) ? callback(toGrpcStatus(answer)) : callback(null, answer))),
         (error: unknown) => finish(() => callback(this.fault(error, method))),
@@ -316,6 +321,14 @@ export class AdminCalls {
       metadata: new Metadata(),
     };
   }
+}
+
+function beat(backend: AdminBackend, { request, metadata }: UnaryCall): WireObject | Refusal {
+  const query = readQuery(beatQuery, request);
+  if (isRefusal(query)) return query;
+  const taken =
+    backend.beat?.(query.name, callerOf(metadata)) ?? refuse("invalid", "this witness takes no beats");
+  return isRefusal(taken) ? taken : beatReceipt.encode(taken);
 }
 
 /** How far the caller's clock may be ahead. Unit: ms. */

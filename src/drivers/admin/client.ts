@@ -21,10 +21,12 @@ import { dial } from "../net/dial.js";
 import type { Codec, WireObject } from "../protobuf/codec.js";
 import type { Identity } from "../tls/verify.js";
 import { abortableTarget } from "./abortable-target.js";
+import { type BeatReceipt, beatReceipt } from "./beat.js";
 import { type Login, WitnessCredentials } from "./client-tls.js";
 import { fromGrpcStatus } from "./grpc-status.js";
 import { type AdminMethodName, adminMethod } from "./proto.js";
 import {
+  beatQuery,
   type HistoryQuery,
   historyQuery,
   type NotifyTestQuery,
@@ -107,6 +109,8 @@ export interface AdminConnection {
   exercise(entries: readonly Uint8Array[], timeoutMs: number): Promise<readonly ExerciseAnswer[] | Refusal>;
   /** Has the witness send test messages. Throws `AdminClientError` when it gives no word. */
   testNotify(query: NotifyTestQuery, timeoutMs: number): Promise<NotifyTestReport | Refusal>;
+  /** Sends one beat. Throws `AdminClientError` when the witness gives no word. */
+  beat(name: string, timeoutMs: number): Promise<BeatReceipt | Refusal>;
   getConfig(query: ConfigQuery, timeoutMs: number): Promise<ConfigReport | Refusal>;
   tryConfig(proposal: ConfigProposal, timeoutMs: number): Promise<ConfigTrial | Refusal>;
   applyConfig(proposal: ConfigProposal, timeoutMs: number): Promise<AdminResponse>;
@@ -335,6 +339,14 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
     async testNotify(query, timeoutMs) {
       const answer = await unary("TestNotify", notifyTestQuery.encode(query), timeoutMs);
       if (!(answer instanceof Error)) return readAnswer(address, notifyTestReport, answer);
+      const refusal = fromGrpcStatus(answer);
+      if (refusal !== null) return refusal;
+      throw noWord(answer, address);
+    },
+
+    async beat(name, timeoutMs) {
+      const answer = await unary("Beat", beatQuery.encode({ name }), timeoutMs);
+      if (!(answer instanceof Error)) return readAnswer(address, beatReceipt, answer);
       const refusal = fromGrpcStatus(answer);
       if (refusal !== null) return refusal;
       throw noWord(answer, address);

@@ -29,6 +29,7 @@ export type AdminMethodName =
   | "TransferLeader"
   | "Exercise"
   | "TestNotify"
+  | "Beat"
   | "Members"
   | "AddMember"
   | "PromoteMember"

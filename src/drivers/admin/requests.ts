@@ -284,6 +284,11 @@ export const notifyTestQuery: MessageCodec<NotifyTestQuery> = message<NotifyTest
   by: tables.resume.by,
 });
 
+/** BeatRequest. */
+export const beatQuery: MessageCodec<{ readonly name: string }> = message<{ readonly name: string }>({
+  name,
+});
+
 /** The query, or why it is refused. */
 export function readQuery<T extends object>(codec: Codec<T>, wire: WireObject): T | Refusal {
   return judged(() => codec.decode(wire));

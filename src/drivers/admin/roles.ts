@@ -3,11 +3,11 @@
  *
  * The witness that takes a call checks it before it passes a write on: the leader would only see that witness.
  */
-import type { Role } from "../../core/model/access.js";
+import type { CallerRole } from "../../core/model/access.js";
 import { ADMIN_SERVICE, type AdminMethodName } from "./proto.js";
 import { TEXT_MAX } from "./requests.js";
 
-const NEEDED: Readonly<Record<AdminMethodName, Role>> = {
+const NEEDED: Readonly<Record<AdminMethodName, CallerRole>> = {
   Status: "viewer",
   Explain: "viewer",
   History: "viewer",
@@ -27,6 +27,7 @@ const NEEDED: Readonly<Record<AdminMethodName, Role>> = {
   TransferLeader: "operator",
   // It pages people.
   TestNotify: "operator",
+  Beat: "heartbeat",
   AddMember: "admin",
   PromoteMember: "admin",
   RemoveMember: "admin",
@@ -42,7 +43,7 @@ const NEEDED: Readonly<Record<AdminMethodName, Role>> = {
 };
 
 /** `path`: `/package.Service/Method`. Null: anybody may call it. */
-export function roleFor(path: string): Role | null {
+export function roleFor(path: string): CallerRole | null {
   const [, service = "", method] = path.split("/");
   // Load balancers have no certificate.
   if (service === "grpc.health.v1.Health") return null;

@@ -212,6 +212,7 @@ const targetVerdict = message<TargetVerdict>({
   required: flag,
   forPromotion: optional(flag),
   isNew: optional(flag),
+  weight: optional(count),
   verdict: opinion,
   up: list(witness),
   down: list(witness),

@@ -231,6 +231,7 @@ function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): voi
 }
 
 function adviseTarget(target: TargetConfig, path: Path, warn: Warn): void {
+  if (target.probe.kind === "heartbeat") return;
   const { intervalMs, timeoutMs, falseAlarm } = target;
   if (timeoutMs > Math.max(intervalMs, TIMEOUT_SENSIBLE_MS)) {
     const message = `timeout ${formatDuration(timeoutMs)} is longer than the interval ${formatDuration(intervalMs)}`;

@@ -194,14 +194,16 @@ function buildHook({ exec, rehearse, timeout }: HookSection): ExecHook {
 }
 
 function buildTarget(id: string, target: TargetSection, { profile, probes }: GroupDefaults): TargetConfig {
-  const confirmMs = target.confirm ?? probes.confirm;
+  const { heartbeat, weight } = target;
+  const confirmMs = heartbeat === undefined ? (target.confirm ?? probes.confirm) : undefined;
   return {
     id,
-    required: (target.required ?? target.passesAt === undefined) === true,
+    required: (target.required ?? (target.passesAt === undefined && weight === undefined)) === true,
     ...(target.required === "promotion" ? { forPromotion: true } : {}),
     ...(target.passesAt === undefined ? {} : { passesAt: target.passesAt }),
+    ...(weight === undefined ? {} : { weight }),
     probe: buildProbe(target),
-    intervalMs: target.interval ?? probes.interval ?? profile.probe.intervalMs,
+    intervalMs: heartbeat?.every ?? target.interval ?? probes.interval ?? profile.probe.intervalMs,
     timeoutMs: target.timeout ?? probes.timeout ?? profile.probe.timeoutMs,
     fall: target.fall ?? probes.fall ?? profile.probe.fall,
     ...(confirmMs === undefined ? {} : { confirmMs }),

@@ -42,6 +42,7 @@ export function checkDraft(draft: Draft): Finding[] {
   if (draft.timings !== null) checkTimings(draft.timings, find);
   if (draft.dns !== null && draft.dns !== "absent") checkZones(draft.dns, find);
   for (const group of draft.groups) checkGroup(group, draft, sites, find);
+  checkHeartbeats(draft.groups, find);
   checkSharedNames(draft, find);
   checkAgents(draft, find);
   checkTogether(draft, find);
@@ -277,6 +278,22 @@ function checkGroup(group: GroupConfig, draft: Draft, sites: KnownSites, find: F
       value,
     );
   }
+}
+
+/** With one name at two sites, the beats of the standby would hide that the primary is dead. */
+function checkHeartbeats(groups: readonly GroupConfig[], find: Find): void {
+  const sites = new Map<string, string>();
+  for (const group of groups)
+    for (const { site, targets } of group.sites)
+      for (const { id, probe } of targets) {
+        if (probe.kind !== "heartbeat") continue;
+        const first = sites.get(probe.name) ?? site;
+        sites.set(probe.name, first);
+        if (first === site) continue;
+        const path = ["groups", group.id, "sites", site, "targets", id, "heartbeat", "name"];
+        const remedy = `Give each site a name of its own, such as ${probe.name}-${site}.`;
+        find("contradiction", path, `is also a heartbeat of site ${first}`, remedy, probe.name);
+      }
 }
 
 /** Each site must say the same names: a switch that leaves one name behind is half done. */

@@ -110,6 +110,8 @@ function probeText({ probe }: Pick<TargetConfig, "probe">): string {
     case "grpc":
     case "dns":
       return `${probe.kind} ${formatHostPort(probe)}`;
+    case "heartbeat":
+      return `heartbeat ${probe.name}`;
     case "icmp":
       return `icmp ${probe.host}`;
     case "prometheus":

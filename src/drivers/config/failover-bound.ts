@@ -13,6 +13,7 @@ import { memoize } from "../../core/base/memoize.js";
 import { silencesNeeded } from "../../core/health/health.js";
 import type { ClusterConfig, ExecHook, GroupConfig, TargetConfig } from "../../core/model/config.js";
 import * as model from "../../core/model/config.js";
+import { beatLimitMs } from "../../core/model/heartbeat.js";
 import { grantorWaitMs, leaseTerms } from "../../core/model/lease.js";
 import { routeMs as routeTimeMs } from "../../core/model/route.js";
 import { comesAfter, setOf } from "../../core/model/together.js";
@@ -156,13 +157,16 @@ function slowest(group: GroupConfig, ms: (target: TargetConfig) => number): numb
 }
 
 /** The probes that confirm a refusal do not overlap, and each starts with a tick. */
-function killedMs({ intervalMs, fall, timeoutMs, confirmMs }: TargetConfig, tickMs: number): number {
+function killedMs(target: TargetConfig, tickMs: number): number {
+  const { intervalMs, fall, timeoutMs, confirmMs } = target;
+  if (target.probe.kind === "heartbeat") return beatLimitMs(target) + tickMs;
   if (confirmMs === undefined) return intervalMs * fall + timeoutMs;
   return intervalMs + confirmMs + (fall + 2) * (timeoutMs + tickMs);
 }
 
-/** Probes of one target do not overlap, so each silence costs its timeout when that is the longer. */
+/** At the regular pace, since a busy witness may not probe faster: each silence costs its timeout when that is longer. */
 function silentMs(target: TargetConfig): number {
+  if (target.probe.kind === "heartbeat") return beatLimitMs(target);
   const silences = Math.max(target.fall, silencesNeeded(target.falseAlarm));
   return silences * Math.max(target.intervalMs, target.timeoutMs) + target.timeoutMs;
 }

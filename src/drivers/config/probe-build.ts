@@ -12,6 +12,7 @@ type Long<Kind extends keyof ProbeSection, Key extends string> = Extract<
 
 /** The schema has seen to it that exactly one kind is there. */
 export function buildProbe(target: ProbeSection): ProbeSpec {
+  if (target.heartbeat !== undefined) return { kind: "heartbeat", name: target.heartbeat.name };
   const listedAs = (["any", "all", "of"] as const).find((key) => target[key] !== undefined);
   if (listedAs === undefined) return buildSingleProbe(target);
   const written: readonly (SingleSection & { readonly weight?: number | undefined })[] =

@@ -16,6 +16,7 @@ import {
   flag,
   hostPort,
   httpUrl,
+  id,
   integer,
   leaf,
   Refused,
@@ -349,6 +350,7 @@ const plainParts = partsOf(z.strictObject(singleKinds));
 /** A target has exactly one of these keys. */
 export const probeKinds = {
   ...singleKinds,
+  heartbeat: z.strictObject({ name: id, every: duration({ minMs: 100, maxMs: 86_400_000 }) }).optional(),
   any: plainParts.optional(),
   all: plainParts.optional(),
   of: partsOf(z.strictObject({ ...singleKinds, weight: integer(1, 255).optional() })).optional(),

@@ -127,10 +127,33 @@ const targetSchema = z
     atLeast: atLeastSchema.optional(),
     required: needed.optional(),
     passesAt: word(["primary"]).optional(),
+    weight: integer(1, 255).optional(),
     ...probeShape,
   })
   .superRefine(exactlyOne(Object.keys(probeKinds)), always)
   .superRefine(checkAtLeast)
+  .superRefine((target, context) => {
+    const refuseKey = (key: keyof typeof target, other: string, remedy: string): void => {
+      if (target[key] === undefined) return;
+      report(
+        context,
+        target[key],
+        new Refused(`does not go with ${other}`, remedy, { code: "contradiction" }),
+        [key],
+      );
+    };
+    if (target.heartbeat !== undefined)
+      for (const key of ["interval", "timeout", "confirm", "rise", "falseAlarm"] as const)
+        refuseKey(key, "heartbeat", "Leave it out: only `every` and `fall` say when a heartbeat is down.");
+    if (target.weight === undefined) return;
+    refuseKey("passesAt", "weight", "Leave one out: every standby would count as degraded.");
+    if (target.required === true)
+      refuseKey(
+        "required",
+        "weight",
+        "Leave one out: a required target takes its site down, whatever its weight.",
+      );
+  })
   .superRefine(({ passesAt, required }, context) => {
     if (passesAt === undefined || required === undefined || required === false) return;
     const remedy =

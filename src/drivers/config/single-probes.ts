@@ -2,11 +2,12 @@
 import type { ProbeSpec, SingleProbe } from "../../core/model/config.js";
 import type { Path } from "./problem.js";
 
-/** The check itself or its parts, each with where it is written; `path` is that of the target. */
+/** What a witness probes for the check, each with where it is written; `path` is that of the target. */
 export function singleProbes(
   probe: ProbeSpec,
   path: Path = [],
 ): readonly { readonly probe: SingleProbe; readonly path: Path }[] {
+  if (probe.kind === "heartbeat") return [];
   if (probe.kind !== "combined") return [{ probe, path }];
   return probe.parts.map((part, at) => ({ probe: part.probe, path: [...path, probe.listedAs, at] }));
 }

@@ -8,6 +8,7 @@
  * without a leader, and revoking the token ends it.
  */
 import type { IncomingMessage } from "node:http";
+import { assert } from "../../core/base/assert.js";
 import type { Role } from "../../core/model/access.js";
 import { type Refusal, refuse } from "../../core/model/admin.js";
 import type { Proof } from "../tls/endpoint.js";
@@ -49,6 +50,7 @@ export class Access {
     const address = request.socket.remoteAddress ?? "";
     const caller = this.#logins.check({ port: "dashboard", address, proof, authorization }, needed);
     if (caller.kind === "refused") return caller;
+    assert(caller.role !== "heartbeat", "a token for beats was let in");
     if (!caller.name.startsWith("unproven "))
       return { name: caller.name, role: caller.role, canLogIn, canLogOut: token !== null };
     if (needed === "viewer") return { name: null, role: "viewer", canLogIn, canLogOut: false };

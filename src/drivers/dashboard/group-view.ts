@@ -317,7 +317,7 @@ function actionsOf(
     proposal: proposal && {
       to: proposal.to,
       text: `A ${proposal.plan} to ${proposal.to} is proposed, because ${proposal.reason}.`,
-      isPlanned: proposal.plan === "failback",
+      isPlanned: proposal.plan === "failback" || proposal.plan === "switchover",
       evidence: proposal.evidence,
       ifRejected: isDown
         ? `${id} stays at ${proposal.from}, which is down: its clients stay without service.`

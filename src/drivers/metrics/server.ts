@@ -1,5 +1,5 @@
 /**
- * /metrics, /healthz and /readyz over HTTP, for machines that watch a witness.
+ * /metrics, /healthz and /readyz over HTTP, for machines that watch a witness; and /beat/NAME for heartbeats.
  *
  * healthz says that the process lives and answers: who restarts it for more than that makes an outage longer. readyz
  * says whether this witness can do its part now, and if not, why, one line a reason. Both are text that a person can
@@ -7,23 +7,27 @@
  */
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { Histogram } from "../../core/base/histogram.js";
-import type {
-  AdminRequest,
-  AdminResponse,
-  ExerciseRequest,
-  Refusal,
-  StatusFilter,
-  StatusReport,
+import type { CallerRole } from "../../core/model/access.js";
+import {
+  type AdminRequest,
+  type AdminResponse,
+  type ExerciseRequest,
+  type Refusal,
+  refuse,
+  type StatusFilter,
+  type StatusReport,
 } from "../../core/model/admin.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import type { StepKey, StepOutcome } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
+import type { TakeBeat } from "../admin/beat.js";
+import { beatQuery, isRefusal, readQuery } from "../admin/requests.js";
 import { Front } from "../front/front.js";
 import type { FrontLog } from "../front/refusals.js";
 import { FIRST_REQUEST_MS, METRICS_CONNECTIONS_MAX } from "../limits/tcp-ports.js";
 import type { DnsServerStats } from "../name-server/server.js";
-import type { Logins } from "../tls/logins.js";
+import { type Caller, Logins } from "../tls/logins.js";
 import { metricsText, Tally } from "./text.js";
 import { throttled } from "./throttle.js";
 import { type DiskFigures, type Figures, type PeerFigures, witnessFamilies } from "./witness.js";
@@ -81,6 +85,8 @@ export interface MetricsOptions {
   readonly logins?: Logins;
   /** True: /metrics needs no login, although there is TLS. */
   readonly isOpen?: boolean;
+  /** Absent: no beats are taken. */
+  readonly beat?: TakeBeat;
 }
 
 /** A running metrics server. */
@@ -92,18 +98,40 @@ export interface MetricsServer {
 /** A witness that cannot tell its status for so long is not ready, and says so. */
 const PATIENCE_MS = 2000;
 
+const BEAT_PATH = "/beat/";
+/** The HTTP status of refusals that are not about a missing login. */
+const REFUSED_WITH: Partial<Record<Refusal["code"], number>> = {
+  not_allowed: 403,
+  invalid: 404,
+  not_ready: 503,
+};
+
 /** Starts to listen; throws an error with a code of `METRICS_CODES`. */
 export async function startMetricsServer(options: MetricsOptions): Promise<MetricsServer> {
-  const { logins, isOpen = false } = options;
-  const files = logins?.endpoint?.files;
+  const { isOpen = false, beat, log = { info: () => {}, warn: () => {} } } = options;
+  const logins = options.logins ?? new Logins(null, log);
+  const files = logins.endpoint?.files;
+  const callerOf = ({ socket, headers }: IncomingMessage, needed: CallerRole): Caller | Refusal => {
+    const { remoteAddress: address = "", remotePort } = socket;
+    const { authorization = "" } = headers;
+    return logins.check(
+      { port: "metrics", address, proof: front.proofOf(`${address}:${remotePort}`), authorization },
+      needed,
+    );
+  };
   const ask: Questions = {
-    refusalOf: ({ socket: { remoteAddress: address = "", remotePort }, headers: { authorization = "" } }) => {
-      if (logins === undefined || isOpen) return null;
-      const found = logins.check(
-        { port: "metrics", address, proof: front.proofOf(`${address}:${remotePort}`), authorization },
-        "viewer",
-      );
-      return found.kind === "refused" ? found : null;
+    refusalOf: (request) => {
+      const found = options.logins === undefined || isOpen ? null : callerOf(request, "viewer");
+      return found?.kind === "refused" ? found : null;
+    },
+    beat: (request, name) => {
+      const caller = callerOf(request, "heartbeat");
+      if (caller.kind === "refused") return caller;
+      const query = readQuery(beatQuery, { name });
+      const taken = isRefusal(query)
+        ? query
+        : (beat?.(name, caller) ?? refuse("invalid", "this witness takes no beats"));
+      return isRefusal(taken) ? taken : null;
     },
     status: throttled(() => statusOf(options, NO_GROUPS)),
     metrics: throttled(async () => {
@@ -125,7 +153,7 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
     strangerMs: FIRST_REQUEST_MS,
     // Anybody can make a request.
     remembers: false,
-    log: options.log ?? { info: () => {}, warn: () => {} },
+    log,
     nowMs: () => performance.now(),
     tls: files && { files, protocol: "http/1.1", minVersion: "TLSv1.2" },
     serve: (socket) => void server.emit("connection", socket),
@@ -145,6 +173,8 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
 interface Questions {
   /** Why the request may not have the metrics; null: it may. */
   readonly refusalOf: (request: IncomingMessage) => Refusal | null;
+  /** Takes a beat; gives why it was not taken, or null. */
+  readonly beat: (request: IncomingMessage, name: string) => Refusal | null;
   /** The status, or in one line why there is none. */
   readonly status: () => Promise<StatusReport | string>;
   readonly metrics: () => Promise<{ readonly code: number; readonly text: string }>;
@@ -152,6 +182,12 @@ interface Questions {
 
 async function answer(ask: Questions, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const path = request.url?.split("?")[0];
+  if (path?.startsWith(BEAT_PATH)) {
+    // A link that somebody opens, or a program that follows links, must not keep a dead job alive.
+    if (request.method !== "POST") return end(response, 405, "use POST\n");
+    const refusal = ask.beat(request, path.slice(BEAT_PATH.length));
+    return refusal === null ? end(response, 200, "ok\n") : endRefused(response, refusal);
+  }
   if (request.method !== "GET" && request.method !== "HEAD") return end(response, 405, "use GET\n");
   if (path === "/healthz") return end(response, 200, "ok\n");
   if (path !== "/metrics" && path !== "/readyz")
@@ -162,13 +198,16 @@ async function answer(ask: Questions, request: IncomingMessage, response: Server
     return end(response, reasons.length === 0 ? 200 : 503, `${reasons.join("\n") || "ok"}\n`);
   }
   const refusal = ask.refusalOf(request);
-  if (refusal !== null) {
-    response.setHeader("www-authenticate", "Bearer");
-    return end(response, refusal.code === "not_allowed" ? 403 : 401, `${refusal.code}: ${refusal.message}\n`);
-  }
+  if (refusal !== null) return endRefused(response, refusal);
   const { code, text } = await ask.metrics();
   if (code === 200) response.setHeader("content-type", "text/plain; version=0.0.4; charset=utf-8");
   end(response, code, text);
+}
+
+function endRefused(response: ServerResponse, { code, message }: Refusal): void {
+  const status = REFUSED_WITH[code] ?? 401;
+  if (status <= 403) response.setHeader("www-authenticate", "Bearer");
+  end(response, status, `${code}: ${message}\n`);
 }
 
 function end(response: ServerResponse, code: number, text: string): void {

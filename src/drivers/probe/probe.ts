@@ -83,6 +83,8 @@ export function createProber(options: ProberOptions = {}): Prober {
             );
       case "exec":
         return probeExec(spec, { timeoutMs, signal: closing.signal, target, env: options.env ?? {} });
+      case "heartbeat":
+        return Promise.resolve({ kind: "failed", text: "a heartbeat cannot be probed" });
       case "combined":
         return combined.run(spec, (part) => prober.run(part, timeoutMs, target));
       default:

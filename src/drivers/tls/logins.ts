@@ -4,7 +4,7 @@
  * Refusals go to this witness's own log and a counter, never into the replicated log, which strangers could fill.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
-import { ROLES, type Role, type TlsReport } from "../../core/model/access.js";
+import { type CallerRole, isAllowed, type TlsReport } from "../../core/model/access.js";
 import { type Refusal, refuse } from "../../core/model/admin.js";
 import { type FrontLog, SourceLog } from "../front/refusals.js";
 import { UNPROVEN_CALLERS_MAX } from "../limits/tcp-ports.js";
@@ -27,12 +27,12 @@ export interface Caller {
   readonly kind: "caller";
   /** As the history shows it: `operator/anna`, `token ci`, `local at w-a` or `unproven from 10.0.0.9`. */
   readonly name: string;
-  readonly role: Role;
+  readonly role: CallerRole;
 }
 
 const HOW = {
   admin: "give --identity or --token-file, or use `sudo pointsman` on the machine of a witness",
-  metrics: "use https with the token or the certificate of a viewer",
+  metrics: "use https with the token or the certificate of a viewer, or for a beat with its token",
   dashboard: "open the page with https, and log in with a token",
 };
 
@@ -66,9 +66,9 @@ export class Logins {
   }
 
   /** The caller, if it has the role `needed` at this moment. */
-  check(presented: Presented, needed: Role): Caller | Refusal {
+  check(presented: Presented, needed: CallerRole): Caller | Refusal {
     const found = this.#identify(presented);
-    if (found.kind === "caller" && ROLES.indexOf(found.role) >= ROLES.indexOf(needed)) return found;
+    if (found.kind === "caller" && isAllowed(found.role, needed)) return found;
     const refusal =
       found.kind === "refused"
         ? found
@@ -141,7 +141,7 @@ function unprovenCaller({ address }: Presented): Caller {
   return { kind: "caller", name: `unproven from ${address}`, role: "admin" };
 }
 
-function callerOfToken({ access }: TlsEndpoint, text: string): Caller | Refusal {
+function callerOfToken({ access, expired }: TlsEndpoint, text: string): Caller | Refusal {
   const hash = Buffer.from(hashToken(text));
   const token = access().tokens.find(({ sha256 }) => {
     const known = Buffer.from(sha256);
@@ -149,7 +149,9 @@ function callerOfToken({ access }: TlsEndpoint, text: string): Caller | Refusal 
   });
   const remedy = "get a new one with `pointsman access grant`";
   if (token === undefined) return refuse("no_identity", `the token is not known, or was revoked: ${remedy}`);
-  if (Date.now() > token.expiresWallMs)
+  // As with the certificates of machines, a date must not take a site down.
+  const isKept = token.role === "heartbeat" && expired === "accept";
+  if (Date.now() > token.expiresWallMs && !isKept)
     return refuse(
       "no_identity",
       `token ${token.name} expired on ${formatDate(token.expiresWallMs)}: ${remedy}`,

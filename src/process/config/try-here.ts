@@ -131,6 +131,8 @@ function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: Tria
     }
   };
   return allTargets(config).flatMap(({ key, target }) => {
+    // Its beats are taken only once the configuration is in force. Until one comes, it is a new check.
+    if (target.probe.kind === "heartbeat") return [];
     const old = known.get(key);
     if (old !== undefined && old.timeoutMs <= target.timeoutMs && isSame(meaning(old), meaning(target)))
       return [];

@@ -1,8 +1,9 @@
 /**
  * How long a client is without an answer when agents hold the address: four cases, with the defaults (profile `wan`),
- * with `confirm: 300ms` besides, and with `fast`. Quicker numbers are accepted too, and want a machine that never makes
+ * with `fast`, and each with `confirm` and an HTTP check. Quicker numbers are accepted too, and want a machine that never makes
  * a process wait.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   type ActReport,
   isolated,
@@ -23,8 +24,9 @@ const CASES = {
 /** Nothing but what the profiles have; the scene's own pauses between two switches are no part of a failover. */
 const SETTINGS: Readonly<Record<string, SceneOptions>> = {
   wan: { timings: { profile: "wan" }, probes: {} },
-  wanConfirmed: { timings: { profile: "wan" }, probes: { confirm: "300ms" } },
+  wanConfirmed: { timings: { profile: "wan" }, probes: { confirm: "300ms" }, http: true },
   fast: { timings: { profile: "fast" }, probes: {} },
+  fastConfirmed: { timings: { profile: "fast" }, probes: { confirm: "50ms" }, http: true },
 };
 
 /** The middle one; of an even number the lower of the two. */
@@ -55,6 +57,8 @@ export async function benchAgents(rounds: number, say: (line: string) => void): 
       for (const [label, play] of Object.entries(CASES)) {
         const reports: ActReport[] = [];
         for (let round = 1; round <= rounds; round++) {
+          // Without it each fault would come at the same moment of the probes' interval and of the lease.
+          await sleep((round * 618) % 1000);
           const report = await play(scene);
           reports.push(report);
           say(`agents, ${name}, ${label}, round ${round}: ${JSON.stringify(report)}`);

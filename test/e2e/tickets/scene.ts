@@ -24,6 +24,7 @@ const SERVICE = fileURLToPath(new URL("./service.js", import.meta.url));
 const CLIENT = fileURLToPath(new URL("./client.js", import.meta.url));
 export const FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1";
 const PORT = 80;
+const HTTP_PORT = 8181;
 
 /** Why these tests cannot run here, or false. */
 export function skipTickets(): string | false {
@@ -57,6 +58,8 @@ function hostMachine(lab: NetLab, site: number, root: SceneOptions["root"] = () 
 export interface SceneOptions {
   readonly timings: Section;
   readonly probes: Section;
+  /** True: the witnesses ask the services over HTTP, and not by connecting. */
+  readonly http?: boolean;
   /** Further parts of the group. */
   readonly group?: Section;
   /** What belongs to the ticket on each host; default: the address of the segment. */
@@ -109,7 +112,14 @@ export class TicketsScene {
     try {
       const { lab } = network;
       const sites = Object.fromEntries(
-        HOSTS.map((host) => [host, { targets: { web: { tcp: `${lab.address(HOST[host])}:${PORT}` } } }]),
+        HOSTS.map((host) => {
+          const address = lab.address(HOST[host]);
+          const web =
+            options.http === true
+              ? { http: `http://${address}:${HTTP_PORT}/` }
+              : { tcp: `${address}:${PORT}` };
+          return [host, { targets: { web } }];
+        }),
       );
       const cluster = await Cluster.start({
         machines: {
@@ -152,7 +162,7 @@ export class TicketsScene {
 
   startService(host: HostName): void {
     const machine = hostMachine(this.network.lab, HOST[host]);
-    this.cluster.startProgram(`service-${host}`, machine, [SERVICE, host, String(PORT)]);
+    this.cluster.startProgram(`service-${host}`, machine, [SERVICE, host, String(PORT), String(HTTP_PORT)]);
   }
 
   /** Writes the agent's file of a host. */

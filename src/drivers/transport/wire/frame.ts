@@ -7,6 +7,7 @@
  */
 import { memoize } from "../../../core/base/memoize.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
+import { BEAT_AGES_MAX, type BeatAge } from "../../../core/model/heartbeat.js";
 import { PROBE_AGAIN_MAX } from "../../../core/model/observation.js";
 import type { PeerMessage } from "../../../core/witness/contract.js";
 import {
@@ -127,6 +128,7 @@ const peerMessage = union<PeerMessage>(
     view_part: only("part", viewPart),
     view_request: only("request", viewRequest),
     probe_again: message<Of<"probe_again">>({ targets: list(name, PROBE_AGAIN_MAX) }),
+    beats: message<Of<"beats">>({ ages: list(message<BeatAge>({ name, ageMs: count }), BEAT_AGES_MAX) }),
     forward,
     forwarded,
     config_version: message<Of<"config_version">>({ version: count, isQuestion: flag }),

@@ -1,0 +1,116 @@
+/**
+ * What a witness says of a heartbeat follows from the beats that it knows of: it is never down before the witness has
+ * listened in vain for the whole limit (S5), and never up without a recent beat (S4). A witness passes on exactly the
+ * beats that came to it, with their true age.
+ *
+ * Times are those of the witness's own ticks, so the rate of its clock does not matter.
+ */
+import { allTargets, type TargetKey } from "../../src/core/model/config.js";
+import type { Observation } from "../../src/core/model/observation.js";
+import type { Input, PeerMessage } from "../../src/core/witness/contract.js";
+import { Violation } from "../violation.js";
+import type { Process, World } from "../world.js";
+
+interface Beating {
+  readonly name: string;
+  readonly limitMs: number;
+}
+
+const NEVER = Number.NEGATIVE_INFINITY;
+
+/** The observations that a witness sends of its own; none for any other message. */
+export function ownObservations({ id }: Process, message: PeerMessage): readonly Observation[] {
+  if (message.kind === "view") return message.view.witness === id ? message.view.observations : [];
+  if (message.kind !== "view_part" || message.part.witness !== id) return [];
+  return message.part.groups.flatMap(({ observations }) => observations);
+}
+
+export function watchHeartbeats(world: World): void {
+  const { config } = world.options;
+  const targets = new Map<TargetKey, Beating>();
+  for (const { key, target } of allTargets(config))
+    if (target.probe.kind === "heartbeat")
+      targets.set(key, { name: target.probe.name, limitMs: (target.fall + 0.5) * target.intervalMs });
+  if (targets.size === 0) return;
+  const stallMs = Math.max(4 * config.timings.tickMs, config.timings.electionMinMs);
+  const listeners = new Map<Process, Listener>();
+  world.watch({
+    onStart: (process) => void listeners.delete(process),
+    onInput: (process, input) => {
+      const listener = listeners.get(process) ?? new Listener(process.id, stallMs);
+      listeners.set(process, listener);
+      listener.onInput(input);
+    },
+    onEffect: (process, effect) => {
+      const listener = listeners.get(process);
+      if (effect.kind !== "send" || listener === undefined) return;
+      if (effect.message.kind === "beats")
+        for (const { name, ageMs } of effect.message.ages) listener.judgeAge(name, ageMs);
+      for (const observation of ownObservations(process, effect.message)) {
+        const target = targets.get(observation.target);
+        if (target !== undefined) listener.judgeOpinion(target, observation);
+      }
+    },
+  });
+}
+
+/** One incarnation of a witness. Unit: ms. */
+class Listener {
+  readonly #id: string;
+  readonly #stallMs: number;
+  #sinceMs = 0;
+  #nowMs = 0;
+  #stall = { endedMs: NEVER, gapMs: 0 };
+  /** By name: the last beat that came here, the same as of the last tick, and the last that was heard of. */
+  readonly #ownMs = new Map<string, number>();
+  #judgedMs: ReadonlyMap<string, number> = new Map();
+  readonly #knownMs = new Map<string, number>();
+
+  constructor(id: string, stallMs: number) {
+    this.#id = id;
+    this.#stallMs = stallMs;
+  }
+
+  onInput(input: Input): void {
+    if (input.kind === "restored") [this.#sinceMs, this.#nowMs] = [input.monoMs, input.monoMs];
+    if (input.kind === "tick") {
+      // The witness cannot know of a stall before its first tick.
+      const gapMs = this.#nowMs === this.#sinceMs ? 0 : input.monoMs - this.#nowMs;
+      if (gapMs > this.#stallMs) this.#stall = { endedMs: input.monoMs, gapMs };
+      this.#nowMs = input.monoMs;
+      this.#judgedMs = new Map(this.#ownMs);
+    }
+    if (input.kind === "beat") {
+      this.#ownMs.set(input.name, this.#nowMs);
+      this.#knownMs.set(input.name, this.#nowMs);
+    }
+    if (input.kind === "message" && input.message.kind === "beats")
+      for (const { name, ageMs } of input.message.ages)
+        this.#knownMs.set(name, Math.max(this.#nowMs - ageMs, this.#knownMs.get(name) ?? NEVER));
+  }
+
+  judgeAge(name: string, ageMs: number): void {
+    const trueMs = this.#nowMs - (this.#judgedMs.get(name) ?? NEVER);
+    if (Math.abs(ageMs - trueMs) > 1)
+      throw new Violation(
+        "S4 BeatsAge",
+        `${this.#id} says that ${name} came ${ageMs} ms ago, and it was ${trueMs} ms`,
+      );
+  }
+
+  judgeOpinion({ name, limitMs }: Beating, { target, opinion }: Observation): void {
+    const says = `${this.#id} calls ${target} ${opinion}`;
+    const knownMs = this.#nowMs - (this.#knownMs.get(name) ?? NEVER);
+    if (opinion === "up" && knownMs > limitMs)
+      throw new Violation("S4 BeatsAge", `${says}, ${knownMs} ms after its last beat`);
+    const ownMs = this.#nowMs - (this.#judgedMs.get(name) ?? NEVER);
+    if (opinion !== "up" && ownMs <= limitMs)
+      throw new Violation("S5 NoFalseAlarm", `${says}, ${ownMs} ms after a beat`);
+    if (opinion !== "down") return;
+    const runsMs = this.#nowMs - this.#sinceMs;
+    if (runsMs < limitMs) throw new Violation("S5 NoFalseAlarm", `${says}, ${runsMs} ms after its own start`);
+    const awakeMs = this.#nowMs - this.#stall.endedMs;
+    if (awakeMs < Math.min(limitMs, this.#stall.gapMs))
+      throw new Violation("S5 NoFalseAlarm", `${says}, ${awakeMs} ms after its own stall`);
+  }
+}

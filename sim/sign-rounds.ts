@@ -1,0 +1,79 @@
+/** The last part of a healed run, where a group has heartbeats or weights: they move it when they should, and only then. */
+import type { GroupConfig } from "../src/core/model/config.js";
+import type { GroupState } from "../src/core/model/state.js";
+import { demand, type Scene } from "./demand.js";
+import { BEATING, OPTIONAL } from "./document.js";
+import { Violation } from "./violation.js";
+import type { Process } from "./world.js";
+
+/** Longer than a budget's span, a hold-down, and a plan that is under way. */
+const MOVED_WITHIN_MS = 60_000;
+/** Several times the limit of a heartbeat. */
+const WATCHED_MS = 6000;
+/** With a faster clock, one lost beat looks like several. */
+const RATE_MAX = 1.1;
+
+export interface SignScene extends Pick<Scene, "world"> {
+  readonly core: readonly Process[];
+  readonly group: GroupConfig;
+  readonly current: () => GroupState | undefined;
+  /** Resumes the group, and waits until it has a primary and runs no plan. */
+  readonly settle: () => void;
+}
+
+export function playSigns(scene: SignScene): void {
+  const targets = scene.group.sites[0]?.targets ?? [];
+  if (targets.some(({ probe }) => probe.kind === "heartbeat")) playHeartbeats(scene);
+  if (targets.some(({ weight }) => weight !== undefined)) playDegraded(scene);
+}
+
+function playHeartbeats(scene: SignScene): void {
+  const { world, core, group } = scene;
+  const { loss } = world.network;
+  world.network.loss = 0;
+  scene.settle();
+  world.run(group.holdDownMs + 2 * group.stabilityMs);
+  if (core.every(({ clock }) => clock.rate <= RATE_MAX && clock.rate >= 1 / RATE_MAX)) {
+    const primary = scene.current()?.ticket.site;
+    world.beats.sends = (witness, site, beat) =>
+      site !== primary || (witness === core[0]?.id && beat % 2 === 0);
+    staysWhile(scene, "S5 LostBeatsMoveNothing", "every second beat reaches one witness");
+    world.beats.sends = () => false;
+    staysWhile(scene, "S5 OneCauseMovesNothing", "the beats of all sites stop together");
+    world.beats.sends = () => true;
+    world.run(WATCHED_MS);
+  }
+  world.network.loss = loss;
+  leavesWhen(scene, BEATING.target);
+}
+
+/** Throws if a failover names the heartbeat as its reason. */
+function staysWhile({ world, current }: SignScene, promise: string, what: string): void {
+  const before = current()?.lastEpoch;
+  world.run(WATCHED_MS);
+  const { lastEpoch, plan, id } = current() ?? {};
+  if (
+    lastEpoch !== before &&
+    plan?.kind === "failover" &&
+    plan.reason.includes(`${BEATING.target} is seen down`)
+  )
+    throw new Violation(promise, `${id} moves although only ${what}: ${plan.reason}`);
+}
+
+/** That a degraded site does not get the group back is checked where it is decided (checks/decisions.ts). */
+function playDegraded(scene: SignScene): void {
+  leavesWhen(scene, OPTIONAL, 2 * WATCHED_MS);
+}
+
+/** The target fails at the primary, and stays so for `thenMs` after a move was decided. */
+function leavesWhen({ world, group, current, settle }: SignScene, target: string, thenMs = 0): void {
+  settle();
+  const before = current();
+  const key = `${group.id}/${before?.ticket.site}/${target}`;
+  world.outside.set(key, "refused");
+  demand(world, "S4 FaultIsActedUpon", MOVED_WITHIN_MS, `${group.id} moves because of ${key}`, () => {
+    return current()?.lastEpoch !== before?.lastEpoch;
+  });
+  world.run(thenMs);
+  world.outside.set(key, "up");
+}

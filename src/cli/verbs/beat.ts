@@ -1,0 +1,19 @@
+/** `pointsman beat`: tells the witnesses that a job is alive. It prints nothing, so that cron sends no mail. */
+import { Argument, type Command } from "commander";
+import { withClient } from "../request/ask.js";
+import { type ClientOptions, parseName, withClientOptions } from "../request/options.js";
+import type { Cli } from "../terminal.js";
+
+/** Adds the verb. */
+export function registerBeat(program: Command, cli: Cli): void {
+  const command = program
+    .command("beat")
+    .description("send one beat of a heartbeat check, to all given addresses at once")
+    .addArgument(
+      new Argument("<name>", "the name of the heartbeat in the configuration").argParser(parseName),
+    );
+  withClientOptions(command).action(async (name: string, options: ClientOptions) => {
+    const result = await withClient(options, cli.note, (client) => client.beat({ name }));
+    if (options.json) cli.json(result);
+  });
+}

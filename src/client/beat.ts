@@ -1,0 +1,49 @@
+/** Sends a beat to every address, not only to the first: that witness may be lost before it has passed the beat on. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { isRefusal } from "../drivers/admin/requests.js";
+import { Deadline } from "../drivers/net/deadline.js";
+import { errorOfRefusal } from "./error.js";
+import { Failures } from "./failures.js";
+import { connectAny } from "./reach.js";
+import type { Settings } from "./settings.js";
+
+export interface BeatResult {
+  /** Those that took the beat; at least one. */
+  readonly witnesses: readonly string[];
+}
+
+/** Once one witness has the beat, the others are waited for so long: a dead site must not slow the sender. Unit: ms. */
+const OTHERS_MS = 300;
+
+/** Throws `AdminError` when no witness took it. */
+export async function sendBeat(settings: Settings, name: string): Promise<BeatResult> {
+  const { AdminClientError } = await import("../drivers/admin/client.js");
+  const deadline = Deadline.in(settings.timeout);
+  const failures = new Failures(settings.address);
+  const witnesses = new Set<string>();
+  const enough = new AbortController();
+  const { signal } = enough;
+  const send = async (address: string): Promise<void> => {
+    const connection = await connectAny([address], deadline.leftMs, signal, settings);
+    signal.addEventListener("abort", () => connection.close());
+    const answer = await connection.beat(name, deadline.leftMs);
+    if (isRefusal(answer)) return void failures.add(address, errorOfRefusal(answer));
+    witnesses.add(answer.witness);
+    sleep(OTHERS_MS, null, { signal }).then(
+      () => enough.abort(),
+      () => {},
+    );
+  };
+  const sendOrNote = (address: string): Promise<void> =>
+    send(address).catch((error: unknown) => {
+      if (!(error instanceof AdminClientError)) throw error;
+      failures.addSilence(address, error);
+    });
+  try {
+    await Promise.all(settings.address.map(sendOrNote));
+  } finally {
+    enough.abort();
+  }
+  if (witnesses.size === 0) throw failures.worst();
+  return { witnesses: [...witnesses].sort() };
+}
