@@ -29,6 +29,7 @@ import { Notifications } from "./checks/notifications.js";
 import { watchOnePrimary } from "./checks/one-primary.js";
 import { Orders } from "./checks/orders.js";
 import { watchPlans } from "./checks/plans.js";
+import { watchProcesses } from "./checks/processes.js";
 import { watchReadiness } from "./checks/readiness.js";
 import { watchReads } from "./checks/reads.js";
 import { watchReasons } from "./checks/reasons.js";
@@ -151,6 +152,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   watchAlarms(world, hosts);
   watchConfirmation(world);
   watchHeartbeats(world);
+  watchProcesses(hosts);
   watchBounds(world);
   watchCost(world);
   watchRouteSlots(world);

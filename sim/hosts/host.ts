@@ -18,7 +18,7 @@ type Order = Extract<AgentEffect, { kind: "arm" | "open" | "close" }>;
 
 /** For so long the watched process of a host may be absent. Unit: ms. */
 export const PROCESS_CONFIRM_MS = 200;
-const PROCESS_ENDED = "the process has ended";
+export const PROCESS_ENDED = "the process has ended";
 
 /** What a host needs around it. */
 export interface Surroundings {
@@ -30,6 +30,8 @@ export interface Surroundings {
   report(host: Host, report: AgentReport): void;
   /** Something may let traffic in now that did not before. */
   changed(host: Host, effect: AgentEffect | null): void;
+  /** The agent has taken an input; none of the effects is performed yet. */
+  stepped(host: Host, input: AgentInput, effects: readonly AgentEffect[]): void;
 }
 
 export class Host {
@@ -254,7 +256,9 @@ export class Host {
     if (this.#incarnation !== incarnation || this.#holder === null) return;
     const isLate = this.#around.agenda.nowMs - this.#tickedAtMs >= this.#around.tickMs;
     if (isLate && input.kind !== "tick" && input.kind !== "restored") this.#beat(incarnation);
-    for (const effect of this.#holder?.step(input) ?? []) this.#perform(incarnation, effect);
+    const effects = this.#holder?.step(input) ?? [];
+    this.#around.stepped(this, input, effects);
+    for (const effect of effects) this.#perform(incarnation, effect);
   }
 
   #perform(incarnation: number, effect: AgentEffect): void {

@@ -3,12 +3,13 @@ import type { AgentEffect } from "../../src/core/agent/contract.js";
 import type { SiteId } from "../../src/core/base/ids.js";
 import { agentsAt, leaseTerms } from "../../src/core/model/lease.js";
 import type { World } from "../world.js";
-import { Host } from "./host.js";
+import { Host, type Surroundings } from "./host.js";
 
 export class Hosts {
   readonly all: readonly Host[];
   /** Called when something may let traffic in that did not, and with what an agent has done for it. */
   onChange: (host: Host, effect: AgentEffect | null) => void = () => undefined;
+  onStep: Surroundings["stepped"] = () => undefined;
 
   constructor(world: World) {
     const { config, seed } = world.options;
@@ -29,6 +30,7 @@ export class Hosts {
           tickMs: config.timings.tickMs,
           maxClockDrift,
           changed: (host, effect) => this.onChange(host, effect),
+          stepped: (host, input, effects) => this.onStep(host, input, effects),
           report: (host, report) => {
             for (const witness of world.processes)
               world.network.send(`site ${host.site}`, witness.id, () =>

@@ -13,6 +13,7 @@ import { OUTSIDERS } from "./catalogue/outsiders.js";
 import { READINESS } from "./catalogue/readiness.js";
 import { READS } from "./catalogue/reads.js";
 import { REPLICATION } from "./catalogue/replication.js";
+import { SIGNS } from "./catalogue/signs.js";
 import { SNAPSHOTS } from "./catalogue/snapshots.js";
 import { STORAGE } from "./catalogue/storage.js";
 import { TICKETS } from "./catalogue/tickets.js";
@@ -41,4 +42,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...NOTIFICATIONS,
   ...TOGETHER,
   ...CONFIRMATION,
+  ...SIGNS,
 ];

@@ -5,6 +5,7 @@
  * Arguments: arena, first seed, how many seeds at most, how many seconds of processor time, how many findings suffice,
  * and what a simulated cluster needs to have (mutant.ts).
  */
+import type { Plan } from "../../sim/plan.js";
 import { drawPlan } from "../../sim/random-plan.js";
 import { ARENAS, type ArenaName, type Found } from "./arenas.js";
 
@@ -16,9 +17,11 @@ export interface Told {
 
 const [arena = "", first = "1", seeds = "1", seconds = "1", enough = "1", needs = ""] = process.argv.slice(2);
 const play = ARENAS[arena as ArenaName];
+const hasNeeded = ({ cluster, faults }: Plan): boolean =>
+  needs in cluster || faults.some(({ kind }) => kind === needs);
 let left = Number(enough);
 for (let seed = Number(first); seed < Number(first) + Number(seeds) && left > 0; seed++) {
-  const found = needs === "" || needs in drawPlan(seed).cluster ? play(seed) : null;
+  const found = needs === "" || hasNeeded(drawPlan(seed)) ? play(seed) : null;
   if (found !== null) left--;
   const told: Told = { seed, found: found === null ? null : { ...found, what: found.what.slice(0, 300) } };
   process.stdout.write(`${JSON.stringify(told)}\n`);

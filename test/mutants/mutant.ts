@@ -24,8 +24,8 @@ export interface Mutant {
   /** The invariant or promise that it breaks. */
   readonly breaks: string;
   readonly edits: readonly Edit[];
-  /** It can show only in simulated clusters that have this, so other seeds are skipped. */
-  readonly needs?: "together" | "window" | "confirmMs" | "heartbeats" | "weights";
+  /** It can show only in simulated runs that have this key or fault, so other seeds are skipped. */
+  readonly needs?: "together" | "window" | "confirmMs" | "heartbeats" | "weights" | "process_ends";
 }
 
 /** The families by letter, in the order of the table. */
@@ -47,6 +47,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   N: "Notifications",
   M: "Groups that move together, windows and maintenance",
   Q: "Quick confirmation of failures",
+  V: "Heartbeats, degraded sites, and processes that agents watch",
 };
 
 const edit =

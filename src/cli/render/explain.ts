@@ -118,7 +118,7 @@ function targetWords(
       ? ""
       : target.forPromotion
         ? ", for promotion"
-        : ", not required";
+        : `, not required${target.weight === undefined ? "" : `, weight ${target.weight}`}`;
   const lines = [`${shortTarget(target.target)}${optional}: ${verdictWords(target, witnesses)}`];
   for (const reason of target.reasons) {
     const record = witnesses?.find((candidate) => candidate.witness === reason.witness);

@@ -54,6 +54,10 @@ function registerGrant(access: Command, cli: Cli, user: string): void {
       );
       if (options.json) return cli.json({ index, name, role, expiresWallMs, token });
       cli.out(token);
+      if (role === "heartbeat")
+        return cli.note(
+          `Token ${name} may send the heartbeat ${name.split(".")[0]}, and nothing else. Save it now: it cannot be shown again.`,
+        );
       cli.note(
         `Token ${name} has the role ${role} until ${instant(expiresWallMs)}. Save it now: it cannot be shown again.`,
       );

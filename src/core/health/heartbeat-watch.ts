@@ -14,8 +14,8 @@ import type { EvidenceKind, Observation, Opinion } from "../model/observation.js
 import { sayMs } from "./evidence-text.js";
 import type { HeardTimes } from "./unheard.js";
 
-/** `overdue` is still up. */
-type Standing = "beating" | "overdue" | "unknown" | "down";
+/** The first three are up. `back`: its beats have only just come back. */
+type Standing = "beating" | "back" | "overdue" | "unknown" | "down";
 
 interface Watched {
   readonly group: string;
@@ -24,6 +24,8 @@ interface Watched {
   readonly sinceMs: number;
   /** It is not down before this, whenever its last beat was. */
   listensUntilMs: number;
+  /** When its beats last came back after some were missed. */
+  backMs: number;
   standing: Standing;
 }
 
@@ -48,7 +50,12 @@ export class HeartbeatWatch {
       const limitMs = beatLimitMs(target);
       const kept = old.get(key);
       const isSame = kept?.name === name && beatLimitMs(kept.config) === limitMs;
-      const fresh = { sinceMs: nowMs, listensUntilMs: nowMs + limitMs, standing: "unknown" } as const;
+      const fresh = {
+        sinceMs: nowMs,
+        listensUntilMs: nowMs + limitMs,
+        backMs: Number.NEGATIVE_INFINITY,
+        standing: "unknown",
+      } as const;
       this.#watched.set(key, { ...(isSame ? kept : fresh), group: group.id, name, config: target });
       this.#limits.set(name, Math.max(limitMs, this.#limits.get(name) ?? 0));
     }
@@ -92,6 +99,8 @@ export class HeartbeatWatch {
   judge(nowMs: number): readonly string[] {
     const changed: string[] = [];
     for (const one of this.#watched.values()) {
+      const wasMissed = one.standing === "overdue" || one.standing === "down";
+      if (wasMissed && nowMs - this.#last(one.name) <= overdueMs(one.config)) one.backMs = nowMs;
       const standing = this.#standingOf(one, nowMs);
       if (standing !== one.standing) changed.push(one.group);
       one.standing = standing;
@@ -109,12 +118,15 @@ export class HeartbeatWatch {
 
   /**
    * See `HeardTimes`. A target cannot be asked for a beat, so no failover waits for one that is not due yet. One cause
-   * that stops the beats of two sites is seen all the same: when one of them is down, the other is overdue.
+   * that stops the beats of two sites is seen all the same: when one of them is down, the other is overdue. And
+   * when that cause ends, the site that beats first waits for the other's next beat.
    */
   timesOf(target: TargetKey): HeardTimes | undefined {
     const one = this.#watched.get(target);
     if (one === undefined) return undefined;
-    if (one.standing === "beating") return { isDown: false, answeredMs: Infinity, failingSinceMs: null };
+    const well = { isDown: false, answeredMs: Number.POSITIVE_INFINITY, failingSinceMs: null };
+    if (one.standing === "back") return { ...well, recoveredMs: one.backMs };
+    if (one.standing === "beating") return well;
     const lastMs = this.#lastMs.get(one.name);
     const failingSinceMs = lastMs === undefined ? one.sinceMs : lastMs + one.config.intervalMs;
     return { isDown: one.standing === "down", answeredMs: null, failingSinceMs };
@@ -122,7 +134,8 @@ export class HeartbeatWatch {
 
   #standingOf(one: Watched, nowMs: number): Standing {
     const ageMs = nowMs - this.#last(one.name);
-    if (ageMs <= overdueMs(one.config)) return "beating";
+    if (ageMs <= overdueMs(one.config))
+      return nowMs - one.backMs <= overdueMs(one.config) ? "back" : "beating";
     if (ageMs <= beatLimitMs(one.config)) return "overdue";
     return nowMs > this.#downAtMs(one) ? "down" : "unknown";
   }
@@ -140,6 +153,7 @@ function wordsOf({ name, config, standing }: Watched, wasHeard: boolean): [Opini
   const limit = sayMs(beatLimitMs(config));
   switch (standing) {
     case "beating":
+    case "back":
       return ["up", "ok", `heartbeat ${name} arrives`];
     case "overdue":
       return ["up", "ok", `heartbeat ${name} is overdue; down after ${limit} without a beat`];

@@ -22,6 +22,8 @@ export interface HeardTimes {
   readonly answeredMs: number | null;
   /** When the question was asked that failed first since the target was last well; null: it is well. */
   readonly failingSinceMs: number | null;
+  /** It was failing until then, and a site that failed with it may not have had the time to come back; else absent. */
+  readonly recoveredMs?: number;
 }
 
 /** Undefined: nothing is known of that target yet. */
@@ -41,8 +43,9 @@ export function unheardSites(
     const failing = sites.filter(({ isDown }) => isDown || from === "any failure");
     return failing.flatMap(({ site: since, failingSinceMs }) =>
       sites
-        .filter(({ site, isDown, answeredMs }) => {
-          return site !== since && !isDown && failingSinceMs !== null && answeredMs <= failingSinceMs;
+        .filter(({ site, isDown, answeredMs, recoveredMs }) => {
+          if (site === since || isDown || failingSinceMs === null) return false;
+          return answeredMs <= failingSinceMs || failingSinceMs < recoveredMs;
         })
         .map(({ site }) => ({ group: group.id, site, since })),
     );
@@ -58,7 +61,7 @@ function timesOfSite(
   group: GroupConfig,
   { site, targets, anyAgent }: GroupSite,
   timesOf: TimesOf,
-): HeardTimes & { readonly answeredMs: number } {
+): HeardTimes & { readonly answeredMs: number; readonly recoveredMs: number } {
   const required = targets.filter((target) => target.required).map(({ id }) => id);
   const timesAt = (name: string): HeardTimes | undefined => timesOf(targetKey(group.id, site, name));
   const agents = agentsAt(group, site).map((agent) => timesAt(agentTarget(agent)));
@@ -71,6 +74,7 @@ function timesOfSite(
   return {
     isDown,
     answeredMs: Math.min(...all.map((times) => times?.answeredMs ?? Number.NEGATIVE_INFINITY)),
+    recoveredMs: Math.max(...all.map((times) => times?.recoveredMs ?? Number.NEGATIVE_INFINITY)),
     failingSinceMs: failing.length === 0 ? null : Math.max(...failing),
   };
 }

@@ -60,5 +60,5 @@ export function whyNotHealthy(
   const doubtful = weighted(input, site).filter((one) => one.verdict !== "up" || !hasLasted(input, one));
   const gain = sumOf(lastingFailures(input, primary)) - sumOf(doubtful);
   if (wanted === "better" ? gain > 0 : gain >= 0) return null;
-  return `is degraded (not up for ${duration(input.group.stabilityMs)}: ${listed(doubtful)})`;
+  return `is degraded: ${listed(doubtful)} must be up for ${duration(input.group.stabilityMs)} first`;
 }

@@ -20,7 +20,7 @@
  *   one began to fail: what takes both down is often seen at one of them first.
  * - A site that served before its group had agents is not moved away from until they run: nothing else ends what it
  *   serves.
- * - A primary that is only degraded is left by a planned move, under the limits of a failback (degraded.ts).
+ * - A primary that is only degraded is left by a planned move, which obeys the hold-down and the budget (degraded.ts).
  * - The first grant starts no hold-down; every other finished plan does, a person's switchover too.
  */
 import type { SiteId } from "../base/ids.js";

@@ -147,6 +147,12 @@ const targetSchema = z
         refuseKey(key, "heartbeat", "Leave it out: only `every` and `fall` say when a heartbeat is down.");
     if (target.weight === undefined) return;
     refuseKey("passesAt", "weight", "Leave one out: every standby would count as degraded.");
+    if (target.required === "promotion")
+      refuseKey(
+        "required",
+        "weight",
+        "Leave one out: a check of a replica may fail at whichever site is primary.",
+      );
     if (target.required === true)
       refuseKey(
         "required",

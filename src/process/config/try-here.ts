@@ -115,11 +115,12 @@ function finding(subject: string, outcome: TrialFinding["outcome"], text: string
 
 /** Checks that ask something else, have less time for it, or count for something else. */
 function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: TrialTools): Job[] {
-  const meaning = ({ probe, required, forPromotion, passesAt }: TargetConfig) => [
+  const meaning = ({ probe, required, forPromotion, passesAt, weight }: TargetConfig) => [
     probe,
     required,
     forPromotion,
     passesAt,
+    weight,
   ];
   const known = new Map(allTargets(before).map(({ key, target }) => [key, target]));
   // Many groups often ask the same. A program is told for which check it runs, so it may answer differently.

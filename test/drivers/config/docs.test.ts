@@ -48,7 +48,7 @@ const places: readonly (readonly [string, string])[] = [
   ["expectBody", http(`expectBody: { ${stranger} }`)],
   ["tls", http(`tls: { ${stranger} }`)],
   ["an exec probe", changed(["exec: [/bin/check, 10.1.0.10]", `exec: { command: [x], ${stranger} }`])],
-  ...["tcp", "grpc", "dns", "prometheus", "alertmanager"].map(
+  ...["tcp", "grpc", "dns", "prometheus", "alertmanager", "heartbeat"].map(
     (kind) =>
       [`a ${kind} probe`, changed(["exec: [/bin/check, 10.1.0.10]", `${kind}: { ${stranger} }`])] as const,
   ),
@@ -124,7 +124,7 @@ test("the complete file and the examples of checks in docs/configuration.md are 
     [...text.matchAll(/```yaml\n([^`]*)```/g)].map(([, one = ""]) => one);
   accept(examples(page)[0] ?? "");
   const checks = examples(page.slice(page.indexOf("### Exit codes"), page.indexOf("### New checks")));
-  assert.equal(checks.length, 8);
+  assert.equal(checks.length, 10);
   for (const check of checks)
     accept(GOOD.replace(/ {10}web: .*\n {10}db: .*\n/, check.replace(/^(?=.)/gm, " ".repeat(10))));
 });

@@ -56,6 +56,9 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   ['prometheus: { url: "http://p/api/v1/query", query: up, below: 1 }', /is not the root of the server/],
   ['alertmanager: { url: "http://a/#/alerts", alert: X }', /is not the root of the server/],
   ['alertmanager: { url: "http://a", alert: X, labels: { "a b": c } }', /is not the name of a label/],
+  ["heartbeat: { name: jobs }", /heartbeat\.every/],
+  ["heartbeat: { name: jobs, every: 1m }, confirm: 1s", /confirm: .*does not go with heartbeat/],
+  ["tcp: h:1, weight: 0", /weight/],
   ["icmp: h, grpc: h:1", /has grpc and icmp/],
   ["any: []", /any: is an empty list/],
   ["any: [{ tcp: h:1, icmp: h }]", /any\[0\]: .*has tcp and icmp/],
@@ -125,4 +128,28 @@ test("any, all and atLeast are one kind of check, whose parts are judged as sing
     return probe.kind === "combined" ? probe.atLeast : null;
   });
   assert.deepEqual(needed, [1, 3, 2]);
+});
+
+test("a heartbeat has its own period and no confirm, and needs log version 8, as a weight does", () => {
+  const heartbeat = withCheck("heartbeat: { name: jobs-a, every: 1m }");
+  const text = heartbeat.replace("sites: [a", "probes: { confirm: 300ms }\nsites: [a");
+  const target = accept(text).config.groups[0]?.sites[0]?.targets.find(({ id }) => id === "db");
+  assert.deepEqual(
+    [target?.probe, target?.intervalMs, target?.confirmMs],
+    [{ kind: "heartbeat", name: "jobs-a" }, 60_000, undefined],
+  );
+  const { weight, required } = targetOf("tcp: h:1, weight: 20");
+  assert.deepEqual([weight, required], [20, false]);
+  for (const { config, hash } of [accept(heartbeat), accept(withCheck("tcp: h:1, weight: 20"))]) {
+    assert.equal(configFlaw(JSON.parse(JSON.stringify(config))), null);
+    assert.equal(THIS_RELEASE.versionOf({ kind: "configure", config, hash }), 8);
+  }
+});
+
+test("a weight on a required target, and one heartbeat at two sites, are refused", () => {
+  const errorsOf = (text: string): string => refuse(text).map(formatProblem).join("\n");
+  assert.match(errorsOf(withCheck("tcp: h:1, weight: 2, required: true")), /does not go with weight/);
+  assert.match(errorsOf(withCheck("tcp: h:1, weight: 2, required: promotion")), /does not go with weight/);
+  const twice = GOOD.replaceAll(/http: "http:[^"]*"/g, "heartbeat: { name: jobs, every: 1m }");
+  assert.match(errorsOf(twice), /is also a heartbeat of site a.*such as jobs-b/s);
 });

@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import { beforeEach, type TestContext, test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { Histogram } from "../../../src/core/base/histogram.js";
-import { ROLES } from "../../../src/core/model/access.js";
+import { ROLES, type Token } from "../../../src/core/model/access.js";
 import type { AdminRequest } from "../../../src/core/model/admin.js";
 import { connectAdmin } from "../../../src/drivers/admin/client.js";
 import type { Login } from "../../../src/drivers/admin/client-tls.js";
@@ -33,14 +33,19 @@ const HOLD_FRAME = frameMessage(adminMethod("Hold").requestSerialize(HOLD));
 const SOCKET = join(witness.directory, "admin.sock");
 
 beforeEach(() => {
-  const token = (name: string, role: "viewer" | "operator", days: number) => ({
+  const token = (name: string, role: Token["role"], days: number) => ({
     name,
     role,
     sha256: hashToken(`pm_${name}`),
     expiresWallMs: Date.now() + days * DAY_MS,
   });
   ca.access = {
-    tokens: [token("viewer", "viewer", 1), token("operator", "operator", 1), token("old", "operator", -1)],
+    tokens: [
+      token("viewer", "viewer", 1),
+      token("operator", "operator", 1),
+      token("old", "operator", -1),
+      token("jobs", "heartbeat", -1),
+    ],
     revocations: [],
   };
 });
@@ -186,6 +191,7 @@ test("every call of the proto file is tried with every role", async (t) => {
     "TransferLeader",
     "SetMaintenance",
     "TestNotify",
+    "Beat",
   ];
   const allowed = { viewer, operator, admin: Object.keys(adminService()) };
   for (const role of ROLES)
@@ -209,6 +215,19 @@ test("every call of the proto file is tried with every role", async (t) => {
       assert.equal(await verdictOf(call(path, login)), code, path);
     assert.equal(await verdictOf(call("/grpc.health.v1.Health/Check", login)), "let in");
   }
+});
+
+test("a token for beats may do nothing else, and works after its expiry unless that is refused", async (t) => {
+  const { call, scrape } = await start(t);
+  for (const [name, { path }] of Object.entries(adminService()))
+    assert.equal(
+      await verdictOf(call(path, bearer("jobs"))),
+      name === "Beat" ? "let in" : "not_allowed",
+      name,
+    );
+  assert.match(await scrape("/metrics", bearer("jobs")), /^403 /);
+  const strict = await start(t, { ...witness, expired: "refuse" }, `${SOCKET}2`);
+  assert.equal(await verdictOf(strict.call(adminMethod("Beat").path, bearer("jobs"))), "no_identity");
 });
 
 test("a token is refused when it is unknown or expired, and when it comes without TLS", async (t) => {

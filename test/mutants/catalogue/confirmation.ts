@@ -70,6 +70,36 @@ const BUGS: readonly (readonly [what: string, breaks: string, ...edits: Edit[]])
     "S5 OneCauseMovesNothing",
     health("target-watch", "this.config.confirmMs !== undefined && this.#definites > 0", "false"),
   ],
+  [
+    "silence is counted by probes, however short the time",
+    "S5 SilenceLasts",
+    health("target-watch", "sentMs - this.#silentSinceMs < quick.leastMs", "false"),
+  ],
+  [
+    "a silent target is probed only at its interval",
+    TOO_LATE,
+    health("health", "&& !watch.isDueInRun(nowMs)", ""),
+  ],
+  ["a silent target is probed at every tick", "S8 Cost", health("health", "watch.onSentInRun(nowMs);", ";")],
+  [
+    "a probe that times out after a later one was answered begins a run of silence",
+    "S5 SilenceLasts",
+    health("health", "isAnswer ? one.probe > probe", "false ? one.probe > probe"),
+  ],
+  [
+    "bursts of loss teach a path nothing",
+    TOO_SOON,
+    health(
+      "target-watch",
+      "this.path.loss.learn(Math.min(run, RUN_MAX))",
+      "this.path.loss.learn(quick === null ? run : 0)",
+    ),
+  ],
+  [
+    "gaps between an agent's reports teach nothing",
+    TOO_SOON,
+    health("agent-watch", "GAP_FACTOR * gapMs", "0"),
+  ],
 ];
 
 export const CONFIRMATION: readonly Mutant[] = BUGS.map(([what, breaks, ...edits], at) => ({

@@ -175,7 +175,7 @@ export const DECISIONS: readonly Mutant[] = [
     breaks: "S5, S7: a hold holds",
     edits: [
       policy("policy", "return held(input, wanted);", "return wanted;"),
-      stateMachine("apply-plan", 'if (group.mode === "hold" && AUTOMATIC.has(command.plan))', "if (false)"),
+      stateMachine("apply-plan", 'if (group.mode === "hold" && isAutomatic)', "if (false)"),
     ],
   },
   {

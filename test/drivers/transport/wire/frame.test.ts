@@ -192,6 +192,10 @@ const message: fc.Arbitrary<PeerMessage> = fc.oneof(
     request: fc.record({ witness: name.map(witnessId), incarnation: count, afterSeq: count }),
   }),
   fc.record({ kind: fc.constant("probe_again"), targets: fc.array(name, { maxLength: 3 }) }),
+  fc.record({
+    kind: fc.constant("beats"),
+    ages: fc.array(fc.record({ name, ageMs: count }), { maxLength: 3 }),
+  }),
   fc.record({ kind: fc.constant("forward"), request: name, term: count.map(term), write }),
   fc.record({ kind: fc.constant("forwarded"), request: name, response }),
   fc.record({
@@ -458,6 +462,8 @@ function checkFrame({ seq, sentMs: at, body }: Frame): void {
     }
     case "probe_again":
       return assert.ok(body.message.targets.every((target) => typeof target === "string" && target !== ""));
+    case "beats":
+      return assert.ok(body.message.ages.every(({ name, ageMs }) => name !== "" && isCount(ageMs)));
     case "view_request":
       return assert.ok(isCount(body.message.request.incarnation) && isCount(body.message.request.afterSeq));
     case "forward": {

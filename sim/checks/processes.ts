@@ -1,0 +1,46 @@
+/**
+ * An agent reports the end of a watched process as soon as it has lasted for `confirm` (S4), and neither before that nor
+ * after the process is back (S5). Times are those of the agent's own ticks.
+ */
+import { type Host, PROCESS_CONFIRM_MS, PROCESS_ENDED } from "../hosts/host.js";
+import type { Hosts } from "../hosts/hosts.js";
+import { Violation } from "../violation.js";
+
+/** What one run of an agent knows and has said. Unit: ms. */
+interface Told {
+  nowMs: number;
+  /** By group. */
+  readonly absentSinceMs: Map<string, number>;
+  readonly hasTrouble: Map<string, boolean>;
+}
+
+export function watchProcesses(hosts: Hosts): void {
+  const runs = new Map<Host, Told>();
+  hosts.onStep = (host, input, effects) => {
+    if (input.kind === "restored") runs.delete(host);
+    const told = runs.get(host) ?? { nowMs: 0, absentSinceMs: new Map(), hasTrouble: new Map() };
+    runs.set(host, told);
+    if (input.kind === "tick" || input.kind === "restored") told.nowMs = input.monoMs;
+    const { nowMs, absentSinceMs, hasTrouble } = told;
+    if (input.kind === "watched" && input.absent === null) absentSinceMs.delete(input.group);
+    else if (input.kind === "watched" && !absentSinceMs.has(input.group))
+      absentSinceMs.set(input.group, nowMs);
+    const isOver = (group: string): boolean =>
+      nowMs - (absentSinceMs.get(group) ?? nowMs) >= PROCESS_CONFIRM_MS;
+    for (const effect of effects)
+      for (const { group, trouble } of effect.kind === "report" ? effect.report.groups : []) {
+        hasTrouble.set(group, trouble !== null);
+        if (trouble === PROCESS_ENDED && !isOver(group))
+          throw new Violation(
+            "S5 NoFalseAlarm",
+            `${host.agent} reports the end of the process of ${group} wrongly`,
+          );
+      }
+    for (const group of absentSinceMs.keys())
+      if (isOver(group) && hasTrouble.get(group) === false)
+        throw new Violation(
+          "S4 EndIsReported",
+          `${host.agent} does not report that the process of ${group} has ended`,
+        );
+  };
+}
