@@ -1,4 +1,4 @@
-/** The last part of a healed run, where a group has heartbeats or weights: they move it when they should, and only then. */
+/** The end of a healed run: heartbeats and weights move a group when they should, and only then. */
 import type { GroupConfig } from "../src/core/model/config.js";
 import type { GroupState } from "../src/core/model/state.js";
 import { demand, type Scene } from "./demand.js";
@@ -38,6 +38,9 @@ function playHeartbeats(scene: SignScene): void {
     world.beats.sends = (witness, site, beat) =>
       site !== primary || (witness === core[0]?.id && beat % 2 === 0);
     staysWhile(scene, "S5 LostBeatsMoveNothing", "every second beat reaches one witness");
+    // A beat that was lost just before would look like an earlier failure of one site.
+    world.beats.sends = () => true;
+    world.run(WATCHED_MS / 2);
     world.beats.sends = () => false;
     staysWhile(scene, "S5 OneCauseMovesNothing", "the beats of all sites stop together");
     world.beats.sends = () => true;
@@ -60,8 +63,14 @@ function staysWhile({ world, current }: SignScene, promise: string, what: string
     throw new Violation(promise, `${id} moves although only ${what}: ${plan.reason}`);
 }
 
-/** That a degraded site does not get the group back is checked where it is decided (checks/decisions.ts). */
+/** That no group goes to a site that is worse is checked where it is decided (checks/decisions.ts). */
 function playDegraded(scene: SignScene): void {
+  const { world, group } = scene;
+  scene.settle();
+  for (const state of ["refused", "up"] as const) {
+    for (const { site } of group.sites) world.outside.set(`${group.id}/${site}/${OPTIONAL}`, state);
+    world.run(WATCHED_MS);
+  }
   leavesWhen(scene, OPTIONAL, 2 * WATCHED_MS);
 }
 

@@ -37,7 +37,7 @@ export function watchHeartbeats(world: World): void {
   world.watch({
     onStart: (process) => void listeners.delete(process),
     onInput: (process, input) => {
-      const listener = listeners.get(process) ?? new Listener(process.id, stallMs);
+      const listener = listeners.get(process) ?? new Listener(process, stallMs);
       listeners.set(process, listener);
       listener.onInput(input);
     },
@@ -58,21 +58,22 @@ export function watchHeartbeats(world: World): void {
 class Listener {
   readonly #id: string;
   readonly #stallMs: number;
-  #sinceMs = 0;
-  #nowMs = 0;
+  readonly #sinceMs: number;
+  #nowMs: number;
   #stall = { endedMs: NEVER, gapMs: 0 };
   /** By name: the last beat that came here, the same as of the last tick, and the last that was heard of. */
   readonly #ownMs = new Map<string, number>();
   #judgedMs: ReadonlyMap<string, number> = new Map();
   readonly #knownMs = new Map<string, number>();
 
-  constructor(id: string, stallMs: number) {
+  constructor({ id, clock, tickedAtMs }: Process, stallMs: number) {
+    this.#sinceMs = clock.uptimeMs(tickedAtMs);
+    this.#nowMs = this.#sinceMs;
     this.#id = id;
     this.#stallMs = stallMs;
   }
 
   onInput(input: Input): void {
-    if (input.kind === "restored") [this.#sinceMs, this.#nowMs] = [input.monoMs, input.monoMs];
     if (input.kind === "tick") {
       // The witness cannot know of a stall before its first tick.
       const gapMs = this.#nowMs === this.#sinceMs ? 0 : input.monoMs - this.#nowMs;

@@ -1,6 +1,6 @@
 /**
- * An agent reports the end of a watched process as soon as it has lasted for `confirm` (S4), and neither before that nor
- * after the process is back (S5). Times are those of the agent's own ticks.
+ * An agent reports the end of a watched process as soon as it has lasted for `confirm` (S4), and neither before that
+ * nor after the process is back (S5). Times are those of the agent's own ticks.
  */
 import { type Host, PROCESS_CONFIRM_MS, PROCESS_ENDED } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
@@ -18,7 +18,12 @@ export function watchProcesses(hosts: Hosts): void {
   const runs = new Map<Host, Told>();
   hosts.onStep = (host, input, effects) => {
     if (input.kind === "restored") runs.delete(host);
-    const told = runs.get(host) ?? { nowMs: 0, absentSinceMs: new Map(), hasTrouble: new Map() };
+    // The first run of each agent has begun before anybody watches.
+    const told = runs.get(host) ?? {
+      nowMs: host.clock.monoMs(0),
+      absentSinceMs: new Map(),
+      hasTrouble: new Map(),
+    };
     runs.set(host, told);
     if (input.kind === "tick" || input.kind === "restored") told.nowMs = input.monoMs;
     const { nowMs, absentSinceMs, hasTrouble } = told;

@@ -219,7 +219,7 @@ async function measureNames(scene: Scene): Promise<object> {
   };
 }
 
-/** The defaults with `confirm: 300ms`. Each round has a new cluster: one that has seen a site come back waits longer. */
+/** The defaults with `confirm: 300ms`. Each round has a new cluster: after a site has come back, it waits longer. */
 async function measureSilence(): Promise<object> {
   const prepare = async () => ({
     extra: { timings: { profile: "wan" }, probes: { confirm: "300ms" } },

@@ -121,3 +121,24 @@ test("a silent agent is given its lease on a clean line, and longer after bursts
     assert.ok(ms >= leastMs && ms <= mostMs, `${ms} ms`);
   }
 });
+
+test("a probe that times out after a later one was answered is no new silence", () => {
+  const { world } = settled(1);
+  const kinds: string[] = [];
+  let count = 0;
+  world.watch({
+    onInput: ({ id }, input) => {
+      if (id === "w-a" && input.kind === "probed" && input.target === "shop/a/web")
+        kinds.push(input.result.kind);
+    },
+    onEffect: ({ id }, effect) => {
+      if (id !== "w-a" || effect.kind !== "probe" || effect.target !== "shop/a/web") return;
+      // The first two are lost; the third is sent while the second is under way.
+      world.outside.set(effect.target, ++count <= 2 ? "silent" : "up", id);
+    },
+  });
+  assert.ok(world.runUntil(() => kinds.length === 3, 5000));
+  assert.deepEqual(kinds, ["ambiguous", "ok", "ambiguous"]);
+  world.run(3000);
+  assert.equal(count, 3 + 3);
+});

@@ -38,7 +38,7 @@ export function renderMatrix(
           ? ""
           : target.forPromotion
             ? " (for promotion)"
-            : " (not required)";
+            : ` (${target.weight === undefined ? "not required" : `weight ${target.weight}`})`;
       rows.push([
         `  ${shortTarget(target.target)}${optional}`,
         verdictCell(target.verdict, nowMs, paint),

@@ -164,7 +164,7 @@ function killedMs(target: TargetConfig, tickMs: number): number {
   return intervalMs + confirmMs + (fall + 2) * (timeoutMs + tickMs);
 }
 
-/** At the regular pace, since a busy witness may not probe faster: each silence costs its timeout when that is longer. */
+/** A busy witness may probe no faster than its regular pace, at which each silence costs at least its timeout. */
 function silentMs(target: TargetConfig): number {
   if (target.probe.kind === "heartbeat") return beatLimitMs(target);
   const silences = Math.max(target.fall, silencesNeeded(target.falseAlarm));

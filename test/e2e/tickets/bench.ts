@@ -1,7 +1,7 @@
 /**
  * How long a client is without an answer when agents hold the address: four cases, with the defaults (profile `wan`),
- * with `fast`, and each with `confirm` and an HTTP check. Quicker numbers are accepted too, and want a machine that never makes
- * a process wait.
+ * with `fast`, and each with `confirm` and an HTTP check. Quicker numbers are accepted too, and want a machine
+ * that never makes a process wait.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import {
