@@ -31,6 +31,8 @@ function playHeartbeats(scene: SignScene): void {
   const { world, core, group } = scene;
   const { loss } = world.network;
   world.network.loss = 0;
+  // A beat that is seconds late is one more that is missed.
+  world.beats.isPunctual = true;
   scene.settle();
   world.run(group.holdDownMs + 2 * group.stabilityMs);
   if (core.every(({ clock }) => clock.rate <= RATE_MAX && clock.rate >= 1 / RATE_MAX)) {
@@ -47,6 +49,7 @@ function playHeartbeats(scene: SignScene): void {
     world.run(WATCHED_MS);
   }
   world.network.loss = loss;
+  world.beats.isPunctual = false;
   leavesWhen(scene, BEATING.target);
 }
 

@@ -9,6 +9,8 @@ const FIRST_MS = 500;
 export class BeatSenders {
   /** Whether that beat of a job at that site is sent to that witness at all. */
   sends: (witness: string, site: string, beat: number) => boolean = () => true;
+  /** A beat that is sent arrives at once, whatever the lines are like. */
+  isPunctual = false;
   readonly #world: World;
 
   constructor(world: World) {
@@ -32,10 +34,11 @@ export class BeatSenders {
 
   #send(name: string, site: string, number: number): void {
     const world = this.#world;
-    for (const process of world.processes)
-      if (this.sends(process.id, site, number))
-        world.network.send(`site ${site}`, process.id, () =>
-          world.input(process, process.incarnation, { kind: "beat", name }),
-        );
+    for (const process of world.processes) {
+      if (!this.sends(process.id, site, number)) continue;
+      const arrive = (): void => world.input(process, process.incarnation, { kind: "beat", name });
+      if (this.isPunctual) arrive();
+      else world.network.send(`site ${site}`, process.id, arrive);
+    }
   }
 }

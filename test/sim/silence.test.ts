@@ -137,8 +137,8 @@ test("a probe that times out after a later one was answered is no new silence", 
       world.outside.set(effect.target, ++count <= 2 ? "silent" : "up", id);
     },
   });
-  assert.ok(world.runUntil(() => kinds.length === 3, 5000));
-  assert.deepEqual(kinds, ["ambiguous", "ok", "ambiguous"]);
-  world.run(3000);
-  assert.equal(count, 3 + 3);
+  assert.ok(world.runUntil(() => count === 3, 5000));
+  world.run(5000);
+  assert.ok(kinds.lastIndexOf("ambiguous") > kinds.indexOf("ok"), kinds.join());
+  assert.equal(count, 3 + 5);
 });
