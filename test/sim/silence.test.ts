@@ -139,6 +139,7 @@ test("a probe that times out after a later one was answered is no new silence", 
   });
   assert.ok(world.runUntil(() => count === 3, 5000));
   world.run(5000);
-  assert.ok(kinds.lastIndexOf("ambiguous") > kinds.indexOf("ok"), kinds.join());
+  // The next regular probe does not wait for the second one's timeout.
+  assert.deepEqual(kinds.slice(0, 4), ["ambiguous", "ok", "ok", "ambiguous"]);
   assert.equal(count, 3 + 5);
 });
