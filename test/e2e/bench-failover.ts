@@ -4,7 +4,8 @@
  *
  *   --only WHAT   with commas: dns (names at a BIND), silent (the same, and the site is cut off), agents (an address
  *                 under a lease), loss (nothing may move with `confirm`: tickets/lossy-lines.ts); default: all
- *   --agent-rounds N  of each case with agents, at each of four settings (default 15)
+ *   --agent-rounds N  of each case with agents, at each setting (default 15)
+ *   --settings NAMES  with commas: wan, wanConfirmed, fast, fastConfirmed (default: all)
  *   --minutes N   of 30 % loss between all sites during which nothing may move (default 5)
  *   --rounds N    failovers measured without loss, and again under loss (default 10 each)
  *   --loss N      per cent (default 30)
@@ -21,7 +22,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { readOptions } from "../../sim/command-line.js";
 import { SERVICES, type SiteName } from "./document.js";
 import { lead, PLACE, type Scene, skipSites, withSites } from "./sites.js";
-import { benchAgents } from "./tickets/bench.js";
+import { benchAgents, SETTINGS } from "./tickets/bench.js";
 import { benchLoss } from "./tickets/lossy-lines.js";
 import { skipTickets } from "./tickets/scene.js";
 
@@ -31,6 +32,7 @@ const values = readOptions(import.meta.url, {
   loss: { type: "string", default: "30" },
   against: { type: "string" },
   only: { type: "string", default: "dns,silent,agents,loss" },
+  settings: { type: "string", default: Object.keys(SETTINGS).join() },
   "agent-rounds": { type: "string", default: "15" },
 });
 const minutes = Number(values.minutes);
@@ -44,6 +46,11 @@ if (![minutes, rounds, loss, agentRounds].every(Number.isFinite)) {
 }
 if (!only.every((part) => ["dns", "silent", "agents", "loss"].includes(part))) {
   console.error("--only takes dns, silent, agents and loss, with commas");
+  process.exit(2);
+}
+const settings = values.settings.split(",");
+if (!settings.every((name) => Object.hasOwn(SETTINGS, name))) {
+  console.error(`--settings takes ${Object.keys(SETTINGS).join(", ")}, with commas`);
   process.exit(2);
 }
 const other = values.against === undefined ? null : resolve(values.against);
@@ -256,7 +263,7 @@ if (other !== null) {
 }
 const plays = (part: string): boolean => other === null && wants(part);
 const silent = plays("silent") ? { silentSiteMs: await measureSilence() } : {};
-const agents = plays("agents") ? { agents: await benchAgents(agentRounds, say) } : {};
+const agents = plays("agents") ? { agents: await benchAgents(agentRounds, settings, say) } : {};
 const lossy = plays("loss") ? await benchLoss(loss, minutes, say) : null;
 if (Object.values(lossy ?? {}).some(({ moves, overlapMs }) => moves + overlapMs > 0)) process.exitCode = 1;
 console.log(JSON.stringify({ ...names, ...silent, ...agents, ...(lossy && { loss: lossy }) }));

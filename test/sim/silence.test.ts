@@ -110,7 +110,7 @@ test("bursts of loss move nothing, and a service that then falls silent is still
 test("a silent agent is given its lease on a clean line, and longer after bursts of loss", () => {
   for (const [hasBursts, leastMs, mostMs] of [
     [false, 2500, 3400],
-    [true, 5000, 15_000],
+    [true, 5000, 12_000],
   ] as const) {
     const { world, hosts } = settled(1, {}, 1);
     if (hasBursts) beginBursts(world);

@@ -39,8 +39,10 @@ const REPORTS = { opinion: "up", evidence: evidence("ok", "reports") } as const;
 
 interface Heard {
   readonly atMonoMs: number;
-  /** The longest time without a report that did not mean down, fading. */
+  /** The longest time without a report that was shorter than a lease, fading. */
   readonly gapMs: number;
+  /** When its reports last began, or came again after more than a lease. */
+  readonly backAtMonoMs: number;
   readonly report: AgentReport;
   /** The groups of that report. */
   readonly claims: ReadonlyMap<string, AgentGroupReport>;
@@ -55,9 +57,8 @@ interface Served {
 
 /** So many leases without a break are no lucky moment of a slow host. */
 const STEADY_LEASES = 2;
-/** A quick witness waits so many times the longest gap between two reports, and for so many leases at most. */
+/** A quick witness waits so many times the longest gap between two reports. */
 const GAP_FACTOR = 3;
-const LEASES_MAX = 4;
 /** A gap counts half after this time. Unit: ms. */
 const GAP_HALF_LIFE_MS = 600_000;
 
@@ -98,21 +99,28 @@ export class AgentWatch {
     // It speaks over several connections, and one may be slower.
     if (last?.incarnation === report.incarnation && report.seq < last.seq) return;
     const claims = new Map(report.groups.map((claim) => [claim.group, claim]));
-    this.heard.set(report.agent, { atMonoMs: monoMs, gapMs: this.gapAfter(report, monoMs), report, claims });
+    this.heard.set(report.agent, { atMonoMs: monoMs, ...this.gapsAfter(report, monoMs), report, claims });
     for (const { group, serving } of report.groups)
       this.onServing(placeOf(report.agent, group), serving, monoMs);
   }
 
-  /** A restart, this witness's own stall and a silence that meant down say nothing of the line. */
-  private gapAfter({ agent, incarnation }: AgentReport, monoMs: number): number {
+  /** A restart, this witness's own stall, and an outage with the reconnections after it say nothing of losses. */
+  private gapsAfter(
+    { agent, incarnation }: AgentReport,
+    monoMs: number,
+  ): Pick<Heard, "gapMs" | "backAtMonoMs"> {
     const heard = this.heard.get(agent);
-    if (heard === undefined || this.watched === null) return 0;
+    if (heard === undefined || this.watched === null) return { gapMs: 0, backAtMonoMs: monoMs };
+    const leaseMs = grantorWaitMs(this.watched.terms);
     const gapMs = monoMs - heard.atMonoMs;
-    const isOfLine =
-      heard.report.incarnation === incarnation &&
-      heard.atMonoMs >= (this.sinceMonoMs ?? monoMs) &&
-      gapMs <= quickPatienceMs(heard, this.watched.terms);
-    return Math.max(heard.gapMs * 0.5 ** (gapMs / GAP_HALF_LIFE_MS), isOfLine ? gapMs : 0);
+    const fadedMs = heard.gapMs * 0.5 ** (gapMs / GAP_HALF_LIFE_MS);
+    const isBack =
+      gapMs > leaseMs ||
+      heard.report.incarnation !== incarnation ||
+      heard.atMonoMs < (this.sinceMonoMs ?? monoMs);
+    if (isBack) return { gapMs: fadedMs, backAtMonoMs: monoMs };
+    const { backAtMonoMs } = heard;
+    return { gapMs: Math.max(fadedMs, heard.atMonoMs - backAtMonoMs < leaseMs ? 0 : gapMs), backAtMonoMs };
   }
 
   private onServing(place: string, epoch: Epoch | null, monoMs: number): void {
@@ -248,8 +256,7 @@ export class AgentWatch {
 }
 
 function quickPatienceMs({ gapMs }: Heard, terms: LeaseTerms): number {
-  const leaseMs = grantorWaitMs(terms);
-  return Math.min(LEASES_MAX * leaseMs, Math.max(leaseMs, GAP_FACTOR * gapMs));
+  return Math.max(grantorWaitMs(terms), GAP_FACTOR * gapMs);
 }
 
 function placeOf(agent: string, group: string): string {

@@ -16,13 +16,16 @@ import { type SceneOptions, TicketsScene } from "./scene.js";
 
 const CASES = {
   serviceKilled,
-  siteIsolated: isolated,
+  siteIsolated: async (scene: TicketsScene) => {
+    await scene.lead("w-c");
+    return isolated(scene);
+  },
   leadersSiteIsolated: isolatedWithLeader,
   switchover: switchedOver,
 };
 
 /** Nothing but what the profiles have; the scene's own pauses between two switches are no part of a failover. */
-const SETTINGS: Readonly<Record<string, SceneOptions>> = {
+export const SETTINGS: Readonly<Record<string, SceneOptions>> = {
   wan: { timings: { profile: "wan" }, probes: {} },
   wanConfirmed: { timings: { profile: "wan" }, probes: { confirm: "300ms" }, http: true },
   fast: { timings: { profile: "fast" }, probes: {} },
@@ -47,10 +50,14 @@ function summary(reports: readonly ActReport[]): object {
   };
 }
 
-/** Plays each case `rounds` times at each setting; `say` is told of each round. */
-export async function benchAgents(rounds: number, say: (line: string) => void): Promise<object> {
+/** Plays each case `rounds` times at each of the named settings; `say` is told of each round. */
+export async function benchAgents(
+  rounds: number,
+  settings: readonly string[],
+  say: (line: string) => void,
+): Promise<object> {
   const result: Record<string, Record<string, object>> = {};
-  for (const [name, options] of Object.entries(SETTINGS)) {
+  for (const [name, options] of Object.entries(SETTINGS).filter(([one]) => settings.includes(one))) {
     const scene = await TicketsScene.create(options);
     const cases: Record<string, object> = {};
     try {
