@@ -107,7 +107,12 @@ const key = (step: StepName, attempt: number, at = 2): StepKey => ({
 });
 
 /** A plan of that kind from a to b that stands before `until`, everything before it done. */
-function planAt(kind: PlanKind, until: StepName, change: Partial<GroupConfig> = {}): Log {
+function planAt(
+  kind: PlanKind,
+  until: StepName,
+  change: Partial<GroupConfig> = {},
+  by = kind === "switchover" ? "ann" : "policy",
+): Log {
   const document = config([group(change)]);
   const log = kind === "initial" ? started(document) : withPrimary(document);
   const at = epoch(log.group.lastEpoch + 1);
@@ -117,7 +122,7 @@ function planAt(kind: PlanKind, until: StepName, change: Partial<GroupConfig> = 
     log.must({ kind: "close", group: "shop", epoch: at, status: "rolled_back", reason: "r", hold: null });
     log.must(decideCommand({ epoch: epoch(at + 1), plan: kind, from: null, to: A, steps: PRECHECKED }));
   } else {
-    log.must(decideCommand({ epoch: at, plan: kind, from, to: B, steps: PRECHECKED }));
+    log.must(decideCommand({ epoch: at, plan: kind, from, to: B, steps: PRECHECKED, by }));
   }
   const { epoch: running, to } = log.plan;
   for (const step of PRECHECKED.slice(0, PRECHECKED.indexOf(until))) {
@@ -217,6 +222,10 @@ test("precheck asks the checks for promotion again, unless a person answers for 
     return action.kind === "finish" && `${kind} ${action.outcome.code}`;
   });
   assert.deepEqual(codes, ["failover target_unfit", "failback target_unfit", "switchover ok", "rollback ok"]);
+  const log = planAt("switchover", "precheck", {}, "policy");
+  log.must({ kind: "begin", key: key("precheck", 1, log.plan.epoch), leader: LEADER });
+  const action = ask(log, { verdicts: unfit, hasLooked: true });
+  assert.equal(action.kind === "finish" && action.outcome.code, "target_unfit");
 });
 
 test("a planned move begins with the leader's look at what its steps need, and only its own", () => {

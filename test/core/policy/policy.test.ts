@@ -80,6 +80,8 @@ interface Case {
   readonly isLooking?: WitnessId;
   /** What a majority sees of the check that only a primary passes, in the order a, b, c; absent: there is none. */
   readonly writable?: readonly [Opinion, Opinion, Opinion];
+  /** The same of a check with the weight 10. */
+  readonly cache?: readonly [Sight, Sight, Sight];
   readonly nowMs?: number;
   /** The group `db`, which this one comes after. */
   readonly partner?: Pick<Case, "state" | "seen" | "checks">;
@@ -122,7 +124,11 @@ function inputAlone(of: Omit<Case, "name" | "expect">): PolicyInput {
           : verdict(site, opinion, nowMs).targets.map((one) => {
               return { ...one, target: `shop/${site}/writable`, required: false };
             });
-      return { ...whole, targets: [...whole.targets, ...lag, ...more] };
+      const sight = of.cache?.[i];
+      const cache = (sight === undefined ? [] : verdict(site, sight, nowMs).targets).map((one) => {
+        return { ...one, target: `shop/${site}/cache`, required: false, weight: 10 };
+      });
+      return { ...whole, targets: [...whole.targets, ...lag, ...more, ...cache] };
     }),
     nowMs,
     heard: W.map((witness) => ({
@@ -930,6 +936,30 @@ const CASES: readonly Case[] = [
     state: { ...held, mode: "approve", proposal: rejected },
     seen: ["down", "up", "up"],
     expect: "rejected",
+  },
+  {
+    name: "a degraded primary is left for the first site that is certainly healthier",
+    state: held,
+    seen: ["up", "up", "up"],
+    cache: ["down", "unknown", "up"],
+    expect: "switchover a c",
+    says: /degraded: cache \(weight 10\) is down; site c is healthier/,
+  },
+  {
+    name: "a degraded primary stays if no other site is healthier for long enough",
+    state: held,
+    seen: ["up", "up", "up"],
+    cache: ["down", "down", ["up", 1]],
+    expect: "primary_degraded",
+    says: /site b is degraded: .*site c is degraded: cache \(weight 10\) must be up for/,
+  },
+  {
+    name: "a degraded primary stays during the hold-down",
+    state: switched,
+    seen: ["up", "up", "up"],
+    cache: ["down", "up", "up"],
+    expect: "primary_degraded",
+    says: /the hold-down ends in/,
   },
 ];
 
