@@ -951,7 +951,7 @@ const CASES: readonly Case[] = [
     seen: ["up", "up", "up"],
     cache: ["down", "down", ["up", 1]],
     expect: "primary_degraded",
-    says: /site b is degraded: .*site c is degraded: cache \(weight 10\) must be up for/,
+    says: /site c is degraded: .*site b is degraded: cache \(weight 10\) must be up for/,
   },
   {
     name: "a degraded primary stays during the hold-down",
@@ -1008,6 +1008,7 @@ test("only what is wrong is noteworthy", () => {
     "initial_unknown",
     "no_candidate",
     "partner_blocks",
+    "primary_degraded",
     "primary_unknown",
     "rejected",
     "rollback",
