@@ -189,7 +189,9 @@ function heal(
       () => isSeenDown(core, `${group}/${failed}/${seen}`) || siteOf(core, group) !== failed,
     );
     // A new leader may bring a document in which the failed check asks something else, and has never passed.
+    // A site whose agents stand still has to be left all the same.
     const isNew = (): boolean =>
+      frozen.length === 0 &&
       configVersionOf(core) > version &&
       groupOf(core, group)?.newChecks?.includes(`${group}/${failed}/web`) === true;
     demand(world, "S4 FaultIsActedUpon", FAILOVER_WITHIN_MS, `${group} leaves ${failed}`, () => {

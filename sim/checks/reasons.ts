@@ -49,6 +49,15 @@ function changedGroups(former: State | null, state: State, config: ClusterConfig
   return config.groups.filter((group) => isChanged(group) || setOf(config, group.id).some(isChanged));
 }
 
+/** The plan was decided under the configuration of `former`, and another one was applied in the same step. */
+function isReplacedAfter(former: State, { history }: State, plan: Plan): boolean {
+  const first = history.find(
+    ({ kind, index, message }) =>
+      kind === "config" && index > former.appliedIndex && / replaces /.test(message),
+  );
+  return first !== undefined && first.index > plan.index;
+}
+
 export function watchReasons(world: World): void {
   /** When a witness last had a target on record as down, or as up for long enough: "w-a shop/a/web down". */
   const lastMs = new Map<string, number>();
@@ -202,11 +211,13 @@ export function watchReasons(world: World): void {
         if (was === undefined || plan == null || plan.epoch <= was.lastEpoch || plan.by !== "policy")
           continue;
         if (plan.kind === "rollback") continue;
-        const set = setOf(config, group.id).map((one) => ({
+        const inForce =
+          former?.config != null && isReplacedAfter(former, state, plan) ? former.config : config;
+        const set = setOf(inForce, group.id).map((one) => ({
           group: one,
           state: former?.groups[one.id] ?? was,
         }));
-        judge(group, was, plan, set);
+        judge(findGroup(inForce, group.id) ?? group, was, plan, set);
       }
     },
   });
