@@ -9,6 +9,8 @@ import { Violation } from "../violation.js";
 /** What one run of an agent knows and has said. Unit: ms. */
 interface Told {
   nowMs: number;
+  /** It was asked to stop, and gives up every group anyway. */
+  isStopping?: true;
   /** By group. */
   readonly absentSinceMs: Map<string, number>;
   readonly hasTrouble: Map<string, boolean>;
@@ -19,13 +21,15 @@ export function watchProcesses(hosts: Hosts): void {
   hosts.onStep = (host, input, effects) => {
     if (input.kind === "restored") runs.delete(host);
     // The first run of each agent has begun before anybody watches.
-    const told = runs.get(host) ?? {
+    const told: Told = runs.get(host) ?? {
       nowMs: host.clock.monoMs(0),
       absentSinceMs: new Map(),
       hasTrouble: new Map(),
     };
     runs.set(host, told);
     if (input.kind === "tick" || input.kind === "restored") told.nowMs = input.monoMs;
+    if (input.kind === "stop") told.isStopping = true;
+    if (told.isStopping) return;
     const { nowMs, absentSinceMs, hasTrouble } = told;
     if (input.kind === "watched" && input.absent === null) absentSinceMs.delete(input.group);
     else if (input.kind === "watched" && !absentSinceMs.has(input.group))

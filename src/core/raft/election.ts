@@ -6,7 +6,7 @@
  * nothing; a member that was cut off thus cannot raise the term on its return. A vote is a promise: the
  * answer leaves only after it is durable, and so does a candidate's vote for itself.
  */
-import { NO_NODE, type Term } from "../base/ids.js";
+import { logIndex, NO_NODE, type Term } from "../base/ids.js";
 import type { Member } from "./member.js";
 import { campaignTransferContext, isCampaignTransfer, NO_BYTES } from "./messages.js";
 import type { Message } from "./types.js";
@@ -28,6 +28,8 @@ export function tryCampaign(r: Member, kind: CampaignKind): void {
 /** Begins a campaign; the caller knows that this member may lead. */
 export function campaign(r: Member, kind: CampaignKind): void {
   const asking = kind === "pre-election";
+  // For `learnCommit`. The first request is as etcd's.
+  const commit = asking && r.state === "StatePreCandidate" ? r.log.committed : logIndex(0);
   if (asking) r.becomePreCandidate();
   else r.becomeCandidate();
   const term = asking ? ((r.term + 1) as Term) : r.term;
@@ -43,6 +45,7 @@ export function campaign(r: Member, kind: CampaignKind): void {
       term,
       index: last.index,
       logTerm: last.term,
+      commit,
       context: kind === "transfer" ? campaignTransferContext() : NO_BYTES,
     });
   }
@@ -67,6 +70,7 @@ export function answerVote(r: Member, m: Message): void {
   // Learners vote when asked: a member may have been promoted without knowing it yet (etcd #10998).
   const grant = r.recovering === null && free && r.log.isUpToDate({ index: m.index, term: m.logTerm });
   if (!grant) {
+    learnCommit(r, m);
     r.send({ type, to: m.from, term: r.term, reject: true });
     return;
   }
@@ -76,4 +80,15 @@ export function answerVote(r: Member, m: Message): void {
     r.electionElapsed = 0;
     r.vote = m.from;
   }
+}
+
+/**
+ * A learner may have been promoted without knowing it, and have the longest log: then it refuses every candidate, and
+ * never stands itself. So it takes the commit index of a candidate whose last entry it has; up to there their logs are
+ * the same (paper, section 5.3).
+ */
+function learnCommit(r: Member, m: Message): void {
+  if (!r.tracker.isLearner(r.id) || r.recovering !== null) return;
+  if (r.log.matches({ index: m.index, term: m.logTerm }))
+    r.log.commitTo(logIndex(Math.min(m.commit, m.index)));
 }

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex, nodeId, term } from "../../../src/core/base/ids.js";
 import type { Message } from "../../../src/core/raft/raft.js";
-import { from } from "./by-hand.js";
+import { change, entry, from } from "./by-hand.js";
 import { among, Cluster } from "./cluster.js";
 
 const roles = (cluster: Cluster) => cluster.hosts.map(({ node }) => node.status().state.slice(5));
@@ -243,6 +243,30 @@ test("a learner does not campaign and is not counted; whoever asks for a vote ma
   asLearner.node(3).step(from("MsgVote", 9, 3, { term: term(2) }));
   asLearner.settle();
   assert.equal(asLearner.node(3).status().vote, 9);
+});
+
+test("a learner that refuses a candidate takes its commit index, but only if it has the candidate's last entry", () => {
+  const cluster = new Cluster(3, { preVote: true }, { spares: 1 });
+  cluster.campaign(1);
+  change(cluster, 1, [["ConfChangeAddLearnerNode", 4]]);
+  for (let round = 0; round < 3; round++) {
+    cluster.tick(1, 1);
+    cluster.settle();
+  }
+  const learner = cluster.node(4);
+  const { commit, lastIndex, term: now } = learner.status();
+  assert.equal(commit, lastIndex);
+  const entries = [entry(now, commit + 1), entry(now, commit + 2)];
+  learner.step(from("MsgApp", 1, 4, { term: now, index: commit, logTerm: now, commit, entries }));
+  const index = logIndex(commit + 1);
+  const commitAfter = (logTerm: number): number => {
+    learner.step(
+      from("MsgPreVote", 2, 4, { term: term(now + 1), index, logTerm: term(logTerm), commit: index }),
+    );
+    return learner.status().commit;
+  };
+  assert.equal(commitAfter(now - 1), commit);
+  assert.equal(commitAfter(now), index);
 });
 
 test("paper 5.2: a second leader of one term is not followed", () => {
