@@ -34,13 +34,11 @@ export function watchHeartbeats(world: World): void {
   if (targets.size === 0) return;
   const stallMs = Math.max(4 * config.timings.tickMs, config.timings.electionMinMs);
   const listeners = new Map<Process, Listener>();
+  const onStart = (process: Process): void => void listeners.set(process, new Listener(process, stallMs));
+  for (const process of world.processes) onStart(process);
   world.watch({
-    onStart: (process) => void listeners.delete(process),
-    onInput: (process, input) => {
-      const listener = listeners.get(process) ?? new Listener(process, stallMs);
-      listeners.set(process, listener);
-      listener.onInput(input);
-    },
+    onStart,
+    onInput: (process, input) => listeners.get(process)?.onInput(input),
     onEffect: (process, effect) => {
       const listener = listeners.get(process);
       if (effect.kind !== "send" || listener === undefined) return;
