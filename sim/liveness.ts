@@ -14,10 +14,10 @@ import type { Effect } from "../src/core/witness/contract.js";
 import { watchStability } from "./checks/stability.js";
 import type { Clients } from "./clients.js";
 import { demand, type Scene } from "./demand.js";
+import { playDetection } from "./detection-rounds.js";
 import { FIRST_GROUPS } from "./document.js";
 import type { Ending } from "./plan.js";
 import { isFirstRelease } from "./releases.js";
-import { playSigns } from "./sign-rounds.js";
 import { playTogether } from "./together-rounds.js";
 import { Violation } from "./violation.js";
 import { contentOf, NAMES } from "./world/outside.js";
@@ -224,7 +224,7 @@ function heal(
         isSettled(world, core, id),
       );
     };
-    playSigns({ world, core, group, current, settle });
+    playDetection({ world, core, group, current, settle });
   }
   // Who asked something new now could not be told in time.
   isOver = true;

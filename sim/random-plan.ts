@@ -51,19 +51,21 @@ function withOptions(plan: Plan): Plan {
   const window = dice.chance(0.3) && cluster.failbackMs !== null ? { window: true } : {};
   const anyAgent = dice.chance(0.3) && cluster.agents === 2 ? { anyAgent: true } : {};
   const confirm = dice.chance(0.08) ? { confirmMs: dice.pick([0, 50, 100, 300, 400]) } : {};
-  return withBursts(withOtherSigns({ ...plan, cluster: { ...cluster, ...window, ...anyAgent, ...confirm } }));
+  return withBursts(
+    withHeartbeatsAndWeights({ ...plan, cluster: { ...cluster, ...window, ...anyAgent, ...confirm } }),
+  );
 }
 
 /** In some small clusters a target sends heartbeats, or has a weight; that target then fails often. */
-function withOtherSigns(plan: Plan): Plan {
+function withHeartbeatsAndWeights(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "heartbeats and weights");
   const [heartbeats, weights] = [dice.chance(0.06), dice.chance(0.06)];
   if (plan.cluster.groups > 30 || !(heartbeats || weights)) return plan;
   const cluster = { ...plan.cluster, ...(heartbeats && { heartbeats }), ...(weights && { weights }) };
   const all = faultTargetsOf(cluster, dice);
-  const isSign = (key: string): boolean =>
+  const isChosen = (key: string): boolean =>
     (heartbeats && key.endsWith(BEATING.target)) || (weights && key.endsWith(OPTIONAL));
-  const targets = { ...all, targets: all.targets.filter(isSign) };
+  const targets = { ...all, targets: all.targets.filter(isChosen) };
   const more = Array.from({ length: dice.between(2, 10) }, () =>
     drawFault(dice, targets, ["service"], plan.stormMs),
   );

@@ -5,6 +5,7 @@ import { CONFIG } from "./catalogue/config.js";
 import { CONFIRMATION } from "./catalogue/confirmation.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
+import { HEARTBEATS_AND_WEIGHTS } from "./catalogue/heartbeats-and-weights.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
 import { MOVES } from "./catalogue/moves.js";
@@ -13,7 +14,6 @@ import { OUTSIDERS } from "./catalogue/outsiders.js";
 import { READINESS } from "./catalogue/readiness.js";
 import { READS } from "./catalogue/reads.js";
 import { REPLICATION } from "./catalogue/replication.js";
-import { SIGNS } from "./catalogue/signs.js";
 import { SNAPSHOTS } from "./catalogue/snapshots.js";
 import { STORAGE } from "./catalogue/storage.js";
 import { TICKETS } from "./catalogue/tickets.js";
@@ -42,5 +42,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...NOTIFICATIONS,
   ...TOGETHER,
   ...CONFIRMATION,
-  ...SIGNS,
+  ...HEARTBEATS_AND_WEIGHTS,
 ];

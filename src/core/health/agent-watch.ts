@@ -8,8 +8,8 @@
  * and had served well under its ticket before: whoever never did is not left for a site that may be no better, so that
  * a group does not go back and forth. (A switch to a site that does not open at all fails by itself.)
  *
- * Where the site's checks are quick to call it silent (quick-silence.ts), so is this: it waits for the lease alone on a
- * line that has been clean, and for longer on one that has had bursts of loss.
+ * If the site's checks use quick silence (quick-silence.ts), its agents are given just one lease on a line that has
+ * been clean, and longer on one that has had bursts of loss.
  *
  * Nobody has to ask: agents report at each renewal. What a stall of this witness swallowed is no agent's silence.
  */

@@ -110,7 +110,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, needs: Needs, ...e
   ],
 ];
 
-export const SIGNS: readonly Mutant[] = BUGS.map(([what, breaks, needs, ...edits], at) => ({
+export const HEARTBEATS_AND_WEIGHTS: readonly Mutant[] = BUGS.map(([what, breaks, needs, ...edits], at) => ({
   id: `V${at + 1}`,
   what,
   from: "own",

@@ -13,7 +13,7 @@ const WATCHED_MS = 6000;
 /** With a faster clock, one lost beat looks like several. */
 const RATE_MAX = 1.1;
 
-export interface SignScene extends Pick<Scene, "world"> {
+export interface DetectionScene extends Pick<Scene, "world"> {
   readonly core: readonly Process[];
   readonly group: GroupConfig;
   readonly current: () => GroupState | undefined;
@@ -21,13 +21,13 @@ export interface SignScene extends Pick<Scene, "world"> {
   readonly settle: () => void;
 }
 
-export function playSigns(scene: SignScene): void {
+export function playDetection(scene: DetectionScene): void {
   const targets = scene.group.sites[0]?.targets ?? [];
   if (targets.some(({ probe }) => probe.kind === "heartbeat")) playHeartbeats(scene);
   if (targets.some(({ weight }) => weight !== undefined)) playDegraded(scene);
 }
 
-function playHeartbeats(scene: SignScene): void {
+function playHeartbeats(scene: DetectionScene): void {
   const { world, core, group } = scene;
   const { loss } = world.network;
   world.network.loss = 0;
@@ -54,7 +54,7 @@ function playHeartbeats(scene: SignScene): void {
 }
 
 /** Throws if a failover names the heartbeat as its reason. */
-function staysWhile({ world, current }: SignScene, promise: string, what: string): void {
+function staysWhile({ world, current }: DetectionScene, promise: string, what: string): void {
   const before = current()?.lastEpoch;
   world.run(WATCHED_MS);
   const { lastEpoch, plan, id } = current() ?? {};
@@ -67,7 +67,7 @@ function staysWhile({ world, current }: SignScene, promise: string, what: string
 }
 
 /** That no group goes to a site that is worse is checked where it is decided (checks/decisions.ts). */
-function playDegraded(scene: SignScene): void {
+function playDegraded(scene: DetectionScene): void {
   const { world, group } = scene;
   scene.settle();
   for (const state of ["refused", "up"] as const) {
@@ -78,7 +78,7 @@ function playDegraded(scene: SignScene): void {
 }
 
 /** The target fails at the primary, and stays so for `thenMs` after a move was decided. */
-function leavesWhen({ world, group, current, settle }: SignScene, target: string, thenMs = 0): void {
+function leavesWhen({ world, group, current, settle }: DetectionScene, target: string, thenMs = 0): void {
   settle();
   const before = current();
   const key = `${group.id}/${before?.ticket.site}/${target}`;
