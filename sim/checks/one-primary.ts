@@ -26,7 +26,8 @@ export function watchOnePrimary(world: World, hosts: Hosts): void {
   const told = new Set<string>();
   world.watch({
     onEffect: (_, effect) => {
-      if (effect.kind === "persist") for (const entry of effect.entries) checkFence(entry, told, hosts);
+      if (effect.kind !== "persist") return;
+      for (const entry of effect.entries) checkFence(entry, told, granted, hosts);
     },
     onState: ({ witness }) => {
       if (witness !== null) checkGrants(witness.state, granted, hosts);
@@ -50,8 +51,15 @@ function checkGrants({ groups }: State, granted: Map<string, number>, hosts: Hos
 /**
  * When a leader writes that a fence is done, nothing may be open any more at all: sharper than what clients can see,
  * since the grant and the first renewal of the next site still take their time.
+ * A deposed leader may write this late, after its successor has granted the plan's epoch. Then only gates of earlier
+ * epochs must be shut.
  */
-function checkFence({ index, term, data, type }: Entry, told: Set<string>, hosts: Hosts): void {
+function checkFence(
+  { index, term, data, type }: Entry,
+  told: Set<string>,
+  granted: ReadonlyMap<string, number>,
+  hosts: Hosts,
+): void {
   const name = `${term} ${index}`;
   // Most entries are not worth a look; followers write the same one again, later.
   if (type !== "EntryNormal" || data.length === 0 || told.has(name)) return;
@@ -61,7 +69,9 @@ function checkFence({ index, term, data, type }: Entry, told: Set<string>, hosts
   for (const { command } of envelopes) {
     if (command.kind !== "finish") continue;
     const { key, outcome } = command;
-    const open = key.step === "fence" && outcome.kind === "done" ? hosts.open(key.group) : [];
+    if (key.step !== "fence" || outcome.kind !== "done") continue;
+    const isLate = (granted.get(key.group) ?? 0) >= key.epoch;
+    const open = hosts.open(key.group, isLate ? key.epoch : Infinity);
     if (open.length > 0)
       throw new Violation(
         "S1 FencedIsShut",

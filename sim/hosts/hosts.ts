@@ -61,8 +61,11 @@ export class Hosts {
     return this.all.some(({ gates }) => gates.has(group));
   }
 
-  /** The sites at which traffic of the group passes now. */
-  open(group: string): readonly SiteId[] {
-    return [...new Set(this.all.filter((host) => host.passes(group)).map(({ site }) => site))];
+  /** The sites at which traffic of the group passes now, under an epoch below `belowEpoch`. */
+  open(group: string, belowEpoch = Infinity): readonly SiteId[] {
+    const serving = this.all.filter(
+      (host) => host.passes(group) && (host.gates.get(group)?.epoch ?? 0) < belowEpoch,
+    );
+    return [...new Set(serving.map(({ site }) => site))];
   }
 }
