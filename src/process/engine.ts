@@ -11,6 +11,12 @@ const MANY_TARGETS = 1000;
 const BUFFER_GROWTH_MAX = 2 * 1024 * 1024;
 /** How often that is checked. Unit: ms. */
 const BUFFER_CHECK_MS = 100;
+/** By how much the old objects grow between two collections. */
+const GROWTH_PERCENT = { usual: 40, duringChange: 300 };
+/** So long after the start of its trial a configuration is expected to be in force. Unit: ms. */
+const CHANGE_MS = 10_000;
+/** How much of a function runs before it is compiled; `usual` is V8's default. Unit: bytes of bytecode. */
+const COMPILE_BUDGET = { early: 20_000, usual: 135_168 };
 
 /**
  * Makes V8 suit a process that does little, but runs for years.
@@ -25,10 +31,18 @@ const BUFFER_CHECK_MS = 100;
  */
 export function tuneEngine(): void {
   setFlagsFromString("--semi-space-growth-factor=1");
-  setFlagsFromString("--heap-growing-percent=40");
-  // Later versions of Node compile early by themselves, and print an error for this flag.
-  if (process.versions.node.startsWith("20.")) setFlagsFromString("--interrupt-budget=20000");
+  collectAfterGrowth(GROWTH_PERCENT.usual);
+  compileAfter(COMPILE_BUDGET.early);
   collectBuffersEarly();
+}
+
+function collectAfterGrowth(percent: number): void {
+  setFlagsFromString(`--heap-growing-percent=${percent}`);
+}
+
+function compileAfter(budget: number): void {
+  // Later versions of Node compile early by themselves, and print an error for this flag.
+  if (process.versions.node.startsWith("20.")) setFlagsFromString(`--interrupt-budget=${budget}`);
 }
 
 /**
@@ -48,8 +62,23 @@ function collectBuffersEarly(): void {
   }, BUFFER_CHECK_MS).unref();
 }
 
-/** Lets the space for young objects grow again if there are many probes: each would else be copied into the old one. */
+/**
+ * With many probes the space for young objects may grow again: each would else be copied into the old one. And functions
+ * are compiled as usual: they soon run often enough, and compiling all at once would take the processor from a change.
+ */
 export function tuneEngineForProbes({ probesPerSecond, targets }: WitnessCost): void {
-  if (probesPerSecond > MANY_PROBES_A_SECOND || targets > MANY_TARGETS)
-    setFlagsFromString("--semi-space-growth-factor=2");
+  if (probesPerSecond <= MANY_PROBES_A_SECOND && targets <= MANY_TARGETS) return;
+  setFlagsFromString("--semi-space-growth-factor=2");
+  compileAfter(COMPILE_BUDGET.usual);
+}
+
+let endOfChange: NodeJS.Timeout | undefined;
+
+/** A large configuration makes the heap several times as large at once, which would take one collection after another. */
+export function tuneEngineForChange(cost: WitnessCost): void {
+  tuneEngineForProbes(cost);
+  if (cost.targets <= MANY_TARGETS) return;
+  collectAfterGrowth(GROWTH_PERCENT.duringChange);
+  clearTimeout(endOfChange);
+  endOfChange = setTimeout(collectAfterGrowth, CHANGE_MS, GROWTH_PERCENT.usual).unref();
 }

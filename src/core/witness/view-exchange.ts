@@ -10,7 +10,7 @@ import type { Detector } from "../health/health.js";
 import type { ClusterConfig } from "../model/config.js";
 import { allWatched } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
-import type { ViewContent, ViewRequest } from "../model/observation.js";
+import type { GroupView, ViewContent, ViewRequest } from "../model/observation.js";
 import type { Preflight } from "../model/readiness.js";
 import type { PeerMessage } from "./contract.js";
 import type { FirstLook } from "./first-look.js";
@@ -144,9 +144,10 @@ export class ViewExchange {
     const { config } = detector;
     if (this.splitting?.config !== config) {
       const groups = config.groups.map(({ id }) => id);
-      const splitter = new ViewSplitter(groups, (group) =>
-        withPreflights(detector.viewOf(group, firstLook.looksAt(group)), this.preflights.reportsOf(group)),
-      );
+      const before = this.splitting?.splitter;
+      const viewOf = (group: string): GroupView =>
+        withPreflights(detector.viewOf(group, firstLook.looksAt(group)), this.preflights.reportsOf(group));
+      const splitter = before?.extendTo(groups) ? before : new ViewSplitter(groups, viewOf);
       this.splitting = { config, splitter };
     }
     const sizes = { repeat: isDue ? smallView : 0, size: PART_FACTOR * smallView };

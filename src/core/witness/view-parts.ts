@@ -36,9 +36,9 @@ export function isSameContent(a: ViewContent, b: ViewContent): boolean {
   );
 }
 
-/** The sender's side, for one list of groups. */
+/** The sender's side, for a list of groups that can only grow. */
 export class ViewSplitter {
-  private readonly groups: readonly string[];
+  private groups: readonly string[];
   private readonly viewOf: (group: string) => GroupView;
   /** Each group as it was when it last changed. */
   private readonly sent = new Map<string, NumberedGroupView>();
@@ -50,6 +50,17 @@ export class ViewSplitter {
   constructor(groups: readonly string[], viewOf: (group: string) => GroupView) {
     this.groups = groups;
     this.viewOf = viewOf;
+  }
+
+  /**
+   * Goes on with `groups`, so that what a new configuration leaves as it is does not travel again. New groups must be
+   * `touched` in the next sending. False if a group is gone: no part can make a receiver forget one.
+   */
+  extendTo(groups: readonly string[]): boolean {
+    const kept = new Set(groups);
+    if (!this.groups.every((group) => kept.has(group))) return false;
+    this.groups = groups;
+    return true;
   }
 
   /**

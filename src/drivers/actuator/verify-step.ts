@@ -190,10 +190,12 @@ export function whomToAsk(
   const own = routes.some((route) => route.kind === "embedded" && route.zone === zone)
     ? config.witnesses.flatMap((witness) => witness.dns ?? [])
     : [];
-  // Of a zone that a provider keeps nobody here knows the servers: resolvers do. An own primary knows them, but not the
-  // addresses of those whose names lie in other zones.
-  const finders = updated.length === 0 && resolvers.length > 0 ? resolvers : getServers();
-  if (own.length === 0) return { servers: updated, finders, authoritative: servers, resolvers, timeoutMs };
+  if (own.length === 0) {
+    // Of a zone that a provider keeps nobody here knows the servers: resolvers do. An own primary knows them, but not
+    // the addresses of those whose names lie in other zones.
+    const finders = updated.length === 0 && resolvers.length > 0 ? resolvers : getServers();
+    return { servers: updated, finders, authoritative: servers, resolvers, timeoutMs };
+  }
   const authoritative = [...new Set([...own, ...(updated.length > 0 ? [...updated, ...servers] : [])])];
   return { servers: authoritative, authoritative, resolvers, timeoutMs };
 }

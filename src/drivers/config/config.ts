@@ -162,13 +162,15 @@ function readDns(value: unknown, findings: Finding[]): EmbeddedDnsConfig | null 
 
 /** SHA-256 in hex of the configuration's canonical JSON: keys sorted, no blanks. */
 export function hashConfig(config: ClusterConfig): string {
-  return createHash("sha256").update(canonicalJson(config)).digest("hex");
+  return createHash("sha256")
+    .update(JSON.stringify(withSortedKeys(config)))
+    .digest("hex");
 }
 
-function canonicalJson(value: unknown): string {
-  return JSON.stringify(value, (_, inner: unknown) => {
-    if (typeof inner !== "object" || inner === null || Array.isArray(inner)) return inner;
-    const entries = Object.entries(inner).sort(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));
-    return Object.fromEntries(entries);
-  });
+function withSortedKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withSortedKeys);
+  if (!isObject(value)) return value;
+  const sorted: Record<string, unknown> = {};
+  for (const key of Object.keys(value).sort()) sorted[key] = withSortedKeys(value[key]);
+  return sorted;
 }

@@ -3,6 +3,7 @@
  *
  * The comparison follows the data and knows few keys by name, so a new key is never left out. The version is ignored.
  */
+import { memoize } from "../../core/base/memoize.js";
 import type {
   ClusterConfig,
   DnsRecordSet,
@@ -52,7 +53,7 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
   if (after === undefined) return ["removed; its names and its primary are left as they are"];
   const sites = ({ sites }: GroupConfig): string[] => sites.map(({ site }) => site);
   if (before === undefined) return [`new group, at ${sites(after).join(", ")}`];
-  if (isSame(before, after)) return [];
+  if (isSameGroup(before, after)) return [];
   const common = (one: GroupConfig, other: GroupConfig): string =>
     sites(one)
       .filter((site) => sites(other).includes(site))
@@ -209,3 +210,10 @@ function isListOfObjects(value: unknown): value is readonly Record<string, unkno
 export function isSame(one: unknown, other: unknown): boolean {
   return one === other || JSON.stringify(one) === JSON.stringify(other);
 }
+
+/** `isSame` for groups, of which one change compares a thousand several times. */
+export function isSameGroup(one: GroupConfig, other: GroupConfig): boolean {
+  return written(one).text === written(other).text;
+}
+
+const written = memoize((group: GroupConfig) => ({ text: JSON.stringify(group) }));

@@ -133,9 +133,10 @@ function readYaml(text: string, file: string): Reading {
     if (first !== undefined) return { problems: [refusal(syntaxFault(text, first))] };
     const copied = isMap(document.contents) ? null : copyingFault(text);
     if (copied !== null) return { problems: [refusal(copied)] };
+    const { repeated, faults } = refusedParts(document, text, targets, doubts);
     const problems = [
-      ...repeatedKeys(document).map((fault) => refusal(fault, "duplicate_key")),
-      ...refusedParts(document, text, targets, doubts).map((fault) => refusal(fault)),
+      ...repeated.map((fault) => refusal(fault, "duplicate_key")),
+      ...faults.map((fault) => refusal(fault)),
     ];
     if (problems.length > 0) return { problems };
     if (expandedLength(document.contents, targets, new Map()) > EXPANDED_LENGTH_MAX) {
@@ -268,36 +269,33 @@ function withoutDebugging<T>(work: () => T): T {
   }
 }
 
-/** Keys that stand in their mapping already. */
-function repeatedKeys(document: Document.Parsed): SyntaxFault[] {
+/** Keys that stand in the mapping already. */
+function repeatedKeys({ items }: YAMLMap): SyntaxFault[] {
   const faults: SyntaxFault[] = [];
-  visit(document, {
-    Map(_, { items }) {
-      const seen = new Set<unknown>();
-      for (const { key } of items) {
-        const value = isScalar(key) ? key.value : key;
-        if (seen.has(value)) {
-          const name = /^[\w.-]{1,63}/.exec(withoutSecrets(keyText(key) ?? ""))?.[0];
-          const message = `the key ${name === undefined ? "" : `${name} `}appears twice in one mapping`;
-          faults.push({ offset: startOf(key) ?? 0, message, remedy: "Keep one of them." });
-        }
-        seen.add(value);
-      }
-    },
-  });
+  const seen = new Set<unknown>();
+  for (const { key } of items) {
+    const value = isScalar(key) ? key.value : key;
+    if (seen.has(value)) {
+      const name = /^[\w.-]{1,63}/.exec(withoutSecrets(keyText(key) ?? ""))?.[0];
+      const message = `the key ${name === undefined ? "" : `${name} `}appears twice in one mapping`;
+      faults.push({ offset: startOf(key) ?? 0, message, remedy: "Keep one of them." });
+    }
+    seen.add(value);
+  }
   return faults;
 }
 
 /**
- * Parts of YAML that would surprise: keys that are no text, merge keys, a key that poisons prototypes. Puts what each
- * alias means into `targets`, and values in typographic quotes into `doubts`.
+ * Repeated keys, and parts of YAML that would surprise: keys that are no text, merge keys, a key that poisons
+ * prototypes. Puts what each alias means into `targets`, and values in typographic quotes into `doubts`.
  */
 function refusedParts(
   document: Document.Parsed,
   text: string,
   targets: Map<Alias, Node>,
   doubts: Finding[],
-): SyntaxFault[] {
+): { readonly repeated: SyntaxFault[]; readonly faults: SyntaxFault[] } {
+  const repeated: SyntaxFault[] = [];
   const faults: SyntaxFault[] = [];
   const refuse = (node: unknown, message: string, remedy: string): void => {
     faults.push({ offset: startOf(node) ?? 0, message, remedy });
@@ -306,6 +304,7 @@ function refusedParts(
   const anchors = new Map<string, Node>();
   visit(document, {
     Value(_, node) {
+      if (isMap(node)) for (const fault of repeatedKeys(node)) repeated.push(fault);
       if (node.anchor !== undefined) anchors.set(node.anchor, node);
       // `&quot;text&quot;` is an anchor without a value.
       if (/^(quot|lt|nbsp|#\d+);/.test(node.anchor ?? ""))
@@ -341,7 +340,7 @@ function refusedParts(
       }
     },
   });
-  return faults;
+  return { repeated, faults };
 }
 
 /** Message and remedy for a key that is no text. */

@@ -17,7 +17,7 @@ import type { ProbeResult } from "../../core/model/observation.js";
 import type { State } from "../../core/model/state.js";
 import { withChangedRecords } from "../../core/state-machine/apply-records.js";
 import { usesIn } from "../../drivers/allow/uses.js";
-import { isSame } from "../../drivers/config/difference.js";
+import { isSame, isSameGroup } from "../../drivers/config/difference.js";
 import { secretOfReceiver } from "../../drivers/config/notify-secret.js";
 import { resolveSecret, SecretError } from "../../drivers/config/secret.js";
 import { singleProbes } from "../../drivers/config/single-probes.js";
@@ -66,13 +66,17 @@ export async function tryHere(
   if (conflict !== null) return [finding(RUNNING_SUBJECT, "forbidden", conflict)];
   // Its own, so that nothing is remembered from before, or afterwards.
   const preflights = new Preflights({ witness: tools.witness });
+  const changed = config.groups.filter((group) => {
+    const old = findGroup(before, group.id);
+    return old === undefined || !isSameGroup(old, group);
+  });
   const jobs = [
     ...trialsOfOwnSettings(before, config, tools.started, tools.rules.local).map((run) => async () => {
       const { subject, outcome, text } = await run();
       return finding(subject, outcome, text);
     }),
-    ...ofChecks(before, config, tools),
-    ...ofGroups(before, config, state, preflights),
+    ...ofChecks(before, { ...config, groups: changed }, tools),
+    ...ofGroups(before, config, changed, state, preflights),
     ...ofOthers(before, config),
     ...ofReceivers(before, config),
   ];
@@ -166,6 +170,7 @@ function meansOf(group: GroupConfig): object {
 function ofGroups(
   before: ClusterConfig,
   config: ClusterConfig,
+  changed: readonly GroupConfig[],
   state: () => State,
   preflights: Preflights,
 ): Job[] {
@@ -189,7 +194,7 @@ function ofGroups(
     const text = found.map(({ step, message }) => `${step}: ${message}`).join("; ");
     return finding(subject, isFailed ? "failed" : "passed", text || "nothing would stop it");
   };
-  return config.groups.flatMap((group) => {
+  return changed.flatMap((group) => {
     const old = findGroup(before, group.id);
     return old !== undefined && isSame(meansOf(old), meansOf(group)) ? [] : [() => check(group, 1)];
   });

@@ -45,6 +45,15 @@ export class Versions {
     return witnesses.map(({ id }) => ({ witness: id, version: this.#heard.get(id) ?? null }));
   }
 
+  /** Tells the others of a version that was just applied: a question would wait behind the views that follow it. */
+  announce(): void {
+    const state = this.#state();
+    if (state.config === null || logVersionOf(state) < 5) return;
+    const { witnesses, version } = state.config;
+    for (const { id } of witnesses)
+      if (id !== this.#self) this.#send(id, { kind: "config_version", version, isQuestion: false });
+  }
+
   onMessage(from: WitnessId, { version, isQuestion }: VersionMessage): void {
     const { members, config } = this.#state();
     if (!members.some(({ witness }) => witness === from)) return;

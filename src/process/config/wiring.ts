@@ -5,7 +5,7 @@ import { loadProviders } from "../../drivers/actuator/route-step.js";
 import { installGuard } from "../../drivers/allow/guard.js";
 import { witnessCost } from "../../drivers/config/cost.js";
 import type { Runtime } from "../../drivers/runtime/runtime.js";
-import { tuneEngineForProbes } from "../engine.js";
+import { tuneEngineForChange, tuneEngineForProbes } from "../engine.js";
 import type { Closer } from "../stop.js";
 import type { Drivers } from "../world.js";
 import { type ChangesOptions, ConfigChanges } from "./changes.js";
@@ -17,6 +17,8 @@ import { Versions } from "./versions.js";
 
 /** How often the local file is read again, besides before each trial. Unit: ms. */
 const READ_EVERY_MS = 10_000;
+/** A witness has just stood still to apply a large configuration: what can wait is done this much later. Unit: ms. */
+const LOOK_AFTER_MS = 1000;
 
 /** `onMessage` has to be given what other witnesses send; `changes` serves the admin API. */
 export function takeConfigChanges(
@@ -39,23 +41,26 @@ export function takeConfigChanges(
   installGuard(rules);
   const timer = setInterval(() => void rules.refresh(), READ_EVERY_MS).unref();
   closers.push(() => clearInterval(timer));
+  const send = (to: WitnessId, message: ConfigMessage): void => transport.send(to, message, { urgent: true });
+  const versions = new Versions(self, () => runtime.state(), send);
   runtime.subscribe((event) => {
     if (event.kind !== "audit" || event.record.kind !== "config" || event.record.group !== null) return;
     const { config } = runtime.state();
     if (config === null) return;
-    rules.warnOfForbidden();
-    tuneEngineForProbes(witnessCost(config));
+    versions.announce();
+    setTimeout(() => {
+      rules.warnOfForbidden();
+      tuneEngineForProbes(witnessCost(config));
+    }, LOOK_AFTER_MS).unref();
     // The step that needs a provider tells if it cannot be loaded.
     void loadProviders(config).catch(() => undefined);
   });
-  const send = (to: WitnessId, message: ConfigMessage): void => transport.send(to, message, { urgent: true });
-  const versions = new Versions(self, () => runtime.state(), send);
   const trials = new Trials({
     self,
     state: () => runtime.state(),
     send,
     tryHere: async (config) => {
-      tuneEngineForProbes(witnessCost(config));
+      tuneEngineForChange(witnessCost(config));
       try {
         return await tryHere(() => runtime.state(), config, { ...drivers, witness: self, started, rules });
       } catch (error) {

@@ -16,7 +16,7 @@ class Sender {
   /** What it saw at each sending. */
   readonly had = new Map<number, string>();
   private readonly incarnation: number;
-  private readonly splitter = new ViewSplitter(GROUPS, (group): GroupView => {
+  readonly splitter = new ViewSplitter(GROUPS, (group): GroupView => {
     const opinion = this.opinions.get(group) ?? "unknown";
     return {
       group,
@@ -90,11 +90,11 @@ for (const repair of ["a request", "the repetition in turn"])
     );
   });
 
+const groupsOf = (parts: readonly ViewPart[]) => parts.map(({ groups }) => groups.map(({ group }) => group));
+
 test("only groups whose opinions changed travel", () => {
   const sender = new Sender();
   assert.equal(sender.send([]).length, 3);
-  const groupsOf = (parts: readonly ViewPart[]) =>
-    parts.map(({ groups }) => groups.map(({ group }) => group));
   assert.deepEqual(
     groupsOf(
       sender.send([
@@ -106,6 +106,23 @@ test("only groups whose opinions changed travel", () => {
   );
   assert.deepEqual(groupsOf(sender.send([])), [[]]);
   assert.deepEqual(groupsOf(sender.send([], 0, 1)), [["g4"]]);
+});
+
+test("of a configuration that adds a group only that one travels; one that removes a group has to begin anew", () => {
+  const changed: string[] = [];
+  const views = new Views(400, (group) => changed.push(group));
+  const sender = new Sender();
+  const deliver = (parts: readonly ViewPart[]) => parts.map((part) => views.onPart(part, 0));
+  deliver(sender.send([]));
+  changed.length = 0;
+  assert.equal(sender.splitter.extendTo([...GROUPS, "new"]), true);
+  const parts = sender.send([
+    ["g0", "up"],
+    ["new", "unknown"],
+  ]);
+  assert.deepEqual([groupsOf(parts), deliver(parts), changed], [[["new"]], [true], ["new"]]);
+  assert.deepEqual(groupsOf(sender.send([], 7)).flat(), [...GROUPS, "new"], "it is repeated in its turn");
+  assert.equal(sender.splitter.extendTo([...GROUPS.slice(1), "new", "newer"]), false);
 });
 
 test("a witness whose view lacks a part does not count as heard, and is asked once for what is missing", () => {
