@@ -5,7 +5,7 @@ import { watchCost } from "../../sim/checks/cost.js";
 import { watchRouteSlots } from "../../sim/checks/route-slots.js";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { leads, World } from "../../sim/world.js";
-import { allTargets } from "../../src/core/model/config.js";
+import { allTargets, type GroupConfig } from "../../src/core/model/config.js";
 import type { GroupState } from "../../src/core/model/state.js";
 
 /** A cluster whose groups all rest at site a, under the checkers of cost. */
@@ -130,4 +130,42 @@ test("a large view that is slow to arrive is not sent again and again", () => {
     world.run(50);
   }
   assert.equal(Math.floor(sent / config.groups.length), 3, "once in half a view timeout, which is 750 ms");
+});
+
+/** How many groups travel as changed when `edit` is applied to the groups of a cluster that has `count`. */
+function groupsSentAfter(
+  count: number,
+  edit: (groups: readonly GroupConfig[]) => readonly GroupConfig[],
+): number {
+  const { world, config } = settled({ groups: count });
+  const leader = world.processes.find(leads);
+  assert.ok(leader !== undefined);
+  const [{ version }, author] = [config, { by: "test", reason: "", text: "" }];
+  world.request(leader, { kind: "config_adopt", source: "cluster", version, ...author }, () => undefined);
+  world.run(1000);
+  const sent = new Set<string>();
+  world.watch({
+    onEffect: (_, effect) => {
+      if (effect.kind !== "send" || effect.message.kind !== "view_part") return;
+      const { groups, seq } = effect.message.part;
+      for (const view of groups) if (view.changedSeq === seq) sent.add(view.group);
+    },
+  });
+  const next = { ...config, version: version + 1, groups: edit(config.groups) };
+  const change = { ...author, summary: [] };
+  world.request(leader, { kind: "config_apply", config: next, hash: "next", change }, () => undefined);
+  world.run(1000);
+  assert.equal(leader.witness?.state.config?.version, next.version);
+  return sent.size;
+}
+
+test("after a small change of the configuration only its groups travel; after a large one, or a removal, all do", () => {
+  const changing = (count: number) => (groups: readonly GroupConfig[]) =>
+    groups.map((group, at) => (at < count ? { ...group, holdDownMs: group.holdDownMs + 1 } : group));
+  assert.equal(groupsSentAfter(40, changing(2)), 2);
+  assert.equal(
+    groupsSentAfter(40, (groups) => groups.slice(1)),
+    39,
+  );
+  assert.equal(groupsSentAfter(300, changing(290)), 300);
 });

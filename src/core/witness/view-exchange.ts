@@ -7,10 +7,10 @@
  */
 import type { WitnessId } from "../base/ids.js";
 import type { Detector } from "../health/health.js";
-import type { ClusterConfig } from "../model/config.js";
-import { allWatched } from "../model/lease.js";
+import { type ClusterConfig, findGroup } from "../model/config.js";
+import { allWatched, watchedOf } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
-import type { GroupView, ViewContent, ViewRequest } from "../model/observation.js";
+import type { ViewContent, ViewRequest } from "../model/observation.js";
 import type { Preflight } from "../model/readiness.js";
 import type { PeerMessage } from "./contract.js";
 import type { FirstLook } from "./first-look.js";
@@ -140,20 +140,38 @@ export class ViewExchange {
   }
 
   private parts(afterSeq: number | null, isDue: boolean): readonly ViewMessage[] {
-    const { detector, firstLook, smallView } = this;
+    const { detector, smallView } = this;
     const { config } = detector;
-    if (this.splitting?.config !== config) {
-      const groups = config.groups.map(({ id }) => id);
-      const before = this.splitting?.splitter;
-      const viewOf = (group: string): GroupView =>
-        withPreflights(detector.viewOf(group, firstLook.looksAt(group)), this.preflights.reportsOf(group));
-      const splitter = before?.extendTo(groups) ? before : new ViewSplitter(groups, viewOf);
-      this.splitting = { config, splitter };
-    }
+    if (this.splitting?.config !== config) this.splitting = { config, splitter: this.splitterFor(config) };
     const sizes = { repeat: isDue ? smallView : 0, size: PART_FACTOR * smallView };
     return this.splitting.splitter
       .split(detector.nextHeader(), { touched: detector.takeTouched(), afterSeq, ...sizes })
       .map((part) => ({ kind: "view_part", part }));
+  }
+
+  /**
+   * After a small change of the configuration only the groups that it changes travel again. After a large one all do:
+   * the leader may lack a part of the older version, and its request would be ignored during a large sending.
+   */
+  private splitterFor(config: ClusterConfig): ViewSplitter {
+    const { detector, firstLook, preflights, splitting } = this;
+    const groups = config.groups.map(({ id }) => id);
+    if (splitting?.config.groups.every(({ id }) => findGroup(config, id) !== undefined)) {
+      const changed = config.groups.filter((group) => {
+        const old = findGroup(splitting.config, group.id);
+        return old === undefined || JSON.stringify(old) !== JSON.stringify(group);
+      });
+      if (changed.flatMap(watchedOf).length <= LARGE_SENDING) {
+        splitting.splitter.goOn(
+          groups,
+          changed.map(({ id }) => id),
+        );
+        return splitting.splitter;
+      }
+    }
+    return new ViewSplitter(groups, (group) =>
+      withPreflights(detector.viewOf(group, firstLook.looksAt(group)), preflights.reportsOf(group)),
+    );
   }
 
   /**

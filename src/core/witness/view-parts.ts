@@ -42,6 +42,7 @@ export class ViewSplitter {
   private readonly viewOf: (group: string) => GroupView;
   /** Each group as it was when it last changed. */
   private readonly sent = new Map<string, NumberedGroupView>();
+  private readonly reconfigured = new Set<string>();
   private firstSeq: number | null = null;
   private checksum = 0;
   /** Where in `groups` the next repetition begins. */
@@ -53,14 +54,12 @@ export class ViewSplitter {
   }
 
   /**
-   * Goes on with `groups`, so that what a new configuration leaves as it is does not travel again. New groups must be
-   * `touched` in the next sending. False if a group is gone: no part can make a receiver forget one.
+   * Goes on under a new configuration with `groups`, of which none is gone: no part can make a receiver forget one.
+   * The `changed` ones travel in the next sending even with the same opinions, because their evidence is of other checks.
    */
-  extendTo(groups: readonly string[]): boolean {
-    const kept = new Set(groups);
-    if (!this.groups.every((group) => kept.has(group))) return false;
+  goOn(groups: readonly string[], changed: readonly string[]): void {
     this.groups = groups;
-    return true;
+    for (const group of changed) this.reconfigured.add(group);
   }
 
   /**
@@ -78,9 +77,9 @@ export class ViewSplitter {
     },
   ): ViewPart[] {
     const chosen = new Map<string, NumberedGroupView>();
-    for (const group of this.firstSeq === null ? this.groups : what.touched) {
+    for (const group of this.firstSeq === null ? this.groups : [...this.reconfigured, ...what.touched]) {
       const [before, now] = [this.sent.get(group), this.viewOf(group)];
-      if (before !== undefined && isSameContent(before, now)) continue;
+      if (!this.reconfigured.delete(group) && before !== undefined && isSameContent(before, now)) continue;
       const numbered = { ...now, changedSeq: header.seq };
       this.checksum += header.seq - (before?.changedSeq ?? 0);
       this.sent.set(group, numbered);

@@ -108,21 +108,19 @@ test("only groups whose opinions changed travel", () => {
   assert.deepEqual(groupsOf(sender.send([], 0, 1)), [["g4"]]);
 });
 
-test("of a configuration that adds a group only that one travels; one that removes a group has to begin anew", () => {
-  const changed: string[] = [];
-  const views = new Views(400, (group) => changed.push(group));
+test("under a new configuration the groups that it adds or changes travel, also with the opinions that they had", () => {
+  const views = new Views(400);
   const sender = new Sender();
   const deliver = (parts: readonly ViewPart[]) => parts.map((part) => views.onPart(part, 0));
   deliver(sender.send([]));
-  changed.length = 0;
-  assert.equal(sender.splitter.extendTo([...GROUPS, "new"]), true);
+  sender.splitter.goOn([...GROUPS, "new"], ["g2", "new"]);
   const parts = sender.send([
     ["g0", "up"],
-    ["new", "unknown"],
+    ["g2", "up"],
   ]);
-  assert.deepEqual([groupsOf(parts), deliver(parts), changed], [[["new"]], [true], ["new"]]);
-  assert.deepEqual(groupsOf(sender.send([], 7)).flat(), [...GROUPS, "new"], "it is repeated in its turn");
-  assert.equal(sender.splitter.extendTo([...GROUPS.slice(1), "new", "newer"]), false);
+  assert.deepEqual([groupsOf(parts), deliver(parts)], [[["g2", "new"]], [true]]);
+  assert.deepEqual(groupsOf(sender.send([["g2", "up"]])), [[]]);
+  assert.deepEqual(groupsOf(sender.send([], 7)).flat(), [...GROUPS, "new"], "all are repeated in turn");
 });
 
 test("a witness whose view lacks a part does not count as heard, and is asked once for what is missing", () => {

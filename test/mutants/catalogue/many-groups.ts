@@ -89,4 +89,11 @@ export const MANY_GROUPS: readonly Mutant[] = [
     breaks: "S4 NoMissedEvent",
     edits: [health("health", "this.#touched.add(schedule.group.id);", "")],
   },
+  {
+    id: "G12",
+    what: "a changed check keeps the evidence of the former one while its opinion is the same",
+    from: OWN,
+    breaks: "S4 NoMissedEvent",
+    edits: [witness("view-parts", "this.reconfigured.add(group);", ";")],
+  },
 ];
