@@ -167,5 +167,5 @@ test("after a small change of the configuration only its groups travel; after a 
     groupsSentAfter(40, (groups) => groups.slice(1)),
     39,
   );
-  assert.equal(groupsSentAfter(300, changing(290)), 300);
+  assert.equal(groupsSentAfter(150, changing(140)), 150);
 });

@@ -33,6 +33,8 @@ const PART_FACTOR = 4;
  */
 const ARRIVAL_MS = 0.5;
 const LARGE_SENDING = 1024;
+/** So many observations do not make a large sending, even with those that are repeated in it. */
+const SMALL_CHANGE = LARGE_SENDING / 2;
 /** From this log version on every member knows parts. */
 const PARTS_SINCE_VERSION = 3;
 
@@ -150,18 +152,19 @@ export class ViewExchange {
   }
 
   /**
-   * After a small change of the configuration only the groups that it changes travel again. After a large one all do:
-   * the leader may lack a part of the older version, and its request would be ignored during a large sending.
+   * After a small change of the configuration only the groups that it changes travel again. All do after a large one,
+   * or during a large sending: the leader may have dropped parts of the older version, and its request would be ignored.
    */
   private splitterFor(config: ClusterConfig): ViewSplitter {
     const { detector, firstLook, preflights, splitting } = this;
     const groups = config.groups.map(({ id }) => id);
-    if (splitting?.config.groups.every(({ id }) => findGroup(config, id) !== undefined)) {
+    const takesRequests = this.context.monoMs >= this.arrivedByMonoMs;
+    if (takesRequests && splitting?.config.groups.every(({ id }) => findGroup(config, id) !== undefined)) {
       const changed = config.groups.filter((group) => {
         const old = findGroup(splitting.config, group.id);
         return old === undefined || JSON.stringify(old) !== JSON.stringify(group);
       });
-      if (changed.flatMap(watchedOf).length <= LARGE_SENDING) {
+      if (changed.flatMap(watchedOf).length <= SMALL_CHANGE) {
         splitting.splitter.goOn(
           groups,
           changed.map(({ id }) => id),
