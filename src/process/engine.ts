@@ -63,8 +63,8 @@ function collectBuffersEarly(): void {
 }
 
 /**
- * With many probes the space for young objects may grow again: each would else be copied into the old one. And functions
- * are compiled as usual: they soon run often enough, and compiling all at once would take the processor from a change.
+ * With many probes the space for young objects may grow again: each would else be copied into the old one.
+ * Functions are no longer compiled early: they soon run often enough, and compiling so many at once delays a change.
  */
 export function tuneEngineForProbes({ probesPerSecond, targets }: WitnessCost): void {
   if (probesPerSecond <= MANY_PROBES_A_SECOND && targets <= MANY_TARGETS) return;
@@ -74,7 +74,7 @@ export function tuneEngineForProbes({ probesPerSecond, targets }: WitnessCost): 
 
 let endOfChange: NodeJS.Timeout | undefined;
 
-/** A large configuration makes the heap several times as large at once, which would take one collection after another. */
+/** A large configuration multiplies the heap at once, which would start one collection after another. */
 export function tuneEngineForChange(cost: WitnessCost): void {
   tuneEngineForProbes(cost);
   if (cost.targets <= MANY_TARGETS) return;

@@ -152,8 +152,9 @@ export class ViewExchange {
   }
 
   /**
-   * After a small change of the configuration only the groups that it changes travel again. All do after a large one,
-   * or during a large sending: the leader may have dropped parts of the older version, and its request would be ignored.
+   * After a small change of the configuration only the groups that it changes travel again. After a large one, or
+   * during a large sending, all do: the leader may have dropped parts of the older version, and its request for them
+   * would be ignored.
    */
   private splitterFor(config: ClusterConfig): ViewSplitter {
     const { detector, firstLook, preflights, splitting } = this;

@@ -55,7 +55,7 @@ export class ViewSplitter {
 
   /**
    * Goes on under a new configuration with `groups`, of which none is gone: no part can make a receiver forget one.
-   * The `changed` ones travel in the next sending even with the same opinions, because their evidence is of other checks.
+   * The `changed` ones travel in the next sending even with the same opinions: their evidence may be of other checks.
    */
   goOn(groups: readonly string[], changed: readonly string[]): void {
     this.groups = groups;
