@@ -33,8 +33,6 @@ export interface ConfigFiles {
 const CHILD = fileURLToPath(new URL("./child.js", import.meta.url));
 /** The limit ends the process with SIGXCPU. A shell that cannot set it goes on without. */
 const LIMITED = `ulimit -S -t ${JUDGE_CPU_S_MAX} 2>/dev/null; exec "$0" "$@"`;
-/** Nearly all that the child allocates lives until it ends, so early garbage collections would find nothing. */
-const ROOMY_HEAP = ["--min-semi-space-size=16", "--initial-old-space-size=192"];
 
 /**
  * What `loadConfig` ("cluster") or `loadAgentConfig` ("agent") makes of the file at `path` for a start. Never rejects.
@@ -101,7 +99,7 @@ function askChild<K extends keyof ConfigFiles>(
       // What the operator has Node load or open for a witness is not for two, and may write where the answer belongs.
       env: { ...process.env, NODE_OPTIONS: `--max-old-space-size=${JUDGE_HEAP_MIB_MAX}` },
     } as const;
-    const args = ["-c", LIMITED, process.execPath, ...ROOMY_HEAP, CHILD, kind, ...words];
+    const args = ["-c", LIMITED, process.execPath, CHILD, kind, ...words];
     const child = execFile("/bin/sh", args, options, (error, answer) => {
       if (error !== null) return resolve(endOf(error));
       try {
