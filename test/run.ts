@@ -4,10 +4,10 @@
  * them, or with `--long`, which runs them alone.
  *
  * Three files run at a time: one that only computes, two that often wait. Those with several real processes (`e2e/`,
- * `upgrade/`) judge what happens in time, so they come afterwards, two at a time. A line for each file; what failed
- * stands once more at the end, whole, because the end is what people and builds keep.
+ * `upgrade/`) judge what happens in time, so they come afterwards, two at a time or alone. A line for each file;
+ * what failed stands once more at the end, whole, because the end is what people and builds keep.
  */
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -132,12 +132,13 @@ process.env["UV_THREADPOOL_SIZE"] ??= "16";
 process.execArgv.push("--enable-source-maps");
 const isReal = (file: string): boolean => /^(e2e|upgrade)/.test(file);
 /**
- * These load the machine on purpose, or must keep a lease that they could lose on a busy one: the processes of two
- * scenes with agents, which all have the highest priority, need more than two cores while witnesses restart.
- * In `ask-again` the command has to start within an election timeout.
+ * The processes of a scene with agents have the highest priority. While they start, the witnesses of another file get no
+ * processor for seconds; and two such scenes need more than two cores to keep their leases.
  */
+const hasAgents = (file: string): boolean => readFileSync(join(root, file), "utf8").includes("TicketsScene");
+/** `hostile` and `many-groups` load the machine on purpose. In `ask-again` the command has to start within an election timeout. */
 const isAlone = (file: string): boolean =>
-  /^(e2e.(ask-again|hostile|slow-gate|dashboard.many-groups)|upgrade.upgrade)/.test(file);
+  /^e2e.(ask-again|hostile|dashboard.many-groups)/.test(file) || (isReal(file) && hasAgents(file));
 const computes = (file: string): boolean => /^(core|sim|fuzz)/.test(file);
 const waits = (file: string): boolean => !computes(file) && !isReal(file);
 const reports = [
