@@ -43,7 +43,7 @@ const SHARED_CAUSE_MS = 3000;
 /** A lease that was lost is asked for again. */
 const OPENS_WITHIN_MS = 5000;
 /** Longer than any client waits and pauses. */
-const ALL_TOLD_MS = 8000;
+const ALL_ANSWERED_MS = 8000;
 /** What was under way when the majority went may still end. */
 const GRACE_MS = 3000;
 const STARVED_MS = 15_000;
@@ -74,8 +74,8 @@ function heal(
     .map((id) => world.process(id))
     .filter(({ id, disk, disksLost }) => disk.isSound && disksLost === 0 && !replaced.includes(id));
   const majority = Math.floor(order.length / 2) + 1;
-  const voices = world.processes.filter(({ disk }) => disk.adopted?.founders != null);
-  const hasBegun = voices.length >= majority;
+  const begun = world.processes.filter(({ disk }) => disk.adopted?.founders != null);
+  const hasBegun = begun.length >= majority;
   // A cluster begins with all of its witnesses or not at all.
   if (!hasBegun && sound.length < order.length) return false;
   const core = hasBegun ? sound.slice(0, majority) : sound;
@@ -101,7 +101,7 @@ function heal(
   demand(world, "I17 Convergence", LEADER_WITHIN_MS, "a majority follows a leader", () => isLed(world));
   watchStability(world);
   // Whatever was asked in the storm is answered first: who stops a plan after the group was resumed holds it again.
-  const told = (): boolean => clients.asked.every(({ answeredAtMs }) => answeredAtMs !== null);
+  const isAllAnswered = (): boolean => clients.asked.every(({ answeredAtMs }) => answeredAtMs !== null);
   demand(
     world,
     "S2 AllAreTold",
@@ -111,7 +111,7 @@ function heal(
       clients.regretsAhead === 0 &&
       clients.asked.every(({ wish, answeredAtMs }) => !wish.patient || answeredAtMs !== null),
   );
-  world.runUntil(told, GRACE_MS);
+  world.runUntil(isAllAnswered, GRACE_MS);
   if (replaced.length === 0 && isWhole(world))
     demand(world, "S9 UpgradeEnds", UPGRADED_WITHIN_MS, "the log has the version that all can read", () =>
       world.processes.every(({ witness }) => witness !== null && logVersionOf(witness.state) === LOG_VERSION),
@@ -228,7 +228,7 @@ function heal(
   }
   // Who asked something new now could not be told in time.
   isOver = true;
-  world.runUntil(told, ALL_TOLD_MS);
+  world.runUntil(isAllAnswered, ALL_ANSWERED_MS);
   return true;
 }
 

@@ -122,6 +122,8 @@ const PRESENT: Readonly<Record<string, string | readonly string[]>> = {
   "drivers/dns/tcp": "drivers/dns-client/tcp",
   "drivers/dns/udp": "drivers/dns-client/udp",
   "drivers/dns/update": "drivers/dns-client/update",
+  "drivers/actuator/pause": "drivers/net/pause",
+  "drivers/readiness/memory": "drivers/readiness/result-cache",
   "drivers/actuator/keeper": "drivers/actuator/reconcile-routes",
   "drivers/actuator/own-route": "drivers/actuator/custom-route",
   "drivers/actuator/route-memory": "drivers/actuator/completed-routes",
@@ -210,6 +212,8 @@ const PRESENT: Readonly<Record<string, string | readonly string[]>> = {
 const RENAMED: Readonly<Record<string, string>> = {
   "drivers/hands/hands-error":
     'export { HostError as HandsError, HOST_CODES as HANDS_CODES } from "../host/host-error.js";',
+  "drivers/hands/nft-address": 'export { ipv6Hex } from "../../core/base/ipv6.js";',
+  "drivers/readiness/memory": 'export { ResultCache as Memory } from "./result-cache.js";',
   "drivers/probe/name-cache": `import { CachedLookup, TARGET_NAMES } from "../net/cached-lookup.js";
 function NameCache() { return new CachedLookup(TARGET_NAMES).lookup; }
 export { NameCache };`,

@@ -132,11 +132,14 @@ process.env["UV_THREADPOOL_SIZE"] ??= "16";
 process.execArgv.push("--enable-source-maps");
 const isReal = (file: string): boolean => /^(e2e|upgrade)/.test(file);
 /**
- * The processes of a scene with agents have the highest priority. While they start, the witnesses of another file get no
- * processor for seconds; and two such scenes need more than two cores to keep their leases.
+ * The processes of a scene with agents have the highest priority. While they start, the witnesses of another file get
+ * no processor for seconds; and two such scenes need more than two cores to keep their leases.
  */
 const hasAgents = (file: string): boolean => readFileSync(join(root, file), "utf8").includes("TicketsScene");
-/** `hostile` and `many-groups` load the machine on purpose. In `ask-again` the command has to start within an election timeout. */
+/**
+ * `hostile` and `many-groups` load the machine on purpose.
+ * In `ask-again` the command has to start within an election timeout.
+ */
 const isAlone = (file: string): boolean =>
   /^e2e.(ask-again|hostile|dashboard.many-groups)/.test(file) || (isReal(file) && hasAgents(file));
 const computes = (file: string): boolean => /^(core|sim|fuzz)/.test(file);

@@ -9,6 +9,7 @@ import { isSafeToRetry } from "../core/model/code.js";
 import type { AdminConnection } from "../drivers/admin/client.js";
 import type { Place, WatchQuery } from "../drivers/admin/requests.js";
 import type { WatchMessage } from "../drivers/admin/wire.js";
+import { pause } from "../drivers/net/pause.js";
 import { AdminError, errorOfRefusal } from "./error.js";
 import { connectAny } from "./reach.js";
 import type { Settings } from "./settings.js";
@@ -111,16 +112,4 @@ async function checkGroup(connection: AdminConnection, group: string, timeoutMs:
 function placeWords(place: Place | null): string {
   if (place === null) return "now";
   return `#${place.index}${place.seq === null ? "" : `.${place.seq}`}`;
-}
-
-function pause(ms: number, stop: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(done, ms);
-    function done(): void {
-      clearTimeout(timer);
-      stop.removeEventListener("abort", done);
-      resolve();
-    }
-    stop.addEventListener("abort", done);
-  });
 }

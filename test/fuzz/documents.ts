@@ -21,6 +21,7 @@ import {
   parseText,
 } from "../../src/cli/request/options.js";
 import { printable } from "../../src/cli/terminal.js";
+import { ipv6Hex } from "../../src/core/base/ipv6.js";
 import { parseAgentConfig } from "../../src/drivers/config/agent-file.js";
 import { parseConfig } from "../../src/drivers/config/config.js";
 import { formatProblem } from "../../src/drivers/config/problem.js";
@@ -37,7 +38,6 @@ import {
   probability,
 } from "../../src/drivers/config/values.js";
 import { GateRules } from "../../src/drivers/host/gate-rules.js";
-import { ipv6Hex } from "../../src/drivers/host/nft-address.js";
 import { DOCUMENT_BYTES_MAX } from "../../src/drivers/limits/files.js";
 import { createLog, type Log } from "../../src/drivers/log/log.js";
 import { protectedSecrets, protectSecret, sanitize, scrubLine } from "../../src/drivers/log/redact.js";

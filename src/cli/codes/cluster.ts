@@ -51,7 +51,7 @@ const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
   config_changed: "read `pointsman config history` and `config diff FILE`, then apply again",
   config_conflict: "the message says what has to be done first",
   config_forbidden: "list it in the [local file](changing.md#the-local-file) of that witness",
-  trial_failed: "correct the document or what it names; `--despite-trial` if the failure is expected",
+  trial_failed: "correct the configuration or what it names; `--despite-trial` if the failure is expected",
   config_in_files:
     "change the files, or run [`pointsman config adopt`](changing.md#from-files-to-config-apply)",
 };
@@ -115,7 +115,7 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       [
         "unknown_version",
         String(EXIT.refused),
-        "`config show`, `diff`, `rollback`: the document of that version is not kept",
+        "`config show`, `diff`, `rollback`: the text of that version is not kept",
       ],
       ["plan_failed", String(EXIT.unfinished), "the switch failed or was rolled back"],
       [

@@ -187,7 +187,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       [
         "stalled",
-        "the process did not run for a while; it abstains until it has fresh probe results; see [operations.md](operations.md#a-witness-stood-still)",
+        "the process did not run for a while; it abstains until it has fresh probe results; see [operations.md](operations.md#a-witness-was-paused)",
       ],
       ["log_anomaly", "two logs contradict each other: a data directory was removed, restored or copied"],
       [
@@ -209,7 +209,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       [
         "notify_failed",
-        "a receiver did not accept a notification, which is tried again; or a mail server refused some of its addresses; see [notify.md](notify.md#when-a-receiver-is-away)",
+        "a receiver did not accept a notification, which is tried again; or a mail server refused some of its addresses; see [notify.md](notify.md#when-a-receiver-is-unreachable)",
       ],
       [
         "token_expires",

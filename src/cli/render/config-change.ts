@@ -38,7 +38,7 @@ export function renderTrial(raw: ConfigTrial, inForce: Version | undefined, pain
   const warn = (text: string): number => lines.push(`${paint.yellow("warning:")} ${text}`);
   // Most of them are the same at every change, and would hide what matters now.
   if (!unchanged && warnings.length > 0)
-    lines.push("the document has warnings, which `pointsman config check` lists");
+    lines.push("the configuration has warnings, which `pointsman config check` lists");
   if (silent.length > 0)
     warn(
       `${listed(silent)} did not answer and did not try this change: what is new may fail there, or not be allowed`,

@@ -9,6 +9,7 @@ import { siteId, witnessId } from "../../core/base/ids.js";
 import type { WriteRequest } from "../../core/model/admin.js";
 import { samePeers } from "../../core/model/members.js";
 import type { AcceptedResponse } from "../../drivers/admin/wire.js";
+import { formatHostPort, hostOf } from "../../drivers/net/host-port.js";
 import { CliError } from "../exit-codes.js";
 import { type WaitOptions, waitForMember } from "../follow/member.js";
 import { printAccepted } from "../render/accepted.js";
@@ -234,7 +235,7 @@ function withWait(command: Command): Command {
 
 function adminBeside(peers: readonly string[]): string {
   const [first = ""] = peers;
-  return `${first.slice(0, first.lastIndexOf(":"))}:${ADMIN_PORT}`;
+  return formatHostPort({ host: hostOf(first), port: ADMIN_PORT });
 }
 
 /** Nothing is revoked by itself, because the new machine may use the same files. */

@@ -22,7 +22,7 @@ export function observe(state: State, stamp: Stamp, command: Extract<Command, { 
   if (before === undefined || state.config === null)
     return refused(`no witness ${command.witness} is configured`);
   const seen = new Map(command.observations.map((observation) => [observation.target, observation]));
-  const told: AuditEvent[] = [];
+  const observed: AuditEvent[] = [];
   const observations: Record<string, RecordedObservation> = {};
   // Rebuilt in the order of the document, so that equal views have equal encodings.
   for (const { key, group, site, name } of allWatched(state.config)) {
@@ -32,7 +32,7 @@ export function observe(state: State, stamp: Stamp, command: Extract<Command, { 
     if (record === undefined) continue;
     observations[key] = record;
     if (record.opinion === (old?.opinion ?? "unknown")) continue;
-    told.push({
+    observed.push({
       kind: "observation",
       group: group.id,
       epoch: null,
@@ -49,7 +49,7 @@ export function observe(state: State, stamp: Stamp, command: Extract<Command, { 
     observations,
     ...preflightsAfter(before, state.config, command.preflights),
   };
-  const seenState = withWitness(state, after, [...conditionTold(before, after), ...told]);
+  const seenState = withWitness(state, after, [...conditionEvents(before, after), ...observed]);
   const passed = withoutPassed(seenState.state);
   return { kind: "changed", state: passed.state, events: [...seenState.events, ...passed.events] };
 }
@@ -75,7 +75,7 @@ export function stale(state: State, stamp: Stamp, command: Extract<Command, { ki
   if (before === undefined) return refused(`no witness ${command.witness} is configured`);
   if (before.stale) return refused(`witness ${command.witness} is stale already`);
   const after: WitnessRecord = { ...before, stale: true, sinceMs: stamp.nowMs };
-  return withWitness(state, after, conditionTold(before, after));
+  return withWitness(state, after, conditionEvents(before, after));
 }
 
 const SEEN = { up: "seen up", down: "seen down", unknown: "no longer judged" } as const;
@@ -95,7 +95,7 @@ function because({ evidence }: RecordedObservation): string {
   return evidence.text === "" ? evidence.kind : evidence.text;
 }
 
-function conditionTold(before: WitnessRecord, after: WitnessRecord): AuditEvent[] {
+function conditionEvents(before: WitnessRecord, after: WitnessRecord): AuditEvent[] {
   const message =
     before.stale !== after.stale
       ? after.stale

@@ -8,9 +8,9 @@ import { isIPv6 } from "node:net";
 import type { GroupSite, HttpProbe, VerifyProbe } from "../../core/model/config.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import { wildcardsOver } from "../config/zone-names.js";
+import { pause } from "../net/pause.js";
 import { createProber } from "../probe/probe.js";
 import { done, failed } from "./outcome.js";
-import { pause } from "./pause.js";
 
 /** Between two questions, and the patience of one. Unit: ms. */
 const AGAIN_MS = 500;

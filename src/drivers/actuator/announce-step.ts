@@ -8,10 +8,10 @@
  */
 import type { AnnounceConfig } from "../../core/model/config.js";
 import type { StepOutcome } from "../../core/model/state.js";
+import { pause } from "../net/pause.js";
 import type { CompletedRoutes } from "./completed-routes.js";
 import { runHook } from "./hook-step.js";
 import { join, type Part } from "./outcome.js";
-import { pause } from "./pause.js";
 import { describeStep, type StepContext, type StepDescription } from "./step-context.js";
 import { postWebhook, showUrl } from "./webhook.js";
 

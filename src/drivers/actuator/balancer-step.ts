@@ -6,9 +6,9 @@ import type { BalancerRoute } from "../../core/model/route.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import type { AskBalancer, BalancerAnswer, BalancerOrder } from "../balancer/contract.js";
 import { Deadline } from "../net/deadline.js";
+import { pause } from "../net/pause.js";
 import { joinInstances, SILENCE_MS } from "./haproxy-step.js";
 import { done, failed, unknown } from "./outcome.js";
-import { pause } from "./pause.js";
 import { isPlannedMove, type StepContext } from "./step-context.js";
 
 const INTERVAL_MS = 200;

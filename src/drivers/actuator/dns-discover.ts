@@ -12,9 +12,9 @@ import type { QueryAnswer, QueryType } from "../dns-client/query.js";
 import { hasRoute } from "../dns-client/udp.js";
 import { ZONE_SERVERS_MAX } from "../limits/dns.js";
 import type { Deadline } from "../net/deadline.js";
+import { pause } from "../net/pause.js";
 import { askOnce, QUESTION_TIMEOUT_MS, type ZoneQuestions } from "./dns-ask.js";
 import { mapInBatches } from "./map-in-batches.js";
-import { pause } from "./pause.js";
 
 /** Between two questions to one server. Unit: ms. */
 export const DEFAULT_INTERVAL_MS = 250;

@@ -20,10 +20,10 @@ import { type QueryAnswer, recordSet } from "../dns-client/query.js";
 import { ZONE_QUESTION_MS } from "../limits/dns.js";
 import { oneLine } from "../log/printable.js";
 import { Deadline } from "../net/deadline.js";
+import { pause } from "../net/pause.js";
 import { askOnce, isSilence, QUESTION_TIMEOUT_MS, ZoneQuestions } from "./dns-ask.js";
 import { DEFAULT_INTERVAL_MS, discover, type LostServer, type ZoneServersRequest } from "./dns-discover.js";
 import { mapInBatches } from "./map-in-batches.js";
-import { pause } from "./pause.js";
 
 /** Records that must be seen. */
 export interface ExpectedSet extends DnsRecordSet {

@@ -13,11 +13,11 @@ import type { HaproxyRoute } from "../../core/model/route.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import { oneLine } from "../log/printable.js";
 import { Deadline } from "../net/deadline.js";
+import { pause } from "../net/pause.js";
 import { ProviderError } from "../provider/error.js";
 import { askHaproxy, type HaproxyOrder, type HaproxyServer, type HaproxyView } from "../provider/haproxy.js";
 import { type EpochMark, formatEpochMark, readEpochMark, staleSwitch } from "./dns-epoch.js";
 import { done, failed, join, outcomeOf, type Part, unknown } from "./outcome.js";
-import { pause } from "./pause.js";
 import { isPlannedMove, type StepContext } from "./step-context.js";
 
 /** One exchange; a lost packet costs a try, not the step. Unit: ms. */

@@ -12,6 +12,7 @@ import type { StepOutcome } from "../../core/model/state.js";
 import { TYPE, typeName } from "../dns/rdata.js";
 import { oneLine } from "../log/printable.js";
 import { Deadline } from "../net/deadline.js";
+import { pause } from "../net/pause.js";
 import { ProviderError } from "../provider/error.js";
 import { isMovedType, type ZoneApi, type ZoneSet } from "../provider/zone-api.js";
 import { encodeEpochMark, epochRecordName, formatEpochMark, staleSwitch } from "./dns-epoch.js";
@@ -24,7 +25,6 @@ import {
   showSets,
 } from "./dns-switch.js";
 import { done, failed, unknown } from "./outcome.js";
-import { pause } from "./pause.js";
 
 /** What was asked for longer ago is no ground for a change where nothing compares. Unit: ms. */
 const FRESH_MS = 2000;

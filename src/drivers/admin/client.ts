@@ -18,6 +18,7 @@ import { isSafeToRetry } from "../../core/model/code.js";
 import type { NotifyTestReport } from "../../core/model/notify.js";
 import { Deadline } from "../net/deadline.js";
 import { dial } from "../net/dial.js";
+import { splitHostPort } from "../net/host-port.js";
 import type { Codec, WireObject } from "../protobuf/codec.js";
 import type { Identity } from "../tls/verify.js";
 import { abortableTarget } from "./abortable-target.js";
@@ -228,8 +229,8 @@ const NETWORK_WORDS: Readonly<Record<string, string>> = {
 
 /** Why no channel came about, which gRPC does not tell: what the system says of a plain connection. */
 function whatIsThere(address: string, deadline: Deadline): Promise<string> {
-  const colon = address.lastIndexOf(":");
-  const host = address.slice(0, colon).replace(/^\[|\]$/g, "");
+  const to = address.startsWith("unix:") ? { path: address.slice("unix:".length) } : splitHostPort(address);
+  if (typeof to === "string") return Promise.resolve(`the address ${to}`);
   return new Promise((resolve) => {
     const { leftMs } = deadline;
     const timer = setTimeout(() => end("silence"), leftMs);
@@ -238,9 +239,6 @@ function whatIsThere(address: string, deadline: Deadline): Promise<string> {
       stop();
       resolve(words);
     };
-    const to = address.startsWith("unix:")
-      ? { path: address.slice("unix:".length) }
-      : { host, port: Number(address.slice(colon + 1)) };
     const stop = dial({ to, timeoutMs: leftMs }, (result) => {
       if (result instanceof Error) {
         const { code, message } = result as NodeJS.ErrnoException;

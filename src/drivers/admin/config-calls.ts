@@ -96,7 +96,7 @@ async function readProposal(
   for (;;) {
     // A stream that is cancelled ends too, and half a document must not pass for a whole one.
     const next = await Promise.race([messages.next().catch(() => null), gone]);
-    if (next === null || signal.aborted) return refuse("invalid", "the document did not arrive whole");
+    if (next === null || signal.aborted) return refuse("invalid", "the configuration did not arrive whole");
     if (next.done === true) break;
     first ??= next.value;
     const piece = readQuery(documentPiece, next.value);

@@ -3,7 +3,7 @@
  * agent changes nothing but weights. The kernel keeps no epoch, so it is written to a file first.
  */
 import { isIPv6 } from "node:net";
-import { ipv6Hex } from "../host/nft-address.js";
+import { ipv6Hex } from "../../core/base/ipv6.js";
 import { formatHostPort, readHostPort } from "../net/host-port.js";
 import {
   type Balancer,

@@ -9,7 +9,7 @@ import { isIPv6 } from "node:net";
 import { endianness } from "node:os";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ipv6Hex } from "../host/nft-address.js";
+import { ipv6Hex } from "../../core/base/ipv6.js";
 import { BALANCER_TOOL_MS_MAX } from "../limits/host.js";
 import { Deadline } from "../net/deadline.js";
 import { formatHostPort } from "../net/host-port.js";

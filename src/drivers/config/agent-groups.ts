@@ -6,8 +6,8 @@
  * piece, so one that nftables cannot read would keep every group of the host from being served.
  */
 import { isIPv6 } from "node:net";
+import { ipv6Hex } from "../../core/base/ipv6.js";
 import type { GroupResources, PortFence, VirtualAddress } from "../host/contract.js";
-import { ipv6Hex } from "../host/nft-address.js";
 import { checkCommand, commandsOfAgent } from "./commands.js";
 import { type Finding, type Path, type ProblemCode, repeated, showValue } from "./problem.js";
 import { plainHost } from "./values.js";

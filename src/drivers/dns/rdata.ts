@@ -5,6 +5,7 @@
  * name ignores case, and a TXT value is one text however it is cut into strings of 255 bytes.
  */
 import { isIPv4, isIPv6 } from "node:net";
+import { ipv6Hex } from "../../core/base/ipv6.js";
 import { DnsFormatError } from "./error.js";
 import { canonicalName, nameToWire, readName } from "./name.js";
 
@@ -63,22 +64,7 @@ function ipv6Bytes(text: string): Buffer {
     throw new DnsFormatError(
       `"${text}" is not an IPv6 address: write one such as 2001:db8::1, without a zone index`,
     );
-  // A trailing dotted quad is two groups in another dress.
-  const plain = text.replace(/\d+\.\d+\.\d+\.\d+$/, (quad) => {
-    const bytes = ipv4Bytes(quad);
-    return `${bytes.readUInt16BE(0).toString(16)}:${bytes.readUInt16BE(2).toString(16)}`;
-  });
-  const [head = "", tail] = plain.split("::");
-  const left = head === "" ? [] : head.split(":");
-  const right = tail === undefined || tail === "" ? [] : tail.split(":");
-  const bytes = Buffer.alloc(16);
-  left.forEach((group, at) => {
-    bytes.writeUInt16BE(Number.parseInt(group, 16), at * 2);
-  });
-  right.forEach((group, at) => {
-    bytes.writeUInt16BE(Number.parseInt(group, 16), (8 - right.length + at) * 2);
-  });
-  return bytes;
+  return Buffer.from(ipv6Hex(text), "hex");
 }
 
 /** RFC 5952: lower case, no leading zeros, the first longest run of two or more zero groups as "::". */

@@ -2,6 +2,7 @@
  * The source of a connection, by which connections are counted: all addresses that one machine can easily have are one.
  */
 import { isIPv6 } from "node:net";
+import { ipv6Hex } from "../../core/base/ipv6.js";
 
 /** Every address of this machine's own loopback. */
 export const LOOPBACK = "loopback";
@@ -15,13 +16,8 @@ export function sourceOf(address: string): string {
   if (ipv4 !== undefined) return ipv4.startsWith("127.") ? LOOPBACK : ipv4;
   const [text = ""] = address.split("%");
   if (!isIPv6(text)) return address;
-  // `URL` writes an IPv6 address in its one short form.
-  const short = new URL(`http://[${text}]`).hostname.slice(1, -1);
-  if (short === "::1") return LOOPBACK;
-  const [head = "", tail] = short.split("::");
-  const first = head === "" ? [] : head.split(":");
-  const rest = tail === undefined || tail === "" ? [] : tail.split(":");
-  const groups =
-    tail === undefined ? first : [...first, ...Array(8 - first.length - rest.length).fill("0"), ...rest];
+  const hex = ipv6Hex(text);
+  if (/^0+1$/.test(hex)) return LOOPBACK;
+  const groups = (hex.match(/.{4}/g) ?? []).map((group) => Number.parseInt(group, 16).toString(16));
   return `${groups.slice(0, 4).join(":")}::/64`;
 }

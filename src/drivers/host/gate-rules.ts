@@ -20,8 +20,9 @@
 
 import { isIPv6 } from "node:net";
 import type { Slot } from "../../core/agent/contract.js";
+import { ipv6Hex } from "../../core/base/ipv6.js";
 import type { GroupResources } from "./contract.js";
-import { ipv6Hex, nftAddress } from "./nft-address.js";
+import { nftAddress } from "./nft-address.js";
 import { portChains, portsArriving, portsCut, portsLeaving } from "./port-rules.js";
 
 /** What this kernel's nftables can do; the gate leaves out what it cannot. */

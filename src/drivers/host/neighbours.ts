@@ -3,10 +3,10 @@
  * needs no program that waits.
  */
 import { isIPv6 } from "node:net";
+import { ipv6Hex } from "../../core/base/ipv6.js";
 import type { VirtualAddress } from "./contract.js";
 import type { HostError } from "./host-error.js";
 import { hasNeighbours, isJustUp } from "./interface.js";
-import { ipv6Hex } from "./nft-address.js";
 import { ipBatch, ipShow, runTool } from "./tools.js";
 
 /** How long neighbours have for their answer; on one network it takes about a millisecond. */

@@ -1,26 +1,7 @@
-/**
- * IPv6 addresses in the forms that can be compared, and that `nft` reads.
- */
+/** Addresses as `nft` reads them. */
+import { ipv6Hex } from "../../core/base/ipv6.js";
 
-/** 32 hex digits. */
-export function ipv6Hex(address: string): string {
-  const [head = "", tail] = address.split("::");
-  const words = (part: string): string[] =>
-    part
-      .split(":")
-      .filter((word) => word !== "")
-      .flatMap((word) => {
-        if (!word.includes(".")) return [word.padStart(4, "0")];
-        const bytes = word.split(".").map((byte) => Number(byte).toString(16).padStart(2, "0"));
-        return [bytes.slice(0, 2).join(""), bytes.slice(2).join("")];
-      });
-  const front = words(head);
-  const back = tail === undefined ? [] : words(tail);
-  const zeros = Array.from({ length: 8 - front.length - back.length }, () => "0000");
-  return [...front, ...zeros, ...back].join("").toLowerCase();
-}
-
-/** The address as `nft` reads it: not every one whose end is written as an IPv4 address is one to it. */
+/** `nft` refuses some IPv6 addresses that end in dotted decimal, so those are written in hex. */
 export function nftAddress(address: string): string {
   return /:.*\./.test(address) ? (ipv6Hex(address).match(/.{4}/g) ?? []).join(":") : address;
 }

@@ -56,7 +56,7 @@ export class HostPreflight {
   /** Of the checks that have found something. */
   readonly #found = new Map<Check, readonly GroupFault[]>();
   /** What `onChecked` was told last, as JSON, of the groups that have faults. */
-  #told = new Map<string, string>();
+  #reported = new Map<string, string>();
   /** What it has yet to be told. */
   readonly #untold = new Map<string, readonly HostFault[]>();
   /** The codes of the faults that were logged, by message. */
@@ -142,13 +142,13 @@ export class HostPreflight {
   }
 
   #tell(all: readonly GroupFault[]): void {
-    const byGroup = new Map<string, HostFault[]>([...this.#told.keys()].map((group) => [group, []]));
+    const byGroup = new Map<string, HostFault[]>([...this.#reported.keys()].map((group) => [group, []]));
     for (const { group, ...fault } of all) byGroup.set(group, [...(byGroup.get(group) ?? []), fault]);
-    const before = this.#told;
-    this.#told = new Map();
+    const before = this.#reported;
+    this.#reported = new Map();
     for (const [group, faults] of byGroup) {
       const text = JSON.stringify(faults);
-      if (faults.length > 0) this.#told.set(group, text);
+      if (faults.length > 0) this.#reported.set(group, text);
       if (text === before.get(group)) continue;
       if (this.#untold.size === 0) setImmediate(() => this.#tellNext());
       this.#untold.set(group, faults);

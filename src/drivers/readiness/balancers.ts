@@ -27,7 +27,7 @@ export async function checkBalancers(route: HaproxyRoute, check: Check): Promise
 }
 
 async function look(socket: string, route: HaproxyRoute, check: Check): Promise<HaproxyView | ProviderError> {
-  const { memory, pacer, maxAgeMs, signal } = check;
+  const { cache, pacer, maxAgeMs, signal } = check;
   const askOnce = (): Promise<HaproxyView | ProviderError> =>
     askHaproxy(socket, route.backend, { provesLevel: true }, { timeoutMs: EXCHANGE_MS / 2, signal }).catch(
       (error: unknown) => {
@@ -41,8 +41,8 @@ async function look(socket: string, route: HaproxyRoute, check: Check): Promise<
   };
   // One group finds out for all whether the instance answers, so that the others do not each wait for a dead one.
   let own: HaproxyView | ProviderError | null = null;
-  const silence = await memory.recall<ProviderError | null>(
-    { key: ["socket", socket], life: ONE_ROUND, maxAgeMs, isFailure: (error) => error !== null },
+  const silence = await cache.recall<ProviderError | null>(
+    { key: ["socket", socket], lifetime: ONE_ROUND, maxAgeMs, isFailure: (error) => error !== null },
     async () => {
       const view = await ask();
       own = view;

@@ -9,8 +9,8 @@ import type { AskBalancer } from "../balancer/contract.js";
 import { SecretError, type Secrets } from "../config/secret.js";
 import { DnsError, DnsFormatError } from "../dns/error.js";
 import { ProviderError } from "../provider/error.js";
-import type { Life, Memory } from "./memory.js";
 import type { RequestBudget } from "./request-budget.js";
+import type { Lifetime, ResultCache } from "./result-cache.js";
 
 /** A group, and the state for which it is checked. */
 export interface Subject {
@@ -30,7 +30,7 @@ export interface Subject {
 export interface Check extends Subject {
   readonly witness: string;
   readonly secrets: Secrets;
-  readonly memory: Memory;
+  readonly cache: ResultCache;
   readonly pacer: Pacer;
   readonly budget: RequestBudget;
   /** Absent: agents do not connect to this process, and their balancers are not checked. */
@@ -45,11 +45,11 @@ export interface Check extends Subject {
 export const EXCHANGE_MS = 3000;
 
 /** A result that the groups share, or that is renewed in each round of about 30 s. */
-export const ONE_ROUND: Life = { okMs: 20_000, failedMs: 4000 };
+export const ONE_ROUND: Lifetime = { okMs: 20_000, failedMs: 4000 };
 /** Records can change while the serial number stays, for example by an edit of the server's database. */
-export const UNTIL_SERIAL_CHANGES: Life = { okMs: 600_000, failedMs: 0 };
+export const UNTIL_SERIAL_CHANGES: Lifetime = { okMs: 600_000, failedMs: 0 };
 /** The server logs each proof of the right to write. */
-export const PROOF: Life = { okMs: 6 * 3_600_000, failedMs: 30_000 };
+export const PROOF: Lifetime = { okMs: 6 * 3_600_000, failedMs: 30_000 };
 
 /** The sites that the group could move to. */
 export function standbysOf({ group, primary }: Subject): readonly GroupSite[] {

@@ -37,7 +37,7 @@ function isForTarget({ step }: StepHook): boolean {
 
 async function rehearse(one: StepHook, target: GroupSite, check: Check): Promise<Fault[]> {
   const { step, at, hook } = one;
-  const { group, primary, epoch, memory, pacer, maxAgeMs, signal } = check;
+  const { group, primary, epoch, cache, pacer, maxAgeMs, signal } = check;
   const command = hook.rehearse;
   if (command === undefined) return [];
   const facts: StepDescription = {
@@ -65,10 +65,10 @@ async function rehearse(one: StepHook, target: GroupSite, check: Check): Promise
   const question = {
     key: ["rehearsal", group.id, at, target.site],
     version: [command, epoch],
-    life: ONE_ROUND,
+    lifetime: ONE_ROUND,
     maxAgeMs,
   };
-  const outcome = await memory.recall<Awaited<ReturnType<typeof runHookProgram>>>(
+  const outcome = await cache.recall<Awaited<ReturnType<typeof runHookProgram>>>(
     { ...question, isFailure: ({ kind }) => kind !== "done" },
     () =>
       pacer.run(`program ${command[0]}`, () => runHookProgram({ command, timeoutMs: hook.timeoutMs }, call)),

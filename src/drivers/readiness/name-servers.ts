@@ -33,8 +33,8 @@ import {
   standbysOf,
   UNTIL_SERIAL_CHANGES,
 } from "./check.js";
-import { fingerprint } from "./memory.js";
 import { judgeNames, nextOrder, type RouteResult } from "./names.js";
+import { fingerprint } from "./result-cache.js";
 
 /** One server of the route, and how it is asked. */
 interface Access {
@@ -68,17 +68,17 @@ export async function checkNameServers(route: Rfc2136Route, check: Check): Promi
 
 async function checkServer(access: Access, check: Check): Promise<RouteResult> {
   const { route, server, key, id } = access;
-  const { memory, pacer, maxAgeMs, signal } = check;
+  const { cache, pacer, maxAgeMs, signal } = check;
   try {
-    const serial = await memory.recall({ key: ["serial", id], life: ONE_ROUND, maxAgeMs }, () =>
+    const serial = await cache.recall({ key: ["serial", id], lifetime: ONE_ROUND, maxAgeMs }, () =>
       converse(access, check, (context) => readSerial(route.zone, context)),
     );
     const order = nextOrder(route, check);
-    const states = await memory.recall<readonly NameState[]>(
+    const states = await cache.recall<readonly NameState[]>(
       {
         key: ["names", id, check.group.id],
         version: [serial, check.epoch, check.config.version, check.routed, order.names],
-        life: serial === null ? ONE_ROUND : UNTIL_SERIAL_CHANGES,
+        lifetime: serial === null ? ONE_ROUND : UNTIL_SERIAL_CHANGES,
         maxAgeMs,
         isFailure: (read) => judgeNames(route, check, read).length > 0,
       },
@@ -126,7 +126,7 @@ export function serialIn(answer: DnsMessage, zone: string): number | null {
 /** One proof for all sites that need the same names and types. */
 async function proveUpdates(access: Access, states: readonly NameState[], check: Check): Promise<Fault[]> {
   const { route, id } = access;
-  const { memory, pacer, maxAgeMs, group } = check;
+  const { cache, pacer, maxAgeMs, group } = check;
   const proofs = new Map<string, { readonly changes: ResourceRecord[]; readonly sites: SiteId[] }>();
   for (const target of standbysOf(check)) {
     const changes = undoneChanges(nextOrder(route, check, target), states);
@@ -135,7 +135,7 @@ async function proveUpdates(access: Access, states: readonly NameState[], check:
   }
   const found = [...proofs].map(async ([rights, { changes, sites }]): Promise<Fault[]> => {
     try {
-      await memory.recall({ key: ["proof", id, group.id, rights], life: PROOF, maxAgeMs }, () =>
+      await cache.recall({ key: ["proof", id, group.id, rights], lifetime: PROOF, maxAgeMs }, () =>
         pacer.runAt(route, () => converse(access, check, (context) => prove(route.zone, changes, context))),
       );
       return [];

@@ -18,11 +18,11 @@ import { resolveSecret, SecretError, type Secrets } from "../config/secret.js";
 import { checkAgentBalancers, checkBalancers } from "./balancers.js";
 import { type Check, findingOf, type Subject } from "./check.js";
 import { checkFiles, checkRehearsals } from "./hooks.js";
-import { Memory } from "./memory.js";
 import { checkNameServers } from "./name-servers.js";
 import type { RouteResult } from "./names.js";
 import { checkProvider } from "./providers.js";
 import { Postponed, RequestBudget } from "./request-budget.js";
+import { ResultCache } from "./result-cache.js";
 import { checkVerifyServers } from "./verify-servers.js";
 import { checkWebhook } from "./webhooks.js";
 
@@ -66,7 +66,7 @@ const HOLD_MS = 250;
 const GROUPS_AT_ONCE = 16;
 
 export class Preflights {
-  readonly #tools: Pick<Check, "witness" | "secrets" | "memory" | "pacer" | "budget" | "askBalancer">;
+  readonly #tools: Pick<Check, "witness" | "secrets" | "cache" | "pacer" | "budget" | "askBalancer">;
   readonly #options: PreflightOptions;
   /** What each part found last, by group and position. */
   readonly #last = new WeakMap<GroupConfig, Map<number, readonly Fault[]>>();
@@ -83,7 +83,7 @@ export class Preflights {
       secrets:
         options.secrets ??
         (async (ref, form) => (await resolveSecret(ref, process.env, form, "start")).bytes),
-      memory: new Memory(nowMs),
+      cache: new ResultCache(nowMs),
       pacer: new Pacer(AT_ONCE, HOLD_MS),
       budget: new RequestBudget(throttles, nowMs),
     };

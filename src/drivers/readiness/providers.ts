@@ -19,13 +19,13 @@ import {
   standbysOf,
   UNTIL_SERIAL_CHANGES,
 } from "./check.js";
-import { fingerprint, type Life, type Question } from "./memory.js";
 import { judgeNames, nextOrder, type RouteResult } from "./names.js";
 import { REQUEST_INTERVAL_MS } from "./request-budget.js";
+import { fingerprint, type Lifetime, type Question } from "./result-cache.js";
 
 /** Rejects with `SecretError`, and with `Postponed` when the provider's budget is used up. */
 export async function checkProvider(route: ProviderRoute, check: Check): Promise<RouteResult> {
-  const { group, memory, maxAgeMs } = check;
+  const { group, cache, maxAgeMs } = check;
   const place = secretOf(route);
   const secret = place === null ? undefined : await check.secrets(place, "text");
   const id = [route, fingerprint(secret)];
@@ -40,7 +40,7 @@ export async function checkProvider(route: ProviderRoute, check: Check): Promise
       if (refusal !== null) throw refusal;
       if (isMetered) check.budget.spend(provider, maxAgeMs === Number.POSITIVE_INFINITY);
     };
-    return memory.recall({ ...question, maxAgeMs, beforeWork }, () => request(route, check, work));
+    return cache.recall({ ...question, maxAgeMs, beforeWork }, () => request(route, check, work));
   };
   let states: readonly NameState[] | null = null;
   const findings: Fault[] = [];
@@ -49,15 +49,15 @@ export async function checkProvider(route: ProviderRoute, check: Check): Promise
     const names = order.names.flatMap(({ name }) => [name, epochRecordName(name)]);
     const serial = isMetered
       ? null
-      : await recall({ key: ["serial", id], life: ONE_ROUND }, async (api, budget) => {
+      : await recall({ key: ["serial", id], lifetime: ONE_ROUND }, async (api, budget) => {
           return (await api.serial?.(budget)) ?? null;
         });
-    const paced = pacedLife(route, check.config);
+    const paced = pacedLifetime(route, check.config);
     states = await recall<readonly NameState[]>(
       {
         key: ["names", id, group.id],
         version: [serial, check.epoch, check.config.version, check.routed, order.names],
-        life: isMetered ? paced : serial === null ? ONE_ROUND : UNTIL_SERIAL_CHANGES,
+        lifetime: isMetered ? paced : serial === null ? ONE_ROUND : UNTIL_SERIAL_CHANGES,
         isFailure: (read) => judgeNames(route, check, read).length > 0,
       },
       async (api, budget) => statesOf(order, (await api.read(names, budget)).sets),
@@ -66,11 +66,11 @@ export async function checkProvider(route: ProviderRoute, check: Check): Promise
     const sets = standbysOf(check).flatMap((target) => setsOf(nextOrder(route, check, target)));
     // Only AWS grants rights for single names.
     const scope = route.kind === "route53" ? order.names : null;
-    const life = {
+    const lifetime = {
       ...PROOF,
       failedMs: isMetered ? Math.max(PROOF.failedMs, paced.failedMs) : PROOF.failedMs,
     };
-    await recall({ key: ["proof", id, scope], life }, (api, budget) =>
+    await recall({ key: ["proof", id, scope], lifetime }, (api, budget) =>
       api.proveRight(sets, route.ttlSeconds, budget),
     );
     if (route.kind === "powerdns") findings.push(...(await checkSecondaries(route, id, check)));
@@ -101,19 +101,19 @@ async function request<T>(
 }
 
 /** The more groups a provider has, the less often each is read: together they use half of the budget. */
-function pacedLife(route: ProviderRoute, { groups }: ClusterConfig): Life {
+function pacedLifetime(route: ProviderRoute, { groups }: ClusterConfig): Lifetime {
   const count = groups.filter((group) => group.route.some(({ kind }) => kind === route.kind)).length;
   const ms = 2 * REQUEST_INTERVAL_MS * count;
   return { okMs: Math.max(ONE_ROUND.okMs, ms), failedMs: ms };
 }
 
 async function checkSecondaries(route: ProviderRoute, id: unknown, check: Check): Promise<Fault[]> {
-  const { group, memory, maxAgeMs, secrets, signal } = check;
-  const message = await memory.recall<string | null>(
+  const { group, cache, maxAgeMs, secrets, signal } = check;
+  const message = await cache.recall<string | null>(
     {
       key: ["secondaries", id, group.id],
       version: [check.epoch],
-      life: { ...UNTIL_SERIAL_CHANGES, failedMs: ONE_ROUND.okMs },
+      lifetime: { ...UNTIL_SERIAL_CHANGES, failedMs: ONE_ROUND.okMs },
       maxAgeMs,
       isFailure: (fault) => fault !== null,
     },

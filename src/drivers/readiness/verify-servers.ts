@@ -19,8 +19,8 @@ import type { TsigKey } from "../dns/tsig.js";
 import { type QueryAnswer, recordSet } from "../dns-client/query.js";
 import { Deadline } from "../net/deadline.js";
 import { type Check, EXCHANGE_MS, ONE_ROUND, UNTIL_SERIAL_CHANGES } from "./check.js";
-import { fingerprint } from "./memory.js";
 import { serialIn } from "./name-servers.js";
+import { fingerprint } from "./result-cache.js";
 
 /** What one server said of the zone. */
 interface Reply {
@@ -54,17 +54,17 @@ export async function checkVerifyServers(
   states: readonly NameState[],
   check: Check,
 ): Promise<Fault[]> {
-  const { memory, maxAgeMs, group } = check;
+  const { cache, maxAgeMs, group } = check;
   const whom = whomToAsk(zone, routes, { ...check, deadlineMs: 0 });
   if (routes.some(({ kind }) => kind === "embedded")) return checkEmbedded(zone, whom.authoritative, check);
   const hidden = await Promise.all(routes.map((route) => isPrivate(route, check, check)));
   const request = { ...whom, zone, isPrivate: hidden.includes(true) };
   const keys = await keysOf(routes, check);
   const id = [request, keys.map(({ name, secret }) => [name, fingerprint(secret)])];
-  const { atMs, primarySerial, replies } = await memory.recall<Survey>(
+  const { atMs, primarySerial, replies } = await cache.recall<Survey>(
     {
       key: ["survey", id],
-      life: ONE_ROUND,
+      lifetime: ONE_ROUND,
       maxAgeMs,
       isFailure: (found) => found.replies.some((one) => one.problem !== null || one.behindSinceMs !== null),
     },
@@ -79,11 +79,11 @@ export async function checkVerifyServers(
   const outdated =
     marked === undefined
       ? []
-      : await memory.recall<readonly string[]>(
+      : await cache.recall<readonly string[]>(
           {
             key: ["epoch record", id, group.id],
             version: [marked.epochData, servers, serials.size > 1 ? [...serials] : null],
-            life: { ...UNTIL_SERIAL_CHANGES, failedMs: ONE_ROUND.okMs },
+            lifetime: { ...UNTIL_SERIAL_CHANGES, failedMs: ONE_ROUND.okMs },
             maxAgeMs,
             isFailure: (found) => found.length > 0,
           },
@@ -108,7 +108,7 @@ export async function checkVerifyServers(
 
 /** One witness that answers is enough for the step, and a witness that is lost is reported elsewhere. */
 async function checkEmbedded(zone: string, servers: readonly string[], check: Check): Promise<Fault[]> {
-  const { memory, maxAgeMs, signal } = check;
+  const { cache, maxAgeMs, signal } = check;
   const answers = async (server: string): Promise<void> => {
     const limits = { recursion: false, deadline: Deadline.in(EXCHANGE_MS), signal };
     const reply = await askSoa(server, "name server", zone, async () => [
@@ -117,8 +117,8 @@ async function checkEmbedded(zone: string, servers: readonly string[], check: Ch
     if (reply.problem !== null) throw new Error(reply.problem);
   };
   try {
-    await memory.recall(
-      { key: ["embedded", zone, servers], life: { ...ONE_ROUND, failedMs: 1000 }, maxAgeMs },
+    await cache.recall(
+      { key: ["embedded", zone, servers], lifetime: { ...ONE_ROUND, failedMs: 1000 }, maxAgeMs },
       () => Promise.any(servers.map(answers)),
     );
     return [];

@@ -7,10 +7,10 @@ import { type Check, EXCHANGE_MS, findingOf, ONE_ROUND } from "./check.js";
 
 /** Never rejects for what the world does. */
 export async function checkWebhook({ url, caFile }: WebhookRoute, check: Check): Promise<Fault[]> {
-  const { memory, maxAgeMs, signal } = check;
+  const { cache, maxAgeMs, signal } = check;
   const product = `webhook ${showUrl(url)}`;
   try {
-    await memory.recall({ key: [product, caFile], life: ONE_ROUND, maxAgeMs }, () =>
+    await cache.recall({ key: [product, caFile], lifetime: ONE_ROUND, maxAgeMs }, () =>
       connectHttp({ product, url, caFile }, { timeoutMs: EXCHANGE_MS, signal }),
     );
     return [];

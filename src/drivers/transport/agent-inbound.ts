@@ -130,7 +130,7 @@ export class AgentInbound {
     }
     const site = siteOf(hello.agent);
     if (site === null)
-      return { reason: "unknown_agent", what: `the document names no agent ${quoted(hello.agent)}` };
+      return { reason: "unknown_agent", what: `the configuration names no agent ${quoted(hello.agent)}` };
     if (site === hello.site || site === ANY_SITE) return null;
     const what = `agent ${quoted(hello.agent)} belongs to site ${quoted(site)}, not to ${quoted(hello.site)}`;
     return { reason: "unknown_agent", what };

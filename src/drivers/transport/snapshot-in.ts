@@ -222,10 +222,14 @@ export class IncomingSnapshots {
 }
 
 /** True for the same snapshot in the same incarnation, whose run of bytes is the same. */
-function isSame({ incarnation, message }: Assembly, offeredLife: number, offered: OfferMessage): boolean {
+function isSame(
+  { incarnation, message }: Assembly,
+  offeredIncarnation: number,
+  offered: OfferMessage,
+): boolean {
   const { snapshot, term } = message;
   return (
-    incarnation === offeredLife &&
+    incarnation === offeredIncarnation &&
     term === offered.term &&
     snapshot.index === offered.snapshot.index &&
     snapshot.term === offered.snapshot.term

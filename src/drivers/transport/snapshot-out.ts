@@ -7,7 +7,7 @@
  * elsewhere than the window (it restarted, or it kept what an earlier transfer brought), the run is made anew
  * from the start, and what it has is passed over without being sent. An offer is repeated while no answer comes.
  *
- * Life: offered -> (answered) streaming -> over, with exactly one `onEnd` unless it is abandoned. Invariants: the
+ * States: offered -> (answered) streaming -> over, with exactly one `onEnd` unless it is abandoned. Invariants: the
  * held chunks follow each other without a gap up to where the writer stands; nothing is written before the
  * receiver has said where it is.
  */
@@ -117,8 +117,8 @@ export class OutgoingSnapshot {
   /** A status of the receiver in its given incarnation; `seq`: its number in that incarnation. */
   onStatus(incarnation: number, seq: number, status: SnapshotStatus): void {
     if (this.over || status.transfer !== this.transfer) return;
-    const isSameLife = this.receiver?.incarnation === incarnation;
-    if (isSameLife && seq < (this.receiver?.seq ?? 0)) return;
+    const isSameIncarnation = this.receiver?.incarnation === incarnation;
+    if (isSameIncarnation && seq < (this.receiver?.seq ?? 0)) return;
     this.receiver = { incarnation, seq };
     this.heardMs = this.options.nowMs();
     switch (status.state) {
@@ -132,7 +132,7 @@ export class OutgoingSnapshot {
         return this.options.offer();
       case "receiving":
         // What was delivered to the receiver's former incarnation is gone with it.
-        if (!isSameLife) this.writeAllAgain();
+        if (!isSameIncarnation) this.writeAllAgain();
         this.mayWrite = true;
         this.confirm(status.offset);
         this.options.onWritable();

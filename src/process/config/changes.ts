@@ -123,7 +123,7 @@ export class ConfigChanges implements ConfigBackend {
     )
       return refuse(
         "invalid",
-        "the document and its settings together are too large: split the groups between clusters",
+        "the configuration is too large, counting both its text and its settings: split the groups between clusters",
       );
     return this.#write(
       { kind: "config_apply", config: read.config, hash: read.hash, change },
@@ -199,7 +199,8 @@ export class ConfigChanges implements ConfigBackend {
     state: Configured,
     proposal: ConfigProposal,
   ): Promise<{ readonly trial: ConfigTrial; readonly read: ConfigResult } | Refusal> {
-    if (this.#preparing >= TRIALS_MAX) return refuse("busy", "other documents are being tried; try again");
+    if (this.#preparing >= TRIALS_MAX)
+      return refuse("busy", "other configurations are being tried; try again");
     this.#preparing++;
     try {
       const prepared = await this.#prepare(proposal.document, state.config.version);
@@ -212,7 +213,7 @@ export class ConfigChanges implements ConfigBackend {
   async #prepare(document: string, baseVersion: number): Promise<Prepared> {
     if (this.#prepared?.document === document && this.#prepared.baseVersion === baseVersion)
       return this.#prepared;
-    const read = await parseInChild("change", document, "the document", { version: baseVersion + 1 });
+    const read = await parseInChild("change", document, "the configuration", { version: baseVersion + 1 });
     this.#prepared = { document, baseVersion, read, results: null };
     this.#keep();
     return this.#prepared;
@@ -239,7 +240,7 @@ export class ConfigChanges implements ConfigBackend {
     };
     if (read.kind === "refused") {
       const [first] = read.errors;
-      const message = first === undefined ? "the document has errors" : formatProblem(first);
+      const message = first === undefined ? "the configuration has errors" : formatProblem(first);
       return { ...untried, errors: read.errors, refusal: { code: "invalid", message } };
     }
     const { config } = read;

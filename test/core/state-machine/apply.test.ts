@@ -164,7 +164,7 @@ test("a document that would strand something is refused with the remedy", () => 
     hash: "h",
   });
   refuses(log, configure(next({ version: 1 })), /version 1 is not above 1/);
-  refuses(log, configure(next({ cluster: "other" })), /of cluster other, not test/);
+  refuses(log, configure(next({ cluster: "other" })), /is for cluster other, not test/);
   refuses(
     log,
     configure(next({ witnesses: config().witnesses.slice(1) })),

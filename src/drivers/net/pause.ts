@@ -1,4 +1,4 @@
-/** Waits so long, or until the signal: whoever waits looks at the signal himself. */
+/** Waits for `ms`, or until the signal aborts. Never rejects: the caller checks the signal. */
 export function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const onEnd = (): void => {

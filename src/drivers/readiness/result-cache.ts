@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 
 /** How long a result counts. Unit: ms. */
-export interface Life {
+export interface Lifetime {
   readonly okMs: number;
   readonly failedMs: number;
 }
@@ -20,7 +20,7 @@ export interface Question<T> {
   readonly key: readonly unknown[];
   /** A result for another version does not count: a serial number, an epoch. */
   readonly version?: readonly unknown[];
-  readonly life: Life;
+  readonly lifetime: Lifetime;
   /** Nor does one whose work began longer ago than this. Unit: ms. */
   readonly maxAgeMs: number;
   /** Whether a value counts as a failure; a rejection always does. */
@@ -34,7 +34,7 @@ const FIRST_FAILURE_MS = 1000;
 /** Results of groups and servers that left the configuration are dropped so long after they expired. Unit: ms. */
 const SWEEP_MS = 3_600_000;
 
-export class Memory {
+export class ResultCache {
   readonly #entries = new Map<string, Entry>();
   readonly #nowMs: () => number;
   #sweptAtMs: number;
@@ -46,7 +46,7 @@ export class Memory {
 
   /** The remembered result, or that of `work`, which gets the last value for the key. Rejections are remembered too. */
   async recall<T>(question: Question<T>, work: (last: T | null, nowMs: number) => Promise<T>): Promise<T> {
-    const { life, maxAgeMs, isFailure, beforeWork } = question;
+    const { lifetime, maxAgeMs, isFailure, beforeWork } = question;
     const [key, version] = [JSON.stringify(question.key), JSON.stringify(question.version ?? [])];
     const nowMs = this.#nowMs();
     this.#sweep(nowMs);
@@ -71,9 +71,9 @@ export class Memory {
     this.#entries.set(key, entry);
     const end = (hasFailed: boolean, mayBeChance: boolean): void => {
       const isFirst = mayBeChance && known?.hasFailed !== true;
-      const failedMs = isFirst ? Math.min(FIRST_FAILURE_MS, life.failedMs) : life.failedMs;
+      const failedMs = isFirst ? Math.min(FIRST_FAILURE_MS, lifetime.failedMs) : lifetime.failedMs;
       entry.hasFailed = hasFailed;
-      entry.expiresAtMs = this.#nowMs() + (hasFailed ? failedMs : life.okMs);
+      entry.expiresAtMs = this.#nowMs() + (hasFailed ? failedMs : lifetime.okMs);
     };
     result.then(
       (value) => end(isFailure?.(value) === true, true),
