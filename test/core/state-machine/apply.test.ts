@@ -170,7 +170,7 @@ test("a document that would strand something is refused with the remedy", () => 
     configure(next({ witnesses: config().witnesses.slice(1) })),
     /leaves out witness w-a, which votes/,
   );
-  refuses(log, configure(next({}, [group(), group()])), /shop stands twice/);
+  refuses(log, configure(next({}, [group(), group()])), /shop appears twice/);
   refuses(log, configure(next({}, [without("a")])), /site a has the ticket of shop: switch over/);
   log.must(decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B }));
   refuses(log, configure(next({}, [without("b")])), /site b of shop is in a plan under way/);
