@@ -9,7 +9,7 @@ import { siteId, witnessId } from "../../core/base/ids.js";
 import type { WriteRequest } from "../../core/model/admin.js";
 import { samePeers } from "../../core/model/members.js";
 import type { AcceptedResponse } from "../../drivers/admin/wire.js";
-import { formatHostPort, hostOf } from "../../drivers/net/host-port.js";
+import { formatHostPort, splitHostPort } from "../../drivers/net/host-port.js";
 import { CliError } from "../exit-codes.js";
 import { type WaitOptions, waitForMember } from "../follow/member.js";
 import { printAccepted } from "../render/accepted.js";
@@ -235,7 +235,9 @@ function withWait(command: Command): Command {
 
 function adminBeside(peers: readonly string[]): string {
   const [first = ""] = peers;
-  return formatHostPort({ host: hostOf(first), port: ADMIN_PORT });
+  const peer = splitHostPort(first);
+  // The cluster refuses a malformed peer address and names it.
+  return typeof peer === "string" ? first : formatHostPort({ ...peer, port: ADMIN_PORT });
 }
 
 /** Nothing is revoked by itself, because the new machine may use the same files. */

@@ -41,11 +41,11 @@ export function configureRefusal(state: State, config: ClusterConfig): string | 
     duplicate(config.groups.map(({ id }) => id)) ??
     duplicate(config.groups.flatMap((group) => group.sites.map(({ site }) => `${group.id}/${site}`))) ??
     duplicate(allTargets(config).map(({ key }) => key));
-  if (twice !== null) return `${twice} appears twice in the configuration`;
+  if (twice !== null) return `${twice} stands twice in the document`;
   const present = state.config;
   if (present === null) return null;
   if (config.cluster !== present.cluster)
-    return `the configuration is for cluster ${config.cluster}, not ${present.cluster}`;
+    return `the document is of cluster ${config.cluster}, not ${present.cluster}`;
   if (config.version <= present.version) return `version ${config.version} is not above ${present.version}`;
   const strange = documentMembersRefusal(state, config);
   if (strange !== null) return strange;
@@ -126,7 +126,7 @@ export function configure(
   const version = { version: config.version, wallMs: stamp.wallMs, ...(change ?? fromFile) };
   const message =
     state.config === null
-      ? `configuration: version ${config.version}, the first, by ${stamp.leader}`
+      ? `configuration: first document, version ${config.version}, by ${stamp.leader}`
       : `configuration: version ${config.version} replaces ${state.config.version}, ${author}`;
   const named = (names: readonly string[]): string =>
     shortened(names, logVersionOf(state) >= 4 ? NAMED_MAX : names.length);
@@ -267,7 +267,7 @@ function newGroup(group: GroupConfig): GroupState {
     id: group.id,
     ticket: { status: "none", site: null, epoch: NO_EPOCH, grantedAtMs: 0 },
     mode: group.mode,
-    holdReason: group.mode === "hold" ? "the configuration starts the group on hold" : null,
+    holdReason: group.mode === "hold" ? "the document starts the group on hold" : null,
     proposal: null,
     routed: null,
     lastEpoch: NO_EPOCH,

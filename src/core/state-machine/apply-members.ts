@@ -214,23 +214,23 @@ export function documentMembersRefusal(state: Membership, config: ClusterConfig)
     const former = member.replaces === null ? null : memberByNode(state, member.replaces);
     if (former?.witness === id && samePeers(former.peers, peers)) continue;
     return (
-      `the configuration has witness ${id} at ${peers.join(" and ")}, but it joined at ${member.peers.join(" and ")}: ` +
+      `the document has witness ${id} at ${peers.join(" and ")}, but it joined at ${member.peers.join(" and ")}: ` +
       `set its "peer" to that`
     );
   }
   const missing = voters.find(({ witness }) => !config.witnesses.some(({ id }) => id === witness));
   if (missing === undefined) return null;
   return (
-    `the configuration leaves out witness ${missing.witness}, which votes: list it, or first ` +
+    `the document leaves out witness ${missing.witness}, which votes: list it, or first ` +
     `\`pointsman members remove ${missing.witness}\``
   );
 }
 
 function notVoterRefusal(state: Membership, id: WitnessConfig["id"]): string {
   return memberOf(state, id) === null
-    ? `the configuration lists witness ${id}, which is no member: first \`pointsman members add ${id}\` and \`promote\`, ` +
-        "or take it out of the configuration"
-    : `the configuration lists witness ${id}, which is a learner: first \`pointsman members promote ${id}\``;
+    ? `the document lists witness ${id}, which is no member: first \`pointsman members add ${id}\` and \`promote\`, ` +
+        "or take it out of the document"
+    : `the document lists witness ${id}, which is a learner: first \`pointsman members promote ${id}\``;
 }
 
 /** The members with what a document that was not refused says of them. */

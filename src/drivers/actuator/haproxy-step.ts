@@ -45,7 +45,7 @@ interface InstanceOutcome {
 type Judge = (view: HaproxyView) => StepOutcome | HaproxyOrder | null;
 
 /** Sends the backend's sessions to the plan's target, and to nobody else. Never rejects. */
-export function switchBalancer(route: HaproxyRoute, context: StepContext): Promise<StepOutcome> {
+export function switchHaproxy(route: HaproxyRoute, context: StepContext): Promise<StepOutcome> {
   const order = orderOf(route, context);
   return runAtEach(route, context, route.timeoutMs, (view) => judgeSwitch(order, view));
 }

@@ -27,7 +27,7 @@ import type { CompletedRoutes } from "./completed-routes.js";
 import { callExec, callWebhook } from "./custom-route.js";
 import type { DnsRouteRequest } from "./dns-route.js";
 import { planSwitch, type SiteRecords, type Switch } from "./dns-switch.js";
-import { switchBalancer } from "./haproxy-step.js";
+import { switchHaproxy } from "./haproxy-step.js";
 import { done, failed, joinIndependent, type Part, unknown } from "./outcome.js";
 import { routeByProvider, type Throttle } from "./provider-route.js";
 import { missingTarget, type StepContext, targetSite } from "./step-context.js";
@@ -120,7 +120,7 @@ function moveRoute(
     case "rfc2136":
       return routeZone(route, target, context, tools);
     case "haproxy":
-      return switchBalancer(route, context);
+      return switchHaproxy(route, context);
     case "balancer":
       return switchByAgents(route, context, tools.askBalancer ?? NO_AGENTS);
     case "webhook":

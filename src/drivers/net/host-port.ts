@@ -40,12 +40,6 @@ export function splitHostPort(
   return { host: ipv6 ?? name, port };
 }
 
-/** The host of `host:port` or of a bare host. A text that is neither comes back as it is. */
-export function hostOf(text: string): string {
-  const found = splitHostPort(text, { defaultPort: 0, lowestPort: 0 });
-  return typeof found === "string" ? text : found.host;
-}
-
 /**
  * Reads `host:port` as people write it into a configuration or a command. The host must be an address or a possible
  * name, and comes out in its normal spelling, so that equal addresses are equal texts.

@@ -16,7 +16,7 @@ import type { ProbeResult } from "../../core/model/observation.js";
 import { INTERIM_ANSWERS_MAX } from "../limits/http.js";
 import { BODY_MAX, BODY_PIECES_MAX } from "../limits/probes.js";
 import { BoundedBytes } from "../net/bounded-bytes.js";
-import { formatHostPort, hostOf, hostPortOf } from "../net/host-port.js";
+import { formatHostPort, hostPortOf } from "../net/host-port.js";
 import { httpConnection } from "../net/http-connection.js";
 import { type Attempt, attempt } from "./attempt.js";
 import { classify } from "./classify.js";
@@ -99,7 +99,7 @@ function requestOptions(spec: HttpProbe, url: URL, keepsAlive: boolean): http.Re
 function serverNameOf(spec: HttpProbe, url: URL): string {
   const name = spec.tls.serverName ?? hostPortOf(url).host;
   const host = spec.headers.find(([header]) => header.toLowerCase() === "host")?.[1];
-  return isIP(name) === 0 || host === undefined || host.startsWith("[") ? name : hostOf(host);
+  return isIP(name) === 0 || host === undefined || host.startsWith("[") ? name : (host.split(":")[0] ?? name);
 }
 
 /** One value as such: node joins lists for most names, but would send `host` twice. */

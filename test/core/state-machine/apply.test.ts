@@ -164,13 +164,13 @@ test("a document that would strand something is refused with the remedy", () => 
     hash: "h",
   });
   refuses(log, configure(next({ version: 1 })), /version 1 is not above 1/);
-  refuses(log, configure(next({ cluster: "other" })), /is for cluster other, not test/);
+  refuses(log, configure(next({ cluster: "other" })), /of cluster other, not test/);
   refuses(
     log,
     configure(next({ witnesses: config().witnesses.slice(1) })),
     /leaves out witness w-a, which votes/,
   );
-  refuses(log, configure(next({}, [group(), group()])), /shop appears twice/);
+  refuses(log, configure(next({}, [group(), group()])), /shop stands twice/);
   refuses(log, configure(next({}, [without("a")])), /site a has the ticket of shop: switch over/);
   log.must(decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B }));
   refuses(log, configure(next({}, [without("b")])), /site b of shop is in a plan under way/);
