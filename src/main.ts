@@ -140,13 +140,13 @@ async function load(
   if (witness === undefined)
     return refuse("does not say which witness this is: add `witness`, or give --witness");
   if ((local.witness ?? witness) !== witness)
-    return refuse(`is that of ${local.witness}, and --witness is ${witness}`);
+    return refuse(`belongs to witness ${local.witness}, but --witness is ${witness}`);
   const own = configFile === undefined ? undefined : await loadOwn(configFile, witness, log);
   if (own === null) return null;
   const cluster = own?.config.cluster ?? local.cluster;
   if (cluster === undefined) return refuse("does not name the cluster: add `cluster`, or give --config");
   if ((local.cluster ?? cluster) !== cluster)
-    return refuse(`is of cluster ${local.cluster}, and ${configFile} of ${cluster}`);
+    return refuse(`names cluster ${local.cluster}, but ${configFile} names ${cluster}`);
   const weakness = http2Weakness(process.versions);
   if (weakness !== null) log.warn({ code: "node_http2" }, weakness);
   const loaded = { identity: { cluster, witness }, localFile, local, own: own ?? null };

@@ -142,7 +142,7 @@ export function judge(evidence: Evidence): Judgement {
           ? `the log begins after ${found.mark.base.index}, and no whole snapshot stands for what came before`
           : `LevelDB and the mirror are of different histories (writes ${found.mark.sequence} and ${mirror.sequence})`;
   if (slotProblem !== null)
-    throw corrupt(`${loss}; and ${slotProblem}, so what was acknowledged cannot be told`);
+    throw corrupt(`${loss}; and ${slotProblem}, so there is no way to tell which writes were acknowledged`);
   const start = startOf(found, evidence.snapshots[0] ?? null);
   const mark = recoveryMark(mirror, found, start);
   return { kind: "recovering", mark, log: start.log, snapshot: start.snapshot, newest, reason: loss };
@@ -156,7 +156,7 @@ function refuseRolledBack(snapshots: readonly SnapshotPlace[], { base, last }: M
   if (ahead === undefined) return;
   throw corrupt(
     `this witness took a snapshot at ${ahead.index} of term ${ahead.term}, and its log, which ends at ${last.index}, never ` +
-      "came there: an older copy of a part of the data directory was put back",
+      "reached that index: part of the data directory was restored from an older copy",
   );
 }
 

@@ -109,7 +109,7 @@ export function readSnapshotBytes(file: Uint8Array): ReadSnapshot {
   if (!equalBytes(hash, trailer.subarray(HASH_AT, HASH_AT + 32))) return damaged("its hash is wrong");
   const [head, ...parts] = frames;
   const header = head === undefined ? null : decodeHeader(head);
-  if (header === null) return damaged("its header says nothing that is known");
+  if (header === null) return damaged("its header is not recognised");
   if (typeof header === "number") return { kind: "newer", format: header };
   return { kind: "whole", header, parts };
 }

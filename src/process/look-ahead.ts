@@ -137,7 +137,7 @@ export async function answerWithLook(
     return ask(request);
   const next = await giveAway(group, obstacles, look);
   if (next !== null) {
-    const message = `${witness} leads and cannot carry it out (${describeObstacles(obstacles)}), so ${next} leads now; nothing was done, try again`;
+    const message = `${witness} was the leader and cannot carry out the switch (${describeObstacles(obstacles)}), so ${next} leads now; nothing was done, try again`;
     return { kind: "refused", code: "not_ready", message, leader: next };
   }
   const { code, message } = refusalFor(obstacles, witness);
@@ -169,13 +169,13 @@ async function findObstacles(
 function refusalFor(obstacles: readonly Fault[], witness: string): Required<PlanRefusal> {
   const who = obstacles.some(({ stops }) => stops === "any_witness")
     ? "it would fail"
-    : `${witness} leads and cannot carry it out`;
+    : `${witness} is the leader and cannot carry out the switch`;
   const found = `${who}: ${describeObstacles(obstacles)}; nothing was changed`;
   return obstacles.some(isMissingFile)
     ? {
         code: "not_eligible",
         remedy: "repair",
-        message: `${found}. Correct it, there and wherever else \`pointsman plan\` names an obstacle`,
+        message: `${found}. Fix this on that witness, and wherever else \`pointsman plan\` reports an obstacle`,
       }
     : {
         code: "not_eligible",

@@ -60,7 +60,7 @@ test("an agent that is asked to stop leaves nothing behind, and no second one ru
   assert.match(second.output(), /agent_running/);
   first.child.kill("SIGTERM");
   assert.equal(await first.exit, 0, first.output());
-  assert.match(first.output(), /all is shut/);
+  assert.match(first.output(), /all gates are shut/);
   assert.equal(segment.run(1, "nft", ["list", "tables"]).trim(), "");
 });
 

@@ -578,7 +578,7 @@ describe("switchover --wait", () => {
   });
 
   it("does not wait for what the leader lacks, of which a follower's preview knows nothing", async () => {
-    const message = "w1 leads and cannot carry it out: promote: /x does not exist";
+    const message = "w1 is the leader and cannot carry out the switch: promote: /x does not exist";
     const { answer } = backend;
     backend.answer = (request) => {
       if (request.kind === "switchover")
@@ -664,7 +664,7 @@ describe("members", () => {
     follower.answer = () => ({ kind: "members", report: at(nobody) });
     assert.match(
       (await run(["members", "-a", other])).stdout,
-      /answered by w1 [\s\S]*only the leader knows: ask w2/,
+      /answered by w1 [\s\S]*only the leader knows how much of the log each witness has: ask w2/,
     );
   });
 

@@ -132,7 +132,7 @@ test("the configuration is changed while the cluster runs", {
         await attempt(edit, "--by", "anna", "--reason", "new address"),
         0,
         /ttl 10 s → 30 s/,
-        /every witness works by it/,
+        /every witness uses this version/,
       );
       assert.deepEqual(
         [dig(NAME, "A"), dig(`_pointsman.${NAME}`, "TXT")],

@@ -115,7 +115,7 @@ test("a drill moves there and back, and says where the group stands when it cann
         );
         assert.match(
           stdout,
-          /good is primary at a again.*\nThe hold-down runs now.*\n.*\n.*hold-down .* ends in/,
+          /good is primary at a again.*\nThe hold-down has started.*\n.*\n.*hold-down .* ends in/,
         );
         const { moves } = await client.moves({ group: "good" });
         assert.deepEqual(

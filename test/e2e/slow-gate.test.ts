@@ -66,7 +66,10 @@ for (const { profile, seconds, lease, renewEvery } of PLAYED)
       assert.ok(atMs - fromMs <= boundMs, took);
       assert.equal(scene.overlapMs({ fromMs, toMs: clockMs() }), 0, "two hosts served at once");
       const decision = (await scene.history()).slice(before.length).find(({ kind }) => kind === "decision");
-      assert.match(decision?.detail.join("\n") ?? "", /agent \w+ is heard, and has let nothing in for \d/);
+      assert.match(
+        decision?.detail.join("\n") ?? "",
+        /agent \w+ is reporting, but has let no traffic in for \d/,
+      );
     } catch (error) {
       process.stderr.write(`${scene.agentTails()}\n${await scene.cluster.tails()}\n`);
       throw error;

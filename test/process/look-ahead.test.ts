@@ -76,7 +76,10 @@ test("a leader that cannot carry out a switchover lets the next one lead, once",
 test("a switchover is refused by a leader that cannot carry it out, before the core decides", async () => {
   const { answer, asked } = await ask("switchover", true);
   assert.ok(answer.kind === "refused" && answer.code === "not_eligible");
-  assert.match(answer.message, /w-a leads and cannot carry it out: promote: \/x does not exist/);
+  assert.match(
+    answer.message,
+    /w-a is the leader and cannot carry out the switch: promote: \/x does not exist/,
+  );
   assert.equal(asked, "plan");
 });
 

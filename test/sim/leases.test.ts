@@ -90,7 +90,7 @@ test("a service that fails at a site that can be reached moves without waiting f
     { atMs: 6000, forMs: 9000, kind: "service", target: "shop/a/web", state: "refused" },
   ]);
   assert.equal(violation, null);
-  assert.match(outcomes[0] ?? "", /let nothing in any more/);
+  assert.match(outcomes[0] ?? "", /no longer let traffic in/);
   assert.equal(log.at(-1)?.open, "b");
 });
 

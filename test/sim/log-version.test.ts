@@ -133,7 +133,7 @@ test("an empty disk with an older release is told what to do, takes nothing, and
   c.release = FIRST;
   w.start(c);
   w.run(20_000);
-  assert.match(told.join("\n"), /no_member: w-. does not take part .*w-c runs an older release/);
+  assert.match(told.join("\n"), /no_member: w-. refuses messages from .*w-c runs an older release/);
   assert.equal(c.witness?.state.appliedIndex, 0);
   install(w, c, THIS_RELEASE);
   assert.ok(
@@ -153,7 +153,7 @@ test("what not every member can read is refused with the names of those that can
   w.run(2000);
   const early = ask(w, HOLD);
   assert.ok(early.kind === "refused" && early.code === "older_release", JSON.stringify(early));
-  assert.match(early.message, /an older one runs at w-c: upgrade it there/);
+  assert.match(early.message, /an older release runs at w-c: upgrade it there/);
   // That a group is not on hold is no matter of releases, though its code could not be written down.
   const named = ask(w, { kind: "resume", group: "shop", by: "ann", session: { id: "s", sequence: 1 } });
   assert.ok(named.kind === "refused" && named.code === "not_held", JSON.stringify(named));
@@ -161,7 +161,7 @@ test("what not every member can read is refused with the names of those that can
   w.run(10_000);
   const silent = ask(w, HOLD);
   assert.ok(silent.kind === "refused" && silent.code === "older_release", JSON.stringify(silent));
-  assert.match(silent.message, /not heard of: w-c/);
+  assert.match(silent.message, /nothing heard from w-c/);
   c.release = COMING;
   w.start(c);
   assert.ok(w.runUntil(() => versions(w) === NEXT, 20_000));
@@ -203,7 +203,7 @@ for (const [what, changed, older, newer] of WAITING) {
     w.runUntil(() => told.some((line) => line.includes("is not taken")), 60_000);
     assert.match(
       told.join("\n"),
-      /configuration .* is not used: .*an older one runs at w-c: upgrade it there/,
+      /configuration .* is not used: .*an older release runs at w-c: upgrade it there/,
     );
     assert.equal(inForce(), false);
     c.config = document;

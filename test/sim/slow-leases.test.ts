@@ -76,7 +76,7 @@ for (const profile of ["fast", "wan"] as const)
     assert.equal(sites.at(-1), "b");
     assert.match(reasons.join("; "), /^[^;]*failover[^;]* to b/);
     const { evidence = [] } = world.processes[0]?.witness?.state.groups["shop"]?.plan ?? {};
-    assert.match(evidence.join("\n"), /agent a-1 is heard, and has let nothing in for/);
+    assert.match(evidence.join("\n"), /agent a-1 is reporting, but has let no traffic in for/);
   });
 
 test("between two sites that are both too slow to serve the group does not go back and forth", () => {

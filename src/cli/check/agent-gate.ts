@@ -53,6 +53,6 @@ function flowtables(listed: string): HostFinding[] {
   const names = [...listed.matchAll(/^\s*flowtable (\S+)/gm)].map(([, name]) => name);
   if (names.length === 0) return [];
   const problem =
-    "connections that it forwards, such as those to published container ports, pass by the gate and stay open after the lease. Leave the ports of this service out of it";
+    "connections that it forwards, such as those to published container ports, bypass the gate and stay open after the lease ends. Leave the ports of this service out of it";
   return [warning(`flowtable ${names.join(", ")}`, problem)];
 }

@@ -49,7 +49,7 @@ function requireAnswer({ yes, dryRun, json }: ApplyOptions, readsInput: boolean)
   throw new CliError(
     EXIT.usage,
     "usage",
-    "nobody can be asked here: add --yes to apply it, or --dry-run to only try it",
+    "cannot ask for confirmation here: add --yes to apply it, or --dry-run to only try it",
   );
 }
 
@@ -95,9 +95,11 @@ async function apply(
       (one) => one.version > baseVersion,
     );
     const lines = since.map((one) => renderVersion(one, cli.paint));
-    const message = [error.message, ...lines, "Take that change into your file, and apply it again."].join(
-      "\n",
-    );
+    const message = [
+      error.message,
+      ...lines,
+      "Merge that change into your file, and apply the file again.",
+    ].join("\n");
     throw new CliError(EXIT.refused, error.code, message, { since });
   });
   say(`version ${version} is in force`);
@@ -108,7 +110,7 @@ async function apply(
   const open = [
     ...(behind.witnessesBehind.length === 0
       ? []
-      : [`not heard from with it yet: ${listed(behind.witnessesBehind)}`]),
+      : [`these witnesses have not confirmed it yet: ${listed(behind.witnessesBehind)}`]),
     ...behind.recordsBehind
       .slice(0, 5)
       .map(({ group, why }) => `the records of ${group} are not written yet: ${why}`),
@@ -121,7 +123,7 @@ async function apply(
       result,
     );
   if (json) cli.json(result);
-  else say("every witness works by it, and the names say what it says");
+  else say("every witness uses this version, and the DNS records match it");
 }
 
 function refusalError({ code, message }: NonNullable<ConfigTrial["refusal"]>, trial: ConfigTrial): CliError {
@@ -159,7 +161,7 @@ async function waitForAll(
         .map(({ witness }) => witness);
       const recordsBehind = report.outdated.map(({ group, problem }) => ({
         group,
-        why: problem ?? "the leader is still at it",
+        why: problem ?? "the leader is still writing them",
       }));
       behind = { witnessesBehind, recordsBehind };
       const isThere =

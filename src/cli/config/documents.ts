@@ -53,7 +53,7 @@ function whyNotKept({ witness, version, versions }: ConfigReport, wanted: number
   if (wanted === version)
     return `version ${version} came from a file, and ${witness} was started with another one: ask a witness that has it`;
   const kept = versions.filter(({ hasDocument }) => hasDocument).map((one) => one.version);
-  return `the text of version ${wanted} is not kept; ${kept.length === 0 ? "none is, because the cluster runs by files" : `these are: ${kept.join(", ")}`}`;
+  return `the text of version ${wanted} is not kept; ${kept.length === 0 ? "no version is kept, because the cluster takes its configuration from files" : `these are: ${kept.join(", ")}`}`;
 }
 
 /** Each is a file or the number of a version. Without `to`: from the configuration in force to `from`. */

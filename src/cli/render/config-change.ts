@@ -43,14 +43,15 @@ export function renderTrial(raw: ConfigTrial, inForce: Version | undefined, pain
     warn(
       `${listed(silent)} did not answer and did not try this change: what is new may fail there, or not be allowed`,
     );
-  if (needsRestart.length > 0) warn(`a witness takes up ${listed(needsRestart)} only when it is restarted`);
+  if (needsRestart.length > 0)
+    warn(`a witness applies changes to ${listed(needsRestart)} only when it is restarted`);
   return lines.join("\n");
 }
 
 function renderFailed({ subject, blocks, results }: TrialItem, paint: Paint): string[] {
   const head = blocks
     ? `${paint.red("FAILS")}  ${subject}`
-    : `${paint.yellow("fails")}  ${subject} (no reason to refuse it)`;
+    : `${paint.yellow("fails")}  ${subject} (does not block the change)`;
   const saw = results
     .slice(0, 20)
     .map(({ witness, outcome, text }) => `      ${witness}: ${outcome === "passed" ? "ok: " : ""}${text}`);

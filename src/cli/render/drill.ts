@@ -32,7 +32,7 @@ export interface DrillResult {
 }
 
 export function holdDownWords(group: string): string {
-  return `The hold-down runs now: until \`holdDown\` has passed, ${group} does not fail over by itself. A switchover by hand stays possible`;
+  return `The hold-down has started: until \`holdDown\` has passed, ${group} does not fail over by itself. A switchover by hand stays possible`;
 }
 
 export function renderDrill(result: DrillResult, paint: Paint): string {
@@ -87,7 +87,7 @@ export function standingWords(group: string, home: string, state: GroupState | n
   const back = `pointsman switchover ${group} --to ${home} --wait`;
   if (state === null)
     return [
-      `No witness says where ${group} stands. To see it: pointsman status ${group}`,
+      `No witness reports which site is primary for ${group}. To see it: pointsman status ${group}`,
       `If it is not at ${home}, to move it back: ${back}`,
     ];
   const moving = movingTo(state);

@@ -20,7 +20,7 @@ export function renderMembers(report: MembersReport, paint: Paint): string {
   if (clean.changeRunning) warnings.push("a change of the members is running; the next one has to wait");
   if (clean.leader !== clean.witness && clean.members.length > 0)
     warnings.push(
-      `how much of the log each one has, only the leader knows${clean.leader === null ? "" : `: ask ${clean.leader}`}`,
+      `only the leader knows how much of the log each witness has${clean.leader === null ? "" : `: ask ${clean.leader}`}`,
     );
   for (const warning of warnings) lines.push(paint.yellow(`! ${warning}`));
   if (clean.members.length === 0)

@@ -26,7 +26,7 @@ export function renderSurvivor(
           `This disk has itself lost entries that it had acknowledged, up to index ${recovering.ackedIndex}: ${recovering.reason}`,
         ]),
     ...Object.values(state.groups).map((group) => groupLine(group, leaveOutEpochs)),
-    "Lost is whatever the other witnesses decided after the end of this log, even if it was acknowledged and carried out.",
+    "Whatever the other witnesses decided after the end of this log is lost, even if it was acknowledged and carried out.",
   ];
 }
 

@@ -55,7 +55,7 @@ export function clusterWarnings(status: StatusReport): string[] {
   }
   for (const { site, by, reason, sinceWallMs } of status.maintenance ?? []) {
     warnings.push(
-      `site ${site} is under maintenance since ${instant(sinceWallMs)} (${by}${reason === "" ? "" : `: ${reason}`}): no group fails over to it. When the work is done: pointsman drain-site ${site} --back`,
+      `site ${site} has been under maintenance since ${instant(sinceWallMs)} (${by}${reason === "" ? "" : `: ${reason}`}): no group fails over to it. When the work is done: pointsman drain-site ${site} --back`,
     );
   }
   warnings.push(...memberWarnings(status.members, status.clusterTimeMs));
@@ -90,7 +90,7 @@ export function clusterWarnings(status: StatusReport): string[] {
 
 /** That the newer configuration file of the answering witness is not used. `refusal`: why, and what to do. */
 export function refusedConfigWarning(refusal: string): string {
-  return `the new configuration file is not used yet: ${refusal}. The leader takes the file over by itself when nothing stands against it any more`;
+  return `the new configuration file is not used yet: ${refusal}. The leader applies the file automatically once nothing blocks it`;
 }
 
 /** Warnings about one group, beside its standing, which has a line of its own. */

@@ -216,7 +216,7 @@ function withAddresses(command: Command, required: boolean): Command {
         .argParser(parseAddresses)
         .makeOptionMandatory(required),
     )
-    .addOption(new Option("--site <site>", "the site where it stands").argParser(parseName))
+    .addOption(new Option("--site <site>", "the site where the witness is located").argParser(parseName))
     .addOption(
       new Option("--admin <host:port>", "its admin address (default: port 7401 at the first of --peers)"),
     )

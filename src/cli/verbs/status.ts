@@ -43,7 +43,7 @@ export function registerStatus(program: Command, cli: Cli): void {
     .option("--linearizable", "have a majority confirm that the answer is current", false)
     .option(
       "--check",
-      "for monitoring: one line with the worst, and exit 0 (ok), 1 (warning), 2 (critical) or 3 (unknown)",
+      "for monitoring: print one line with the worst finding, and exit 0 (ok), 1 (warning), 2 (critical) or 3 (unknown)",
       false,
     );
   withClientOptions(command).action(async (group: string | undefined, options: StatusOptions) => {

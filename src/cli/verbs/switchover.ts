@@ -28,7 +28,7 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
     .addOption(reasonOption())
     .option(
       "--despite-checks",
-      "move even if the site fails its checks for promotion or a preflight check; you answer for its data",
+      "move even if the site fails its checks for promotion or a preflight check; you take responsibility for its data",
     );
   withWriteOptions(withBy(withWaiting(command), user)).action(
     async (group: string, options: SwitchoverOptions) => {

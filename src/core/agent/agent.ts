@@ -201,7 +201,7 @@ export class Holder {
     const { agent, site } = this.options;
     const isMisplaced = reply.held !== null && reply.primary !== site;
     if (isMisplaced && !group.isMisplaced) {
-      const message = `the configuration lists ${agent} at site ${reply.primary} for ${group.id}, and its own file says ${site}: it holds nothing of it until one of them is corrected`;
+      const message = `the configuration lists ${agent} at site ${reply.primary} for ${group.id}, and its own file says ${site}: this host does not serve the group until one of the two is corrected`;
       this.context.warn("wrong_site", message);
     }
     group.isMisplaced = isMisplaced;
@@ -251,7 +251,7 @@ export class Holder {
     group.isRefusing = past !== null;
     this.context.isReportDue = true;
     if (past === null) return;
-    const message = `the witnesses say that epoch ${past} of ${group.id} is held here, and this host has seen ${group.memory.seen}: their state is from the past; switch the group over to go on`;
+    const message = `the witnesses say that epoch ${past} of ${group.id} is held here, and this host has seen ${group.memory.seen}: their state is out of date; switch the group over to continue`;
     this.context.warn("stale_epoch", message);
   }
 
@@ -332,7 +332,9 @@ export class Holder {
     if (!isShut && this.monoMs < untilMonoMs) return;
     this.report();
     this.isHalted = true;
-    const reason = isShut ? "stopped; all is shut" : "stopped; what could not be shut ends by itself";
+    const reason = isShut
+      ? "stopped; all gates are shut"
+      : "stopped; any gate that could not be shut closes when its lease expires";
     this.context.emit({ kind: "halt", reason });
   }
 }

@@ -230,7 +230,8 @@ export class Gate {
     const { failure } = this;
     if (failure !== null && monoMs - failure.atMonoMs < terms.renewEveryMs) return;
     const isOpenOrOpening = this.open !== null || this.granted !== null;
-    if (this.mayBeOpen && !isOpenOrOpening) return this.close("what may be open is shut");
+    if (this.mayBeOpen && !isOpenOrOpening)
+      return this.close("shut as a precaution, because the gate may have been open");
     if (this.held !== null && durable >= this.held) this.renew(this.held, durable, monoMs, terms);
   }
 

@@ -114,7 +114,7 @@ export class Orders {
     if (this.hook === run) {
       this.hook = null;
       if (this.isUndoing && outcome.kind !== "done") {
-        const message = `the demote hook of ${this.group} did not end well, and is not run again: ${outcome.message}. Look after the service here by hand`;
+        const message = `the demote hook of ${this.group} did not succeed, and is not run again: ${outcome.message}. Stop or demote the service on this host by hand`;
         this.context.warn("demote_failed", message);
       }
     }

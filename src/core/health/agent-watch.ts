@@ -247,7 +247,7 @@ export class AgentWatch {
     // Until its last report: what it has done since is not known here.
     const shutMs = heard.atMonoMs - (this.shut.get(placeOf(agent, group)) ?? monoMs);
     if (shutMs > patienceMs + terms.renewEveryMs) {
-      const text = `agent ${agent} is heard, and has let nothing in for ${sayMs(shutMs)} although its site holds the ticket: its host is too slow, or does not hear the leader`;
+      const text = `agent ${agent} is reporting, but has let no traffic in for ${sayMs(shutMs)} although its site holds the ticket: its host is too slow, or does not hear the leader`;
       return { opinion: "down", evidence: evidence("definite", text) };
     }
     this.wellMs.set(target, heard.atMonoMs);

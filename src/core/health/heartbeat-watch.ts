@@ -162,7 +162,7 @@ function wordsOf({ name, config, standing }: Watched, wasHeard: boolean): [Opini
     case "down": {
       const never = wasHeard
         ? ""
-        : ", nor since this witness expects it: does the job run, and is its token valid?";
+        : ", and none since this witness began to expect it: is the job running, and is its token valid?";
       return ["down", "ambiguous", `no beat of heartbeat ${name} for more than ${limit}${never}`];
     }
   }

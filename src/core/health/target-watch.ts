@@ -316,7 +316,7 @@ export class TargetWatch {
       );
     }
     if (this.#failures > 0 && kind !== "stall")
-      parts.push(`the last probe settled nothing (${this.#lastText})`);
+      parts.push(`the last probe was inconclusive (${this.#lastText})`);
     return parts.length === 0 ? "" : `; since then ${parts.join(", ")}`;
   }
 }

@@ -254,7 +254,7 @@ function agentsAction(input: PlanInput, plan: Plan, record: StepRecord, key: Ste
   if (outcome !== null) return finishAction(input, plan, key, outcome);
   // A lease ends by itself, and nothing goes on before it has: there is no deadline for that.
   if (step === "fence")
-    return { kind: "wait", untilMs: null, why: "the lease of the old primary still runs" };
+    return { kind: "wait", untilMs: null, why: "the lease of the old primary has not expired yet" };
   const allowedMs = deadlineMs(group, step);
   const overdueAtMs = (record.begunAtMs ?? 0) + allowedMs;
   if (nowMs < overdueAtMs)

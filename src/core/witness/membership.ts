@@ -101,7 +101,7 @@ export class Membership {
     const { monoMs } = this.context;
     if (last?.message === message && monoMs - last.warnedAtMonoMs < REFUSED_REPEAT_MS) return;
     this.refusal = { message, warnedAtMonoMs: monoMs };
-    this.context.warn(code, `${from} does not take part with this witness: ${message}`);
+    this.context.warn(code, `${from} refuses messages from this witness: ${message}`);
   }
 
   /** `hasStalled`: this witness itself stood still, so what it did not hear is no fault of its peers. */

@@ -139,7 +139,9 @@ export class Notifier {
   private send(config: ClusterConfig, receiver: ReceiverConfig, message: OwedMessage, ageMs: number): void {
     const key = { receiver: receiver.id, index: message.index, attempt: message.attempts };
     const isLate = ageMs > START_WITHIN_MS;
-    const result = isLate ? { ...key, error: "it learned too late that it was its turn" } : null;
+    const result = isLate
+      ? { ...key, error: "the witness learned too late that it was its turn to send" }
+      : null;
     this.attempts.set(receiver.id, { ...key, result });
     if (!isLate) this.context.emit({ kind: "notify", key, cluster: config.cluster, receiver, message });
   }

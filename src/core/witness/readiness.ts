@@ -128,7 +128,7 @@ function withoutSite(
   return [
     lasting(
       "standby_unseen",
-      `${ifDark}, no majority would see ${unseen.target} up: it is not up for ${blind}`,
+      `${ifDark}, no majority would see ${unseen.target} up: it is not seen up by ${blind}`,
     ),
   ];
 }

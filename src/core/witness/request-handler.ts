@@ -171,7 +171,7 @@ export class RequestHandler {
     // Had this process decided it while it led that term, it would know the write; a former process may have.
     const led = this.firstLedTerm !== null && addressed >= this.firstLedTerm;
     const refusal = led
-      ? refuse("not_leader", `${self} leads no longer; nothing was done`, role.leader)
+      ? refuse("not_leader", `${self} is no longer the leader; nothing was done`, role.leader)
       : refuse("unknown_outcome", `${self} was restarted: look at status and history`, role.leader);
     this.requests.answer(request, origin, refusal);
   }
@@ -231,7 +231,7 @@ export class RequestHandler {
     if (this.requests.joins(id, origin, write.session)) return;
     const judged = this.judge(write);
     if (judged.kind !== "refused" && this.leadershipTransfer.handsOverBefore(judged)) {
-      const message = `${self} leads and is to leave: it hands over first; nothing was done, try again`;
+      const message = `${self} is the leader and is about to be removed, so it hands over leadership first; nothing was done, try again`;
       return answer(refuse("not_ready", message));
     }
     if (judged.kind === "refused" && !isFinal) {

@@ -96,10 +96,10 @@ export class Roster {
     if (claimed.disk !== null && claimed.disk !== disk && !isOutdated) {
       // While a lost witness is replaced under its own name, the new disk is meant by the newest member.
       const message =
-        `${witness} (node ${node}) lives on disk ${claimed.disk}, and this is disk ${disk}: what that disk had promised is ` +
+        `${witness} (node ${node}) lives on disk ${claimed.disk}, and this is disk ${disk}: the votes and acknowledgements stored on that disk are ` +
         (newest !== null && newest.node > node
-          ? `not known here; node ${newest.node} takes its place, wait for it to be fed`
-          : `forgotten here, so it may not vote; let it join anew: pointsman members replace ${witness}`);
+          ? `not known here; node ${newest.node} is replacing it: wait until it has received the log`
+          : `missing here, so this witness may not vote; let it join again: pointsman members replace ${witness}`);
       return { kind: "refuse", code: "other_disk", message };
     }
     return { kind: "take" };
@@ -123,9 +123,9 @@ export class Roster {
     if (newest?.disk === disk && newest.node > node) return { kind: "drop" };
     const message =
       newest === null
-        ? `${witness} (node ${node}) takes no part any more; stop it, or let it join anew: pointsman members add ${witness}`
+        ? `${witness} (node ${node}) is no longer a member; stop it, or let it join again: pointsman members add ${witness}`
         : newest.disk === disk
-          ? `${witness} (node ${newest.node}) was to be replaced by this node ${node}, and that was called off after it had begun: let it begin anew: pointsman members replace ${witness}`
+          ? `${witness} (node ${newest.node}) was to be replaced by this node ${node}, but the replacement was cancelled after it had begun: start it again: pointsman members replace ${witness}`
           : `${witness} is node ${newest.node} now, and this is node ${node}, which was replaced: stop this one, or remove its data directory`;
     return { kind: "refuse", code: "no_member", message };
   }

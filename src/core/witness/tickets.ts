@@ -364,7 +364,7 @@ export class Tickets {
     if (holders.every(isReleased))
       return done(
         "released",
-        `the agents of ${site ?? "nobody"} let nothing in any more under epoch ${epoch}`,
+        `the agents of ${site ?? "nobody"} no longer let traffic in under epoch ${epoch}`,
       );
     // What was served before there were agents ends only when they release it.
     if (lease === undefined || running.length > 0 || monoMs < this.leadingSinceMonoMs + lease.waitMs)

@@ -63,7 +63,7 @@ export class Upgrade {
   /** The refusal of a command that not every member could read; null: all can. */
   refusalOf(command: Command): Refusal | null {
     if (this.context.isReadable(command)) return null;
-    const why = this.waitsFor(command) ?? "they do since a moment ago: ask again";
+    const why = this.waitsFor(command) ?? "the last one was upgraded a moment ago: try again";
     return refuse(
       "older_release",
       `every member has to run the new release first (${why}); nothing was done`,
@@ -81,8 +81,8 @@ export class Upgrade {
     const older = names((version) => version !== null && version < needed);
     const silent = names((version) => version === null);
     const reasons = [
-      ...(older === "" ? [] : [`an older one runs at ${older}: upgrade it there`]),
-      ...(silent === "" ? [] : [`not heard of: ${silent}: start it with the new release, or remove it`]),
+      ...(older === "" ? [] : [`an older release runs at ${older}: upgrade it there`]),
+      ...(silent === "" ? [] : [`nothing heard from ${silent}: start it with the new release, or remove it`]),
     ];
     return reasons.length === 0 ? null : reasons.join("; ");
   }

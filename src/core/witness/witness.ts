@@ -247,7 +247,7 @@ export class Witness {
   private onEarly(input: Input): void {
     if (input.kind === "stop") this.halt("stopped");
     if (input.kind !== "request") return;
-    const message = "this witness still reads its disk; nothing was done, try again";
+    const message = "this witness is still reading its disk; nothing was done, try again";
     this.context.reply(input.id, refuse("not_ready", message));
   }
 

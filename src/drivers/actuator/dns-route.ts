@@ -357,7 +357,7 @@ export async function routeDns(
   }
   const first = all.find((error) => !error.retriable) ?? all[0];
   if (first === undefined)
-    return failed("dns_timeout", "the time was over before any name server could be asked", true);
+    return failed("dns_timeout", "time ran out before any name server could be asked", true);
   return failed(
     first.code,
     first.message,

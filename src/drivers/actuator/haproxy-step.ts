@@ -215,7 +215,7 @@ export function joinInstances(all: readonly (InstanceOutcome & Part)[], isPlanne
   if (heard.length === 0 || silent.length === 0) return join(all);
   const outcome = join(heard);
   const names = silent.map(({ name }) => name).join(", ");
-  const passed = `no answer from ${names}, so the switch went on without: if it still runs, it sends clients to the old site until it can be reached`;
+  const passed = `no answer from ${names}, so the switch went on without it: if it is still running, it sends clients to the old site until it can be reached`;
   return { ...outcome, message: `${outcome.message}; ${passed}`, detail: join(all).detail };
 }
 

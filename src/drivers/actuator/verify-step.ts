@@ -234,7 +234,7 @@ async function verifyZone(
     return plain;
   const agreed = reports.filter((report) => report.agreedAfterMs !== null).length;
   const silent = reports.filter((report) => report.agreedAfterMs === null).map((report) => report.server);
-  const message = `${agreed} of ${reports.length} servers have the new records; no answer from ${silent.join(", ")}, so the switch went on without`;
+  const message = `${agreed} of ${reports.length} servers have the new records; no answer from ${silent.join(", ")}, so the switch went on without their answers`;
   return { ...done(message, outcome.detail), reached: "announced" };
 }
 

@@ -155,7 +155,7 @@ export async function connectAdmin(
   try {
     client = new Client(target, tls ?? credentials.createInsecure(), { ...CHANNEL_OPTIONS, ...options });
   } catch (thrown) {
-    throw new AdminClientError("admin_unreachable", `${address} is no address: give host:port`, thrown);
+    throw new AdminClientError("admin_unreachable", `${address} is not an address: give host:port`, thrown);
   }
   const said = await ready(client, deadline, signal);
   const handshake = tls?.handshake;
@@ -473,7 +473,7 @@ function noWord(error: ServiceError, address: string): AdminClientError {
     case status.UNIMPLEMENTED:
       return new AdminClientError(
         "admin_failed",
-        `${address} does not know this request (${error.details}): is it a witness's \`admin\` address (7401 by custom, its \`peer\` is another), and of this release?`,
+        `${address} does not know this request (${error.details}): is it a witness's \`admin\` address (usually port 7401, not its \`peer\` address), and does that witness run this release?`,
         error,
       );
     default:

@@ -177,7 +177,8 @@ class GuardedCall extends ServerInterceptingCall {
       toGrpcStatus({
         kind: "refused",
         code: "busy",
-        message: "this witness has too many open calls, and this client most of them; end some and try again",
+        message:
+          "this witness has too many open calls, most of them from this client; end some and try again",
         leader: null,
       }),
     );

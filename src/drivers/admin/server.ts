@@ -106,7 +106,7 @@ export async function startAdminServer(options: {
         onFault: (remote, thrown) =>
           log.error(
             { err: thrown, remote },
-            `a request from ${remote} could not be worked on: ${String(thrown)}`,
+            `a request from ${remote} could not be processed: ${String(thrown)}`,
           ),
       },
     );

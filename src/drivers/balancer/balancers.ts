@@ -55,7 +55,7 @@ export class Balancers {
     if (known !== undefined) return known;
     if (this.#pending.size >= BALANCER_ORDERS_MAX)
       return Promise.resolve(
-        answer("balancer_failed", "too many orders wait at this agent: does a file system hang?"),
+        answer("balancer_failed", "too many orders are waiting at this agent: is a file system hanging?"),
       );
     const answered = this.#carryOut(order)
       .catch(refusalOf)

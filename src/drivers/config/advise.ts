@@ -75,7 +75,12 @@ function adviseCost(config: ClusterConfig, warn: Warn): void {
   }
   if (memoryBytes > MEMORY_SENSIBLE) {
     const message = `${targets} targets take about ${Math.round(memoryBytes / 1e6)} MB at each witness`;
-    warn("much_memory", ["groups"], message, `See that their machines have it, or ${split}`);
+    warn(
+      "much_memory",
+      ["groups"],
+      message,
+      `Make sure that their machines have that much memory, or ${split}`,
+    );
   }
 }
 
@@ -108,7 +113,12 @@ function adviseWitnesses(config: ClusterConfig, warn: Warn): void {
     const here = witnesses.filter((witness) => witness.site === site.id);
     if (count - here.length >= needed) continue;
     const message = `site ${site.id} holds ${here.length} of ${count} witnesses: without it there is no majority`;
-    warn("site_holds_majority", ["witnesses"], message, "Move a witness elsewhere, best to a third place.");
+    warn(
+      "site_holds_majority",
+      ["witnesses"],
+      message,
+      "Move a witness elsewhere, ideally to a third location.",
+    );
   }
   for (const witness of count < 2 ? [] : witnesses) {
     if (witness.peers.length > 1) continue;
@@ -198,7 +208,7 @@ function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): voi
     warn("single_site_group", [...path, "sites"], "the group has one site", "Add a standby.");
   }
   if (group.fence.kind === "none") {
-    const message = "nothing keeps a site that is cut off from serving on";
+    const message = "nothing stops a cut-off site from continuing to serve";
     const remedy =
       "Give a command that takes the old site out of service (fence: { exec: [...] }), let agents hold its addresses (fence: agent), or accept it for stateless services.";
     warn("unfenced", [...path, "fence"], message, remedy);

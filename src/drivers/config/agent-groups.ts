@@ -76,7 +76,7 @@ function checkHoldings(resources: GroupResources): Finding[] {
   }
   ports?.allow.forEach((network, at) => {
     const place = [...path, "ports", "allow", at];
-    const remedy = "Write it without: it is allowed on every interface.";
+    const remedy = "Leave out the interface: the address is allowed on every interface.";
     if (network.includes("%")) findings.push(newly("invalid", place, "names an interface", remedy, network));
     else findings.push(...checkNetwork(network, place));
   });
@@ -121,7 +121,7 @@ function checkAddresses(groups: readonly GroupResources[]): Finding[] {
           "duplicate",
           place,
           `belongs to group ${owner.group} already`,
-          "An address goes with one ticket.",
+          "An address can belong to only one group.",
           address,
         );
         // Written alike it was never accepted.
@@ -131,7 +131,9 @@ function checkAddresses(groups: readonly GroupResources[]): Finding[] {
       const fault = addressFault(one);
       if (fault !== null) findings.push(newly("invalid", place, ...fault, `${address}/${one.prefix}`));
       if (!isInterface(one.interface)) {
-        const left = isQuotable(one.interface) ? "" : " A start leaves this group out.";
+        const left = isQuotable(one.interface)
+          ? ""
+          : " Until then, the agent skips this group when it starts.";
         const remedy = `Rename the interface (ip link set NAME name NEW), and write it as \`ip link\` shows it.${left}`;
         findings.push(
           newly(
@@ -188,7 +190,8 @@ function checkPorts(groups: readonly GroupResources[], protocol: "tcp" | "udp"):
     const last = Math.min(range.to, other.to);
     const shared = range.from === last ? `port ${last}` : `ports ${range.from}-${last}`;
     const message = `shares ${shared} with group ${other.group}`;
-    const remedy = "A port goes with one ticket: it would answer only while both are here.";
+    const remedy =
+      "A port can belong to only one group: it would answer only while both groups are primary here.";
     return [newly("duplicate", place, message, remedy, null)];
   });
 }

@@ -354,7 +354,7 @@ function checkAgents({ groups }: Draft, find: Find): void {
         find(
           "contradiction",
           path,
-          "lets an agent be away, but the switch waits for the hooks of all",
+          "allows an agent to be absent, but the switch waits for the hooks of every agent",
           remedy,
         );
       }

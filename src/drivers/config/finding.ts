@@ -158,7 +158,10 @@ const FORMS: Readonly<Record<string, string>> = {
 function causeOf(value: unknown, isAlone: boolean): Pick<Finding, "message" | "remedy"> | null {
   if (typeof value !== "string") return null;
   if (/^<https?:|^\[https?:.*\]\(/.test(value))
-    return { message: "is a link as a chat writes it", remedy: "Write the URL alone, without brackets." };
+    return {
+      message: "is formatted as a link, as if copied from a chat",
+      remedy: "Write the URL alone, without brackets.",
+    };
   if (/[\uff01-\uff5e]/.test(value))
     return { message: "has full-width characters", remedy: "Type them in ASCII." };
   const odd = oddCharacterIn(value);

@@ -50,7 +50,7 @@ function withSecret<Shape extends z.ZodRawShape>(shape: Shape) {
     leaf<never>(
       "{ secretFile: /etc/pointsman/NAME }",
       () =>
-        new Refused("is not a mapping with the place of a secret", remedy, {
+        new Refused("is not a mapping that says where the secret is stored", remedy, {
           code: "literal_secret",
           hide: true,
         }),

@@ -231,7 +231,7 @@ const dnsSchema = z
     for (const [at, value] of expect.entries()) {
       const remedy = impossibleAnswer(type, value);
       if (remedy !== null)
-        report(context, value, new Refused(`is no answer of type ${type}`, remedy), ["expect", at]);
+        report(context, value, new Refused(`cannot be an answer of type ${type}`, remedy), ["expect", at]);
     }
   });
 
@@ -375,7 +375,7 @@ export function checkAtLeast({ of, atLeast }: ProbeSection, context: z.core.$Ref
   }
   const total = of.reduce((sum, { weight = 1 }) => sum + weight, 0);
   if (atLeast <= total) return;
-  const refused = new Refused("is more than all checks together give", `Write at most ${total}.`, {
+  const refused = new Refused("is more than the total weight of all checks", `Write at most ${total}.`, {
     code: "contradiction",
   });
   report(context, atLeast, refused, ["atLeast"]);

@@ -120,7 +120,7 @@ function adviseCaches(group: GroupConfig, ttlMs: number, path: Path, warn: Warn)
 function adviseLateOrders(group: GroupConfig, route: RouteConfig, path: Path, warn: Warn): void {
   if (route.kind === "powerdns") {
     const message =
-      "PowerDNS compares nothing in its API: an order of a lost leader can win for some seconds";
+      "the PowerDNS API has no conditional updates: a late update from a former leader can win for a few seconds";
     warn(
       "cannot_compare",
       path,
@@ -131,6 +131,6 @@ function adviseLateOrders(group: GroupConfig, route: RouteConfig, path: Path, wa
   // A late order then sends clients to a site that refuses them: a short outage, never two primaries.
   if (!["haproxy", "webhook", "exec"].includes(route.kind) || group.fence.kind !== "none") return;
   const message =
-    "an order of a lost leader that is under way in the same moment can win over the newer one (docs/routes.md says for how long)";
+    "an order from a former leader that is still in flight can win over the newer one (docs/routes.md says for how long)";
   warn("cannot_compare", path, message, "Fence the old site, or accept it for stateless services.");
 }

@@ -125,7 +125,13 @@ function checkHaproxy(route: HaproxyRoute, group: GroupConfig, path: Path, find:
   const names = route.servers.flatMap((one) => one.names);
   const [twice] = repeated(names);
   if (twice === undefined) return;
-  find("duplicate", [...path, "servers"], "names a server twice", "A server stands at one site.", twice[1]);
+  find(
+    "duplicate",
+    [...path, "servers"],
+    "names a server twice",
+    "A server can belong to only one site.",
+    twice[1],
+  );
 }
 
 /** A backend belongs to one group: two would take it from each other. */

@@ -177,7 +177,7 @@ const webhook = shortOr(
     .strictObject({ url: httpUrl, caFile: filePath.optional(), ...secretPlaces, timeout, concurrency })
     .superRefine(({ secretFile, secretEnv }, context) => {
       if (secretFile === undefined || secretEnv === undefined) return;
-      const refused = new Refused("has two places of a secret", "Write one of them.", {
+      const refused = new Refused("has both secretFile and secretEnv", "Write one of them.", {
         code: "contradiction",
       });
       report(context, secretEnv, refused, ["secretEnv"]);

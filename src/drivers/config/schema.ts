@@ -218,9 +218,13 @@ const announceSchema = z
   .superRefine(rehearseNeedsExec)
   .superRefine(({ exec, caFile }, context) => {
     if (exec === undefined || caFile === undefined) return;
-    const refused = new Refused("belongs to webhook", "Remove it: a command trusts whom it likes.", {
-      code: "contradiction",
-    });
+    const refused = new Refused(
+      "belongs to webhook",
+      "Remove it: a command decides for itself which certificates to trust.",
+      {
+        code: "contradiction",
+      },
+    );
     report(context, caFile, refused, ["caFile"]);
   });
 

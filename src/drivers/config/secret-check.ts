@@ -80,7 +80,7 @@ async function look(
       const remedy = "If the witness runs as another user, `chown` the file to that one; --user tries it.";
       return { code: "secret_unreadable", message, remedy, isError: false };
     }
-    const remedy = "Nobody but the witness needs it.";
+    const remedy = "Only the witness needs to read this file.";
     return warning === null ? null : { code: "secret_file_open", message: warning, remedy, isError: false };
   } catch (thrown) {
     if (!(thrown instanceof SecretError)) throw thrown;

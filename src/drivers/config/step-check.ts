@@ -34,13 +34,16 @@ function checkFailure(step: StepName, { onFailure }: StepConfig, path: Path): Fi
 function refusalOf(step: StepName, onFailure: StepFailure): readonly [string, string] | null {
   if (onFailure === "skip" && !isSkippable(step))
     return [
-      `cannot be: without ${step} ${WHY_NOT[step] ?? "the move is not whole"}`,
+      `is not allowed: without ${step} ${WHY_NOT[step] ?? "the move is incomplete"}`,
       "Only drain, verify and announce may be skipped.",
     ];
   if (step === "announce" && onFailure !== "skip" && onFailure !== "retry")
     return ["comes too late: when it is announced, the group has moved", "Write skip or retry."];
   if (step === "fence" && onFailure === "next")
-    return ["does not help: the old site may still serve, whoever is next", "Write wait or retry."];
+    return [
+      "does not help: the old site may still serve, whichever site is tried next",
+      "Write wait or retry.",
+    ];
   return null;
 }
 

@@ -27,7 +27,7 @@ export function readWindow(written: string): Window | string {
   const days = readDays(dayList);
   if (days === null) return "has an unknown day";
   const [from, to] = [readMinute(start), readMinute(end)];
-  if (from === null || to === null || from === DAY_MINUTES) return "has a time that no day has";
+  if (from === null || to === null || from === DAY_MINUTES) return "has an invalid time of day";
   if (from === to) return "opens and closes at the same time";
   if (timeZone === undefined) return "has no time zone";
   if (clockOf(timeZone) === null) return "has an unknown time zone";

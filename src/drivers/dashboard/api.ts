@@ -190,7 +190,10 @@ export class Api {
       ...(method === "Approve" || method === "Reject" ? ["to"] : []),
     ].find((field) => body[field] == null);
     if (missing !== undefined)
-      return refuse("invalid", `${missing} is missing: an action says what its sender saw, and has a name`);
+      return refuse(
+        "invalid",
+        `${missing} is missing: an action must include the state that its sender saw, and a session that identifies it`,
+      );
     const read = readRequest(method, { ...body, by: viewer.name });
     if (read.kind === "switchover" && read.despiteChecks === true && read.reason === "")
       return refuse("invalid", "reason is empty: say why the group moves although checks fail");

@@ -205,6 +205,6 @@ export function refusal(
   if (accepted.includes(rcode)) return null;
   const info = explainRcode(rcode);
   const isOfKey = answer.unconfirmedKey !== null && (rcode === RCODE.NOTAUTH || rcode === RCODE.REFUSED);
-  const remedy = `${info.remedy}; or (PowerDNS does not tell it apart) key "${answer.unconfirmedKey}" has another name, secret or algorithm there, or the clocks differ by more than 5 minutes`;
+  const remedy = `${info.remedy}; or (PowerDNS gives the same answer in these cases) key "${answer.unconfirmedKey}" has another name, secret or algorithm there, or the clocks differ by more than 5 minutes`;
   return withCopies(rcodeError(isOfKey ? { ...info, remedy } : info, server, ""), answer.copies);
 }

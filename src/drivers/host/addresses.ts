@@ -169,7 +169,7 @@ export class Addresses {
       this.#lifetime = { forMs, endsAt: now + lifetime * 1000 };
       return [];
     }
-    const message = `an address could not be put on: ${failuresOf(output).join("; ") || firstLine(output)}. Does the interface exist, is it up (ip link), and may the agent change it (root or CAP_NET_ADMIN)?`;
+    const message = `an address could not be added: ${failuresOf(output).join("; ") || firstLine(output)}. Does the interface exist, is it up (ip link), and may the agent change it (root or CAP_NET_ADMIN)?`;
     return [new HostError("hands_address_failed", message)];
   }
 

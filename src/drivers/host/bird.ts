@@ -53,7 +53,7 @@ export class BirdRoute implements Route {
     // Codes from 8000 on are errors: no such protocol, no right (a restricted socket).
     const refusal = /^[89]\d{3}[ -](.*)$/m.exec(answer)?.[1];
     if (refusal === undefined) return;
-    const message = `${failed}: ${refusal}. \`birdc show protocols\` lists those that there are`;
+    const message = `${failed}: ${refusal}. \`birdc show protocols\` lists the existing protocols`;
     throw new HostError("hands_route_failed", message);
   }
 }

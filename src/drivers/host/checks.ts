@@ -44,7 +44,7 @@ export function interfaceFault(name: string | null): HostFault | null {
     const remedy = "Restore it, or correct its name in the agent's file and restart the agent";
     return blocking(
       "hands_no_interface",
-      `there is no such interface; \`ip link\` lists those that there are. ${remedy}`,
+      `there is no such interface; \`ip link\` lists the existing ones. ${remedy}`,
     );
   }
   if (linkState(name) !== "down") return null;
@@ -102,7 +102,7 @@ export async function wrongToolFault(tool: Tool): Promise<HostFault | null> {
   const { output } = await runTool(tool, ["-V"]);
   // BusyBox's takes the same options. Another one, of that name too, announces nothing.
   if (tool !== "arping" || /iputils|busybox/i.test(output)) return null;
-  return unusable(tool, "this is another program than the one of iputils, and cannot announce an address");
+  return unusable(tool, "this program is not the one from iputils, and cannot announce an address");
 }
 
 /** A running agent keeps its `nft` open, and needs the file only to start it again. */
@@ -227,7 +227,7 @@ export async function strangerFaults(
 }
 
 async function strangerFault(one: VirtualAddress, hardware: string): Promise<HostFault | null> {
-  const answers = `${hardware} answers for it, and is no host of the primary site`;
+  const answers = `${hardware} answers for it, and is not a host of the primary site`;
   const remedy = "Find that host (ip neigh), and remove the address there";
   if (await answersDirectly(one)) return blocking("hands_address_in_use", `${answers}. ${remedy}`);
   // A host that is near takes the address when nobody answers its ping (addresses.ts).

@@ -121,7 +121,7 @@ function raftFamilies({ status, disk, tallies }: Figures): Family[] {
     ),
     gauge(
       "raft_recovering",
-      "1 while it wins back a log that its disk lost: it neither votes nor acknowledges.",
+      "1 while this witness recovers a log that its disk lost: it neither votes nor acknowledges.",
       raft.recovering,
     ),
     gauge(
@@ -150,7 +150,7 @@ function peerFamilies({ status, peers }: Figures): Family[] {
   return [
     gauge(
       "peer_condition",
-      "Leader only. Slow: it answers and writes nothing of what it lacks; silent: it is not heard of.",
+      "Leader only. Slow: the peer answers but writes none of the entries it lacks; silent: nothing is heard from it.",
       conditions,
     ),
     gauge(
@@ -185,7 +185,7 @@ function peerFamilies({ status, peers }: Figures): Family[] {
     ),
     counter(
       "peer_messages_dropped_total",
-      "Messages not sent or not taken; superseded and duplicates are the rule.",
+      "Messages not sent or not accepted; superseded and duplicate messages are normal.",
       dropped,
     ),
   ];
@@ -203,7 +203,7 @@ function diskFamilies({ status, disk }: Figures): Family[] {
     counter("disk_entries_written_total", "Log entries that became durable.", [{ value: disk.entries }]),
     gauge(
       "disk_stalled_seconds",
-      "For how long the oldest write is out, once that is longer than an election timeout; else 0.",
+      "How long the oldest write has been pending, once that is longer than an election timeout; else 0.",
       (stalledMs ?? 0) / 1000,
     ),
   ];
@@ -415,7 +415,7 @@ function processFamilies({ version, lateness, process, dns }: Figures): Family[]
   return [
     {
       name: "pointsman_event_loop_delay_seconds",
-      help: "By how much the witness's clock came late: its own standstill, not its peers'.",
+      help: "How late the witness's timer fired: measures its own pauses, not those of its peers.",
       type: "histogram",
       histogram: lateness,
     },

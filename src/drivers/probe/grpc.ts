@@ -90,7 +90,7 @@ function call(self: Attempt, socket: Socket, spec: GrpcProbe, method: Check): vo
     } catch {
       // Whatever is wrong with the bytes, the target sent them.
     }
-    refuse(`the answer from ${where} is no health status`);
+    refuse(`the answer from ${where} is not a health status`);
   });
   self.on(stream, "trailers", onStatus);
   self.on(stream, "close", () => refuse(`${where} ended the call without a gRPC status`));

@@ -117,7 +117,9 @@ async function askAlertmanager({ alert, labels }: AlertmanagerProbe, get: Get): 
 }
 
 function notThat(product: string, { status, where, bytes }: Answer): ProbeResult {
-  return noOpinion(`HTTP ${status} from ${where} is no answer of ${product}: ${quote(bytes.toString())}`);
+  return noOpinion(
+    `HTTP ${status} from ${where} is not a valid ${product} answer: ${quote(bytes.toString())}`,
+  );
 }
 
 function noOpinion(text: string): ProbeResult {

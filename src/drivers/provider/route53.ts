@@ -457,7 +457,7 @@ function errorOf(product: string, error: unknown, hasLeft: boolean, isLate: bool
   if (code !== undefined && isTlsCode(code))
     return make(
       "api_tls",
-      `has no valid certificate (${code}): check the URL and what stands in between`,
+      `has no valid certificate (${code}): check the URL and any proxy in between`,
       false,
     );
   if (isRefusedBatch)

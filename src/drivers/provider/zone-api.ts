@@ -192,7 +192,7 @@ export function readJson<T>(product: string, answer: HttpAnswer, shape: z.ZodTyp
   try {
     return readShape(shape, JSON.parse(answer.text)) as T;
   } catch {
-    const message = `${product} answered ${answer.status} with something that is not its format: check the URL`;
+    const message = `${product} answered ${answer.status} in an unexpected format: check the URL`;
     throw new ProviderError("api_rejected", message, { maybeDone: false, retriable: false });
   }
 }

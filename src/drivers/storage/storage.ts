@@ -217,8 +217,8 @@ async function releaseUnused(
   // Before anything of the new disk is written beside it.
   await syncDirectory(paths.directory);
   return (
-    `${paths.directory} was made for witness "${found.witness}" of cluster "${found.cluster}", which never took part ` +
-    `with it; from now on it belongs to "${wanted.witness}" of "${wanted.cluster}"`
+    `${paths.directory} was made for witness "${found.witness}" of cluster "${found.cluster}", which never used it ` +
+    `as a member; from now on the directory belongs to "${wanted.witness}" of "${wanted.cluster}"`
   );
 }
 

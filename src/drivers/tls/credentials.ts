@@ -69,7 +69,7 @@ export async function readTlsFile(path: string): Promise<string> {
     const why =
       code === "ENOENT"
         ? "does not exist: copy it there, or correct the path"
-        : `cannot be read (${code}): let it belong to the user that runs this process`;
+        : `cannot be read (${code}): make the user that runs this process its owner`;
     throw new TlsFileError(`${path} ${why}`, { cause });
   }
   throw new TlsFileError(

@@ -137,7 +137,7 @@ export class Inbound {
   }
 
   private noPeer(id: string): string {
-    return `${quoted(id)} is no peer of ${quoted(this.options.self)}`;
+    return `${quoted(id)} is not a peer of ${quoted(this.options.self)}`;
   }
 }
 

@@ -67,7 +67,7 @@ export class Listener {
       onFault: (remote, thrown) =>
         log.error(
           { code: "peer_fault", remote, err: thrown },
-          `what came from ${remote} could not be worked on, and its stream was ended: ${String(thrown)}`,
+          `data from ${remote} could not be processed, and its stream was ended: ${String(thrown)}`,
         ),
     });
     this.front = new Front({

@@ -80,7 +80,7 @@ export class Slot {
       active !== null &&
       this.waitedMs(active, nowMs) > this.host.timing.abandonMs + this.stallMs(active.path)
     ) {
-      active.connection.close("no acknowledgement for long");
+      active.connection.close("no acknowledgement for too long");
     }
     if (this.candidate !== null && nowMs > this.candidate.connection.stageMs + this.candidateMs) {
       this.candidate.connection.close("no acknowledgement in time");

@@ -160,12 +160,7 @@ export class IncomingSnapshots {
     if (crc32c(data) !== checksum)
       return this.refuse(origin, inbox, "snapshot_checksum", `the chunk at ${offset} has another checksum`);
     if (offset + data.length > limitBytes)
-      return this.refuse(
-        origin,
-        inbox,
-        "snapshot_too_large",
-        `more than the ${limitBytes} bytes that are taken`,
-      );
+      return this.refuse(origin, inbox, "snapshot_too_large", `larger than the limit of ${limitBytes} bytes`);
     if (offset > current.reader.position) {
       if (current.early.size < EARLY_CHUNKS) current.early.set(offset, chunk);
       return;
@@ -185,7 +180,12 @@ export class IncomingSnapshots {
       reader.position !== last.offset + last.data.length ||
       !last.digest?.every((byte, at) => byte === digest[at])
     )
-      return this.refuse(origin, inbox, "snapshot_checksum", "the whole has another digest");
+      return this.refuse(
+        origin,
+        inbox,
+        "snapshot_checksum",
+        "the digest of the complete snapshot does not match",
+      );
     const state = reader.finish();
     if ("error" in state) return this.refuse(origin, inbox, "snapshot_undecodable", state.error);
     const words = misplaced(state, message);
@@ -256,5 +256,5 @@ function dueOf({ early, reader }: Assembly): SnapshotChunk | undefined {
 /** Why the state is not the one that the message speaks of, or null. */
 function misplaced({ appliedIndex, appliedTerm }: State, { snapshot }: OfferMessage): string | null {
   if (appliedIndex === snapshot.index && appliedTerm === snapshot.term) return null;
-  return `the state is of index ${appliedIndex} and term ${appliedTerm}, announced were ${snapshot.index} and ${snapshot.term}`;
+  return `the state has index ${appliedIndex} and term ${appliedTerm}, but ${snapshot.index} and ${snapshot.term} were announced`;
 }

@@ -114,7 +114,7 @@ export class TaskThread {
     const others = this.#waiting.filter((job) => !isLate(job));
     const next = others.find(({ budget }) => budget.isSlow !== true) ?? others[0];
     this.#waiting = others.filter((job) => job !== next);
-    for (const job of late) job.reject(new TaskError("waited", "other checks took all the time"));
+    for (const job of late) job.reject(new TaskError("waited", "other checks used up the available time"));
     return next;
   }
 

@@ -62,7 +62,10 @@ test("a host that has all has no problem", { skip }, () => {
 
 test("another arping than the one of iputils is no use", { skip }, () => {
   const arping = `echo "ARPing 2.23, by Thomas Habets <thomas@habets.se>" >&2; exit 1`;
-  assert.match(check(NEAR, { tools: { arping } })["program arping"] ?? "", /^this is another program/);
+  assert.match(
+    check(NEAR, { tools: { arping } })["program arping"] ?? "",
+    /^this program is not the one from iputils/,
+  );
 });
 
 test("an address is looked at where it will be", { skip }, () => {

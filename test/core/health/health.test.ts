@@ -63,7 +63,7 @@ describe("fall and rise", () => {
     bench.feed(ok, ok, warning);
     assert.match(
       bench.seen().evidence.text,
-      /since then the last probe settled nothing \(check_db exit 1, WARNING: slow\)/,
+      /since then the last probe was inconclusive \(check_db exit 1, WARNING: slow\)/,
     );
     bench.feed(warning, warning);
     const { opinion, evidence } = bench.seen();

@@ -75,6 +75,6 @@ test("a disk that took its own place is not told to leave for what it said befor
       voters,
     );
   assert.equal(said(2, "disk-b").kind, "drop");
-  assert.match(JSON.stringify(said(5, "disk-b")), /called off .*pointsman members replace w-b/);
+  assert.match(JSON.stringify(said(5, "disk-b")), /was cancelled .*pointsman members replace w-b/);
   assert.match(JSON.stringify(said(2, "disk-x")), /which was replaced: stop this one/);
 });

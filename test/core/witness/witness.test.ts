@@ -511,7 +511,7 @@ test("what a peer says to a witness whose messages it does not take reaches peop
       event: {
         kind: "warning",
         code: "other_disk",
-        message: "w-b does not take part with this witness: add it again",
+        message: "w-b refuses messages from this witness: add it again",
       },
     },
   ]);

@@ -177,7 +177,7 @@ describe("what was accepted once", () => {
       started.config.groups.map(({ group }) => group),
       ["shop"],
     );
-    assert.match(started.config.warnings?.[0]?.remedy ?? "", /leaves this group out/);
+    assert.match(started.config.warnings?.[0]?.remedy ?? "", /skips this group when it starts/);
   });
 });
 

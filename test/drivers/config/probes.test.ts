@@ -42,7 +42,7 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   [String.raw`tcp: { address: h:1, send: 'PING\r\n', expect: x }`, /Use double quotes/],
   ["tcp: { address: h:1, send: AUTH hunter2, expect: OK }", /^(?!.*hunter2).*is a login/],
   ["grpc: h", /grpc: .*port/],
-  ["dns: { server: h, name: a.b, expect: a.c }", /dns\.expect.*is no answer of type A/],
+  ["dns: { server: h, name: a.b, expect: a.c }", /dns\.expect.*cannot be an answer of type A/],
   ["dns: { server: h, name: a.b, type: SOA, expect: x }", /changes with every update/],
   ["icmp: 10.1.0.1:80", /without a port/],
   ["icmp: 10.1.0.256", /is not a host/],

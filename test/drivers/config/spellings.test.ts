@@ -105,7 +105,7 @@ describe("a mistake is told once, at its line, with its cause", () => {
     [`# the cluster ${GOOD.replaceAll("\n", " ")}`, 1, /the line ends were lost/],
     [withUrl("&quot;http://h/&quot;"), 20, /entities of HTML/],
     [withUrl("“http://h/”"), 20, /typographic quotes/],
-    [withUrl("<http://h/>"), 20, /a link as a chat writes it/],
+    [withUrl("<http://h/>"), 20, /a link, as if copied from a chat/],
     [GOOD.replace(/^/gm, "> "), 1, /as quoted in a mail/],
     [
       changed(["version: 1", "<<<<<<< HEAD\nversion: 1\n=======\nversion: 2\n>>>>>>> main"]),

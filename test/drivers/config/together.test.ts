@@ -64,7 +64,7 @@ const REFUSED: readonly (readonly [Readonly<Record<string, object>>, RegExp])[] 
         sites: { a: { ...SITES.a, agents: { any: ["a-1", "a-2"] } }, b: SITES.b },
       },
     },
-    /waits for the hooks of all/,
+    /waits for the hooks of every agent/,
   ],
 ];
 for (const [groups, says] of REFUSED)
@@ -85,7 +85,7 @@ test("windows as people write them", () => {
     "Fri-Mon 22:00-06:00 UTC": "Mon,Fri,Sat,Sun 22:00-06:00 UTC",
     "daily 00:00-24:00 UTC": "00:00-24:00 UTC",
     "Sa 02:00-05:00 UTC": "has an unknown day",
-    "Sat 02:00-25:00 UTC": "has a time that no day has",
+    "Sat 02:00-25:00 UTC": "has an invalid time of day",
     "Sat 02:00-02:00 UTC": "opens and closes at the same time",
     "Sat 02:00-05:00 Europe/Pariss": "has an unknown time zone",
     weekends: "is not a window",

@@ -168,7 +168,7 @@ test("an interface that is not there costs its own address, with words for it, a
     /iifname "eth9" ip daddr 10\.77\.0\.50 jump gate-web/,
   );
   await agent.call("arm", { forMs: LONG_MS });
-  assert.match(String(await agent.call("open")), /could not be put on: Cannot find device "eth9"/);
+  assert.match(String(await agent.call("open")), /could not be added: Cannot find device "eth9"/);
 });
 
 test("a renewal prolongs the lifetime, and without one the kernel removes the address", {

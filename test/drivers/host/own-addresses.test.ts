@@ -162,7 +162,7 @@ test("an interface without IPv6 costs the IPv6 address alone", { skip }, async (
   sh("sysctl -qw net.ipv6.conf.eth0.disable_ipv6=1");
   const agent = await begin(t, groupResources({ addresses: virtual(50) }));
   await agent.call("arm", { forMs: LONG_MS });
-  assert.match(String(await agent.call("open")), /could not be put on: .*IPv6 is disabled on this device/);
+  assert.match(String(await agent.call("open")), /could not be added: .*IPv6 is disabled on this device/);
   assert.deepEqual(addressesOf(), [OWN[0], "10.77.0.50/32"]);
   assert.equal(await agent.call("close"), null);
   await until("ours is gone", () => addressesOf().length === 1);

@@ -254,7 +254,7 @@ test("prometheus: values, no data, and a server that is gone", {
   await expectEnd(
     `alertmanager: { url: "http://${address}", alert: X }`,
     "failed",
-    /no answer of Alertmanager/,
+    /not a valid Alertmanager answer/,
   );
   await prometheus.frozen(() => awaitEnd(ask("0"), "failed", /gave no answer: connected to/));
   await prometheus.kill();

@@ -66,7 +66,7 @@ test("an epoch is on disk before its lease is asked for, and a disk that failed 
     assert.ok(failed >= 0 && failed < disk && disk < arm, log.join(", "));
     runtime.post({ kind: "stop" });
     await until(() => log.some((word) => word.startsWith("halt")), "the end");
-    assert.match(log.at(-1) ?? "", /^halt 0: stopped; all is shut/);
+    assert.match(log.at(-1) ?? "", /^halt 0: stopped; all gates are shut/);
     assert.equal(reports.at(-1)?.groups[0]?.serving, null, "the last word says that nothing is open");
   } finally {
     stop();

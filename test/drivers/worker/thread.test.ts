@@ -29,7 +29,7 @@ test("those that are likely to be slow go last, and nobody waits longer than all
   const slow = { ...BUDGET, isSlow: true };
   const first = thread.run("matches", ENDLESS, BUDGET).catch(ended("first"));
   const hasty = thread.run("matches", ["a", "a"], { timeMs: 200, waitMs: 1 }).catch((error: unknown) => {
-    assert.match(String(error), /other checks took all the time/);
+    assert.match(String(error), /other checks used up the available time/);
     order.push("hasty");
   });
   const last = thread.run("matches", ["a", "a"], slow).then(ended("slow"));

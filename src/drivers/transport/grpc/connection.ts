@@ -223,7 +223,7 @@ export class Connection {
       try {
         this.onData(chunk);
       } catch (thrown) {
-        this.lose(`its answer could not be worked on: ${String(thrown)}`);
+        this.lose(`its answer could not be processed: ${String(thrown)}`);
       }
     });
     stream.on("drain", () => this.onDrain());
