@@ -502,6 +502,35 @@ test("a message that is for another node, or from another node than its sender, 
   assert.equal(hand.term, before + 5);
 });
 
+test("an entry that arrives just before the witness gets a new node id is still written to its disk", () => {
+  const hand = new Hand().start().lead();
+  hand.tick();
+  hand.acknowledge();
+  const { lastIndex, term: former } = hand.status().raft;
+  const now = term(former + 1);
+  const entry: Entry = {
+    term: now,
+    index: logIndex(lastIndex + 1),
+    type: "EntryNormal",
+    data: new Uint8Array(),
+  };
+  const fromLeader = (fields: Partial<Message> & Pick<Message, "type" | "to">): Input => ({
+    kind: "message",
+    from: PEER,
+    disk: `disk of ${PEER}`,
+    message: { kind: "raft", message: message({ from: nodeId(2), term: now, ...fields }) },
+  });
+  const effects = hand.witness.step(
+    fromLeader({ type: "MsgApp", to: nodeId(1), index: lastIndex, logTerm: former, entries: [entry] }),
+    fromLeader({ type: "MsgHeartbeat", to: nodeId(4) }),
+  );
+  const written = effects.flatMap((effect) => {
+    if (effect.kind === "adopt") return [`node ${effect.adopted.node}`];
+    return effect.kind === "persist" ? effect.entries.map(({ index }) => `entry ${index}`) : [];
+  });
+  assert.deepEqual(written, [`entry ${entry.index}`, "node 4"]);
+});
+
 test("what a peer says to a witness whose messages it does not take reaches people", () => {
   const hand = new Hand().start();
   const effects = hand.hear({ kind: "refused", code: "other_disk", message: "add it again" });
