@@ -1,6 +1,7 @@
-/** Grants that the leader checked at the same moment. */
+/** Grants and revocations in the replicated state. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { AccessCommand } from "../../../src/core/model/access.js";
 import { EMPTY_STATE } from "../../../src/core/model/state.js";
 import { changeAccess } from "../../../src/core/state-machine/apply-access.js";
 
@@ -9,4 +10,31 @@ test("of two grants with one name only the first is applied", () => {
   const first = changeAccess(EMPTY_STATE, { ...grant, sha256: "a" });
   assert.ok(first.kind === "changed");
   assert.equal(changeAccess(first.state, { ...grant, sha256: "b" }).kind, "refused");
+});
+
+function accessAfter(...commands: readonly AccessCommand[]) {
+  return commands.reduce((state, command) => {
+    const change = changeAccess(state, command);
+    assert.ok(change.kind === "changed");
+    return change.state;
+  }, EMPTY_STATE).access;
+}
+
+test("a revoked token leaves the list, and the others stay", () => {
+  const grant = { kind: "access_grant", role: "viewer", expiresWallMs: 1, by: "anna" } as const;
+  const access = accessAfter(
+    { ...grant, name: "ci", sha256: "a" },
+    { ...grant, name: "grafana", sha256: "b" },
+    { kind: "access_revoke", name: "ci", untilWallMs: 1, by: "anna" },
+  );
+  assert.deepEqual(
+    access?.tokens.map(({ name }) => name),
+    ["grafana"],
+  );
+});
+
+test("a second revocation from a clock that is behind does not shorten the first", () => {
+  const revoke = { kind: "access_revoke", name: "operator/ben", by: "anna" } as const;
+  const access = accessAfter({ ...revoke, untilWallMs: 2000 }, { ...revoke, untilWallMs: 1000 });
+  assert.deepEqual(access?.revocations, [{ name: "operator/ben", untilWallMs: 2000 }]);
 });
