@@ -834,6 +834,14 @@ const CASES: readonly Case[] = [
     expect: "rollback b a",
   },
   {
+    name: "an owed rollback waits until the partner's plan of the same move has ended",
+    state: owing(true),
+    seen: ALL_UP,
+    partner: { state: deciding("switchover").group, seen: ALL_UP },
+    expect: "partner_moves",
+    says: /whose switch has to end first/,
+  },
+  {
     name: "a hold does not stop an owed rollback",
     state: { ...owing(true), mode: "hold" },
     seen: ["up", "up", "up"],
