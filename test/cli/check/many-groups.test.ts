@@ -59,7 +59,7 @@ test("the totals count every probe, and the last group waits for all waves befor
   const text = renderConfigCheck(all, plain);
   assert.equal(all.warnings.filter(({ code }) => code === "unfenced").length, 100);
   assert.equal(text.match(/\[unfenced\]/g)?.length, 1);
-  assert.match(text, /groups\.g0\.fence \(and 99 more places\): nothing keeps/);
+  assert.match(text, /groups\.g0\.fence \(and 99 more places\): nothing stops a cut-off site/);
   assert.match(text, /^group g0 and 98 more: a failover .* other groups .*^group g7: /ms);
   assert.match(text, /takes its 100 groups in 4 waves of 32/);
   const printed = Number(/last group has moved after at most (\d+) s/.exec(text)?.[1]);
