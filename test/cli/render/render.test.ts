@@ -504,7 +504,10 @@ w3       4     learner for node 3  -     not seen yet  snapshot 25 % of 52.0 MB 
 
   it("says so when nobody leads, and when no document is replicated", () => {
     const lost = { ...MEMBERS_REPORT, witness: W1, leader: null, leaderNode: null };
-    assert.match(renderMembers(lost, PLAIN), /^NO LEADER .*answered by w1[\s\S]*only the leader knows how much of the log each witness has\n/);
+    assert.match(
+      renderMembers(lost, PLAIN),
+      /^NO LEADER .*answered by w1[\s\S]*only the leader knows how much of the log each witness has\n/,
+    );
     assert.match(renderMembers({ ...lost, members: [] }, PLAIN), /no configuration is replicated yet/);
   });
 });
