@@ -30,7 +30,7 @@ import { runHook } from "./hook-step.js";
 import { JointUpdates } from "./joint-updates.js";
 import { done, failed, unknown } from "./outcome.js";
 import { Pacer } from "./pacer.js";
-import { findObstacles, type Obstacle, precheck } from "./precheck.js";
+import { type Obstacle, precheck } from "./precheck.js";
 import { reconcileRoutes } from "./reconcile-routes.js";
 import { type RouteDns, type RouteTools, routeStep } from "./route-step.js";
 import { isPlannedMove, type StepContext } from "./step-context.js";
@@ -146,18 +146,13 @@ export function createActuator(options: ActuatorOptions): Actuator {
     { readonly epoch: number; readonly to: SiteId; readonly until: Deadline }
   >();
 
-  /** What would keep the open steps from working: before a planned move, anything; later, hooks and secrets. */
-  const findAhead = async (
+  /** What the servers say would keep the open steps from working. They are asked only before a planned move. */
+  const askServers = async (
     context: StepContext,
     steps: readonly StepName[],
   ): Promise<readonly Obstacle[]> => {
     const { key, plan, group, routed } = context;
-    const missing = await findObstacles(
-      group,
-      steps.filter((step) => step !== "announce"),
-      secrets,
-    );
-    if (missing.length > 0 || key.step !== "precheck" || !isPlannedMove(context)) return missing;
+    if (key.step !== "precheck" || !isPlannedMove(context)) return [];
     const known = admitted.get(group.id);
     const isAdmitted = known?.epoch === plan.epoch && known.to === plan.to && known.until.leftMs > 0;
     if (plan.kind === "switchover" && isAdmitted) return [];
@@ -181,7 +176,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
     };
     try {
       if (PRECHECKED_STEPS.includes(order.key.step)) {
-        const outcome = await precheck(context, (steps) => findAhead(context, steps));
+        const outcome = await precheck(context, secrets, (steps) => askServers(context, steps));
         if (outcome.kind !== "done" || order.key.step === "precheck") return outcome;
       }
       return await carryOut(

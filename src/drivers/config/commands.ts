@@ -74,7 +74,7 @@ export interface StepHook {
 }
 
 /** Every command that a witness runs in a switch of the group. */
-export function hooksOf({ fence, drain, promote, route, announce }: GroupConfig): StepHook[] {
+export function hooksOf({ fence, drain, promote, route, announce = [] }: GroupConfig): StepHook[] {
   const found: StepHook[] = [];
   if (fence.kind === "exec") found.push({ step: "fence", at: ["fence"], hook: fence.hook });
   if (drain !== null) found.push({ step: "drain", at: ["drain"], hook: drain });
