@@ -146,7 +146,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
     { readonly epoch: number; readonly to: SiteId; readonly until: Deadline }
   >();
 
-  /** What the servers say would keep the open steps from working. They are asked only before a planned move. */
+  /** Asks name servers and balancers whether the open steps would work; only before a planned move. */
   const askServers = async (
     context: StepContext,
     steps: readonly StepName[],

@@ -73,7 +73,7 @@ export interface StepHook {
   readonly hook: ExecHook;
 }
 
-/** Every command that a witness runs in a switch of the group. */
+/** Every command that a witness runs in a switch of the group. Scripts that call `precheck` may omit `announce`. */
 export function hooksOf({ fence, drain, promote, route, announce = [] }: GroupConfig): StepHook[] {
   const found: StepHook[] = [];
   if (fence.kind === "exec") found.push({ step: "fence", at: ["fence"], hook: fence.hook });
