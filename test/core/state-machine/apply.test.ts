@@ -522,6 +522,24 @@ test("a site is left behind when the switch had become its own to carry, and onl
   }
 });
 
+test("a plan that ends because another group's plan failed does not blame its own site", () => {
+  const log = withPrimary();
+  log.must(decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B, steps: ["fence", "promote"] }));
+  step(log, "fence");
+  log.must({ kind: "grant", group: "shop", epoch: epoch(2), site: B });
+  log.must({
+    kind: "close",
+    group: "shop",
+    epoch: epoch(2),
+    status: "failed",
+    reason: "x",
+    hold: null,
+    because: "mail",
+  });
+  assert.equal(log.group.plan?.status, "failed");
+  assert.deepEqual(log.group.failedSites, []);
+});
+
 test("a closed switchover that owes a rollback admits nothing else, and a rollback only to where it came from", () => {
   const log = switching();
   log.must({ kind: "close", group: "shop", epoch: epoch(2), status: "rolled_back", reason: "x", hold: null });
