@@ -132,11 +132,14 @@ test("a large view that is slow to arrive is not sent again and again", () => {
   assert.equal(Math.floor(sent / config.groups.length), 3, "once in half a view timeout, which is 750 ms");
 });
 
-/** How many groups travel as changed when `edit` is applied to the groups of a cluster that has `count`. */
-function groupsSentAfter(
+/**
+ * Applies `edit` to the groups of a cluster that has `count`. `sent`: how many groups travel as changed. `ticks`: for
+ * each follower, how many ticks pass between applying the change and sending its view.
+ */
+function viewsAfter(
   count: number,
   edit: (groups: readonly GroupConfig[]) => readonly GroupConfig[],
-): number {
+): { readonly sent: number; readonly ticks: readonly number[] } {
   const { world, config } = settled({ groups: count });
   const leader = world.processes.find(leads);
   assert.ok(leader !== undefined);
@@ -144,10 +147,16 @@ function groupsSentAfter(
   world.request(leader, { kind: "config_adopt", source: "cluster", version, ...author }, () => undefined);
   world.run(1000);
   const sent = new Set<string>();
+  const [appliedAtMs, sentAtMs] = [new Map<string, number>(), new Map<string, number>()];
   world.watch({
+    onState: ({ id, witness }) => {
+      if (witness?.state.config?.version === version + 1 && !appliedAtMs.has(id))
+        appliedAtMs.set(id, world.agenda.nowMs);
+    },
     onEffect: (_, effect) => {
       if (effect.kind !== "send" || effect.message.kind !== "view_part") return;
-      const { groups, seq } = effect.message.part;
+      const { groups, seq, witness, configVersion } = effect.message.part;
+      if (configVersion === version + 1 && !sentAtMs.has(witness)) sentAtMs.set(witness, world.agenda.nowMs);
       for (const view of groups) if (view.changedSeq === seq) sent.add(view.group);
     },
   });
@@ -156,16 +165,22 @@ function groupsSentAfter(
   world.request(leader, { kind: "config_apply", config: next, hash: "next", change }, () => undefined);
   world.run(1000);
   assert.equal(leader.witness?.state.config?.version, next.version);
-  return sent.size;
+  const ticks = [...sentAtMs].map(([id, atMs]) =>
+    Math.ceil((atMs - (appliedAtMs.get(id) ?? 0)) / config.timings.tickMs),
+  );
+  return { sent: sent.size, ticks };
 }
 
+const changing = (count: number) => (groups: readonly GroupConfig[]) =>
+  groups.map((group, at) => (at < count ? { ...group, holdDownMs: group.holdDownMs + 1 } : group));
+
 test("after a small change of the configuration only its groups travel; after a large one, or a removal, all do", () => {
-  const changing = (count: number) => (groups: readonly GroupConfig[]) =>
-    groups.map((group, at) => (at < count ? { ...group, holdDownMs: group.holdDownMs + 1 } : group));
-  assert.equal(groupsSentAfter(40, changing(2)), 2);
-  assert.equal(
-    groupsSentAfter(40, (groups) => groups.slice(1)),
-    39,
-  );
-  assert.equal(groupsSentAfter(150, changing(140)), 150);
+  assert.equal(viewsAfter(40, changing(2)).sent, 2);
+  assert.equal(viewsAfter(40, (groups) => groups.slice(1)).sent, 39);
+  assert.equal(viewsAfter(150, changing(140)).sent, 150);
+});
+
+test("a large view waits three ticks after a large change of the configuration, and none after a small one", () => {
+  assert.deepEqual(viewsAfter(260, changing(250)), { sent: 260, ticks: [3, 3] });
+  assert.deepEqual(viewsAfter(260, changing(2)), { sent: 2, ticks: [0, 0] });
 });

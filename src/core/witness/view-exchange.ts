@@ -35,6 +35,11 @@ const ARRIVAL_MS = 0.5;
 const LARGE_SENDING = 1024;
 /** So many observations do not make a large sending, even with those that are repeated in it. */
 const SMALL_CHANGE = LARGE_SENDING / 2;
+/**
+ * The first large sending under a new configuration waits for so many ticks. It keeps every witness busy for a while,
+ * and the news that this one has applied the configuration must not queue behind it. The first tick is overdue already.
+ */
+const PAUSE_TICKS = 3;
 /** From this log version on every member knows parts. */
 const PARTS_SINCE_VERSION = 3;
 
@@ -57,6 +62,8 @@ export class ViewExchange {
   private resentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** Until then a large sending may still be on its way. */
   private arrivedByMonoMs = Number.NEGATIVE_INFINITY;
+  /** What is left of `PAUSE_TICKS`. */
+  private ticksToWait = 0;
 
   constructor(
     context: WitnessContext,
@@ -81,6 +88,7 @@ export class ViewExchange {
   /** Asks for parts that have been missing for a whole tick: the other parts of their sending have come by now. */
   onTick(): void {
     const { monoMs, timings, isLeader } = this.context;
+    if (this.ticksToWait > 0) this.ticksToWait--;
     for (const request of this.views.takeRequests(monoMs - timings.tickMs - 1))
       for (const to of isLeader ? this.others() : [request.witness])
         this.context.send(to, { kind: "view_request", request });
@@ -105,6 +113,8 @@ export class ViewExchange {
     const { self, monoMs, timings, role, state } = this.context;
     // No leader can use it yet, and a cluster that begins has enough to do.
     if (state.config === null && !this.isSmall) return false;
+    const splitter = this.isSmall || !this.mayUseParts ? null : this.splitter();
+    if (this.ticksToWait > 0) return false;
     const isForNewLeader = this.isLeaderNew && monoMs !== this.sentToNewLeaderAtMonoMs;
     if (isForNewLeader) [this.isLeaderNew, this.sentToNewLeaderAtMonoMs] = [false, monoMs];
     const isDue = isForNewLeader || monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;
@@ -114,10 +124,10 @@ export class ViewExchange {
     if (this.detector.takeChanged()) this.changedAtMonoMs = monoMs;
     const afterSeq = isAsked ? this.lackedAfterSeq : null;
     if (isAsked) [this.lackedAfterSeq, this.resentAtMonoMs] = [null, monoMs];
-    const isWhole = this.isSmall || !this.mayUseParts;
+    const isWhole = splitter === null;
     // Parts of other groups are repeated at their own pace, however much changes.
     if (isDue || isWhole) this.sentAtMonoMs = monoMs;
-    const messages = isWhole ? [this.whole()] : this.parts(afterSeq, isDue);
+    const messages = isWhole ? [this.whole()] : this.parts(splitter, afterSeq, isDue);
     const count = messages.reduce((sum, message) => sum + observationsInPart(message), 0);
     // A part that was really lost has to be repeated before this witness counts as stale.
     if (count > LARGE_SENDING)
@@ -141,14 +151,18 @@ export class ViewExchange {
     return { kind: "view", view: withPreflights(detector.view(looks), preflights) };
   }
 
-  private parts(afterSeq: number | null, isDue: boolean): readonly ViewMessage[] {
+  private parts(splitter: ViewSplitter, afterSeq: number | null, isDue: boolean): readonly ViewMessage[] {
     const { detector, smallView } = this;
-    const { config } = detector;
-    if (this.splitting?.config !== config) this.splitting = { config, splitter: this.splitterFor(config) };
     const sizes = { repeat: isDue ? smallView : 0, size: PART_FACTOR * smallView };
-    return this.splitting.splitter
+    return splitter
       .split(detector.nextHeader(), { touched: detector.takeTouched(), afterSeq, ...sizes })
       .map((part) => ({ kind: "view_part", part }));
+  }
+
+  private splitter(): ViewSplitter {
+    const { config } = this.detector;
+    if (this.splitting?.config !== config) this.splitting = { config, splitter: this.splitterFor(config) };
+    return this.splitting.splitter;
   }
 
   /**
@@ -173,6 +187,7 @@ export class ViewExchange {
         return splitting.splitter;
       }
     }
+    if (allWatched(config).length > LARGE_SENDING) this.ticksToWait = PAUSE_TICKS;
     return new ViewSplitter(groups, (group) =>
       withPreflights(detector.viewOf(group, firstLook.looksAt(group)), preflights.reportsOf(group)),
     );

@@ -96,4 +96,11 @@ export const MANY_GROUPS: readonly Mutant[] = [
     breaks: "S4 NoMissedEvent",
     edits: [witness("view-parts", "this.reconfigured.add(group);", ";")],
   },
+  {
+    id: "G13",
+    what: "the pause before a large view never ends",
+    from: OWN,
+    breaks: "S4 NoMissedEvent",
+    edits: [witness("view-exchange", "this.ticksToWait--;", ";")],
+  },
 ];
