@@ -159,9 +159,13 @@ export async function readText(file: string): Promise<string> {
   try {
     const bytes = await readUpTo(file, SCENARIO_BYTES_MAX);
     if (bytes === null) throw new Error(`it is longer than ${SCENARIO_BYTES_MAX} bytes`);
-    // Another encoding in a comment does no harm; zero bytes are UTF-16.
+    if (bytes.includes(0))
+      throw new Error(
+        "it has zero bytes, so it probably is not UTF-8. Save it as UTF-8, or delete those bytes",
+      );
+    // Another encoding in a comment does no harm.
     const text = bytes.toString("utf8");
-    if (bytes.includes(0) || (!isUtf8(bytes) && text.replace(/#.*/g, "").includes("\ufffd")))
+    if (!isUtf8(bytes) && text.replace(/#.*/g, "").includes("\ufffd"))
       throw new Error("it is not UTF-8. Save it as UTF-8");
     return text;
   } catch (thrown) {

@@ -94,7 +94,9 @@ const QUOTED_FLAG: JsonSchema = { type: "string", pattern: "^([Tt]rue|TRUE|[Ff]a
 function absent(value: undefined | null, what: string): Refused {
   return value === undefined
     ? new Refused("is missing", `Write ${what}.`, { code: "missing" })
-    : new Refused("is empty", `Write ${what}, or leave the key out.`, { code: "empty" });
+    : new Refused("is empty", `Write ${what}. If the key is optional, you can also leave it out.`, {
+        code: "empty",
+      });
 }
 
 /** A word or number as it was written; a list or mapping has no text, and one with a key `toString` cannot even try. */

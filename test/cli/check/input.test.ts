@@ -57,7 +57,7 @@ describe("the command", { concurrency: 2 }, () => {
     const out = await shell(
       "for f in utf16.txt -; do pointsman sim --config good.yaml --scenario $f < odd.txt; done",
     );
-    assert.match(out, /is not UTF-8.*\n.*there is no verb \\u001b\]…;/);
+    assert.match(out, /has zero bytes, so it probably is not UTF-8.*\n.*there is no verb \\u001b\]…;/);
   });
 
   test("prints the JSON Schema", async () => {

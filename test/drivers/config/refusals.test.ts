@@ -122,6 +122,7 @@ const cases: Case[] = [
     code: "empty",
     path: "version",
     line: 2,
+    remedy: /If the key is optional, you can also leave it out/,
   },
   {
     name: "a section without a value",
