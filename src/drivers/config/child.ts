@@ -8,6 +8,8 @@ process.env = { ...process.env };
 // Nearly all that this process allocates lives until it ends, so early garbage collections would find nothing.
 setFlagsFromString("--semi-space-growth-factor=16");
 setFlagsFromString("--heap-growing-percent=400");
+// It ends before the compiler's most costly optimisation would pay off.
+setFlagsFromString("--no-turbo-inlining");
 const [, , kind, path, version] = process.argv as [string, string, keyof ConfigFiles, string, string];
 // A value that is refused may be no JSON (`.nan`).
 process.stdout.write(serialize(await parseHere(kind, await text(process.stdin), path, Number(version))));

@@ -38,6 +38,7 @@ import {
   UNFILLED_WORDS,
   withoutSecrets,
 } from "./problem.js";
+import { readQuickly } from "./quick-yaml.js";
 import {
   copyingFault,
   HTML_WORDS,
@@ -59,6 +60,9 @@ export interface ConfigDocument {
   /** The line of a path, or of its nearest ancestor; 1-based. `offset`: that of a finding which has no path. */
   lineOf(path: Path, offset?: number): number;
 }
+
+/** A shorter text is read thoroughly in a few hundredths of a second. Unit: characters. */
+const QUICK_FROM = 32 * 1024;
 
 type Reading = ConfigDocument | { readonly problems: ConfigProblem[] };
 
@@ -101,6 +105,16 @@ function doubtAt(offset: number, message: string, remedy: string): Finding {
 }
 
 function readYaml(text: string, file: string): Reading {
+  const quick = text.length < QUICK_FROM || lostLayout(text) !== null ? null : readQuickly(text);
+  if (quick === null) return readThoroughly(text, file);
+  const lines = new LineCounter();
+  lines.addNewLine(0);
+  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) lines.addNewLine(at + 1);
+  return documentOf(file, { ...quick, doubts: [], lines });
+}
+
+/** Reads any text, however long it takes; no-break spaces stay as they are. */
+export function readThoroughly(text: string, file: string): Reading {
   const lines = new LineCounter();
   let document: Document.Parsed;
   let value: unknown;
@@ -155,8 +169,24 @@ function readYaml(text: string, file: string): Reading {
     );
   }
   const pairs: PairsOf = new Map();
+  return documentOf(file, {
+    value,
+    doubts,
+    lines,
+    offsetOf: (steps) => offsetOf(document.contents, steps, targets, pairs),
+  });
+}
+
+function documentOf(
+  file: string,
+  read: Pick<ConfigDocument, "value" | "doubts"> & {
+    readonly lines: LineCounter;
+    readonly offsetOf: (steps: Path) => number | null;
+  },
+): ConfigDocument {
+  const { value, doubts, lines } = read;
   const at = (steps: Path, known?: number): { line: number; col: number } => {
-    const offset = known ?? offsetOf(document.contents, steps, targets, pairs);
+    const offset = known ?? read.offsetOf(steps);
     return offset === null ? { line: 1, col: 1 } : lines.linePos(offset);
   };
   return {

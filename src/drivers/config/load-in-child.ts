@@ -97,7 +97,12 @@ function askChild<K extends keyof ConfigFiles>(
       killSignal: "SIGKILL",
       maxBuffer: JUDGE_ANSWER_BYTES_MAX,
       // What the operator has Node load or open for a witness is not for two, and may write where the answer belongs.
-      env: { ...process.env, NODE_OPTIONS: `--max-old-space-size=${JUDGE_HEAP_MIB_MAX}` },
+      env: {
+        ...process.env,
+        NODE_OPTIONS: `--max-old-space-size=${JUDGE_HEAP_MIB_MAX}`,
+        // Node reads them at its start, which can take a tenth of a second; the child connects to nothing.
+        NODE_EXTRA_CA_CERTS: undefined,
+      },
     } as const;
     const args = ["-c", LIMITED, process.execPath, CHILD, kind, ...words];
     const child = execFile("/bin/sh", args, options, (error, answer) => {
