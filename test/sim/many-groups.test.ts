@@ -106,6 +106,28 @@ test("a group that waits for its failback is judged although nothing happens to 
   restAt("a", 9000);
 });
 
+test("after a change of the configuration each of many groups is judged by it, a hundred in a tick", () => {
+  const { world, config, groups } = settled({ groups: 110 });
+  const leader = world.processes.find(leads);
+  assert.ok(leader !== undefined);
+  const [{ version }, author] = [config, { by: "test", reason: "", text: "" }];
+  world.request(leader, { kind: "config_adopt", source: "cluster", version, ...author }, () => undefined);
+  world.run(1000);
+  // Nothing happens to the groups, but they now belong at the other site.
+  const moved = config.groups.map((group) => {
+    const failback = { kind: "automatic", afterMs: 0 } as const;
+    return { ...group, sites: group.sites.toReversed(), holdDownMs: 0, failback };
+  });
+  const next = { ...config, version: version + 1, groups: moved };
+  const change = { ...author, summary: [] };
+  world.request(leader, { kind: "config_apply", config: next, hash: "next", change }, () => undefined);
+  const decided = (): number => groups().filter(({ lastEpoch }) => lastEpoch === 2).length;
+  assert.ok(world.runUntil(() => decided() > 0, 1000));
+  assert.ok(decided() <= 100, `${decided()} at once`);
+  world.run(2 * config.timings.tickMs + 100);
+  assert.equal(decided(), 110);
+});
+
 test("a large view that is slow to arrive is not sent again and again", () => {
   const { world, config } = settled({ groups: 300 });
   const [leader, other] = [world.processes.find(leads), world.processes.find((one) => !leads(one))];
@@ -147,16 +169,17 @@ function viewsAfter(
   world.request(leader, { kind: "config_adopt", source: "cluster", version, ...author }, () => undefined);
   world.run(1000);
   const sent = new Set<string>();
-  const [appliedAtMs, sentAtMs] = [new Map<string, number>(), new Map<string, number>()];
+  const [ticksSinceApplied, ticksUntilSent] = [new Map<string, number>(), new Map<string, number>()];
   world.watch({
-    onState: ({ id, witness }) => {
-      if (witness?.state.config?.version === version + 1 && !appliedAtMs.has(id))
-        appliedAtMs.set(id, world.agenda.nowMs);
+    onInput: ({ id, witness }, { kind }) => {
+      if (kind === "tick" && witness?.state.config?.version === version + 1)
+        ticksSinceApplied.set(id, (ticksSinceApplied.get(id) ?? 0) + 1);
     },
     onEffect: (_, effect) => {
       if (effect.kind !== "send" || effect.message.kind !== "view_part") return;
       const { groups, seq, witness, configVersion } = effect.message.part;
-      if (configVersion === version + 1 && !sentAtMs.has(witness)) sentAtMs.set(witness, world.agenda.nowMs);
+      if (configVersion === version + 1 && !ticksUntilSent.has(witness))
+        ticksUntilSent.set(witness, ticksSinceApplied.get(witness) ?? 0);
       for (const view of groups) if (view.changedSeq === seq) sent.add(view.group);
     },
   });
@@ -165,10 +188,7 @@ function viewsAfter(
   world.request(leader, { kind: "config_apply", config: next, hash: "next", change }, () => undefined);
   world.run(1000);
   assert.equal(leader.witness?.state.config?.version, next.version);
-  const ticks = [...sentAtMs].map(([id, atMs]) =>
-    Math.ceil((atMs - (appliedAtMs.get(id) ?? 0)) / config.timings.tickMs),
-  );
-  return { sent: sent.size, ticks };
+  return { sent: sent.size, ticks: [...ticksUntilSent.values()] };
 }
 
 const changing = (count: number) => (groups: readonly GroupConfig[]) =>
@@ -180,7 +200,7 @@ test("after a small change of the configuration only its groups travel; after a 
   assert.equal(viewsAfter(150, changing(140)).sent, 150);
 });
 
-test("a large view waits three ticks after a large change of the configuration, and none after a small one", () => {
-  assert.deepEqual(viewsAfter(260, changing(250)), { sent: 260, ticks: [3, 3] });
+test("a large view waits six ticks after a large change of the configuration, and none after a small one", () => {
+  assert.deepEqual(viewsAfter(260, changing(250)), { sent: 260, ticks: [6, 6] });
   assert.deepEqual(viewsAfter(260, changing(2)), { sent: 2, ticks: [0, 0] });
 });

@@ -6,7 +6,9 @@
 /** How many bytes `encodeUtf8` makes of `text`. */
 export function utf8Length(text: string): number {
   let length = text.length;
-  for (let i = 0; i < text.length; i++) {
+  // Nearly all that we store is ASCII, which a pattern skips many times faster than a loop.
+  const first = text.search(/[\u0080-\uffff]/);
+  for (let i = first < 0 ? length : first; i < text.length; i++) {
     const c = text.charCodeAt(i);
     if (c < 0x80) continue;
     // Of a surrogate pair each half counts two: together they take four.

@@ -53,8 +53,10 @@ export const judgeGroup = verdict.judgeGroup;
  * detection.
  */
 export function silencesNeeded(falseAlarm: number): number {
-  return new PathLoss().requiredRun(falseAlarm);
+  return UNUSED_PATH.requiredRun(falseAlarm);
 }
+
+const UNUSED_PATH: Pick<PathLoss, "requiredRun"> = new PathLoss();
 
 /** How long one witness takes to call a target down that is silent from a random moment on, on average. Unit: ms. */
 export function expectedSilenceMs(target: TargetConfig): number {
@@ -558,5 +560,5 @@ function hostOf(spec: ProbeSpec, key: TargetKey): string {
 }
 
 function sameProbe(a: ProbeSpec, b: ProbeSpec): boolean {
-  return JSON.stringify(a) === JSON.stringify(b);
+  return a === b || JSON.stringify(a) === JSON.stringify(b);
 }

@@ -7,7 +7,10 @@
  */
 import { isCount } from "../base/ids.js";
 
-/** Null when `value` has the shape; else one line that names the wrong field by `path`. */
+/**
+ * Null when `value` has the shape; else one line that begins with `path` and names the wrong field. So the path of an
+ * inner value is put together only when it is wrong.
+ */
 export type Check = ((value: unknown, path: string) => string | null) & {
   /** The fields below `path` and the words of closed sets that it knows, as log-version.ts writes them. */
   readonly words?: (path: string) => readonly string[];
@@ -88,9 +91,9 @@ export function list(of: Check): Check {
   return withWords(
     (value, path) => {
       if (!Array.isArray(value)) return `${path} is not a list`;
-      for (const [i, item] of value.entries()) {
-        const flaw = of(item, `${path}[${i}]`);
-        if (flaw !== null) return flaw;
+      for (let i = 0; i < value.length; i++) {
+        const flaw = of(value[i], "");
+        if (flaw !== null) return `${path}[${i}]${flaw}`;
       }
       return null;
     },
@@ -120,17 +123,17 @@ export function tuple<T extends readonly unknown[]>(places: { readonly [K in key
 
 /** An object with all fields of `T`; further fields are let pass. */
 export function shape<T>(fields: { readonly [K in keyof T]-?: Check }): Check {
-  const entries = Object.entries<Check>(fields);
+  const entries = Object.entries<Check>(fields).map(([key, check]) => ({ key, check }));
   return withWords(
     (value, path) => {
       if (!isObject(value)) return `${path} is not an object`;
-      for (const [key, check] of entries) {
-        const flaw = check(value[key], `${path}.${key}`);
-        if (flaw !== null) return flaw;
+      for (const { key, check } of entries) {
+        const flaw = check(value[key], "");
+        if (flaw !== null) return `${path}.${key}${flaw}`;
       }
       return null;
     },
-    (path) => entries.flatMap(([key, check]) => [`${path}.${key}`, ...wordsOf(check, `${path}.${key}`)]),
+    (path) => entries.flatMap(({ key, check }) => [`${path}.${key}`, ...wordsOf(check, `${path}.${key}`)]),
   );
 }
 

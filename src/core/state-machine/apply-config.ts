@@ -69,7 +69,8 @@ export function configure(
   stamp: Stamp,
   command: Extract<Command, { kind: "configure" }>,
 ): Change {
-  const { config, change } = command;
+  const { change } = command;
+  const config = withKnownGroups(command.config, state.config);
   const refusal = sourceRefusal(state, command) ?? configureRefusal(state, config);
   if (refusal !== null) return refused(refusal);
   const changed = changedChecks(state, config);
@@ -159,6 +160,16 @@ export function configure(
       },
     ],
   };
+}
+
+/** The same configuration, whose unchanged groups are the objects of `before`: later comparisons then cost nothing. */
+function withKnownGroups(config: ClusterConfig, before: ClusterConfig | null): ClusterConfig {
+  if (before === null) return config;
+  const groups = config.groups.map((group) => {
+    const old = findGroup(before, group.id);
+    return old !== undefined && JSON.stringify(old) === JSON.stringify(group) ? old : group;
+  });
+  return { ...config, groups };
 }
 
 /** From this log version on the state keeps former configurations, and knows which records are outdated. */

@@ -23,12 +23,11 @@ const SINCE_VERSION = 2;
 /** The checks of `config` that ask something else than those of the replicated document, or were not in it. */
 export function changedChecks(state: State, config: ClusterConfig): ReadonlySet<TargetKey> {
   if (logVersionOf(state) < SINCE_VERSION || state.config === null) return new Set();
-  const before = new Map(
-    allTargets(state.config).map(({ key, target }) => [key, JSON.stringify(target.probe)]),
-  );
-  const changed = allTargets(config).filter(
-    ({ key, target }) => !before.has(key) || before.get(key) !== JSON.stringify(target.probe),
-  );
+  const before = new Map(allTargets(state.config).map(({ key, target }) => [key, target.probe]));
+  const changed = allTargets(config).filter(({ key, target: { probe } }) => {
+    const old = before.get(key);
+    return old === undefined || (old !== probe && JSON.stringify(old) !== JSON.stringify(probe));
+  });
   return new Set(changed.map(({ key }) => key));
 }
 

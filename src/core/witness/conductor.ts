@@ -141,7 +141,7 @@ export class Conductor {
       for (const report of command.preflights ?? []) this.touch(report.group);
     } else if (command.kind === "decide_together" && accepted)
       for (const decision of command.decisions) this.touch(decision.group);
-    else if (["configure", "upgrade", "maintenance"].includes(command.kind) || isMemberCommand(command))
+    else if (["upgrade", "maintenance"].includes(command.kind) || isMemberCommand(command))
       this.judgedBy = null;
   }
 
@@ -202,8 +202,12 @@ export class Conductor {
       for (const group of this.mine.keys())
         if (findGroup(config, group) === undefined) this.slots.release(group);
     }
+    const isOnlyConfig = this.judgedBy?.witnesses === witnesses;
     this.judgedBy = { config, witnesses };
-    for (const { id } of config.groups) this.touch(id);
+    if (isOnlyConfig) {
+      this.verdicts.clear();
+      this.due.touchAllSoon(config.groups.map(({ id }) => id));
+    } else for (const { id } of config.groups) this.touch(id);
   }
 
   /** Does what the group needs next, and notes whether that may change with time. */

@@ -15,6 +15,17 @@ export class DueGroups {
     this.touched.add(group);
   }
 
+  /**
+   * The configuration has changed, which may concern any of these groups. Of very many, those that were at rest or are
+   * new take turns over the next ticks: the leader has just stood still to apply the change.
+   */
+  touchAllSoon(groups: readonly string[]): void {
+    for (const group of groups) {
+      if (groups.length <= WAITING_AT_ONCE || this.waiting.has(group)) this.touched.add(group);
+      else this.waiting.add(group);
+    }
+  }
+
   /** Time has passed, or something else that any waiting group may wait for. */
   touchWaiting(): void {
     let left = Math.min(this.waiting.size, WAITING_AT_ONCE);

@@ -39,7 +39,7 @@ const SMALL_CHANGE = LARGE_SENDING / 2;
  * The first large sending under a new configuration waits for so many ticks. It keeps every witness busy for a while,
  * and the news that this one has applied the configuration must not queue behind it. The first tick is overdue already.
  */
-const PAUSE_TICKS = 3;
+const PAUSE_TICKS = 6;
 /** From this log version on every member knows parts. */
 const PARTS_SINCE_VERSION = 3;
 
@@ -177,7 +177,7 @@ export class ViewExchange {
     if (takesRequests && splitting?.config.groups.every(({ id }) => findGroup(config, id) !== undefined)) {
       const changed = config.groups.filter((group) => {
         const old = findGroup(splitting.config, group.id);
-        return old === undefined || JSON.stringify(old) !== JSON.stringify(group);
+        return old !== group && JSON.stringify(old) !== JSON.stringify(group);
       });
       if (changed.flatMap(watchedOf).length <= SMALL_CHANGE) {
         splitting.splitter.goOn(

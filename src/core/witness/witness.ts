@@ -528,7 +528,11 @@ export class Witness {
     this.conductor.onApplied(command, applied.accepted);
     if (!applied.accepted) return;
     if (command.kind === "begin") this.conductor.onBegun(command.key, command.leader, entry.term, term);
-    if (command.kind === "configure") this.onConfigured(command.config, command.hash);
+    if (command.kind === "configure") {
+      // The state's copy shares its unchanged groups with the version before, unless a later one has replaced it.
+      const { config } = this.state;
+      this.onConfigured(config?.version === command.config.version ? config : command.config, command.hash);
+    }
     if (entry.index <= this.publishedIndex) return;
     const hasFailed = command.kind === "finish" && command.outcome.kind !== "done";
     for (const record of applied.records)

@@ -48,7 +48,8 @@ export function usesIn(part: ClusterConfig | object): Use[] {
     }
     if (value["kind"] === "route53" && value["key"] === null)
       uses.push({ kind: "secret", place: AWS_CREDENTIALS, destinations: destinationsOf(value), ref: value });
-    for (const inner in value) visit(value[inner], inner, "kind" in value ? value : holder);
+    const next = "kind" in value ? value : holder;
+    for (const [inner, held] of Object.entries(value)) if (typeof held === "object") visit(held, inner, next);
   };
   visit(part, "", {});
   return uses;

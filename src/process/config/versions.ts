@@ -5,8 +5,11 @@ import { lookup } from "../../core/model/group.js";
 import { logVersionOf } from "../../core/model/log-version.js";
 import type { State } from "../../core/model/state.js";
 
-/** So long an answer is waited for; a later one counts for the next question. Unit: ms. */
-const ANSWER_MS = 500;
+/**
+ * So long an answer is waited for; a later one counts for the next question. A witness takes up to a second to apply a
+ * large configuration, and after that it is too busy to answer the next question promptly. Unit: ms.
+ */
+const ANSWER_MS = 1500;
 
 export class Versions {
   readonly #self: WitnessId;

@@ -648,8 +648,6 @@ export const PLANS: readonly Mutant[] = [
     what: "a check that gets another address is not treated as new",
     from: OWN,
     breaks: "S5 NoFalseSwitch",
-    edits: [
-      stateMachine("new-checks", "before.get(key) !== JSON.stringify(target.probe)", "!before.has(key)"),
-    ],
+    edits: [stateMachine("new-checks", "JSON.stringify(old) !== JSON.stringify(probe)", "false")],
   },
 ];

@@ -103,4 +103,11 @@ export const MANY_GROUPS: readonly Mutant[] = [
     breaks: "S4 NoMissedEvent",
     edits: [witness("view-exchange", "this.ticksToWait--;", ";")],
   },
+  {
+    id: "G14",
+    what: "groups at rest are not judged by a new configuration",
+    from: OWN,
+    breaks: "S4 FaultIsActedUpon",
+    edits: [witness("conductor", "this.due.touchAllSoon(config.groups.map(({ id }) => id));", "")],
+  },
 ];
