@@ -106,28 +106,6 @@ test("a group that waits for its failback is judged although nothing happens to 
   restAt("a", 9000);
 });
 
-test("after a change of the configuration each of many groups is judged by it, a hundred in a tick", () => {
-  const { world, config, groups } = settled({ groups: 110 });
-  const leader = world.processes.find(leads);
-  assert.ok(leader !== undefined);
-  const [{ version }, author] = [config, { by: "test", reason: "", text: "" }];
-  world.request(leader, { kind: "config_adopt", source: "cluster", version, ...author }, () => undefined);
-  world.run(1000);
-  // Nothing happens to the groups, but they now belong at the other site.
-  const moved = config.groups.map((group) => {
-    const failback = { kind: "automatic", afterMs: 0 } as const;
-    return { ...group, sites: group.sites.toReversed(), holdDownMs: 0, failback };
-  });
-  const next = { ...config, version: version + 1, groups: moved };
-  const change = { ...author, summary: [] };
-  world.request(leader, { kind: "config_apply", config: next, hash: "next", change }, () => undefined);
-  const decided = (): number => groups().filter(({ lastEpoch }) => lastEpoch === 2).length;
-  assert.ok(world.runUntil(() => decided() > 0, 1000));
-  assert.ok(decided() <= 100, `${decided()} at once`);
-  world.run(2 * config.timings.tickMs + 100);
-  assert.equal(decided(), 110);
-});
-
 test("a large view that is slow to arrive is not sent again and again", () => {
   const { world, config } = settled({ groups: 300 });
   const [leader, other] = [world.processes.find(leads), world.processes.find((one) => !leads(one))];
@@ -156,13 +134,14 @@ test("a large view that is slow to arrive is not sent again and again", () => {
 
 /**
  * Applies `edit` to the groups of a cluster that has `count`. `sent`: how many groups travel as changed. `ticks`: for
- * each follower, how many ticks pass between applying the change and sending its view.
+ * each follower, how many ticks pass between applying the change and sending its view. `moves`: how many groups
+ * begin to move, for each moment at which some do.
  */
 function viewsAfter(
   count: number,
   edit: (groups: readonly GroupConfig[]) => readonly GroupConfig[],
-): { readonly sent: number; readonly ticks: readonly number[] } {
-  const { world, config } = settled({ groups: count });
+): { readonly sent: number; readonly ticks: readonly number[]; readonly moves: readonly number[] } {
+  const { world, config, groups } = settled({ groups: count });
   const leader = world.processes.find(leads);
   assert.ok(leader !== undefined);
   const [{ version }, author] = [config, { by: "test", reason: "", text: "" }];
@@ -177,10 +156,11 @@ function viewsAfter(
     },
     onEffect: (_, effect) => {
       if (effect.kind !== "send" || effect.message.kind !== "view_part") return;
-      const { groups, seq, witness, configVersion } = effect.message.part;
+      const { part } = effect.message;
+      const { seq, witness, configVersion } = part;
       if (configVersion === version + 1 && !ticksUntilSent.has(witness))
         ticksUntilSent.set(witness, ticksSinceApplied.get(witness) ?? 0);
-      for (const view of groups) if (view.changedSeq === seq) sent.add(view.group);
+      for (const view of part.groups) if (view.changedSeq === seq) sent.add(view.group);
     },
   });
   const next = { ...config, version: version + 1, groups: edit(config.groups) };
@@ -188,7 +168,9 @@ function viewsAfter(
   world.request(leader, { kind: "config_apply", config: next, hash: "next", change }, () => undefined);
   world.run(1000);
   assert.equal(leader.witness?.state.config?.version, next.version);
-  return { sent: sent.size, ticks: [...ticksUntilSent.values()] };
+  const times = groups().flatMap(({ plan }) => (plan?.to === "b" ? [plan.startedAtMs] : []));
+  const moves = [...new Set(times)].map((one) => times.filter((time) => time === one).length);
+  return { sent: sent.size, ticks: [...ticksUntilSent.values()], moves };
 }
 
 const changing = (count: number) => (groups: readonly GroupConfig[]) =>
@@ -200,7 +182,13 @@ test("after a small change of the configuration only its groups travel; after a 
   assert.equal(viewsAfter(150, changing(140)).sent, 150);
 });
 
-test("a large view waits six ticks after a large change of the configuration, and none after a small one", () => {
-  assert.deepEqual(viewsAfter(260, changing(250)), { sent: 260, ticks: [6, 6] });
-  assert.deepEqual(viewsAfter(260, changing(2)), { sent: 2, ticks: [0, 0] });
+test("after a large change of the configuration views wait six ticks, and a hundred groups are judged in a tick", () => {
+  const failback = { kind: "automatic", afterMs: 0 } as const;
+  const preferringB = (groups: readonly GroupConfig[]) =>
+    groups.map((group) => ({ ...group, sites: group.sites.toReversed(), holdDownMs: 0, failback }));
+  assert.deepEqual(viewsAfter(260, preferringB), { sent: 260, ticks: [6, 6], moves: [100, 100, 60] });
+});
+
+test("after a small change of the configuration no view waits", () => {
+  assert.deepEqual(viewsAfter(260, changing(2)), { sent: 2, ticks: [0, 0], moves: [] });
 });
