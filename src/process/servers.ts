@@ -187,6 +187,7 @@ async function startDashboard(served: Served, backend: AdminBackend, closers: Cl
       config,
       state: () => runtime.state(),
       explain: (group) => witness.explain(group),
+      report: (group) => witness.report(group),
       peers: () => drivers.transport.stats(),
       // Not through the backend, which counts what people ask.
       status: async (filter) =>

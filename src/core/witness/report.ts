@@ -36,6 +36,12 @@ function groupReport(state: State, input: PolicyInput): GroupReport {
   };
 }
 
+/** One group as it stands, or null when there is no such group. */
+export function reportOf(state: State, groupId: string, present: Present): GroupReport | null {
+  const input = policyInputOf(state, groupId, present);
+  return input === null ? null : groupReport(state, input);
+}
+
 /** All groups in the order of the configuration, not judged yet; none before one is replicated. */
 function candidatesOf(state: State, present: Present): Candidate[] {
   const { config } = state;

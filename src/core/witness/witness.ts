@@ -11,7 +11,13 @@ import { assert, assertNever } from "../base/assert.js";
 import { type LogIndex, logIndex, NO_NODE, type WitnessId } from "../base/ids.js";
 import { decodeUtf8 } from "../base/utf8.js";
 import { Detector } from "../health/health.js";
-import { type AdminResponse, type Explanation, refuse, type StatusFilter } from "../model/admin.js";
+import {
+  type AdminResponse,
+  type Explanation,
+  type GroupReport,
+  refuse,
+  type StatusFilter,
+} from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
@@ -29,11 +35,12 @@ import { LeadershipTransfer } from "./leadership-transfer.js";
 import { isOfLeader, Membership, type Sender } from "./membership.js";
 import { Notifier } from "./notifier.js";
 import { PendingRequests } from "./pending-requests.js";
+import type { Present } from "./policy-input.js";
 import { Preflights } from "./preflights.js";
 import { ReadinessNotes } from "./readiness-notes.js";
 import { RecordUpdates } from "./record-updates.js";
 import { type AppliedEntry, type Installed, Replica } from "./replica.js";
-import { explain, ROLES, statusReport } from "./report.js";
+import { explain, ROLES, reportOf, statusReport } from "./report.js";
 import { RequestHandler } from "./request-handler.js";
 import { StorageWatch } from "./storage-watch.js";
 import { Tickets } from "./tickets.js";
@@ -152,12 +159,19 @@ export class Witness {
 
   /** What a request `explain` is answered, read without a step; null: there is no such group, or no state yet. */
   explain(group: string): Explanation | null {
-    const { replica, moment, monoMs, openWindows } = this.context;
-    if (replica === null) return null;
-    const { state } = replica;
+    return this.context.replica === null ? null : explain(this.state, group, this.presentOf(group), null);
+  }
+
+  /** Only the report of `explain`, at about half the cost. */
+  report(group: string): GroupReport | null {
+    return this.context.replica === null ? null : reportOf(this.state, group, this.presentOf(group));
+  }
+
+  private presentOf(group: string): Present {
+    const { state, moment, monoMs, openWindows } = this.context;
     const isAlone = state.config === null || setOf(state.config, group).length === 0;
     const heard = this.views.newest(monoMs, isAlone ? group : undefined);
-    return explain(state, group, { nowMs: moment.nowMs, heard, openWindows }, null);
+    return { nowMs: moment.nowMs, heard, openWindows };
   }
 
   /**

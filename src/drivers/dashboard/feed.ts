@@ -4,7 +4,12 @@
  */
 
 import { memoize } from "../../core/base/memoize.js";
-import { type AdminResponse, type StatusFilter, unknownGroupText } from "../../core/model/admin.js";
+import {
+  type AdminResponse,
+  type Explanation,
+  type StatusFilter,
+  unknownGroupText,
+} from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
 import { type ClusterInput, clusterView } from "./cluster-view.js";
@@ -26,6 +31,7 @@ const PARTS_AT_ONCE = 100;
 export interface Source extends GroupSource {
   /** Its own file. */
   readonly config: ClusterConfig;
+  readonly explain: (group: string) => Explanation | null;
   readonly status: (filter: StatusFilter) => Promise<AdminResponse>;
   readonly peers: () => ClusterInput["peers"];
 }

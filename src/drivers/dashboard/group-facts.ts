@@ -6,11 +6,11 @@ import { listed, plural, span } from "../../cli/render/format.js";
 import { shortTarget } from "../../cli/render/matrix.js";
 import { roughly } from "../../cli/render/readiness.js";
 import { standingWords } from "../../cli/render/status.js";
-import type { Explanation, GroupReport } from "../../core/model/admin.js";
+import type { GroupReport } from "../../core/model/admin.js";
 import { currentStep, runningPlan } from "../../core/model/group.js";
 import { agentTarget } from "../../core/model/lease.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
-import type { Plan, StepName } from "../../core/model/state.js";
+import type { AuditRecord, Plan, StepName } from "../../core/model/state.js";
 import type { AgentView, GroupCondition, Progress, Row } from "./view.js";
 import { brief, lastLines, remedyOf, sentence, stopped } from "./words.js";
 
@@ -46,15 +46,16 @@ interface Wording {
 const PLAIN = { advice: null, output: [], progress: null } as const;
 
 /** `nowMs`: cluster time. */
-export function groupFacts(explanation: Explanation, nowMs: number): GroupFacts {
-  const { report } = explanation;
+export function groupFacts(report: GroupReport, history: readonly AuditRecord[], nowMs: number): GroupFacts {
   const { id, plan, ticket } = report.group;
   const running = runningPlan(report.group);
   const withoutService = isWithoutService(report);
   const movedAtMs = plan !== null && plan.kind !== "initial" ? plan.endedAtMs : null;
   const justMoved = plan?.status === "done" && movedAtMs !== null && nowMs - movedAtMs < JUST_MOVED_MS;
   const wording =
-    running === null ? atRest(report, withoutService, justMoved, nowMs) : moving(explanation, running, nowMs);
+    running === null
+      ? atRest(report, withoutService, justMoved, nowMs)
+      : moving(report, history, running, nowMs);
   const { state, status } = wording;
   const site = running?.to ?? ticket.site;
   const readiness = running === null ? readinessOf(report) : null;
@@ -83,7 +84,7 @@ function isWithoutService({ group, sites, fence }: GroupReport): boolean {
   return isCut || (fence !== "none" && reached !== ticket.site);
 }
 
-function moving({ report, recent }: Explanation, plan: Plan, nowMs: number): Wording {
+function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan, nowMs: number): Wording {
   const { id } = report.group;
   const step = currentStep(plan);
   const soFar = span(nowMs - plan.startedAtMs);
@@ -97,9 +98,13 @@ function moving({ report, recent }: Explanation, plan: Plan, nowMs: number): Wor
         ? `${id} is being started at ${plan.to}`
         : `${id} is being moved ${plan.kind === "rollback" ? "back " : ""}from ${plan.from} to ${plan.to}`;
   // A new attempt wipes out the outcome of the one before; its record is still there.
-  const failure = recent.findLast(
-    (record) => record.kind === "step_finished" && record.epoch === plan.epoch && record.step === step?.step,
-  );
+  const isOfStep = (record: AuditRecord): boolean =>
+    record.kind === "step_finished" &&
+    record.group === id &&
+    record.epoch === plan.epoch &&
+    record.step === name;
+  const hasEnded = step !== null && (step.attempt > 1 || step.outcome !== null);
+  const failure = hasEnded ? history.findLast(isOfStep) : undefined;
   if (step === null || failure === undefined) {
     const at = `Step ${Math.min(plan.cursor + 1, plan.steps.length)} of ${plan.steps.length} is running: ${name}.`;
     return {

@@ -68,7 +68,7 @@ export function* groupView({
   yield;
   const actions = actionsOf(state, config, current, report, nowMs);
   yield;
-  const { row, headline, detail, advice, output } = groupFacts(explanation, nowMs);
+  const { row, headline, detail, advice, output } = groupFacts(report, state.history, nowMs);
   return {
     id,
     epoch: current.lastEpoch,

@@ -2,7 +2,7 @@
  * The facts of all groups, round after round. Judging a group is most of the dashboard's work, so a group at rest is
  * judged again only when something that it depends on has changed, and now and then for what time alone changes.
  */
-import type { Explanation, GroupReport } from "../../core/model/admin.js";
+import type { GroupReport } from "../../core/model/admin.js";
 import type { State } from "../../core/model/state.js";
 import { type GroupFacts, groupFacts } from "./group-facts.js";
 import type { Work } from "./slices.js";
@@ -22,7 +22,7 @@ interface Judged {
 
 export interface GroupSource {
   readonly state: () => State;
-  readonly explain: (group: string) => Explanation | null;
+  readonly report: (group: string) => GroupReport | null;
 }
 
 export class Rows {
@@ -53,12 +53,11 @@ export class Rows {
     const known = this.#judged.get(id);
     if (known?.inputs != null && areSame(known.inputs, inputsOf(state, id, known.targets, period)))
       return known;
-    const explanation = this.#source.explain(id);
-    if (explanation === null) return null;
-    const { report } = explanation;
+    const report = this.#source.report(id);
+    if (report === null) return null;
     const targets = report.sites.flatMap((site) => site.targets.map(({ target }) => target));
     const inputs = isAtRest(report) ? inputsOf(state, id, targets, period) : null;
-    return { facts: groupFacts(explanation, nowMs), targets, inputs };
+    return { facts: groupFacts(report, state.history, nowMs), targets, inputs };
   }
 }
 

@@ -3,8 +3,11 @@
  * `DASHBOARD_TURN_MS`, and the next begins when timers and sockets have had their turn.
  */
 import type { Histogram } from "../../core/base/histogram.js";
-import { DASHBOARD_TURN_MS } from "../limits/dashboard.js";
+import { DASHBOARD_RARE_TURN_MS, DASHBOARD_TURN_MS } from "../limits/dashboard.js";
 import { threadTimeMs } from "./thread-time.js";
+
+/** A slice that has waited for so long gets `DASHBOARD_RARE_TURN_MS`. Unit: ms. */
+const LONG_WAIT_MS = 20;
 
 /** Work that can be interrupted wherever it yields. */
 export type Work<T> = Generator<void, T, void>;
@@ -49,14 +52,17 @@ export class Slices {
   #schedule(): void {
     if (this.#isDue || this.#waiting.length === 0) return;
     this.#isDue = true;
-    setImmediate(() => this.#slice());
+    const sinceMs = performance.now();
+    setImmediate(() => {
+      this.#slice(performance.now() - sinceMs < LONG_WAIT_MS ? DASHBOARD_TURN_MS : DASHBOARD_RARE_TURN_MS);
+    });
   }
 
-  #slice(): void {
+  #slice(turnMs: number): void {
     const cpuFromMs = threadTimeMs();
     const fromMs = performance.now();
     let tookMs = 0;
-    while (tookMs < DASHBOARD_TURN_MS) {
+    while (tookMs < turnMs) {
       const piece = this.#waiting.shift();
       if (piece === undefined) break;
       if (!piece()) this.#waiting.push(piece);

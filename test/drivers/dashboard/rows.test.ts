@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
 import { LOG_VERSION } from "../../../src/core/model/log-version.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
-import { explain } from "../../../src/core/witness/report.js";
+import { reportOf } from "../../../src/core/witness/report.js";
 import { groupFacts } from "../../../src/drivers/dashboard/group-facts.js";
 import { REFRESH_MS, Rows } from "../../../src/drivers/dashboard/rows.js";
 import { A, B, config, decideCommand, group, runToEnd, seen, started, W } from "../../core/model/fixture.js";
@@ -23,13 +23,13 @@ function scene() {
   log.must(decideCommand());
   runToEnd(log);
   log.nowMs = 10 * REFRESH_MS;
-  const explained = () => explain(log.state, "shop", { nowMs: log.nowMs, heard: [] }, null) ?? assert.fail();
+  const reported = () => reportOf(log.state, "shop", { nowMs: log.nowMs, heard: [] }) ?? assert.fail();
   let judged = 0;
   const rows = new Rows({
     state: () => log.state,
-    explain: () => {
+    report: () => {
       judged++;
-      return explained();
+      return reported();
     },
   });
   /** Checks the facts against new ones; says whether the group was judged. */
@@ -37,7 +37,7 @@ function scene() {
     const [before, work] = [judged, rows.all(log.nowMs)];
     let step = work.next();
     while (step.done !== true) step = work.next();
-    assert.deepEqual(step.value, [groupFacts(explained(), log.nowMs)]);
+    assert.deepEqual(step.value, [groupFacts(reported(), log.state.history, log.nowMs)]);
     return judged > before;
   };
   return { log, observe, round };
