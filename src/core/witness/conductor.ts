@@ -204,10 +204,13 @@ export class Conductor {
     }
     const isOnlyConfig = this.judgedBy?.witnesses === witnesses;
     this.judgedBy = { config, witnesses };
-    if (isOnlyConfig) {
-      this.verdicts.clear();
-      this.due.touchAllSoon(config.groups.map(({ id }) => id));
-    } else for (const { id } of config.groups) this.touch(id);
+    // Applying a large configuration has taken long enough. But moving groups must queue for their route slots again.
+    const mayWait = (id: string): boolean =>
+      isOnlyConfig && this.context.state.groups[id]?.plan?.status !== "running";
+    const ids = config.groups.map(({ id }) => id);
+    this.verdicts.clear();
+    this.due.touchSoon(ids.filter(mayWait));
+    for (const id of ids) if (!mayWait(id)) this.touch(id);
   }
 
   /** Does what the group needs next, and notes whether that may change with time. */

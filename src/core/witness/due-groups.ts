@@ -9,25 +9,25 @@ const WAITING_AT_ONCE = 100;
 export class DueGroups {
   private readonly touched = new Set<string>();
   private readonly waiting = new Set<string>();
+  private readonly soon = new Set<string>();
 
   /** Something happened to the group. */
   touch(group: string): void {
     this.touched.add(group);
   }
 
-  /**
-   * The configuration has changed, which may concern any of these groups. Of very many, those that were at rest or are
-   * new take turns over the next ticks: the leader has just stood still to apply the change.
-   */
-  touchAllSoon(groups: readonly string[]): void {
-    for (const group of groups) {
-      if (groups.length <= WAITING_AT_ONCE || this.waiting.has(group)) this.touched.add(group);
-      else this.waiting.add(group);
-    }
+  /** Something happened that may concern these groups. A few are judged now, many in turn over the next ticks. */
+  touchSoon(groups: readonly string[]): void {
+    const due = groups.length <= WAITING_AT_ONCE ? this.touched : this.soon;
+    for (const group of groups) due.add(group);
   }
 
   /** Time has passed, or something else that any waiting group may wait for. */
   touchWaiting(): void {
+    for (const group of [...this.soon].slice(0, WAITING_AT_ONCE)) {
+      this.touched.add(group);
+      this.soon.delete(group);
+    }
     let left = Math.min(this.waiting.size, WAITING_AT_ONCE);
     for (const group of this.waiting) {
       if (left-- === 0) return;
@@ -53,5 +53,6 @@ export class DueGroups {
   clear(): void {
     this.touched.clear();
     this.waiting.clear();
+    this.soon.clear();
   }
 }

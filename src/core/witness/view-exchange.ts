@@ -40,6 +40,8 @@ const SMALL_CHANGE = LARGE_SENDING / 2;
  * and the news that this one has applied the configuration must not queue behind it. The first tick is overdue already.
  */
 const PAUSE_TICKS = 6;
+/** But for at most this share of the view timeout, or the witness would count as stale. */
+const PAUSE_SHARE_MAX = 0.25;
 /** From this log version on every member knows parts. */
 const PARTS_SINCE_VERSION = 3;
 
@@ -187,7 +189,10 @@ export class ViewExchange {
         return splitting.splitter;
       }
     }
-    if (allWatched(config).length > LARGE_SENDING) this.ticksToWait = PAUSE_TICKS;
+    if (allWatched(config).length > LARGE_SENDING) {
+      const { viewTimeoutMs, tickMs } = this.context.timings;
+      this.ticksToWait = Math.min(PAUSE_TICKS, Math.floor((PAUSE_SHARE_MAX * viewTimeoutMs) / tickMs));
+    }
     return new ViewSplitter(groups, (group) =>
       withPreflights(detector.viewOf(group, firstLook.looksAt(group)), preflights.reportsOf(group)),
     );

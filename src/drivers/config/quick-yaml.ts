@@ -3,7 +3,7 @@
  *
  * It refuses nothing: whatever is wrong or unusual is left to document.ts, which words the errors. Property tests
  * compare the values and places of the two. The one known difference: `yaml` refuses some valid texts that have an
- * unindented comment in the middle of an entry, and this reads them.
+ * unindented comment between brackets, and this reads them.
  */
 import {
   COLLECTION_STYLE,
@@ -15,6 +15,7 @@ import {
   parseEvents,
   SCALAR_STYLE,
   type ScalarEvent,
+  type SequenceEvent,
 } from "js-yaml";
 import { NESTING_MAX } from "../limits/files.js";
 import type { Path } from "./problem.js";
@@ -85,7 +86,7 @@ class EventReader {
     if (event.type === EVENT_ID.SCALAR) return this.#scalar(event);
     place.parts = new Map();
     const value =
-      event.type === EVENT_ID.MAPPING ? this.#mapping(event, place.parts) : this.#list(place.parts);
+      event.type === EVENT_ID.MAPPING ? this.#mapping(event, place.parts) : this.#list(event, place.parts);
     this.#at++;
     return value;
   }
@@ -103,19 +104,29 @@ class EventReader {
       // In `- "a" b: 1`, js-yaml takes `b` for the next key of the mapping around the list.
       if (column !== null && this.#columnOf(offset) !== column) throw new Error("a key out of line");
       parts.set(key, place);
+      if (column !== null) this.#requireSameLine();
       mapping[key] = this.value(place);
     }
     return mapping;
+  }
+
+  /** After a comment such as `#c`, `yaml` misreads a single value that begins a line of its own. */
+  #requireSameLine(): void {
+    const event = this.#events[this.#at];
+    if (event?.type !== EVENT_ID.SCALAR || event.valueStart < 0) return;
+    const before = this.#text.slice(this.#text.lastIndexOf("\n", event.valueStart) + 1, event.valueStart);
+    if (/^ *["']?$/.test(before)) throw new Error("a value below its key or hyphen");
   }
 
   #columnOf(offset: number): number {
     return offset - this.#text.lastIndexOf("\n", offset);
   }
 
-  #list(parts: Map<string, Place>): unknown[] {
+  #list({ style }: SequenceEvent, parts: Map<string, Place>): unknown[] {
     const list: unknown[] = [];
     for (let place = this.#nextPlace(); place !== null; place = this.#nextPlace()) {
       parts.set(String(list.length), place);
+      if (style === COLLECTION_STYLE.BLOCK) this.#requireSameLine();
       list.push(this.value(place));
     }
     return list;

@@ -39,7 +39,7 @@ export interface TrialTools {
 
 /** The witness has its own work to do meanwhile. */
 const AT_ONCE = 16;
-/** After so long, timers and sockets get their turn. Unit: ms. */
+/** After so long, each of them lets timers and sockets have their turn. Unit: ms. */
 const TURN_MS = 1;
 /** A probe without an answer is repeated: one lost packet, or a pause of this witness, must not refuse a change. */
 const PROBE_TRIES = 3;

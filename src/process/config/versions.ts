@@ -5,11 +5,10 @@ import { lookup } from "../../core/model/group.js";
 import { logVersionOf } from "../../core/model/log-version.js";
 import type { State } from "../../core/model/state.js";
 
-/**
- * So long an answer is waited for; a later one counts for the next question. A witness takes up to a second to apply a
- * large configuration, and after that it is too busy to answer the next question promptly. Unit: ms.
- */
-const ANSWER_MS = 1500;
+/** So long an answer is waited for; a later one counts for the next question. Unit: ms. */
+const ANSWER_MS = 500;
+/** Answers are also waited for until so long after a change: applying a large one takes up to a second. Unit: ms. */
+const AFTER_CHANGE_MS = 1500;
 
 export class Versions {
   readonly #self: WitnessId;
@@ -17,6 +16,7 @@ export class Versions {
   readonly #send: (to: WitnessId, message: VersionMessage) => void;
   readonly #heard = new Map<WitnessId, number>();
   readonly #waiting = new Set<() => void>();
+  #changedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(self: WitnessId, state: () => State, send: (to: WitnessId, message: VersionMessage) => void) {
     this.#self = self;
@@ -41,7 +41,10 @@ export class Versions {
         resolve();
       };
       const look = (): void => (awaited.some(isBehind) ? undefined : end());
-      const timer = setTimeout(end, ANSWER_MS);
+      const timer = setTimeout(
+        end,
+        Math.max(ANSWER_MS, this.#changedAtMs + AFTER_CHANGE_MS - performance.now()),
+      );
       this.#waiting.add(look);
       look();
     });
@@ -50,6 +53,7 @@ export class Versions {
 
   /** Tells the others of a version that was just applied: a question would wait behind the views that follow it. */
   announce(): void {
+    this.#changedAtMs = performance.now();
     const state = this.#state();
     if (state.config === null || logVersionOf(state) < 5) return;
     const { witnesses, version } = state.config;

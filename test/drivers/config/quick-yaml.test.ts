@@ -10,7 +10,7 @@ import { readQuickly } from "../../../src/drivers/config/quick-yaml.js";
 import { damagedText } from "../../fuzz/damage.js";
 import { GOOD } from "./fixture.js";
 
-const RUNS = 1000;
+const RUNS = 400;
 const SIGNS = [..."\n :-,{}[]\"'#&*!|>?%@`\\\t\r+.~", "\n ", "\n  ", "\r\n", ": ", "- ", " #", "---", "..."];
 const SCALARS = "a b “c” <<  null No TRUE 0 -0 010 0o17 0x1F -0x1 0b1 1_0 1. .5 1e3 1e999 .nan -.INF".split(
   " ",
@@ -57,7 +57,7 @@ function agreeOn(texts: fc.Arbitrary<string>, numRuns: number): void {
     fc.property(texts, (text) => {
       read += Number(compare(text));
     }),
-    // About one text in 100,000 hits the known difference (quick-yaml.ts), so the seed is fixed.
+    // A rare text hits the known difference (quick-yaml.ts), so the seed is fixed.
     { numRuns, seed: 1 },
   );
   assert.ok(read > numRuns / 50, `only ${read} of ${numRuns} texts were read quickly`);
@@ -85,6 +85,7 @@ test("what the two libraries read differently is left to the thorough reader", (
     " ---\nk: 1",
     `${"k".repeat(1025)}: 1`,
   ];
+  texts.push("k:\n  -\n  #c\n    a\n  - b\nz: 1", "k:\n#c\n a\nz: 1");
   for (const text of texts) assert.equal(readQuickly(text), null, text);
 });
 

@@ -108,6 +108,6 @@ export const MANY_GROUPS: readonly Mutant[] = [
     what: "groups at rest are not judged by a new configuration",
     from: OWN,
     breaks: "S4 FaultIsActedUpon",
-    edits: [witness("conductor", "this.due.touchAllSoon(config.groups.map(({ id }) => id));", "")],
+    edits: [witness("conductor", "this.due.touchSoon(ids.filter(mayWait));", "")],
   },
 ];
