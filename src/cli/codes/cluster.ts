@@ -61,7 +61,7 @@ const RECOVERY_REMEDIES: Readonly<Record<RecoveryCode, string>> = {
   backup_unwritable: "the message includes the system error",
   backup_broken: "try again",
   backup_unreadable: "correct `--from`",
-  backup_damaged: "take another backup",
+  backup_damaged: "use another backup",
   backup_newer: "use that release",
   restore_cluster:
     "give `cluster` a new name, so that witnesses of the old one are refused if they come back",

@@ -90,7 +90,7 @@ const HOST_REMEDIES: Readonly<Record<HostCode, string>> = {
     "install the package nftables; run the agent as root or with CAP_NET_ADMIN; without it nothing is served",
   hands_no_tool: "install the package that the message names",
   hands_tool_failed:
-    "run the command in the message by hand; until it works, addresses stay as they are until their lifetime ends",
+    "run the command in the message by hand; while it fails, addresses are not changed, and they expire by themselves",
   hands_watch_failed:
     "correct `watch` in the agent's file, or repair `systemctl` or `docker`; `pointsman agent check` tries it",
   hands_gate_refused: "the message includes nft's output; the gate shuts by itself when the lease expires",
@@ -246,7 +246,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       [
         "wrong_site",
         "the configuration lists this agent at a different site from the one in its own file; its host does not serve",
-        "correct the wrong file; restart the agent if you changed its file",
+        "correct the site in the configuration, or in the agent's file and restart the agent",
       ],
       [
         "stale_epoch",

@@ -18,7 +18,7 @@ export const REFUSAL_CODES = {
   not_held: "the group is not on hold",
   not_proposed: "no switch of the group waits for approval",
   outdated:
-    "the group has another epoch than the request says, the proposal no longer matches what the witnesses see, or another site is proposed now",
+    "the group's epoch is not the one in the request, the proposal no longer matches what the witnesses see, or another site is proposed now",
   no_plan: "no plan of the group is running",
   too_late: "the plan can no longer be stopped safely; it goes on",
   invalid: "a field of the request is out of range",

@@ -36,14 +36,14 @@ interface Schedule {
   found: { readonly faults: readonly Fault[]; readonly epoch: Epoch; readonly atMonoMs: number } | null;
 }
 
-export class Preflights {
+export class PreflightSchedule {
   private readonly context: Pick<WitnessContext, "state" | "monoMs" | "timings" | "preflightMs" | "emit">;
   private readonly detector: Pick<Detector, "faultsOfAgent" | "touch">;
   private config: ClusterConfig | null = null;
   private schedules = new Map<string, Schedule>();
   private turn = 0;
 
-  constructor(context: Preflights["context"], detector: Preflights["detector"]) {
+  constructor(context: PreflightSchedule["context"], detector: PreflightSchedule["detector"]) {
     this.context = context;
     this.detector = detector;
   }

@@ -14,7 +14,7 @@ import type { ViewContent, ViewRequest } from "../model/observation.js";
 import type { Preflight } from "../model/readiness.js";
 import type { PeerMessage } from "./contract.js";
 import type { FirstLook } from "./first-look.js";
-import type { Preflights } from "./preflights.js";
+import type { PreflightSchedule } from "./preflights.js";
 import { ViewSplitter } from "./view-parts.js";
 import type { Views } from "./views.js";
 import type { WitnessContext } from "./witness-context.js";
@@ -50,7 +50,7 @@ export class ViewExchange {
   private readonly detector: Detector;
   private readonly views: Views;
   private readonly firstLook: Pick<FirstLook, "looksAt">;
-  private readonly preflights: Pick<Preflights, "reportsOf">;
+  private readonly preflights: Pick<PreflightSchedule, "reportsOf">;
   private readonly smallView: number;
   private sentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** When a change was last sent. The clock moves only with a tick. */
@@ -72,7 +72,7 @@ export class ViewExchange {
     detector: Detector,
     views: Views,
     firstLook: Pick<FirstLook, "looksAt">,
-    preflights: Pick<Preflights, "reportsOf">,
+    preflights: Pick<PreflightSchedule, "reportsOf">,
   ) {
     this.context = context;
     this.detector = detector;

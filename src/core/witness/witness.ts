@@ -36,7 +36,7 @@ import { isOfLeader, Membership, type Sender } from "./membership.js";
 import { Notifier } from "./notifier.js";
 import { PendingRequests } from "./pending-requests.js";
 import type { Present } from "./policy-input.js";
-import { Preflights } from "./preflights.js";
+import { PreflightSchedule } from "./preflights.js";
 import { ReadinessNotes } from "./readiness-notes.js";
 import { RecordUpdates } from "./record-updates.js";
 import { type AppliedEntry, type Installed, Replica } from "./replica.js";
@@ -64,7 +64,7 @@ export class Witness {
   private readonly firstLook: FirstLook;
   private readonly firstRefusals: FirstRefusals;
   private readonly beatRelay: BeatRelay;
-  private readonly preflights: Preflights;
+  private readonly preflights: PreflightSchedule;
   private readonly readinessNotes: ReadinessNotes;
   private readonly tickets: Tickets;
   private readonly bootstrap: BootstrapDriver;
@@ -123,7 +123,7 @@ export class Witness {
     this.firstRefusals = new FirstRefusals(context, this.detector);
     this.beatRelay = new BeatRelay(context, this.detector);
     this.firstLook = new FirstLook(context, this.detector);
-    this.preflights = new Preflights(context, this.detector);
+    this.preflights = new PreflightSchedule(context, this.detector);
     this.readinessNotes = new ReadinessNotes(context);
     this.viewExchange = new ViewExchange(context, this.detector, views, this.firstLook, this.preflights);
     this.notifier = new Notifier(context);

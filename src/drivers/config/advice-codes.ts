@@ -51,7 +51,7 @@ export const ADVICE_CODES = {
     "with `--probe-rtt`: by default the primary notifies its secondaries late, so they send clients to the old site meanwhile",
   several_writers: "with `--probe-rtt`: PowerDNS servers that share a database do not lock each other out",
   underscore_in_name: "BIND refuses addresses at such a name unless it is told not to check names",
-  type_at_some_sites: "a name has a type of record, such as AAAA, only while some of its sites are primary",
+  type_at_some_sites: "some sites lack a record type, such as AAAA, that other sites have for the same name",
   below_wildcard: "a wildcard answers for a name that does not exist yet, so its first dynamic update fails",
   webhook_clear_text: "the announcement is sent unencrypted",
   command_cannot_start:

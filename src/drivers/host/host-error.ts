@@ -26,7 +26,8 @@ export const HOST_CODES = {
   hands_no_interface: "the interface of an address does not exist",
   hands_interface_down: "the interface of an address is down, or has no carrier",
   hands_no_ipv6: "IPv6 is disabled on the interface of an IPv6 address",
-  hands_prefix_shared: "the address is in one network with another one, and Linux may remove both together",
+  hands_prefix_shared:
+    "the address shares a network with another address, and Linux may remove both together",
   hands_data_unwritable: "the agent cannot write to its data directory, so it cannot take a ticket",
   hands_check_stuck: "a preflight check of the agent has not ended",
 } as const;

@@ -9,7 +9,7 @@ import { allWatched } from "../../../src/core/model/lease.js";
 import type { Fault, Readiness } from "../../../src/core/model/readiness.js";
 import { decide, judgeSwitchover, type PolicyInput } from "../../../src/core/policy/policy.js";
 import type { Effect } from "../../../src/core/witness/contract.js";
-import { Preflights } from "../../../src/core/witness/preflights.js";
+import { PreflightSchedule } from "../../../src/core/witness/preflights.js";
 import { readinessOf } from "../../../src/core/witness/readiness.js";
 import { ReadinessNotes } from "../../../src/core/witness/readiness-notes.js";
 import { A, B, C, config, decideCommand, group, type Log, runToEnd, started, W } from "../model/fixture.js";
@@ -228,7 +228,7 @@ function scheduled(log: Log) {
     preflightMs: 30_000,
     emit: (effect: Effect) => void effects.push(effect),
   };
-  const preflights = new Preflights(context, { faultsOfAgent: () => [], touch: () => undefined });
+  const preflights = new PreflightSchedule(context, { faultsOfAgent: () => [], touch: () => undefined });
   const run = (untilMs: number, faults: readonly Fault[], at = log.group.lastEpoch): number[] => {
     const times: number[] = [];
     for (; context.monoMs < untilMs; context.monoMs += 50) {
