@@ -40,7 +40,6 @@ import { defaultLocalFile, LocalFile, LocalRules } from "./process/config/local.
 import { listeningOf } from "./process/config/own-settings.js";
 import { takeConfigChanges } from "./process/config/wiring.js";
 import { watchCredentials } from "./process/credential-warnings.js";
-import { tuneEngineForProbes } from "./process/engine.js";
 import { logEvent } from "./process/event-log.js";
 import { EXIT_CONFIG, EXIT_UNAVAILABLE, logFailure } from "./process/failure.js";
 import { announceFailures } from "./process/failure-announcer.js";
@@ -50,6 +49,7 @@ import { reconcileRoutes } from "./process/route-reconciler.js";
 import { type Served, startServers } from "./process/servers.js";
 import { type Closer, closeAll, onStopSignal } from "./process/stop.js";
 import { reportTls, watchFiles } from "./process/tls.js";
+import { tuneEngineForProbes } from "./process/v8-settings.js";
 import { WitnessWorld } from "./process/world.js";
 
 export interface RunOptions {

@@ -3,7 +3,7 @@
  */
 
 import type { Command } from "commander";
-import { tuneEngine } from "../../process/engine.js";
+import { tuneEngine } from "../../process/v8-settings.js";
 import { type LogOptions, withLogOptions } from "../foreground.js";
 import type { Cli } from "../terminal.js";
 

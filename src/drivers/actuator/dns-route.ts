@@ -68,7 +68,7 @@ export interface DnsRouteRequest {
 export interface DnsRouteOptions {
   /** Wall clock for signatures. Default `Date.now`. */
   readonly wallClockMs?: () => number;
-  /** Default "hedged" (dns/hedge.ts); "udp" still goes to TCP for what does not fit. */
+  /** Default "hedged" (dns-client/hedge.ts); "udp" still goes to TCP for what does not fit. */
   readonly transport?: "hedged" | "udp";
   /** Where the update may share a message with those of other groups. Default: it goes alone. */
   readonly joint?: JointUpdates;

@@ -23,7 +23,7 @@ import type { AuditRecord, State, StepOutcome } from "../../core/model/state.js"
 import type { Effect, Input, PublishedEvent } from "../../core/witness/contract.js";
 import type { Witness } from "../../core/witness/witness.js";
 import { openWindows } from "../config/window.js";
-import { everyBeat } from "./beat.js";
+import { everyBeat } from "./aligned-timers.js";
 
 /** What the effects need of the world. */
 export interface World {

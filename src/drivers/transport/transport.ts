@@ -22,7 +22,7 @@ import type { AskBalancer } from "../balancer/contract.js";
 import { CHUNK_BYTES_MAX, FRAME_BYTES_MAX, SNAPSHOT_BYTES_MAX } from "../limits/peers.js";
 import { CachedLookup, PEER_NAMES } from "../net/cached-lookup.js";
 import { formatHostPort, type HostPort } from "../net/host-port.js";
-import { everyBeat } from "../runtime/beat.js";
+import { everyBeat } from "../runtime/aligned-timers.js";
 import { TlsDialer } from "../tls/dialer.js";
 import type { TlsEndpoint } from "../tls/endpoint.js";
 import { parseAddress } from "./address.js";

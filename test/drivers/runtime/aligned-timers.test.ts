@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { everyBeat } from "../../../src/drivers/runtime/beat.js";
+import { everyBeat } from "../../../src/drivers/runtime/aligned-timers.js";
 
 test("there is one beat an interval at most, however early or late timers fire, and none after the end", async () => {
   let beats = 0;
