@@ -132,6 +132,7 @@ const PRESENT: Readonly<Record<string, string | readonly string[]>> = {
   "drivers/name-server/rates": "drivers/name-server/rate-limit",
   "drivers/runtime/beat": "drivers/runtime/aligned-timers",
   "drivers/admin/guard": "drivers/admin/call-limits",
+  "drivers/probe/judge": "drivers/probe/body-match",
   "process/engine": "process/v8-settings",
   "drivers/name-server/turns": "drivers/name-server/work-queue",
   "drivers/limits/names": "drivers/limits/dns",

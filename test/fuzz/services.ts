@@ -12,7 +12,7 @@ import { postWebhook } from "../../src/drivers/actuator/webhook.js";
 import { CachedLookup, TARGET_NAMES } from "../../src/drivers/net/cached-lookup.js";
 import { hostPortOf } from "../../src/drivers/net/host-port.js";
 import { HttpProber } from "../../src/drivers/probe/http.js";
-import { queried } from "../../src/drivers/probe/judge.js";
+import { queried } from "../../src/drivers/probe/body-match.js";
 import { createProber } from "../../src/drivers/probe/probe.js";
 import { judgeAnswer, judgeBody } from "../../src/drivers/probe/response.js";
 import { anyBytes, anyText, damagedJson, nested, run } from "./damage.js";

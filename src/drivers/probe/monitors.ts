@@ -10,8 +10,8 @@ import { BODY_MAX } from "../limits/probes.js";
 import { oneLine } from "../log/printable.js";
 import { Deadline } from "../net/deadline.js";
 import type { Queried, Series } from "../worker/tasks.js";
+import { queried } from "./body-match.js";
 import type { HttpProber } from "./http.js";
-import { queried } from "./judge.js";
 import { type Answer, quote } from "./response.js";
 
 /** Into so many steps `for` is divided, unless they would be shorter than a second. */

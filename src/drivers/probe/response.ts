@@ -10,9 +10,9 @@ import type { ProbeResult } from "../../core/model/observation.js";
 import { BODY_MAX } from "../limits/probes.js";
 import { oneLine } from "../log/printable.js";
 import { TaskError } from "../worker/thread.js";
+import { contains, matches, valueAt } from "./body-match.js";
 import { decode } from "./decode.js";
 import { parseJsonPath } from "./json-path.js";
-import { contains, matches, valueAt } from "./judge.js";
 
 export interface Response {
   readonly status: number;
