@@ -39,8 +39,6 @@ export interface TrialTools {
 
 /** The witness has its own work to do meanwhile. */
 const AT_ONCE = 16;
-/** After so long, each of them lets timers and sockets have their turn. Unit: ms. */
-const TURN_MS = 1;
 /** A probe without an answer is repeated: one lost packet, or a pause of this witness, must not refuse a change. */
 const PROBE_TRIES = 3;
 /** A group that moved during its check is checked again, after a pause and without remembered results. */
@@ -86,14 +84,11 @@ export async function tryHere(
   let [begun, ended] = [0, 0];
   let timer: NodeJS.Timeout | undefined;
   const work = async (): Promise<void> => {
-    let pausedMs = performance.now();
     for (let job = jobs[begun++]; job !== undefined; job = jobs[begun++]) {
       findings.push(await job());
       ended++;
       // Many jobs end without any I/O. Thousands in a row would hold up heartbeats, and the probes of this trial.
-      if (performance.now() - pausedMs < TURN_MS) continue;
       await nextTurn();
-      pausedMs = performance.now();
     }
   };
   await Promise.race([
