@@ -133,6 +133,7 @@ const PRESENT: Readonly<Record<string, string | readonly string[]>> = {
   "drivers/runtime/beat": "drivers/runtime/aligned-timers",
   "drivers/admin/guard": "drivers/admin/call-limits",
   "drivers/probe/judge": "drivers/probe/body-match",
+  "cli/config/read": "cli/config/read-text",
   "process/engine": "process/v8-settings",
   "drivers/name-server/turns": "drivers/name-server/work-queue",
   "drivers/limits/names": "drivers/limits/dns",

@@ -12,7 +12,7 @@ import { renderTrial, renderVersion } from "../render/config-change.js";
 import { withClient } from "../request/ask.js";
 import type { WriteOptions } from "../request/options.js";
 import type { Cli } from "../terminal.js";
-import { readOrEnd } from "./read.js";
+import { readOrEnd } from "./read-text.js";
 
 export interface ApplyOptions extends WriteOptions {
   readonly dryRun: boolean;

@@ -10,7 +10,7 @@ import { withVersionLine } from "../../drivers/config/kept-text.js";
 import { formatProblem } from "../../drivers/config/problem.js";
 import { oneLine } from "../../drivers/log/printable.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { readOrEnd } from "./read.js";
+import { readOrEnd } from "./read-text.js";
 
 /**
  * The document of that version (null: the one in force) with its own number, and with the witnesses of today: those
