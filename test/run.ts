@@ -22,7 +22,7 @@ const SLOWEST = 10;
 
 /** With these the gate would take more than its 30 minutes, so `.ci/long` runs them. */
 const LONG =
-  /^(e2e.(balancers|dashboard.many-groups|heartbeat|hostile|keepalived|leader-lost|members|noticing|package|preflight|restore|slow-gate|soak|together)|fuzz.readers)\.test/;
+  /^(e2e.(balancers|dashboard.many-groups|drill|heartbeat|hostile|keepalived|leader-lost|members|noticing|package|preflight|refused-start|restore|slow-gate|soak|together)|fuzz.readers)\.test/;
 
 /** What became of one file. */
 interface FileReport {
@@ -139,9 +139,10 @@ const hasAgents = (file: string): boolean => readFileSync(join(root, file), "utf
 /**
  * `hostile` and `many-groups` load the machine on purpose.
  * In `ask-again` the command has to start within an election timeout.
+ * In `dashboard`, Chromium aborts its requests whenever another test adds a network interface (ERR_NETWORK_CHANGED).
  */
 const isAlone = (file: string): boolean =>
-  /^e2e.(ask-again|hostile|dashboard.many-groups)/.test(file) || (isReal(file) && hasAgents(file));
+  /^e2e.(ask-again|hostile|dashboard)/.test(file) || (isReal(file) && hasAgents(file));
 const computes = (file: string): boolean => /^(core|sim|fuzz)/.test(file);
 const waits = (file: string): boolean => !computes(file) && !isReal(file);
 const reports = [
