@@ -18,5 +18,5 @@ export const DASHBOARD_UNREAD_BYTES_MAX = 4 * 1024 * 1024;
 /** Work for the dashboard stops after so long, and goes on when the witness's own work has had its turn. Unit: ms. */
 export const DASHBOARD_TURN_MS = 1;
 
-/** The same while the witness is so busy that turns are rare, or pages would wait too long for data. Unit: ms. */
+/** The same limit for a busy witness. Its turns are rare, so they are longer to keep the pages current. Unit: ms. */
 export const DASHBOARD_RARE_TURN_MS = 2;
