@@ -186,8 +186,7 @@ async function startDashboard(served: Served, backend: AdminBackend, closers: Cl
     source: {
       config,
       state: () => runtime.state(),
-      explain: (group) => witness.explain(group),
-      report: (group) => witness.report(group),
+      present: () => witness.present(),
       peers: () => drivers.transport.stats(),
       // Not through the backend, which counts what people ask.
       status: async (filter) =>

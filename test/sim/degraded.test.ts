@@ -5,6 +5,7 @@ import { Clients } from "../../sim/clients.js";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { leads, World } from "../../sim/world.js";
 import type { GroupState } from "../../src/core/model/state.js";
+import { reportOf } from "../../src/core/witness/report.js";
 
 /** Longer than the stability, the hold-down, the wait for a failback and a switch. */
 const LONG_MS = 12_000;
@@ -37,7 +38,8 @@ function degrade(world: World, ...sites: string[]): void {
 }
 
 function standingOf(world: World): string {
-  const { code, message } = world.processes.find(leads)?.witness?.explain("shop")?.report.standing ?? {};
+  const leader = world.processes.find(leads)?.witness ?? assert.fail("nobody leads");
+  const { code, message } = reportOf(leader.state, "shop", leader.present())?.standing ?? {};
   return `${code}: ${message}`;
 }
 

@@ -11,19 +11,12 @@ import { assert, assertNever } from "../base/assert.js";
 import { type LogIndex, logIndex, NO_NODE, type WitnessId } from "../base/ids.js";
 import { decodeUtf8 } from "../base/utf8.js";
 import { Detector } from "../health/health.js";
-import {
-  type AdminResponse,
-  type Explanation,
-  type GroupReport,
-  refuse,
-  type StatusFilter,
-} from "../model/admin.js";
+import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
 import { lookup, runningPlan } from "../model/group.js";
 import type { State } from "../model/state.js";
-import { setOf } from "../model/together.js";
 import type { Message, ReadState } from "../raft/types.js";
 import { BeatRelay } from "./beat-relay.js";
 import { BootstrapDriver } from "./bootstrap-driver.js";
@@ -40,7 +33,7 @@ import { PreflightSchedule } from "./preflights.js";
 import { ReadinessNotes } from "./readiness-notes.js";
 import { RecordUpdates } from "./record-updates.js";
 import { type AppliedEntry, type Installed, Replica } from "./replica.js";
-import { explain, ROLES, reportOf, statusReport } from "./report.js";
+import { ROLES, statusReport } from "./report.js";
 import { RequestHandler } from "./request-handler.js";
 import { StorageWatch } from "./storage-watch.js";
 import { Tickets } from "./tickets.js";
@@ -157,21 +150,10 @@ export class Witness {
     return this.leaderHeardAtMonoMs === null ? null : Math.max(0, monoMs - this.leaderHeardAtMonoMs);
   }
 
-  /** What a request `explain` is answered, read without a step; null: there is no such group, or no state yet. */
-  explain(group: string): Explanation | null {
-    return this.context.replica === null ? null : explain(this.state, group, this.presentOf(group), null);
-  }
-
-  /** Only the report of `explain`, at about half the cost. */
-  report(group: string): GroupReport | null {
-    return this.context.replica === null ? null : reportOf(this.state, group, this.presentOf(group));
-  }
-
-  private presentOf(group: string): Present {
-    const { state, moment, monoMs, openWindows } = this.context;
-    const isAlone = state.config === null || setOf(state.config, group).length === 0;
-    const heard = this.views.newest(monoMs, isAlone ? group : undefined);
-    return { nowMs: moment.nowMs, heard, openWindows };
+  /** What a report needs besides the state, read without a step. Not before the disk is read. */
+  present(): Present {
+    const { moment, monoMs, openWindows } = this.context;
+    return { nowMs: moment.nowMs, heard: this.views.newest(monoMs), openWindows };
   }
 
   /**

@@ -15,8 +15,8 @@ import {
 import { BoundedBytes } from "../net/bounded-bytes.js";
 import type { WireObject } from "../protobuf/codec.js";
 import { type Access, LOGGED_OUT, refusalOfOrigin } from "./access.js";
-import type { Feed, Round, Source, Topic } from "./feed.js";
-import { moveMarkdown } from "./move-markdown.js";
+import type { Feed, Source } from "./feed.js";
+import type { Topic } from "./renderer.js";
 import { each, type Slices, type Work } from "./slices.js";
 import type { Act, Refused, Viewer } from "./view.js";
 
@@ -102,7 +102,7 @@ export class Api {
   async #state({ response, query }: Call, viewer: Viewer): Promise<null> {
     const { feed, slices } = this.#parts;
     const round = await feed.round();
-    const detail = await this.#detail(query, round);
+    const detail = await this.#detail(query);
     response.setHeader("content-type", JSON_TYPE);
     await slices.run(send(response, [`{"viewer":${JSON.stringify(viewer)},${detail}`, round.whole, "}"]));
     response.end();
@@ -120,7 +120,7 @@ export class Api {
       let sent = { number: 0, detail: "" };
       for (;;) {
         const round = await feed.round(sent.number);
-        const detail = await this.#detail(query, round);
+        const detail = await this.#detail(query);
         if (request.socket.destroyed || response.writableLength > DASHBOARD_UNREAD_BYTES_MAX) break;
         // Its token may have been revoked, or have expired.
         if ("kind" in access.viewerOf(request, "viewer")) break;
@@ -139,9 +139,9 @@ export class Api {
   }
 
   /** The member `detail` of a frame, with a comma; empty when no group is asked for. */
-  async #detail(query: URLSearchParams, round: Round): Promise<string> {
+  async #detail(query: URLSearchParams): Promise<string> {
     const topic = topicOf(query);
-    return topic === null ? "" : `"detail":${await this.#parts.feed.detail(topic, round)},`;
+    return topic === null ? "" : `"detail":${await this.#parts.feed.detail(topic)},`;
   }
 
   #plan({ response, query }: Call): Promise<Refusal | null> {
@@ -167,14 +167,13 @@ export class Api {
   }
 
   async #move({ response, query }: Call): Promise<Refusal | null> {
-    const { feed, slices, source } = this.#parts;
     const topic = topicOf(query);
     if (topic?.epoch == null) return refuse("invalid", "give group and move, such as ?group=shop&move=18");
-    const view = await slices.run(feed.view(topic, await feed.round()));
-    if (typeof view === "string" || view.move === null) return refuse("invalid", String(view));
+    const move = await this.#parts.feed.move(topic);
+    if ("refusal" in move) return refuse("invalid", move.refusal);
     response.setHeader("content-type", "text/markdown; charset=utf-8");
-    response.setHeader("content-disposition", `attachment; filename="${view.id}-move-${topic.epoch}.md"`);
-    response.end(moveMarkdown(view.move, source.config.cluster));
+    response.setHeader("content-disposition", `attachment; filename="${topic.group}-move-${topic.epoch}.md"`);
+    response.end(move.markdown);
     return null;
   }
 
@@ -245,7 +244,7 @@ function topicOf(query: URLSearchParams): Topic | null {
 }
 
 /** In one write, and within the slice: node:http would put it off until after the slice. */
-function* send(response: ServerResponse, pieces: readonly (string | Buffer)[]): Work<void> {
+function* send(response: ServerResponse, pieces: readonly (string | Uint8Array)[]): Work<void> {
   response.socket?.cork();
   for (const piece of pieces) response.write(piece);
   response.socket?.uncork();

@@ -19,7 +19,6 @@ import { healthHistory } from "./health-history.js";
 import { lanesOf } from "./lanes.js";
 import { allMoves, moveLine, moveView } from "./move-view.js";
 import { TONE_OF_STATE } from "./overview.js";
-import type { Work } from "./slices.js";
 import type { Actions, GroupView, Point, SiteView } from "./view.js";
 import { recordView, sentence } from "./words.js";
 
@@ -37,13 +36,7 @@ export interface GroupInput {
 }
 
 /** A text: why there is no such view. */
-export function* groupView({
-  state,
-  explanation,
-  nowMs,
-  nowWallMs,
-  epoch,
-}: GroupInput): Work<GroupView | string> {
+export function groupView({ state, explanation, nowMs, nowWallMs, epoch }: GroupInput): GroupView | string {
   const { group: id, report } = explanation;
   const cluster = state.config;
   const config = cluster === null ? undefined : findGroup(cluster, id);
@@ -57,17 +50,12 @@ export function* groupView({
       : moves.find((one) => one.epoch === epoch);
   if (epoch !== null && shown === undefined)
     return `${id} has no move ${epoch}; it keeps these: ${moves.map((one) => one.epoch).join(", ") || "none"}`;
-  yield;
-  const health = yield* healthHistory(state, cluster, config);
+  const health = healthHistory(state, cluster, config);
   const records = state.history.filter(({ group, kind }) => group === id || kind === "witness");
   const past = { config, state: current, moves, records, health };
-  yield;
   const move = shown === undefined ? null : moveView(past, shown);
-  yield;
   const lanes = lanesOf(past, state.history);
-  yield;
   const actions = actionsOf(state, config, current, report, nowMs);
-  yield;
   const { row, headline, detail, advice, output } = groupFacts(report, state.history, nowMs);
   return {
     id,

@@ -15,7 +15,6 @@ import {
   type State,
   type WitnessRecord,
 } from "../../core/model/state.js";
-import type { Work } from "./slices.js";
 import type { Sighting } from "./view.js";
 
 /** Only the newest changes are replayed. */
@@ -48,7 +47,7 @@ type Change = { readonly record: AuditRecord; readonly witness: string } & (
   | { readonly counts: boolean }
 );
 
-export function* healthHistory(state: State, config: ClusterConfig, group: GroupConfig): Work<HealthHistory> {
+export function healthHistory(state: State, config: ClusterConfig, group: GroupConfig): HealthHistory {
   const all = state.history.filter(
     ({ kind, group: id }) => kind === "witness" || (kind === "observation" && id === group.id),
   );
@@ -56,7 +55,6 @@ export function* healthHistory(state: State, config: ClusterConfig, group: Group
   const oldest = state.history.length < HISTORY_MAX ? null : state.history[0];
   const since = (all.length > records.length ? records[0] : oldest) ?? null;
   const changes = records.flatMap((record) => changeOf(record) ?? []);
-  yield;
   const witnesses = before(state, group, changes, since !== null);
   const verdicts = new Map<string, VerdictChange[]>(group.sites.map(({ site }) => [site, []]));
   const judge = ({ atMs, wallMs }: AuditRecord): void => {
@@ -72,7 +70,6 @@ export function* healthHistory(state: State, config: ClusterConfig, group: Group
     if ("counts" in change) known.stale = !change.counts;
     else known.observations[keyOf(group, change.sighting)] = opinionOnly(change.sighting.opinion);
     judge(change.record);
-    yield;
   }
   return {
     sightings: changes.flatMap((change) => ("sighting" in change ? [change.sighting] : [])),

@@ -3,7 +3,6 @@ import { listed, plural, span } from "../../cli/render/format.js";
 import type { AuditRecord } from "../../core/model/state.js";
 import { answerOf, countSites, type SiteCount } from "./answer.js";
 import type { GroupFacts } from "./group-facts.js";
-import type { Work } from "./slices.js";
 import {
   type AgentView,
   type Attention,
@@ -39,16 +38,14 @@ const TOGETHER: Readonly<Record<GroupCondition, string>> = {
 };
 
 /** `nowMs`: cluster time. */
-export function* overviewOf(
+export function overviewOf(
   cluster: ClusterView,
   groups: readonly GroupFacts[],
   history: readonly AuditRecord[],
   nowMs: number,
-): Work<Overview> {
+): Overview {
   const sites = countSites(groups);
-  yield;
   const answer = answerOf(cluster, groups, sites);
-  yield;
   const lines = groupLines(groups);
   const isUrgent = ({ tone, label }: Attention): boolean => tone === "down" || label !== "Look";
   // Without a leader, what was being done has stopped.
@@ -56,11 +53,9 @@ export function* overviewOf(
     cluster.leader === null
       ? []
       : [...lines.filter(isUrgent), ...clusterLines(cluster), ...lines.filter((line) => !isUrgent(line))];
-  yield;
   const news = history.filter(
     ({ kind }) => kind !== "observation" && kind !== "note" && !kind.startsWith("step_"),
   );
-  yield;
   return {
     answer,
     attention,

@@ -4,8 +4,8 @@
  */
 import type { GroupReport } from "../../core/model/admin.js";
 import type { State } from "../../core/model/state.js";
+import { areSame } from "./copy.js";
 import { type GroupFacts, groupFacts } from "./group-facts.js";
-import type { Work } from "./slices.js";
 
 /** Every group is judged at least once in this time, so that "just moved" ends, for example. Unit: ms. */
 export const REFRESH_MS = 10_000;
@@ -34,7 +34,7 @@ export class Rows {
   }
 
   /** A group that was not judged again has the same object as before. `nowMs`: cluster time. */
-  *all(nowMs: number): Work<GroupFacts[]> {
+  all(nowMs: number): GroupFacts[] {
     const judged = new Map<string, Judged>();
     const ids = Object.keys(this.#source.state().groups);
     for (const [at, id] of ids.entries()) {
@@ -42,7 +42,6 @@ export class Rows {
       const period = Math.floor(nowMs / REFRESH_MS + at / ids.length);
       const one = this.#judge(id, period, nowMs);
       if (one !== null) judged.set(id, one);
-      yield;
     }
     this.#judged = judged;
     return Array.from(judged.values(), ({ facts }) => facts);
@@ -80,8 +79,4 @@ function inputsOf(state: State, id: string, targets: readonly string[], period: 
     for (const target of targets) inputs.push(observations[target]);
   }
   return inputs;
-}
-
-function areSame(one: readonly unknown[], other: readonly unknown[]): boolean {
-  return one.length === other.length && one.every((value, at) => value === other[at]);
 }

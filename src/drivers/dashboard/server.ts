@@ -45,11 +45,12 @@ export async function startDashboardServer(options: DashboardOptions): Promise<{
   const files = await loadPageFiles(version);
   const slices = new Slices(options.sliceTimes);
   const remoteOf = ({ socket }: IncomingMessage): string => `${socket.remoteAddress}:${socket.remotePort}`;
+  const feed = new Feed(source, slices, { version, release: files.release });
   const api = new Api({
     source,
     request: options.request,
     slices,
-    feed: new Feed(source, slices, { version, release: files.release }),
+    feed,
     access: new Access(logins, options.localName, (request) => front.proofOf(remoteOf(request))),
   });
   let open = 0;
@@ -94,8 +95,9 @@ export async function startDashboardServer(options: DashboardOptions): Promise<{
   });
   try {
     await front.listen({ host, port });
-    return { close: () => front.close() };
+    return { close: () => front.close().finally(() => feed.close()) };
   } catch (cause) {
+    await feed.close();
     const why = cause instanceof Error ? cause.message : String(cause);
     const message = `cannot listen on the dashboard address ${host}:${port}: ${why}; correct "dashboard" of this witness`;
     throw Object.assign(new Error(message, { cause }), { code: "dashboard_listen" });

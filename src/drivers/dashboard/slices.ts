@@ -1,5 +1,5 @@
 /**
- * Does the dashboard's work in short slices, because it shares its thread with Raft: a slice ends after
+ * Does the part of the dashboard's work that stays in Raft's thread, in short slices: a slice ends after
  * `DASHBOARD_TURN_MS`, and the next begins when timers and sockets have had their turn.
  */
 import type { Histogram } from "../../core/base/histogram.js";

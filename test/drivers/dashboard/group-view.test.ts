@@ -55,11 +55,8 @@ function failing(log = calm()): Log {
 
 function viewOf({ state, nowMs }: Log, move: number | null = null): GroupView {
   const explanation = explain(state, "shop", { nowMs, heard: [] }, null) ?? assert.fail();
-  const work = groupView({ state, explanation, nowMs, nowWallMs: 1.7e12 + nowMs, epoch: move });
-  for (;;) {
-    const { done, value } = work.next();
-    if (done) return typeof value === "string" ? assert.fail(value) : value;
-  }
+  const view = groupView({ state, explanation, nowMs, nowWallMs: 1.7e12 + nowMs, epoch: move });
+  return typeof view === "string" ? assert.fail(view) : view;
 }
 
 const lane = (view: GroupView, name: string): string[] | undefined =>

@@ -34,10 +34,8 @@ function scene() {
   });
   /** Checks the facts against new ones; says whether the group was judged. */
   const round = (): boolean => {
-    const [before, work] = [judged, rows.all(log.nowMs)];
-    let step = work.next();
-    while (step.done !== true) step = work.next();
-    assert.deepEqual(step.value, [groupFacts(reported(), log.state.history, log.nowMs)]);
+    const before = judged;
+    assert.deepEqual(rows.all(log.nowMs), [groupFacts(reported(), log.state.history, log.nowMs)]);
     return judged > before;
   };
   return { log, observe, round };

@@ -1,0 +1,107 @@
+/**
+ * Keeps a copy of a large immutable value in another thread, by small changes. A part that is the same object as before
+ * is not sent, and stays the same object in the copy. Pure.
+ */
+import { lookup } from "../../core/model/group.js";
+
+/** A change carries at most so many members. */
+export const MEMBERS_MAX = 16;
+
+/** The members that are too large to send whole, and the same for their members. `*` stands for every member. */
+export interface Split {
+  readonly [key: string]: Split;
+}
+
+type Key = string | number;
+type Container = Record<Key, unknown>;
+
+/** The keys of an object, in order; or the length of a list, which has lost its first `dropped` items. */
+type Shape = { readonly keys: readonly string[] } | { readonly dropped: number; readonly length: number };
+
+/** Gives the object or list at `path` a new shape, or new members. */
+export type Change = { readonly path: readonly Key[] } & (
+  | Shape
+  | { readonly members: readonly (readonly [Key, unknown])[] }
+);
+
+/** The changes that turn a copy of `before` into one of `after`. `before` is undefined for a new copy. */
+export function* changesOf(
+  before: unknown,
+  after: object,
+  split: Split,
+  path: readonly Key[] = [],
+): Generator<Change, void, void> {
+  let known: Container;
+  let keys: Iterable<Key>;
+  if (Array.isArray(after)) {
+    const dropped = Math.max(0, listOf(before).indexOf(after[0]));
+    const shape = { dropped, length: after.length };
+    yield { path, ...shape };
+    [known, keys] = [reshaped(before, shape), after.keys()];
+  } else {
+    const names = Object.keys(after);
+    if (!isRecord(before) || !areSame(Object.keys(before), names)) yield { path, keys: names };
+    [known, keys] = [isRecord(before) ? before : {}, names];
+  }
+  let members: [Key, unknown][] = [];
+  for (const key of keys) {
+    const value = (after as Container)[key];
+    const old = Object.hasOwn(known, key) ? known[key] : undefined;
+    if (value === old) continue;
+    const inner = lookup(split, String(key)) ?? split["*"];
+    if (inner !== undefined && typeof value === "object" && value !== null) {
+      yield* changesOf(old, value, inner, [...path, key]);
+    } else if (members.push([key, value]) === MEMBERS_MAX) {
+      yield { path, members };
+      members = [];
+    }
+  }
+  if (members.length > 0) yield { path, members };
+}
+
+export class Copy<T> {
+  readonly #holder: Container = {};
+  /** Made since the last `finish`: nobody else has them, so they may be changed in place. */
+  readonly #unshared = new Set<unknown>();
+
+  apply(change: Change): void {
+    const path = ["root", ...change.path];
+    let parent = this.#holder;
+    for (const [depth, key] of path.entries()) {
+      const old = parent[key];
+      if (depth === path.length - 1 && !("members" in change)) parent[key] = reshaped(old, change);
+      else if (!this.#unshared.has(old)) parent[key] = Array.isArray(old) ? [...old] : { ...(old as object) };
+      parent = parent[key] as Container;
+      this.#unshared.add(parent);
+    }
+    if ("members" in change) for (const [key, value] of change.members) parent[key] = value;
+  }
+
+  /** The value after the changes so far. Later changes leave it alone. */
+  finish(): T {
+    this.#unshared.clear();
+    return this.#holder["root"] as T;
+  }
+}
+
+/** A new container with those members of `old` that the shape keeps. */
+function reshaped(old: unknown, shape: Shape): Container {
+  if ("keys" in shape)
+    return Object.fromEntries(shape.keys.map((key) => [key, isRecord(old) ? lookup(old, key) : undefined]));
+  const items = listOf(old).slice(shape.dropped, shape.dropped + shape.length);
+  while (items.length < shape.length) items.push(undefined);
+  return items as unknown as Container;
+}
+
+function listOf(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value : [];
+}
+
+function isRecord(value: unknown): value is Container {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** Whether both lists have the same items, by identity. */
+export function areSame(one: readonly unknown[], other: readonly unknown[]): boolean {
+  return one.length === other.length && one.every((value, at) => value === other[at]);
+}
