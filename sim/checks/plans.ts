@@ -1,7 +1,7 @@
 /**
  * What a plan does, judged from outside (S6): no step that needs the ticket is ordered before the grant; two witnesses
  * never work on one group at once; a route that is called done is one that the name server took; nobody gives up a step
- * that could be tried again; and what was undone is rolled back next.
+ * that could be tried again; a step that keeps failing is noted; and what was undone is rolled back next.
  */
 import { currentStep } from "../../src/core/model/group.js";
 import type { GroupState } from "../../src/core/model/state.js";
@@ -43,8 +43,11 @@ export function watchPlans(world: World): void {
     const code = currentStep(plan)?.outcome?.code ?? "";
     // Such an end is judged by together.ts.
     const followsPartner = plan.endReason?.startsWith("it moves together") === true;
+    // Whether the old site was down is judged by decisions.ts.
+    const mayStay = plan.kind === "switchover" && ["route", "verify"].includes(currentStep(plan)?.step ?? "");
     if (
       isPlanned &&
+      !mayStay &&
       plan.status === "failed" &&
       !followsPartner &&
       !["stale_epoch", "foreign_change"].includes(code)
@@ -60,6 +63,11 @@ export function watchPlans(world: World): void {
         retriable ? retry : 0,
         OF_ONE_WITNESS.includes(ending) ? world.options.config.witnesses.length : 0,
       );
+      const last = currentStep(old);
+      const isRetried = last?.outcome != null && step?.step === last.step && step.attempt > last.attempt;
+      const usual = retry + world.options.config.witnesses.length;
+      if (isRetried && last.attempt >= usual && now.notedCode !== "step_retried")
+        throw new Violation("S7 PeopleAreTold", `${what}: ${step.step} keeps failing, and that is not noted`);
       const canRetry = step !== null && step.attempt < attempts;
       if (ended && canRetry && plan.aborted == null && !followsPartner)
         throw new Violation(

@@ -18,6 +18,7 @@ import { isLastPlanFailed, lookup } from "../core/model/group.js";
 import { cutFaultText, type Fault, type PreflightResult } from "../core/model/readiness.js";
 import type { State } from "../core/model/state.js";
 import type { PeerMessage } from "../core/witness/contract.js";
+import { isDownSince } from "../core/witness/policy-input.js";
 import type { Actuator } from "../drivers/actuator/actuator.js";
 import { describeObstacles } from "../drivers/actuator/precheck.js";
 import type { Subject } from "../drivers/readiness/check.js";
@@ -153,7 +154,7 @@ function subjectIn(look: LookAhead, id: string): Subject | null {
 /** Checks the group, reports the result to the core, and gives what would make this switchover fail. */
 async function findObstacles(
   subject: Subject,
-  { to, steps }: PlanPreview,
+  { from, to, steps }: PlanPreview,
   urgency: Urgency,
   { actuator, state, report }: LookAhead,
 ): Promise<readonly Fault[]> {
@@ -163,7 +164,8 @@ async function findObstacles(
     report({ group: group.id, epoch, configVersion: config.version, faults: findings });
   const current = lookup(state().groups, group.id);
   const isRepair = routed?.site !== primary || (current !== undefined && isLastPlanFailed(current));
-  return obstaclesOf(findings, { group, to, steps: steps.map(({ step }) => step), isRepair });
+  const leavesDownSite = isDownSince(state(), group, from, Number.POSITIVE_INFINITY);
+  return obstaclesOf(findings, { group, to, steps: steps.map(({ step }) => step), isRepair, leavesDownSite });
 }
 
 function refusalFor(obstacles: readonly Fault[], witness: string): Required<PlanRefusal> {

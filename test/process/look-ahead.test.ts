@@ -6,7 +6,7 @@ import { logIndex, siteId, term, witnessId } from "../../src/core/base/ids.js";
 import type { AdminResponse, PlanPreview } from "../../src/core/model/admin.js";
 import type { Fault, PreflightResult } from "../../src/core/model/readiness.js";
 import { answerWithLook, type LookAhead, refuseForwarded } from "../../src/process/look-ahead.js";
-import { withPrimary } from "../core/model/fixture.js";
+import { seen, W, withPrimary } from "../core/model/fixture.js";
 
 const B = siteId("b");
 const STEP = { step: "promote", what: "", deadlineMs: 1, longestMs: 1, usualMs: null, runs: 0 } as const;
@@ -28,7 +28,8 @@ async function ask(
   {
     findings = [OBSTACLE],
     despiteChecks = false,
-  }: { findings?: readonly Fault[]; despiteChecks?: boolean } = {},
+    current = state,
+  }: { findings?: readonly Fault[]; despiteChecks?: boolean; current?: typeof state } = {},
 ) {
   const asked: string[] = [];
   const reported: PreflightResult[] = [];
@@ -40,7 +41,7 @@ async function ask(
       witness: "w-a",
       isLeader: () => leads,
       actuator: { lookAhead: async () => findings, admit: () => asked.push("admit") },
-      state: () => state,
+      state: () => current,
       report: (result) => reported.push(result),
       ask: async (request): Promise<AdminResponse> => {
         asked.push(request.kind);
@@ -161,4 +162,21 @@ test("a switchover is refused only for what it would meet", async () => {
   assert.ok(await passes({ stops: "nobody" }));
   assert.ok(!(await passes({ stops: "nobody", stopsPlannedMove: true })));
   assert.ok(!(await passes({ site: B })));
+});
+
+test("only what would stop a failover stops a switchover from a site that is down", async () => {
+  const log = withPrimary();
+  for (const witness of W)
+    log.must({ kind: "observe", witness, abstaining: false, observations: [seen("shop/a/web", "down")] });
+  const forPlanned: Fault = {
+    ...OBSTACLE,
+    code: "rehearsal_failed",
+    stops: "nobody",
+    stopsPlannedMove: true,
+  };
+  const asked = async (finding: Fault, current: typeof state): Promise<string> =>
+    (await ask("switchover", true, null, [], new Map(), { findings: [finding], current })).asked;
+  assert.equal(await asked(forPlanned, state), "plan");
+  assert.equal(await asked(forPlanned, log.state), "plan admit switchover");
+  assert.equal(await asked({ ...forPlanned, stops: "any_witness" }, log.state), "plan");
 });

@@ -114,6 +114,8 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "configure.config.groups[].sites[].targets[].weight",
     "access_grant.role=heartbeat",
   ],
+  // 9: the note of a step that keeps failing notifies people (state-machine/notices.ts).
+  [],
 ];
 
 /** The newest log version that this release can read and apply. */

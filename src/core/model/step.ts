@@ -135,3 +135,6 @@ const UNREADABLE: ReadonlySet<string> = new Set(["dns_malformed"]);
 export function isUnreadable({ code }: { readonly code: string }): boolean {
   return UNREADABLE.has(code);
 }
+
+/** The code of the note that a step has had its usual attempts, and is still tried again. */
+export const STEP_RETRIED = "step_retried";

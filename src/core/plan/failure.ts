@@ -17,12 +17,20 @@ export function isForeignChange({ code }: StepOutcome): boolean {
   return FOREIGN_CHANGE.has(code);
 }
 
-/** What follows when the step will not be tried again. */
-export function failureOf(group: GroupConfig, plan: Plan, step: StepName): Exclude<StepFailure, "retry"> {
+/** What follows when the step will not be tried again. `leavesDownSite`: as in `PlanInput`. */
+export function failureOf(
+  group: GroupConfig,
+  plan: Plan,
+  step: StepName,
+  leavesDownSite = false,
+): Exclude<StepFailure, "retry"> {
   const word = group.steps?.[step]?.onFailure ?? null;
   if (word === "wait") return "wait";
   if (step === "announce" || (word === "skip" && isSkippable(step))) return "skip";
   if (plan.kind === "rollback") return "wait";
+  if (leavesDownSite && step === "drain") return "skip";
+  // The new site is promoted by now, and the way back would fence the only site that works.
+  if (leavesDownSite && (step === "route" || step === "verify")) return "wait";
   if (plan.kind === "switchover" || plan.kind === "failback") return plan.from === null ? "wait" : "rollback";
   // The old primary may still serve, and another candidate would not change that.
   if (step === "fence") return "wait";

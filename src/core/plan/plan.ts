@@ -14,6 +14,8 @@
  *   change that.
  * - switchover and failback: closed as `rolled_back`; that owes a rollback, which policy decides next under the next
  *   epoch. A rollback is never rolled back: hold. A switchover that took the ticket from nobody has no way back: hold.
+ * - a switchover from a site that was already down goes on without its drain, and once the new site is promoted it is
+ *   not rolled back: hold.
  * - failover and first grant: as `onFailure` says, the next candidate, or hold.
  * - what one witness lacks, such as a key, ends nothing before every witness has tried; and a failover does not give up
  *   its route while the names lead to a site that is down and the name server may still take the change.
@@ -56,6 +58,7 @@ import {
   leaderRuns,
   mayOutliveLeader,
   retryAtMs,
+  retryOf,
   stepsOf,
 } from "./steps.js";
 import { stopAction } from "./stop.js";
@@ -175,10 +178,24 @@ export function judgeOutcome(
   plan: Plan,
   key: StepKey,
   outcome: StepOutcome,
+  leavesDownSite = false,
 ): { readonly next: boolean } {
   if (outcome.kind === "done") return { next: true };
   const last = !canRetry(group, turns, key, outcome);
-  return { next: last && !isForeignChange(outcome) && failureOf(group, plan, key.step) === "skip" };
+  const follows = failureOf(group, plan, key.step, leavesDownSite);
+  return { next: last && !isForeignChange(outcome) && follows === "skip" };
+}
+
+/**
+ * What people must be told of a step that has had its usual attempts and is still tried again; null: it is no such step.
+ * Only for a plan that goes on. `turns`: see `turnsOf`.
+ */
+export function retryNote(group: GroupConfig, plan: Plan, turns: number): string | null {
+  const record = currentStep(plan);
+  if (record?.outcome == null || record.outcome.kind === "done") return null;
+  const { step, attempt, outcome } = record;
+  if (attempt < Math.max(retryOf(group, step).limit, turns)) return null;
+  return `the ${plan.kind} to ${plan.to} is stuck: ${step} has failed ${attempt} times, and is tried until it succeeds [${outcome.code}]: ${outcome.message}`;
 }
 
 function begunAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAction {
@@ -334,7 +351,7 @@ function failedAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAct
     () => `${plan.group} epoch ${plan.epoch}: ${record.step} ended without an outcome`,
   );
   if (!canRetry(group, turnsIn(input), record, outcome) && !isWaitedFor(input, plan, record.step, outcome))
-    return giveUp(group, plan, record);
+    return giveUp(input, plan, record);
   const atMs = tryAgainAtMs(input, record, outcome);
   if (nowMs < atMs) {
     return {
@@ -376,7 +393,7 @@ function isWaitedFor(
   return leadsAstray && verdictOf(plan.to) !== "down";
 }
 
-function giveUp(group: GroupConfig, plan: Plan, record: StepRecord): PlanAction {
+function giveUp({ group, leavesDownSite = false }: PlanInput, plan: Plan, record: StepRecord): PlanAction {
   const { step, outcome, attempt } = record;
   const what = `${step} ${record.status} after ${attempt} ${attempt === 1 ? "attempt" : "attempts"} [${outcome?.code ?? "?"}]: ${outcome?.message ?? "no outcome"}`;
   const told = /[.?!]$/.test(what) ? what : `${what}.`;
@@ -397,9 +414,14 @@ function giveUp(group: GroupConfig, plan: Plan, record: StepRecord): PlanAction 
       `${how}: ${told} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
     );
   }
-  const follows = failureOf(group, plan, step);
+  const follows = failureOf(group, plan, step, leavesDownSite);
   if (follows === "rollback") return { kind: "close", status: "rolled_back", reason: what, hold: null };
   if (plan.kind === "switchover" || plan.kind === "failback") {
+    if (failureOf(group, plan, step) === "rollback") {
+      return failed(
+        `${how}: ${told} It was not rolled back, because ${plan.from} is down. Remove the cause, then resume to finish the move to ${plan.to}`,
+      );
+    }
     if (plan.from !== null) {
       return failed(
         `${how}: ${told} It stopped half-way, because the configuration asks for a person when ${step} fails: see which site serves, then switch over to the one that should`,
@@ -464,7 +486,7 @@ function precheck(input: PlanInput, plan: Plan): StepOutcome | null {
 }
 
 function finishAction(input: PlanInput, plan: Plan, key: StepKey, outcome: StepOutcome): PlanAction {
-  const { next } = judgeOutcome(input.group, turnsIn(input), plan, key, outcome);
+  const { next } = judgeOutcome(input.group, turnsIn(input), plan, key, outcome, input.leavesDownSite);
   return { kind: "finish", key, outcome, next };
 }
 

@@ -115,7 +115,7 @@ function drainMs(group: GroupConfig): number {
 }
 
 /** How often the step is tried, and how soon again. */
-function retryOf(group: GroupConfig, step: StepName): RetryConfig {
+export function retryOf(group: GroupConfig, step: StepName): RetryConfig {
   return group.steps?.[step]?.retry ?? group.retry;
 }
 

@@ -6,6 +6,7 @@
  */
 import type { Command } from "../model/command.js";
 import { lookup } from "../model/group.js";
+import { logVersionOf } from "../model/log-version.js";
 import {
   NO_NOTIFICATIONS,
   NOTIFY_EVENTS,
@@ -16,6 +17,7 @@ import {
 } from "../model/notify.js";
 import type { State } from "../model/state.js";
 import { matchesGlob } from "../model/status-filter.js";
+import { STEP_RETRIED } from "../model/step.js";
 import type { AuditEvent, Stamp } from "./change.js";
 
 /** Most notices that wait for one receiver. */
@@ -47,6 +49,9 @@ const BLOCKED: ReadonlySet<string | null> = new Set([
   "hold_blocks",
   "partner_blocks",
 ]);
+
+/** From this log version on, a step that keeps failing counts as a blocked switch. */
+const RETRIES_TOLD_FROM = 9;
 
 /** The events that follow from the kind of an audit record alone. */
 const EVENT_OF_RECORD: Readonly<Record<string, NotifyEvent>> = {
@@ -121,11 +126,12 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
   }
   if (command.kind === "readiness")
     return [{ event: command.code === null ? "ready" : "not_ready", ...told }];
-  // Before a group has its first primary, every start would count as a blocked switch.
-  if (command.kind === "note")
-    return BLOCKED.has(command.code) && group.ticket.site !== null
-      ? [{ event: "switch_blocked", ...told }]
-      : [];
+  if (command.kind === "note") {
+    const isStuck = command.code === STEP_RETRIED && logVersionOf(state) >= RETRIES_TOLD_FROM;
+    // Before a group has its first primary, every start would count as a blocked switch.
+    const isBlocked = BLOCKED.has(command.code) && group.ticket.site !== null;
+    return isStuck || isBlocked ? [{ event: "switch_blocked", ...told }] : [];
+  }
   const event = lookup(EVENT_OF_RECORD, kind);
   if (event === undefined) return [];
   const { plan } = group;

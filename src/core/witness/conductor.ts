@@ -20,16 +20,17 @@ import { currentStep } from "../model/group.js";
 import { allWatched, isUngated } from "../model/lease.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { GroupState, Plan, StepKey, StepOutcome, StepRecord } from "../model/state.js";
+import { STEP_RETRIED } from "../model/step.js";
 import { setOf } from "../model/together.js";
 import { turnsOf } from "../model/turns.js";
-import { judgeOutcome, nextAction, outcomeWithAgents, type PlanInput } from "../plan/plan.js";
+import { judgeOutcome, nextAction, outcomeWithAgents, type PlanInput, retryNote } from "../plan/plan.js";
 import { decide, isAtRest, type PolicyInput } from "../policy/policy.js";
 import { configureRefusal } from "../state-machine/apply-config.js";
 import type { Founder } from "./bootstrap.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
 import { DueGroups } from "./due-groups.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
-import { decideCommand, policyInputOf } from "./policy-input.js";
+import { decideCommand, isDownSince, policyInputOf } from "./policy-input.js";
 import { byPriority, RouteSlots } from "./route-slots.js";
 import type { Tickets } from "./tickets.js";
 import type { Upgrade } from "./upgrade.js";
@@ -372,6 +373,7 @@ export class Conductor {
     const propose = (command: Command): void => void this.context.propose(`group ${group.id}`, command);
     const agents = this.parts.tickets.judge(group, input.state, plan);
     const turns = turnsOf(this.context.state, config, plan);
+    const leavesDownSite = this.leavesDownSite(group, plan);
     const ended = this.outcomeOf(plan);
     if (ended !== null || currentStep(plan)?.step !== "route") this.slots.release(group.id);
     // A look that found nothing leaves the precheck to what the witnesses see.
@@ -381,7 +383,7 @@ export class Conductor {
       const outcome =
         plan.aborted === null ? outcomeWithAgents({ ...input, agents }, ended.record, ended) : ended.outcome;
       if (outcome === null) return;
-      const { next } = judgeOutcome(group, turns, plan, ended.key, outcome);
+      const { next } = judgeOutcome(group, turns, plan, ended.key, outcome, leavesDownSite);
       propose({ kind: "finish", key: ended.key, outcome, next });
       return;
     }
@@ -389,6 +391,7 @@ export class Conductor {
       ...input,
       agents,
       hasLooked,
+      leavesDownSite,
       turns,
       me: this.context.self,
       mine: (key) => this.mine.get(key.group) === keyText(key),
@@ -400,6 +403,7 @@ export class Conductor {
       this.slots.release(group.id);
     switch (action.kind) {
       case "begin":
+        if (this.noteRetries(input, plan, turns)) return;
         // Hand over before a retry: on a slow line the retry is due as soon as the failure is committed.
         if (this.parts.leadershipTransfer.yieldAfterFailure(group.id)) return;
         if (action.key.step === "route" && !this.slots.acquire(group, action.key.attempt))
@@ -430,6 +434,18 @@ export class Conductor {
     }
   }
 
+  private leavesDownSite(group: GroupConfig, { kind, from, startedAtMs }: Plan): boolean {
+    return kind === "switchover" && isDownSince(this.context.state, group, from, startedAtMs);
+  }
+
+  /** Proposes the note that a step keeps failing, which notifies people; false: none is due. */
+  private noteRetries({ group, state }: PolicyInput, plan: Plan, turns: number): boolean {
+    const message = state.notedCode === STEP_RETRIED ? null : retryNote(group, plan, turns);
+    if (message === null) return false;
+    const note = { kind: "note", group: group.id, code: STEP_RETRIED, message, evidence: [] } as const;
+    return this.context.propose(`group ${group.id}`, note);
+  }
+
   private run(key: StepKey, deadlineMs: number, plan: Plan, { group, state }: PolicyInput): void {
     const text = keyText(key);
     if (this.running.has(text) || this.outcomes.has(key.group)) return;
@@ -440,7 +456,9 @@ export class Conductor {
     );
     this.running.set(text, key);
     const former = state.outdated?.former === undefined ? {} : { formerRecords: state.outdated.former };
-    this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });
+    const down = this.leavesDownSite(group, plan) ? { leavesDownSite: true } : {};
+    const { routed } = state;
+    this.context.emit({ kind: "actuate", key, plan, group, routed, ...down, ...former, deadlineMs });
   }
 
   /** Cancels what runs, once; its outcome comes as any other. What never began to run is over at once. */

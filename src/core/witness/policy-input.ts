@@ -1,5 +1,5 @@
 /** What policy is given of a group, and the log command for what it then wants. */
-import { type Epoch, epoch } from "../base/ids.js";
+import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import { judgeGroup } from "../health/health.js";
 import type { Command, DecideCommand } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
@@ -33,6 +33,22 @@ export function policyInputOf(state: State, id: string, present: Present, seen?:
   const set = setOf(config, id);
   if (own === null || set.length === 0) return own;
   return { ...own, partners: set.flatMap((other) => (other.id === id ? [] : (inputOf(other.id) ?? []))) };
+}
+
+/**
+ * Whether the site has been down without a break since `atMs`, in cluster time. It is judged by the log alone, so a new
+ * leader says the same. A site that went down later may only have been drained or fenced.
+ */
+export function isDownSince(
+  state: Pick<State, "config" | "groups" | "witnesses">,
+  group: GroupConfig,
+  site: SiteId | null,
+  atMs: number,
+): boolean {
+  if (state.config === null) return false;
+  return judgeGroup(state.config, group, state.witnesses, lookup(state.groups, group.id)).some(
+    (one) => one.site === site && one.verdict === "down" && one.sinceMs !== null && one.sinceMs <= atMs,
+  );
 }
 
 /** The command that begins the move, and those that go with it. `isApproval`: it answers the groups' proposals. */

@@ -72,6 +72,7 @@ const ZONE = "dns: { zones: { example.com: { nameServers: ns.example.com, contac
 
 interface VerifyOptions {
   readonly kind?: "failover" | "switchover";
+  readonly leavesDownSite?: boolean;
   readonly timeout?: string;
   readonly resolvers?: readonly string[];
   /** The zone is an updated one whose servers the operator lists, instead of the witnesses' own. */
@@ -93,9 +94,10 @@ async function verify(context: TestContext, addresses: readonly string[], option
   const config = updated ? configure(lines) : configure(lines, ZONE, addresses);
   const { actuator } = actuatorOf(context, config);
   const startedAt = performance.now();
-  const outcome = await actuator.run(
-    order(config, "verify", { kind, ...(deadlineMs === undefined ? {} : { deadlineMs }) }),
-  );
+  const outcome = await actuator.run({
+    ...order(config, "verify", { kind, ...(deadlineMs === undefined ? {} : { deadlineMs }) }),
+    leavesDownSite: options.leavesDownSite === true,
+  });
   return { ...outcome, tookMs: performance.now() - startedAt };
 }
 
@@ -207,6 +209,17 @@ describe("the verify step", { concurrency: true }, () => {
     assert.deepEqual([listed.kind, listed.code], ["failed", "dns_not_converged"], listed.message);
     assert.equal(own.kind, "done", own.message);
     assert.equal(failover.kind, "done", failover.message);
+  });
+
+  test("a switchover from a site that is down goes on without a silent name server", async (context) => {
+    const addresses = [await server(context, NEW), await silence(context)];
+    const outcome = await verify(context, addresses, {
+      kind: "switchover",
+      leavesDownSite: true,
+      updated: true,
+    });
+    assert.equal(outcome.kind, "done", outcome.message);
+    assert.ok(outcome.message.includes(`no answer from ${addresses[1]}`), outcome.message);
   });
 
   test("when all are silent the step fails: nobody has said that it is so", async (context) => {

@@ -650,4 +650,18 @@ export const PLANS: readonly Mutant[] = [
     breaks: "S5 NoFalseSwitch",
     edits: [stateMachine("new-checks", "JSON.stringify(old) !== JSON.stringify(probe)", "false")],
   },
+  {
+    id: "P61",
+    what: "a switchover is rolled back to a site that was down before it began",
+    from: OWN,
+    breaks: "S6 WayBack",
+    edits: [plan("failure", 'leavesDownSite && (step === "route"', 'false && (step === "route"')],
+  },
+  {
+    id: "P62",
+    what: "a site that a switchover has drained is no way back any more",
+    from: OWN,
+    breaks: "S6 WayBack",
+    edits: [witness("policy-input", "one.sinceMs <= atMs", "true")],
+  },
 ];

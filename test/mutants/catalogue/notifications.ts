@@ -73,4 +73,11 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     breaks: "S7 FewMessages",
     edits: [stateMachine("apply-notify", "gapMs: nextGapMs(outbox, receiver, nowMs)", "gapMs: 0")],
   },
+  {
+    id: "N9",
+    what: "nobody is told of a step that is retried without end",
+    from: "own",
+    breaks: TOLD,
+    edits: [witness("conductor", "this.noteRetries(input, plan, turns)", "false")],
+  },
 ];

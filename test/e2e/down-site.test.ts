@@ -1,0 +1,78 @@
+/** Real witnesses and real name servers: moves away from a site that is down, when a name server is lost too. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { digShort, skipNameServer, startNameServer } from "../support/name-servers.js";
+import { withCluster } from "./cluster.js";
+import { command } from "./command.js";
+import { ADDRESS, GROUP, NAME, ZONE } from "./document.js";
+import { startWebhookReceiver } from "./listeners.js";
+import { LOOPBACK } from "./machine.js";
+import { until } from "./until.js";
+
+test("a forced failover skips a lost name server, and a failover that cannot route pages", {
+  skip: skipNameServer("bind"),
+  timeout: 300_000,
+}, async (t) => {
+  const primary = await startNameServer("bind", { zone: ZONE });
+  t.after(() => primary.close());
+  // It only has to agree while site a serves.
+  const secondary = await startNameServer("bind", { zone: ZONE, records: [`${NAME}. IN A ${ADDRESS.a}`] });
+  t.after(() => secondary.close());
+  const pager = await startWebhookReceiver("127.0.0.1");
+  t.after(() => pager.close());
+  const group = {
+    holdDown: "0s",
+    drain: { exec: ["false"] },
+    route: [
+      { rfc2136: { zone: ZONE, server: primary.address, key: { name: primary.key.name, secretEnv: "KEY" } } },
+    ],
+    verify: { servers: [primary.address, secondary.address] },
+    retry: { limit: 2, backoff: "100ms" },
+  };
+  const options = {
+    machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK },
+    groups: { [GROUP]: group },
+    environment: { KEY: primary.key.secret.toString("base64") },
+    extra: { notify: { pager: { webhook: pager.url, events: "switch_blocked", gather: "100ms" } } },
+  };
+  await withCluster(options, async (cluster) => {
+    const run = async (verb: string, ...words: string[]): Promise<void> => {
+      const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
+      const { exit, stdout, stderr } = await command([
+        verb,
+        GROUP,
+        ...words,
+        "--patience",
+        "60s",
+        ...addresses,
+      ]);
+      assert.equal(exit, 0, stdout + stderr);
+    };
+    const untilSiteA = (verdict: string) =>
+      until(`site a is ${verdict}`, async () => {
+        const { groups } = await cluster.status(await cluster.leader());
+        return groups[0]?.sites[0]?.verdict === verdict;
+      });
+    await cluster.settled("w-c", "a");
+    await run("hold", "--reason", "tonight a person decides");
+    await Promise.all([cluster.kill("a/web"), secondary.stop()]);
+    await untilSiteA("down");
+    await run("switchover", "--to", "b", "--wait");
+    const { plan } = await cluster.settled("w-c", "b");
+    assert.deepEqual([plan?.kind, plan?.epoch], ["switchover", 2]);
+    assert.deepEqual(digShort(primary, NAME, "A"), [ADDRESS.b]);
+
+    await cluster.startService("a/web");
+    await untilSiteA("up");
+    await run("resume");
+    await Promise.all([cluster.kill("b/web"), primary.stop()]);
+    await until("the pager is told", () =>
+      pager.received.some(({ body }) =>
+        JSON.stringify(body).includes("the failover to a is stuck: route has failed"),
+      ),
+    );
+    await primary.start();
+    assert.equal((await cluster.settled("w-c", "a")).plan?.epoch, 3);
+    assert.deepEqual(digShort(primary, NAME, "A"), [ADDRESS.a]);
+  });
+});
