@@ -231,8 +231,13 @@ export class Views {
 }
 
 function ofAll(groups: Heard["groups"]): Pick<GroupView, "unheard" | "looks"> {
-  const views = [...groups.values()];
-  return { unheard: views.flatMap(({ unheard }) => unheard), looks: views.flatMap(({ looks }) => looks) };
+  const [unheard, looks]: [UnheardSite[], Look[]] = [[], []];
+  // Most groups have neither, and then this allocates nothing.
+  groups.forEach((view) => {
+    if (view.unheard.length > 0) unheard.push(...view.unheard);
+    if (view.looks.length > 0) looks.push(...view.looks);
+  });
+  return { unheard, looks };
 }
 
 function byGroup(view: View): readonly GroupView[] {

@@ -17,7 +17,7 @@ const RESPONDS_MS = 3000;
 export interface ClusterInput {
   readonly status: StatusReport;
   /** The replicated configuration, or this witness's file while there is none. */
-  readonly config: ClusterConfig;
+  readonly config: Pick<ClusterConfig, "witnesses" | "timings">;
   /** Without a leader the replicated state does not say who is silent, so this witness's own connections are asked. */
   readonly peers: readonly Pick<PeerFigures, "peer" | "lastHeardAgeMs">[];
   readonly version: string;

@@ -2,6 +2,7 @@
  * Keeps a copy of a large immutable value in another thread, by small changes. A part that is the same object as before
  * is not sent, and stays the same object in the copy. Pure.
  */
+import { memoize } from "../../core/base/memoize.js";
 import { lookup } from "../../core/model/group.js";
 
 /** A change carries at most so many members. */
@@ -24,6 +25,8 @@ export type Change = { readonly path: readonly Key[] } & (
   | { readonly members: readonly (readonly [Key, unknown])[] }
 );
 
+const keysOf = memoize((record: object) => Object.keys(record));
+
 /** The changes that turn a copy of `before` into one of `after`. `before` is undefined for a new copy. */
 export function* changesOf(
   before: unknown,
@@ -31,22 +34,18 @@ export function* changesOf(
   split: Split,
   path: readonly Key[] = [],
 ): Generator<Change, void, void> {
-  let known: Container;
-  let keys: Iterable<Key>;
-  if (Array.isArray(after)) {
-    const dropped = Math.max(0, listOf(before).indexOf(after[0]));
-    const shape = { dropped, length: after.length };
-    yield { path, ...shape };
-    [known, keys] = [reshaped(before, shape), after.keys()];
-  } else {
-    const names = Object.keys(after);
-    if (!isRecord(before) || !areSame(Object.keys(before), names)) yield { path, keys: names };
-    [known, keys] = [isRecord(before) ? before : {}, names];
-  }
+  const keys = Array.isArray(after) ? null : keysOf(after);
+  const { length } = keys ?? listOf(after);
+  const dropped = Math.max(0, listOf(before).indexOf(listOf(after)[0]));
+  if (keys === null) yield { path, dropped, length };
+  else if (!isRecord(before) || !areSame(keysOf(before), keys)) yield { path, keys };
+  const [items, record] = [listOf(before), isRecord(before) ? before : {}];
   let members: [Key, unknown][] = [];
-  for (const key of keys) {
+  // By index, because an iterator would leave garbage in Raft's thread for every member that has not changed.
+  for (let at = 0; at < length; at++) {
+    const key = keys?.[at] ?? at;
     const value = (after as Container)[key];
-    const old = Object.hasOwn(known, key) ? known[key] : undefined;
+    const old = typeof key === "number" ? items[dropped + key] : lookup(record, key);
     if (value === old) continue;
     const inner = lookup(split, String(key)) ?? split["*"];
     if (inner !== undefined && typeof value === "object" && value !== null) {

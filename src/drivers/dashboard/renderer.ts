@@ -4,17 +4,18 @@ import { unknownGroupText } from "../../core/model/admin.js";
 import type { State } from "../../core/model/state.js";
 import type { Present } from "../../core/witness/policy-input.js";
 import { explain, reportOf } from "../../core/witness/report.js";
+import { type ClusterInput, clusterView } from "./cluster-view.js";
 import { groupView } from "./group-view.js";
 import { moveMarkdown } from "./move-markdown.js";
 import { overviewOf } from "./overview.js";
 import { Rows } from "./rows.js";
-import type { ClusterView, GroupView, Now, Row } from "./view.js";
+import type { GroupView, Now, Row } from "./view.js";
 
 /** What a witness knows at one moment. */
 export interface Reading {
   readonly state: State;
   readonly present: Present;
-  readonly cluster: ClusterView;
+  readonly cluster: ClusterInput;
   readonly now: Now;
 }
 
@@ -45,7 +46,8 @@ export class Renderer {
   }
 
   frame(): FrameBytes {
-    const { state, cluster, now } = this.#read();
+    const { state, now } = this.#read();
+    const cluster = clusterView(this.#read().cluster);
     const facts = this.#rows.all(now.clusterMs);
     const parts = new Map([
       ...facts.map(({ row }) => rowPart(row)),
@@ -72,7 +74,7 @@ export class Renderer {
   move(topic: Topic): { readonly markdown: string } | { readonly refusal: string } {
     const view = this.#view(topic);
     if (typeof view === "string" || view.move === null) return { refusal: String(view) };
-    return { markdown: moveMarkdown(view.move, this.#read().cluster.name) };
+    return { markdown: moveMarkdown(view.move, this.#read().cluster.status.cluster) };
   }
 
   #view({ group, epoch }: Topic): GroupView | string {

@@ -5,7 +5,6 @@ import { epoch } from "../../../src/core/base/ids.js";
 import { LOG_VERSION } from "../../../src/core/model/log-version.js";
 import { RenderThread } from "../../../src/drivers/dashboard/render-thread.js";
 import { type Reading, Renderer } from "../../../src/drivers/dashboard/renderer.js";
-import type { ClusterView } from "../../../src/drivers/dashboard/view.js";
 import {
   A,
   B,
@@ -18,18 +17,9 @@ import {
   started,
   W,
 } from "../../core/model/fixture.js";
+import { STATUS } from "../admin/samples.js";
 
-const CLUSTER: ClusterView = {
-  name: "test",
-  witness: "w-a",
-  version: "1.0.0",
-  configVersion: 1,
-  leader: "w-a",
-  doubts: [],
-  witnesses: [],
-  needed: 2,
-  warnings: [],
-};
+const CLUSTER = { status: STATUS, config: config(), peers: [], version: "1.0.0" };
 
 function readingOf({ state, nowMs }: Log): Reading {
   const now = { wallMs: 1.7e12 + nowMs, clusterMs: nowMs, recordIndex: state.appliedIndex, release: "r" };
