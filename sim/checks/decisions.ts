@@ -7,7 +7,6 @@ import { siteId } from "../../src/core/base/ids.js";
 import type { Command, Envelope } from "../../src/core/model/command.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
 import type { GroupConfig } from "../../src/core/model/config.js";
-import { currentStep } from "../../src/core/model/group.js";
 import { agentsAt, agentTarget, needsOneAgent } from "../../src/core/model/lease.js";
 import type { State } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";
@@ -38,37 +37,15 @@ function checkDecision(process: Process, envelope: Envelope): void {
   const { command, atMs } = envelope;
   if (command.kind === "decide_together")
     for (const one of command.decisions) checkDecision(process, { ...envelope, command: one });
+  if (command.kind !== "decide" || command.plan === "rollback") return;
   // In one step it may have decided, and then applied more.
   const states = [process.seen, process.witness?.state].filter((state) => state != null);
-  if (command.kind === "close") {
-    const objections = states.map((state) => objectionToEnd(state, command));
-    if (objections.includes(null)) return;
-    throw new Violation(
-      "S6 WayBack",
-      `${process.id} ends a switchover of ${command.group}: ${objections.at(-1)}`,
-    );
-  }
-  if (command.kind !== "decide" || command.plan === "rollback") return;
   const objections = states.map((state) => objection(state, command, atMs));
   if (objections.includes(null)) return;
   throw new Violation(
     "S5 DecidedOnRecord",
     `${process.id} decides a ${command.plan} of ${command.group} to ${command.to}: ${objections.at(-1)}`,
   );
-}
-
-/** A switchover that fails after the promotion is rolled back, unless the old site was down before it began. */
-function objectionToEnd(state: State, command: Extract<Command, { kind: "close" }>): string | null {
-  const group = state.config?.groups.find(({ id }) => id === command.group);
-  const plan = state.groups[command.group]?.plan;
-  if (group === undefined || plan?.kind !== "switchover" || plan.from === null) return null;
-  const record = currentStep(plan);
-  const isOwnFailure = command.status !== "done" && command.because === undefined && plan.aborted === null;
-  if (!isOwnFailure || (record?.step !== "route" && record?.step !== "verify")) return null;
-  if (["stale_epoch", "foreign_change"].includes(record.outcome?.code ?? "")) return null;
-  const wasDown = (sinceMs(state, group, plan.from, "down") ?? Infinity) <= plan.startedAtMs;
-  if (wasDown === (command.status === "failed")) return null;
-  return wasDown ? `it goes back to ${plan.from}, which is down` : `it does not go back to ${plan.from}`;
 }
 
 /** What forbids a decision at cluster time `atMs`; null: nothing. */
@@ -94,6 +71,12 @@ function objection(state: State, command: Decide, atMs: number): string | null {
   if (isPlanned && from !== null && state.config !== null && setOf(state.config, group.id).length === 0) {
     const gain = lostWeight(state, group, from, "down", atMs) - lostWeight(state, group, to, "up", atMs);
     if (gain < (plan === "failback" ? 0 : 1)) return `${to} is not on record as healthier than ${from}`;
+  }
+  if (command.leavesDownSite === true) {
+    const moved = [group, ...(state.config === null ? [] : setOf(state.config, group.id))];
+    const sites = moved.map(({ id }) => state.groups[id]?.ticket.site ?? "");
+    if (!moved.some((one) => sites.some((site) => sinceMs(state, one, site, "down") !== null)))
+      return `${command.from} is not on record as down`;
   }
   if (plan === "switchover" || from === null) return null;
   // Groups that move together share their reasons.

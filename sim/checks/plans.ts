@@ -4,6 +4,7 @@
  * that could be tried again; a step that keeps failing is noted; and what was undone is rolled back next.
  */
 import { currentStep } from "../../src/core/model/group.js";
+import { logVersionOf, RETRY_NOTE_VERSION } from "../../src/core/model/log-version.js";
 import type { GroupState } from "../../src/core/model/state.js";
 import { needsTicket } from "../../src/core/model/step.js";
 import type { Effect } from "../../src/core/witness/contract.js";
@@ -19,6 +20,7 @@ const OF_ONE_WITNESS: readonly string[] = [LACKED.key.outcome.code, LACKED.progr
 export function watchPlans(world: World): void {
   const before = new Map<string, GroupState>();
   let appliedIndex = 0;
+  let wasOlderAtMs = 0;
 
   const judgeOrder = (process: Process, { key }: Order): void => {
     const { group, epoch, step } = key;
@@ -28,7 +30,7 @@ export function watchPlans(world: World): void {
       throw new Violation("S1 NoOrderWithoutTicket", `${what}: the ticket is ${JSON.stringify(ticket)}`);
   };
 
-  const judgePlan = (was: GroupState, now: GroupState): void => {
+  const judgePlan = (was: GroupState, now: GroupState, notesRetries: boolean): void => {
     const { plan, id } = now;
     const old = was.plan;
     if (plan === null) return;
@@ -44,7 +46,9 @@ export function watchPlans(world: World): void {
     // Such an end is judged by together.ts.
     const followsPartner = plan.endReason?.startsWith("it moves together") === true;
     // Whether the old site was down is judged by decisions.ts.
-    const mayStay = plan.kind === "switchover" && ["route", "verify"].includes(currentStep(plan)?.step ?? "");
+    const mayStay = plan.leavesDownSite === true && needsTicket(currentStep(plan)?.step ?? "precheck");
+    if (mayStay && plan.status === "rolled_back" && plan.aborted == null && !followsPartner)
+      throw new Violation("S6 WayBack", `${what} is rolled back to a site that was down`);
     if (
       isPlanned &&
       !mayStay &&
@@ -66,7 +70,7 @@ export function watchPlans(world: World): void {
       const last = currentStep(old);
       const isRetried = last?.outcome != null && step?.step === last.step && step.attempt > last.attempt;
       const usual = retry + world.options.config.witnesses.length;
-      if (isRetried && last.attempt >= usual && now.notedCode !== "step_retried")
+      if (notesRetries && isRetried && last.attempt >= usual && now.notedCode !== "step_retried")
         throw new Violation("S7 PeopleAreTold", `${what}: ${step.step} keeps failing, and that is not noted`);
       const canRetry = step !== null && step.attempt < attempts;
       if (ended && canRetry && plan.aborted == null && !followsPartner)
@@ -86,9 +90,12 @@ export function watchPlans(world: World): void {
       const state = witness?.state;
       if (state === undefined || state.appliedIndex <= appliedIndex) return;
       appliedIndex = state.appliedIndex;
+      // An attempt may have been proposed just before the upgrade.
+      if (logVersionOf(state) < RETRY_NOTE_VERSION) wasOlderAtMs = state.clusterTimeMs;
+      const notesRetries = state.clusterTimeMs > wasOlderAtMs + 10_000;
       for (const group of Object.values(state.groups)) {
         const was = before.get(group.id);
-        if (was !== undefined && was !== group) judgePlan(was, group);
+        if (was !== undefined && was !== group) judgePlan(was, group, notesRetries);
         before.set(group.id, group);
       }
     },

@@ -18,7 +18,7 @@ import { isLastPlanFailed, lookup } from "../core/model/group.js";
 import { cutFaultText, type Fault, type PreflightResult } from "../core/model/readiness.js";
 import type { State } from "../core/model/state.js";
 import type { PeerMessage } from "../core/witness/contract.js";
-import { isDownSince } from "../core/witness/policy-input.js";
+import { leavesDownSite } from "../core/witness/policy-input.js";
 import type { Actuator } from "../drivers/actuator/actuator.js";
 import { describeObstacles } from "../drivers/actuator/precheck.js";
 import type { Subject } from "../drivers/readiness/check.js";
@@ -164,8 +164,14 @@ async function findObstacles(
     report({ group: group.id, epoch, configVersion: config.version, faults: findings });
   const current = lookup(state().groups, group.id);
   const isRepair = routed?.site !== primary || (current !== undefined && isLastPlanFailed(current));
-  const leavesDownSite = isDownSince(state(), group, from, Number.POSITIVE_INFINITY);
-  return obstaclesOf(findings, { group, to, steps: steps.map(({ step }) => step), isRepair, leavesDownSite });
+  const isDown = leavesDownSite(state(), group, from);
+  return obstaclesOf(findings, {
+    group,
+    to,
+    steps: steps.map(({ step }) => step),
+    isRepair,
+    leavesDownSite: isDown,
+  });
 }
 
 function refusalFor(obstacles: readonly Fault[], witness: string): Required<PlanRefusal> {

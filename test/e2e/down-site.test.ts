@@ -22,7 +22,6 @@ test("a forced failover skips a lost name server, and a failover that cannot rou
   t.after(() => pager.close());
   const group = {
     holdDown: "0s",
-    drain: { exec: ["false"] },
     route: [
       { rfc2136: { zone: ZONE, server: primary.address, key: { name: primary.key.name, secretEnv: "KEY" } } },
     ],

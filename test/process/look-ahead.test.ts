@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { logIndex, siteId, term, witnessId } from "../../src/core/base/ids.js";
 import type { AdminResponse, PlanPreview } from "../../src/core/model/admin.js";
+import { LOG_VERSION } from "../../src/core/model/log-version.js";
 import type { Fault, PreflightResult } from "../../src/core/model/readiness.js";
 import { answerWithLook, type LookAhead, refuseForwarded } from "../../src/process/look-ahead.js";
 import { seen, W, withPrimary } from "../core/model/fixture.js";
@@ -166,6 +167,7 @@ test("a switchover is refused only for what it would meet", async () => {
 
 test("only what would stop a failover stops a switchover from a site that is down", async () => {
   const log = withPrimary();
+  log.must({ kind: "upgrade", version: LOG_VERSION, nodes: log.state.members.map(({ node }) => node) });
   for (const witness of W)
     log.must({ kind: "observe", witness, abstaining: false, observations: [seen("shop/a/web", "down")] });
   const forPlanned: Fault = {

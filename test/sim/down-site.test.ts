@@ -2,17 +2,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Clients } from "../../sim/clients.js";
-import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
+import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { leads, World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
+import type { GroupConfig } from "../../src/core/model/config.js";
 import type { Notice } from "../../src/core/model/notify.js";
 
 /** Longer than a switch with all its attempts. */
 const LONG_MS = 30_000;
 
 /** Site a serves. */
-function scene() {
-  const config = documentOf({ ...SMALL_CLUSTER, tickMs: 50, notify: true });
+function scene(shape: Partial<ClusterShape> = {}, steps: GroupConfig["steps"] = {}) {
+  const document = documentOf({ ...SMALL_CLUSTER, tickMs: 50, notify: true, ...shape });
+  const config = { ...document, groups: document.groups.map((one) => ({ ...one, steps })) };
   const world = new World({ seed: 1, config, loss: 0, delayMs: [1, 2] });
   const clients = new Clients(world);
   const told: Notice[] = [];
@@ -35,63 +37,79 @@ function scene() {
 }
 
 /** Site a is down, and a hold keeps the group there. */
-function heldAtDownSite() {
-  const one = scene();
+function heldAtDownSite(shape: Partial<ClusterShape> = {}) {
+  const one = scene(shape);
   one.ask("hold");
   one.loseA();
   one.wait();
   return one;
 }
 
-test("a switchover from a site that is down is not rolled back after the promotion, and a resume finishes it", () => {
-  const { world, told, ask, group, end } = heldAtDownSite();
-  world.outside.refusesUpdates = true;
-  ask("switchover");
-  assert.equal(end(), "switchover failed, ticket at b");
-  assert.match(
-    group().holdReason ?? "",
-    /not rolled back, because a is down\. Remove the cause, then resume/,
-  );
-  assert.ok(told.some(({ event }) => event === "switch_failed"));
-  world.outside.refusesUpdates = false;
-  ask("resume");
-  assert.match(end(), /done, ticket at b$/);
-  assert.equal(world.outside.name("shop")?.site, "b");
-});
+for (const step of ["promote", "route"] as const) {
+  test(`a switchover from a site that is down is not rolled back when ${step} fails, and a resume finishes it`, () => {
+    const { world, told, ask, group, end } = heldAtDownSite();
+    const breakStep = (isBroken: boolean): void => {
+      if (step === "route") world.outside.refusesUpdates = isBroken;
+      else world.outside.hooks.set(step, isBroken ? "fails" : "works");
+    };
+    breakStep(true);
+    ask("switchover");
+    assert.equal(end(), "switchover failed, ticket at b");
+    assert.match(
+      group().holdReason ?? "",
+      /not rolled back, because a was down\. Remove the cause, then resume/,
+    );
+    assert.ok(told.some(({ event }) => event === "switch_failed"));
+    breakStep(false);
+    ask("resume");
+    assert.match(end(), /done, ticket at b$/);
+    assert.equal(world.outside.name("shop")?.site, "b");
+  });
+}
 
-test("a switchover from a site that is down goes on without its drain", () => {
-  const { world, ask, group, end } = heldAtDownSite();
+test("a switchover from a site that is down is still rolled back when its drain fails", () => {
+  const { world, ask, end } = heldAtDownSite();
   world.outside.hooks.set("drain", "fails");
   ask("switchover");
-  assert.equal(end(), "switchover done, ticket at b");
-  assert.equal(group().plan?.steps.find(({ step }) => step === "drain")?.outcome?.code, "hook_failed");
+  assert.equal(end(), "rollback done, ticket at a");
 });
 
 test("a site that goes down only during the switchover is still the way back", () => {
   const { world, ask, group, loseA } = scene();
   ask("hold");
   world.outside.refusesUpdates = true;
-  const flags: unknown[] = [];
   world.watch({
-    onEffect: (_, effect) => {
-      if (effect.kind !== "actuate") return;
-      flags.push(effect.leavesDownSite);
-      if (effect.key.step === "drain") loseA();
-    },
+    onEffect: (_, effect) => void (effect.kind === "actuate" && effect.key.step === "drain" && loseA()),
   });
   ask("switchover");
   assert.deepEqual([group().plan?.kind, group().plan?.to], ["rollback", "a"]);
-  assert.deepEqual(new Set(flags), new Set([undefined]));
 });
 
-test("the steps of a switchover are told that its old site is down", () => {
-  const { world, ask } = heldAtDownSite();
-  const flags = new Set<unknown>();
-  world.watch({
-    onEffect: (_, effect) => void (effect.kind === "actuate" && flags.add(effect.leavesDownSite)),
-  });
+test("a site is down for all groups that move together, if it is down for one", () => {
+  const { world, ask, end } = heldAtDownSite({ groups: 2, together: "chain" });
+  const [, second] = world.options.config.groups;
+  world.outside.groupHooks.set(`${second?.id} promote`, "fails");
   ask("switchover");
-  assert.deepEqual(flags, new Set([true]));
+  assert.equal(end(), "switchover done, ticket at b");
+  const { plan, mode } = world.processes.find(leads)?.witness?.state.groups[second?.id ?? ""] ?? {};
+  assert.deepEqual([plan?.kind, plan?.status, mode], ["switchover", "failed", "hold"]);
+});
+
+test("each step that is retried without end notifies", () => {
+  const { world, told, wait, loseA } = scene(
+    {},
+    { promote: { onFailure: "retry", retry: null, deadlineMs: null } },
+  );
+  world.outside.hooks.set("promote", "fails");
+  world.outside.refusesUpdates = true;
+  loseA();
+  wait();
+  world.outside.hooks.set("promote", "works");
+  wait();
+  assert.deepEqual(
+    told.flatMap(({ text }) => /stuck: (\w+)/.exec(text)?.[1] ?? []),
+    ["promote", "route"],
+  );
 });
 
 test("a failover that keeps retrying its route notifies once, and goes on when the cause is gone", () => {

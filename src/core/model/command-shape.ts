@@ -401,6 +401,7 @@ const decide = {
   evidence: list(text),
   by: text,
   approves: optional(count),
+  leavesDownSite: optional(flag),
 };
 
 const command = union<Command>({

@@ -33,6 +33,8 @@ export interface DecideCommand {
   readonly by: string;
   /** The proposal that a person approved; absent: it needs none. */
   readonly approves?: LogIndex;
+  /** As in the plan. */
+  readonly leavesDownSite?: boolean;
 }
 
 export type Command =

@@ -114,9 +114,14 @@ export const LOG_ADDITIONS: readonly (readonly string[])[] = [
     "configure.config.groups[].sites[].targets[].weight",
     "access_grant.role=heartbeat",
   ],
-  // 9: the note of a step that keeps failing notifies people (state-machine/notices.ts).
-  [],
+  // 9: also a step that keeps failing is noted, which notifies people (witness/conductor.ts).
+  ["decide.leavesDownSite", "decide_together.decisions[]:decide.leavesDownSite"],
 ];
+
+/** The log version that brought `leavesDownSite`. */
+export const DOWN_SITE_VERSION = 9;
+/** The log version that brought the note `step_retried`. */
+export const RETRY_NOTE_VERSION = 9;
 
 /** The newest log version that this release can read and apply. */
 export const LOG_VERSION = LOG_ADDITIONS.length;

@@ -217,6 +217,8 @@ export interface Plan {
   /** Position of the current step in `steps`; `steps.length` when all are finished. */
   readonly cursor: number;
   readonly steps: readonly StepRecord[];
+  /** A switchover whose old site was down when it was decided: its steps tolerate what those of a failover do. */
+  readonly leavesDownSite?: boolean;
   /** A person stops it: nothing more is begun, and it ends as soon as what runs has ended. Null: nobody does. */
   readonly aborted: { readonly by: string; readonly reason: string; readonly atMs: number } | null;
 }

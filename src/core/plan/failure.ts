@@ -7,7 +7,7 @@
  */
 import type { GroupConfig } from "../model/config.js";
 import type { Plan, StepName, StepOutcome } from "../model/state.js";
-import { isSkippable, type StepFailure } from "../model/step.js";
+import { isSkippable, needsTicket, type StepFailure } from "../model/step.js";
 
 /** Outcomes after which nothing more may be written: the present is not what this plan believes it to be. */
 const FOREIGN_CHANGE: ReadonlySet<string> = new Set(["foreign_change", "stale_epoch"]);
@@ -17,20 +17,14 @@ export function isForeignChange({ code }: StepOutcome): boolean {
   return FOREIGN_CHANGE.has(code);
 }
 
-/** What follows when the step will not be tried again. `leavesDownSite`: as in `PlanInput`. */
-export function failureOf(
-  group: GroupConfig,
-  plan: Plan,
-  step: StepName,
-  leavesDownSite = false,
-): Exclude<StepFailure, "retry"> {
+/** What follows when the step will not be tried again. */
+export function failureOf(group: GroupConfig, plan: Plan, step: StepName): Exclude<StepFailure, "retry"> {
   const word = group.steps?.[step]?.onFailure ?? null;
   if (word === "wait") return "wait";
   if (step === "announce" || (word === "skip" && isSkippable(step))) return "skip";
   if (plan.kind === "rollback") return "wait";
-  if (leavesDownSite && step === "drain") return "skip";
-  // The new site is promoted by now, and the way back would fence the only site that works.
-  if (leavesDownSite && (step === "route" || step === "verify")) return "wait";
+  // The way back would fence the only site that may work.
+  if (plan.leavesDownSite === true && needsTicket(step)) return "wait";
   if (plan.kind === "switchover" || plan.kind === "failback") return plan.from === null ? "wait" : "rollback";
   // The old primary may still serve, and another candidate would not change that.
   if (step === "fence") return "wait";

@@ -14,8 +14,7 @@
  *   change that.
  * - switchover and failback: closed as `rolled_back`; that owes a rollback, which policy decides next under the next
  *   epoch. A rollback is never rolled back: hold. A switchover that took the ticket from nobody has no way back: hold.
- * - a switchover from a site that was already down goes on without its drain, and once the new site is promoted it is
- *   not rolled back: hold.
+ * - a switchover from a site that was already down, once the new site has the ticket: hold.
  * - failover and first grant: as `onFailure` says, the next candidate, or hold.
  * - what one witness lacks, such as a key, ends nothing before every witness has tried; and a failover does not give up
  *   its route while the names lead to a site that is down and the name server may still take the change.
@@ -48,7 +47,7 @@ import type {
   StepRecord,
   Ticket,
 } from "../model/state.js";
-import { lacksMeans, mayPass } from "../model/step.js";
+import { lacksMeans, mayPass, needsTicket } from "../model/step.js";
 import { failureOf, isForeignChange } from "./failure.js";
 import { previewSteps } from "./preview.js";
 import {
@@ -178,16 +177,14 @@ export function judgeOutcome(
   plan: Plan,
   key: StepKey,
   outcome: StepOutcome,
-  leavesDownSite = false,
 ): { readonly next: boolean } {
   if (outcome.kind === "done") return { next: true };
   const last = !canRetry(group, turns, key, outcome);
-  const follows = failureOf(group, plan, key.step, leavesDownSite);
-  return { next: last && !isForeignChange(outcome) && follows === "skip" };
+  return { next: last && !isForeignChange(outcome) && failureOf(group, plan, key.step) === "skip" };
 }
 
 /**
- * What people must be told of a step that has had its usual attempts and is still tried again; null: it is no such step.
+ * The note on a step that has had its usual attempts and is still tried again; null: it is no such step.
  * Only for a plan that goes on. `turns`: see `turnsOf`.
  */
 export function retryNote(group: GroupConfig, plan: Plan, turns: number): string | null {
@@ -351,7 +348,7 @@ function failedAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAct
     () => `${plan.group} epoch ${plan.epoch}: ${record.step} ended without an outcome`,
   );
   if (!canRetry(group, turnsIn(input), record, outcome) && !isWaitedFor(input, plan, record.step, outcome))
-    return giveUp(input, plan, record);
+    return giveUp(group, plan, record);
   const atMs = tryAgainAtMs(input, record, outcome);
   if (nowMs < atMs) {
     return {
@@ -393,7 +390,7 @@ function isWaitedFor(
   return leadsAstray && verdictOf(plan.to) !== "down";
 }
 
-function giveUp({ group, leavesDownSite = false }: PlanInput, plan: Plan, record: StepRecord): PlanAction {
+function giveUp(group: GroupConfig, plan: Plan, record: StepRecord): PlanAction {
   const { step, outcome, attempt } = record;
   const what = `${step} ${record.status} after ${attempt} ${attempt === 1 ? "attempt" : "attempts"} [${outcome?.code ?? "?"}]: ${outcome?.message ?? "no outcome"}`;
   const told = /[.?!]$/.test(what) ? what : `${what}.`;
@@ -414,12 +411,12 @@ function giveUp({ group, leavesDownSite = false }: PlanInput, plan: Plan, record
       `${how}: ${told} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
     );
   }
-  const follows = failureOf(group, plan, step, leavesDownSite);
+  const follows = failureOf(group, plan, step);
   if (follows === "rollback") return { kind: "close", status: "rolled_back", reason: what, hold: null };
   if (plan.kind === "switchover" || plan.kind === "failback") {
-    if (failureOf(group, plan, step) === "rollback") {
+    if (plan.leavesDownSite === true && needsTicket(step)) {
       return failed(
-        `${how}: ${told} It was not rolled back, because ${plan.from} is down. Remove the cause, then resume to finish the move to ${plan.to}`,
+        `${how}: ${told} It was not rolled back, because ${plan.from} was down. Remove the cause, then resume to finish the move to ${plan.to}`,
       );
     }
     if (plan.from !== null) {
@@ -486,7 +483,7 @@ function precheck(input: PlanInput, plan: Plan): StepOutcome | null {
 }
 
 function finishAction(input: PlanInput, plan: Plan, key: StepKey, outcome: StepOutcome): PlanAction {
-  const { next } = judgeOutcome(input.group, turnsIn(input), plan, key, outcome, input.leavesDownSite);
+  const { next } = judgeOutcome(input.group, turnsIn(input), plan, key, outcome);
   return { kind: "finish", key, outcome, next };
 }
 

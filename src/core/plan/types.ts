@@ -47,8 +47,6 @@ export interface PlanInput {
   readonly mine: (key: StepKey) => boolean;
   /** This leader has looked whether it could carry out every step, and found nothing against it. */
   readonly hasLooked?: boolean;
-  /** The plan is a switchover from a site that has been down since before it began. */
-  readonly leavesDownSite?: boolean;
   readonly takeoverMs: number;
   /** `turnsOf` the present step; absent: one for each witness. */
   readonly turns?: number;

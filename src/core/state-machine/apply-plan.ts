@@ -83,6 +83,7 @@ export function decide(state: State, stamp: Stamp, command: Of<"decide">): Chang
     endReason: null,
     cursor: 0,
     steps: command.steps.map(pendingStep),
+    ...(command.leavesDownSite === true ? { leavesDownSite: true } : {}),
     aborted: null,
   };
   const after: GroupState = {

@@ -6,7 +6,6 @@
  */
 import type { Command } from "../model/command.js";
 import { lookup } from "../model/group.js";
-import { logVersionOf } from "../model/log-version.js";
 import {
   NO_NOTIFICATIONS,
   NOTIFY_EVENTS,
@@ -39,7 +38,7 @@ const CAUSES: Readonly<Partial<Record<NotifyEvent, string>>> = {
   switch_blocked: "blocked",
 };
 
-/** Policy's codes for a group that ought to move and does not. */
+/** The codes of notes on a group that ought to move and does not. */
 const BLOCKED: ReadonlySet<string | null> = new Set([
   "agents_missing",
   "all_down",
@@ -48,10 +47,8 @@ const BLOCKED: ReadonlySet<string | null> = new Set([
   "no_candidate",
   "hold_blocks",
   "partner_blocks",
+  STEP_RETRIED,
 ]);
-
-/** From this log version on, a step that keeps failing counts as a blocked switch. */
-const RETRIES_TOLD_FROM = 9;
 
 /** The events that follow from the kind of an audit record alone. */
 const EVENT_OF_RECORD: Readonly<Record<string, NotifyEvent>> = {
@@ -126,12 +123,11 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
   }
   if (command.kind === "readiness")
     return [{ event: command.code === null ? "ready" : "not_ready", ...told }];
-  if (command.kind === "note") {
-    const isStuck = command.code === STEP_RETRIED && logVersionOf(state) >= RETRIES_TOLD_FROM;
-    // Before a group has its first primary, every start would count as a blocked switch.
-    const isBlocked = BLOCKED.has(command.code) && group.ticket.site !== null;
-    return isStuck || isBlocked ? [{ event: "switch_blocked", ...told }] : [];
-  }
+  // Before a group has its first primary, every start would count as a blocked switch.
+  if (command.kind === "note")
+    return BLOCKED.has(command.code) && group.ticket.site !== null
+      ? [{ event: "switch_blocked", ...told }]
+      : [];
   const event = lookup(EVENT_OF_RECORD, kind);
   if (event === undefined) return [];
   const { plan } = group;

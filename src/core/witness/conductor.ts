@@ -18,6 +18,7 @@ import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "
 import { configSourceOf } from "../model/config-change.js";
 import { currentStep } from "../model/group.js";
 import { allWatched, isUngated } from "../model/lease.js";
+import { logVersionOf, RETRY_NOTE_VERSION } from "../model/log-version.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { GroupState, Plan, StepKey, StepOutcome, StepRecord } from "../model/state.js";
 import { STEP_RETRIED } from "../model/step.js";
@@ -30,7 +31,7 @@ import type { Founder } from "./bootstrap.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
 import { DueGroups } from "./due-groups.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
-import { decideCommand, isDownSince, policyInputOf } from "./policy-input.js";
+import { decideCommand, policyInputOf } from "./policy-input.js";
 import { byPriority, RouteSlots } from "./route-slots.js";
 import type { Tickets } from "./tickets.js";
 import type { Upgrade } from "./upgrade.js";
@@ -373,7 +374,6 @@ export class Conductor {
     const propose = (command: Command): void => void this.context.propose(`group ${group.id}`, command);
     const agents = this.parts.tickets.judge(group, input.state, plan);
     const turns = turnsOf(this.context.state, config, plan);
-    const leavesDownSite = this.leavesDownSite(group, plan);
     const ended = this.outcomeOf(plan);
     if (ended !== null || currentStep(plan)?.step !== "route") this.slots.release(group.id);
     // A look that found nothing leaves the precheck to what the witnesses see.
@@ -383,7 +383,7 @@ export class Conductor {
       const outcome =
         plan.aborted === null ? outcomeWithAgents({ ...input, agents }, ended.record, ended) : ended.outcome;
       if (outcome === null) return;
-      const { next } = judgeOutcome(group, turns, plan, ended.key, outcome, leavesDownSite);
+      const { next } = judgeOutcome(group, turns, plan, ended.key, outcome);
       propose({ kind: "finish", key: ended.key, outcome, next });
       return;
     }
@@ -391,7 +391,6 @@ export class Conductor {
       ...input,
       agents,
       hasLooked,
-      leavesDownSite,
       turns,
       me: this.context.self,
       mine: (key) => this.mine.get(key.group) === keyText(key),
@@ -403,7 +402,7 @@ export class Conductor {
       this.slots.release(group.id);
     switch (action.kind) {
       case "begin":
-        if (this.noteRetries(input, plan, turns)) return;
+        if (this.noteRetries(input, plan, action.key, turns)) return;
         // Hand over before a retry: on a slow line the retry is due as soon as the failure is committed.
         if (this.parts.leadershipTransfer.yieldAfterFailure(group.id)) return;
         if (action.key.step === "route" && !this.slots.acquire(group, action.key.attempt))
@@ -434,16 +433,23 @@ export class Conductor {
     }
   }
 
-  private leavesDownSite(group: GroupConfig, { kind, from, startedAtMs }: Plan): boolean {
-    return kind === "switchover" && isDownSince(this.context.state, group, from, startedAtMs);
-  }
-
-  /** Proposes the note that a step keeps failing, which notifies people; false: none is due. */
-  private noteRetries({ group, state }: PolicyInput, plan: Plan, turns: number): boolean {
-    const message = state.notedCode === STEP_RETRIED ? null : retryNote(group, plan, turns);
-    if (message === null) return false;
-    const note = { kind: "note", group: group.id, code: STEP_RETRIED, message, evidence: [] } as const;
-    return this.context.propose(`group ${group.id}`, note);
+  /**
+   * Before the attempt `key`, proposes the note that its step keeps failing, which notifies people; or ends the note on
+   * an earlier step, so that this one can notify too. False: neither is due.
+   */
+  private noteRetries({ group, state }: PolicyInput, plan: Plan, key: StepKey, turns: number): boolean {
+    if (logVersionOf(this.context.state) < RETRY_NOTE_VERSION) return false;
+    const note = (code: string | null, message: string): boolean =>
+      this.context.propose(`group ${group.id}`, {
+        kind: "note",
+        group: group.id,
+        code,
+        message,
+        evidence: [],
+      });
+    if (state.notedCode === STEP_RETRIED) return key.attempt === 1 && note(null, `${key.step} is next`);
+    const message = retryNote(group, plan, turns);
+    return message !== null && note(STEP_RETRIED, message);
   }
 
   private run(key: StepKey, deadlineMs: number, plan: Plan, { group, state }: PolicyInput): void {
@@ -456,9 +462,7 @@ export class Conductor {
     );
     this.running.set(text, key);
     const former = state.outdated?.former === undefined ? {} : { formerRecords: state.outdated.former };
-    const down = this.leavesDownSite(group, plan) ? { leavesDownSite: true } : {};
-    const { routed } = state;
-    this.context.emit({ kind: "actuate", key, plan, group, routed, ...down, ...former, deadlineMs });
+    this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });
   }
 
   /** Cancels what runs, once; its outcome comes as any other. What never began to run is over at once. */

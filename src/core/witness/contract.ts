@@ -171,8 +171,6 @@ interface StepEffect {
   readonly routed: Routed | null;
   /** What else they may say, from earlier configurations; absent: nothing. */
   readonly formerRecords?: readonly FormerRecords[];
-  /** The plan is a switchover from a site that has been down since before it began. */
-  readonly leavesDownSite?: boolean;
   /** The longest that it may take, retries inside included. */
   readonly deadlineMs: number;
 }

@@ -33,7 +33,7 @@ import { abortRefusal } from "../state-machine/abort.js";
 import { configureRefusal } from "../state-machine/apply-config.js";
 import { isResumable } from "../state-machine/apply-group.js";
 import { adoptRefusal, changeRefusal } from "../state-machine/config-versions.js";
-import { decideCommand, type Present, policyInputOf } from "./policy-input.js";
+import { decideCommand, leavesDownSite, type Present, policyInputOf } from "./policy-input.js";
 import { readinessOf } from "./readiness.js";
 
 /** Writes that name a group. */
@@ -139,7 +139,10 @@ export function judgeGroupWrite(
         ...moveOf(one, `${asked}, together with ${group.id}`),
         group: one.group,
       }));
-      return decideCommand(input, { ...moveOf(judged, asked), others }, by);
+      const isDown = leavesDownSite(state, group, judged.from);
+      // A drain may guard data, so it is left out only for somebody who accepts the risk.
+      const how = { leavesDownSite: isDown, skipsDrain: isDown && write.despiteChecks === true };
+      return decideCommand(input, { ...moveOf(judged, asked), others }, by, how);
     }
     case "approve": {
       const judged = judgeApproval(input, write.to);
@@ -147,7 +150,7 @@ export function judgeGroupWrite(
       const approval = write.reason === "" ? `approved by ${by}` : `approved by ${by}: ${write.reason}`;
       const reason = `${judged.reason} (${approval})`;
       const others = (judged.others ?? []).map((one) => ({ ...one, reason }));
-      return decideCommand(input, { ...judged, reason, others }, by, true);
+      return decideCommand(input, { ...judged, reason, others }, by, { isApproval: true });
     }
     case "reject": {
       const { proposal } = current;

@@ -4,7 +4,8 @@ import { judgeGroup } from "../health/health.js";
 import type { Command, DecideCommand } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
-import type { GroupState, State } from "../model/state.js";
+import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
+import type { GroupState, State, StepName } from "../model/state.js";
 import { setOf } from "../model/together.js";
 import { planSteps, rollbackSteps } from "../plan/plan.js";
 import type { Move, PolicyInput } from "../policy/policy.js";
@@ -36,23 +37,32 @@ export function policyInputOf(state: State, id: string, present: Present, seen?:
 }
 
 /**
- * Whether the site has been down without a break since `atMs`, in cluster time. It is judged by the log alone, so a new
- * leader says the same. A site that went down later may only have been drained or fenced.
+ * Whether a switchover of the group would leave a site that the log has as down, for this group or one that moves with
+ * it. False until every member can read that in a decision.
  */
-export function isDownSince(
-  state: Pick<State, "config" | "groups" | "witnesses">,
+export function leavesDownSite(
+  state: Pick<State, "config" | "groups" | "witnesses" | "logVersion">,
   group: GroupConfig,
-  site: SiteId | null,
-  atMs: number,
+  from: SiteId | null,
 ): boolean {
-  if (state.config === null) return false;
-  return judgeGroup(state.config, group, state.witnesses, lookup(state.groups, group.id)).some(
-    (one) => one.site === site && one.verdict === "down" && one.sinceMs !== null && one.sinceMs <= atMs,
-  );
+  const { config, groups, witnesses } = state;
+  if (config === null || logVersionOf(state) < DOWN_SITE_VERSION) return false;
+  return [group, ...setOf(config, group.id)]
+    .flatMap((one) => judgeGroup(config, one, witnesses, lookup(groups, one.id)))
+    .some(({ site, verdict }) => site === from && verdict === "down");
 }
 
-/** The command that begins the move, and those that go with it. `isApproval`: it answers the groups' proposals. */
-export function decideCommand(input: PolicyInput, move: Move, by: string, isApproval = false): Command {
+/** What a person's request adds to a decision. */
+interface Asked {
+  /** It answers the groups' proposals. */
+  readonly isApproval?: boolean;
+  readonly leavesDownSite?: boolean;
+  readonly skipsDrain?: boolean;
+}
+
+/** The command that begins the move, and those that go with it. */
+export function decideCommand(input: PolicyInput, move: Move, by: string, asked: Asked = {}): Command {
+  const isRun = (step: StepName): boolean => step !== "drain" || asked.skipsDrain !== true;
   const decisionOf = (
     { group, state }: PolicyInput,
     { plan, from, to, reason, evidence }: Move,
@@ -64,11 +74,14 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, isAppr
     from,
     to,
     steps:
-      plan === "rollback" ? rollbackSteps(group, state, from) : planSteps(group, plan, from, state.ticket),
+      plan === "rollback"
+        ? rollbackSteps(group, state, from)
+        : planSteps(group, plan, from, state.ticket).filter(isRun),
     reason,
     evidence,
     by,
-    ...(isApproval && state.proposal !== null ? { approves: state.proposal.index } : {}),
+    ...(asked.isApproval === true && state.proposal !== null ? { approves: state.proposal.index } : {}),
+    ...(asked.leavesDownSite === true ? { leavesDownSite: true } : {}),
   });
   const others = (input.partners ?? []).flatMap((partner) => {
     const own = move.others?.find(({ group }) => group === partner.group.id);

@@ -45,8 +45,6 @@ export interface StepOrder {
   readonly routed: Routed | null;
   /** What else they may say, from earlier configurations. */
   readonly formerRecords?: readonly FormerRecords[];
-  /** The plan is a switchover from a site that has been down since before it began. */
-  readonly leavesDownSite?: boolean;
   /** The longest that it may take, retries inside included. */
   readonly deadlineMs: number;
 }

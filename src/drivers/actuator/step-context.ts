@@ -16,8 +16,6 @@ export interface StepContext {
   readonly routed: Routed | null;
   /** What else they may say, from earlier configurations. */
   readonly formerRecords?: readonly FormerRecords[];
-  /** The plan is a switchover from a site that has been down since before it began. */
-  readonly leavesDownSite?: boolean;
   /** The configuration of this witness now: cluster name, embedded zones, witnesses. */
   readonly config: ClusterConfig;
   /** The witness that runs the step. */
@@ -78,6 +76,6 @@ export function missingTarget({ plan, group }: StepContext): StepOutcome {
 }
 
 /** Whether people or a failback move a group whose site still works: then there is time, and a way back. */
-export function isPlannedMove({ plan, leavesDownSite = false }: StepContext): boolean {
-  return (plan.kind === "switchover" || plan.kind === "failback") && !leavesDownSite;
+export function isPlannedMove({ plan }: StepContext): boolean {
+  return (plan.kind === "switchover" || plan.kind === "failback") && plan.leavesDownSite !== true;
 }

@@ -140,7 +140,7 @@ const proposal = message<Proposal>({
   rejected: nullable(personsWord),
 });
 
-const plan = message<Omit<Plan, "startedWallMs">>({
+const plan = message<Omit<Plan, "startedWallMs" | "leavesDownSite">>({
   group: string,
   epoch: epochCount,
   kind: planKind,

@@ -3,7 +3,7 @@
 import type { SiteId } from "../../core/base/ids.js";
 import type { GroupConfig } from "../../core/model/config.js";
 import type { Fault } from "../../core/model/readiness.js";
-import { stopsFailover, stopsPlanned } from "../../core/model/readiness.js";
+import { stopsPlanned } from "../../core/model/readiness.js";
 import type { StepName } from "../../core/model/step.js";
 
 export interface PlannedMove {
@@ -29,7 +29,7 @@ export function obstaclesOf(
     const { step, site, code, stopsPlannedMove = false } = finding;
     if (!steps.includes(step) || (site ?? to) !== to) return false;
     if (isMissingFile(finding)) return true;
-    if (!stopsPlanned(group, finding) || (leavesDownSite && !stopsFailover(group, finding))) return false;
+    if (!stopsPlanned(group, finding) || (leavesDownSite && finding.stops === "nobody")) return false;
     // A half-done switch leaves servers that disagree, and the update that repairs it notifies them again.
     return !(isRepair && code === "dns_not_converged") || stopsPlannedMove;
   });

@@ -88,16 +88,6 @@ test("a first primary and a witness that is first heard of are no news", () => {
   assert.equal(log.state.notifications, undefined);
 });
 
-test("a step that keeps failing is news only once every member takes it for news", () => {
-  const eventsAt = (version: number): string[] => {
-    const log = withPrimary(DOCUMENT);
-    log.must({ kind: "upgrade", version, nodes: log.state.members.map(({ node }) => node) });
-    log.must({ kind: "note", group: "shop", code: "step_retried", message: "stuck", evidence: [] });
-    return log.state.notifications === undefined ? [] : pass(log, MINUTE_MS).map(told);
-  };
-  assert.deepEqual([eventsAt(8), eventsAt(9)], [[], ["1 switch_blocked"]]);
-});
-
 test("a failover that fails at once is one message", () => {
   const log = withPrimary(DOCUMENT);
   log.must(decideCommand({ epoch: epoch(2), plan: "failover", from: A, to: B }));

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
 import { type GroupWrite, judgeGroupWrite } from "../../../src/core/witness/judge-write.js";
-import { A, B, config, group, type Log, withPrimary } from "../model/fixture.js";
+import { A, B, config, group, type Log, seen, W, withPrimary } from "../model/fixture.js";
 
 const common = { group: "shop", by: "ann", reason: "why" } as const;
 
@@ -37,4 +37,24 @@ test("a rejection that names a site is outdated when another one is proposed", (
   });
   assert.equal(judged(log, { ...common, kind: "reject", to: A }), "outdated");
   assert.equal(judged(log, { ...common, kind: "reject", to: B }), "reject");
+});
+
+test("a switchover says that it leaves a site that is down, and drops its drain only despite checks", () => {
+  const decided = (a: "up" | "down", despiteChecks: boolean, version = 9): string => {
+    const log = withPrimary();
+    log.must({ kind: "upgrade", version, nodes: log.state.members.map(({ node }) => node) });
+    const observations = Object.entries({ a, b: "up" } as const).flatMap(([site, opinion]) =>
+      ["web", "db"].map((target) => seen(`shop/${site}/${target}`, opinion)),
+    );
+    for (const witness of W) log.must({ kind: "observe", witness, abstaining: false, observations });
+    const { state, nowMs } = log;
+    const write = { ...common, kind: "switchover", to: B, despiteChecks } as const;
+    const result = judgeGroupWrite(state, { witnesses: state.witnesses, heard: [] }, nowMs + 1e6, write);
+    assert.ok(result.kind === "decide", JSON.stringify(result));
+    return `${result.leavesDownSite === true ? "down" : "planned"}, then ${result.steps[1]}`;
+  };
+  assert.equal(decided("up", true), "planned, then drain");
+  assert.equal(decided("down", false), "down, then drain");
+  assert.equal(decided("down", true), "down, then fence");
+  assert.equal(decided("down", true, 8), "planned, then drain", "an older member could not read it");
 });

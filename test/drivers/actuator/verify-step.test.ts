@@ -94,10 +94,9 @@ async function verify(context: TestContext, addresses: readonly string[], option
   const config = updated ? configure(lines) : configure(lines, ZONE, addresses);
   const { actuator } = actuatorOf(context, config);
   const startedAt = performance.now();
-  const outcome = await actuator.run({
-    ...order(config, "verify", { kind, ...(deadlineMs === undefined ? {} : { deadlineMs }) }),
-    leavesDownSite: options.leavesDownSite === true,
-  });
+  const step = order(config, "verify", { kind, ...(deadlineMs === undefined ? {} : { deadlineMs }) });
+  const plan = { ...step.plan, leavesDownSite: options.leavesDownSite === true };
+  const outcome = await actuator.run({ ...step, plan });
   return { ...outcome, tookMs: performance.now() - startedAt };
 }
 

@@ -655,13 +655,13 @@ export const PLANS: readonly Mutant[] = [
     what: "a switchover is rolled back to a site that was down before it began",
     from: OWN,
     breaks: "S6 WayBack",
-    edits: [plan("failure", 'leavesDownSite && (step === "route"', 'false && (step === "route"')],
+    edits: [plan("failure", "plan.leavesDownSite === true", "false")],
   },
   {
     id: "P62",
-    what: "a site that a switchover has drained is no way back any more",
+    what: "a switchover takes a site that is up for down, and is not rolled back",
     from: OWN,
     breaks: "S6 WayBack",
-    edits: [witness("policy-input", "one.sinceMs <= atMs", "true")],
+    edits: [witness("policy-input", 'verdict === "down"', "true")],
   },
 ];

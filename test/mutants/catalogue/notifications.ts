@@ -78,6 +78,6 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "nobody is told of a step that is retried without end",
     from: "own",
     breaks: TOLD,
-    edits: [witness("conductor", "this.noteRetries(input, plan, turns)", "false")],
+    edits: [witness("conductor", "this.noteRetries(input, plan, action.key, turns)", "false")],
   },
 ];
