@@ -74,8 +74,7 @@ function objection(state: State, command: Decide, atMs: number): string | null {
   }
   if (command.leavesDownSite === true) {
     const moved = [group, ...(state.config === null ? [] : setOf(state.config, group.id))];
-    const sites = moved.map(({ id }) => state.groups[id]?.ticket.site ?? "");
-    if (!moved.some((one) => sites.some((site) => sinceMs(state, one, site, "down") !== null)))
+    if (!moved.some((one) => sinceMs(state, one, command.from ?? "", "down") !== null))
       return `${command.from} is not on record as down`;
   }
   if (plan === "switchover" || from === null) return null;

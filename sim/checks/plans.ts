@@ -69,7 +69,8 @@ export function watchPlans(world: World): void {
       );
       const last = currentStep(old);
       const isRetried = last?.outcome != null && step?.step === last.step && step.attempt > last.attempt;
-      const usual = retry + world.options.config.witnesses.length;
+      // Each witness may have two turns, and one may have joined.
+      const usual = retry + 2 * (world.options.config.witnesses.length + 1);
       if (notesRetries && isRetried && last.attempt >= usual && now.notedCode !== "step_retried")
         throw new Violation("S7 PeopleAreTold", `${what}: ${step.step} keeps failing, and that is not noted`);
       const canRetry = step !== null && step.attempt < attempts;

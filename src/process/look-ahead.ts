@@ -165,13 +165,9 @@ async function findObstacles(
   const current = lookup(state().groups, group.id);
   const isRepair = routed?.site !== primary || (current !== undefined && isLastPlanFailed(current));
   const isDown = leavesDownSite(state(), group, from);
-  return obstaclesOf(findings, {
-    group,
-    to,
-    steps: steps.map(({ step }) => step),
-    isRepair,
-    leavesDownSite: isDown,
-  });
+  const skipsDrain = isDown && urgency === DESPITE_CHECKS;
+  const run = steps.map(({ step }) => step).filter((step) => !(skipsDrain && step === "drain"));
+  return obstaclesOf(findings, { group, to, steps: run, isRepair, leavesDownSite: isDown });
 }
 
 function refusalFor(obstacles: readonly Fault[], witness: string): Required<PlanRefusal> {

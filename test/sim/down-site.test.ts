@@ -95,6 +95,20 @@ test("a site is down for all groups that move together, if it is down for one", 
   assert.deepEqual([plan?.kind, plan?.status, mode], ["switchover", "failed", "hold"]);
 });
 
+test("no group is promoted while a partner's failed drain could still take it back to a site that is down", () => {
+  const { world, ask, end } = heldAtDownSite({ groups: 2, together: "with" });
+  world.outside.groupHooks.set(`${world.options.config.groups[1]?.id} drain`, "fails");
+  const promoted: string[] = [];
+  world.watch({
+    onEffect: (_, effect) => {
+      if (effect.kind === "actuate" && effect.key.step === "promote") promoted.push(effect.plan.to);
+    },
+  });
+  ask("switchover");
+  assert.equal(end(), "rollback done, ticket at a");
+  assert.deepEqual(new Set(promoted), new Set(["a"]));
+});
+
 test("each step that is retried without end notifies", () => {
   const { world, told, wait, loseA } = scene(
     {},

@@ -139,9 +139,8 @@ export function judgeGroupWrite(
         ...moveOf(one, `${asked}, together with ${group.id}`),
         group: one.group,
       }));
-      const isDown = leavesDownSite(state, group, judged.from);
-      // A drain may guard data, so it is left out only for somebody who accepts the risk.
-      const how = { leavesDownSite: isDown, skipsDrain: isDown && write.despiteChecks === true };
+      const isDown = (from: SiteId | null): boolean => leavesDownSite(state, group, from);
+      const how = { isDown, despiteChecks: write.despiteChecks === true };
       return decideCommand(input, { ...moveOf(judged, asked), others }, by, how);
     }
     case "approve": {

@@ -56,13 +56,17 @@ export function leavesDownSite(
 interface Asked {
   /** It answers the groups' proposals. */
   readonly isApproval?: boolean;
-  readonly leavesDownSite?: boolean;
-  readonly skipsDrain?: boolean;
+  /** Whether the site that a group leaves is down; groups that move together may be at different sites. */
+  readonly isDown?: (from: SiteId | null) => boolean;
+  /** A drain may guard data, so a site that is down goes undrained only for somebody who accepts that risk. */
+  readonly despiteChecks?: boolean;
 }
 
 /** The command that begins the move, and those that go with it. */
 export function decideCommand(input: PolicyInput, move: Move, by: string, asked: Asked = {}): Command {
-  const isRun = (step: StepName): boolean => step !== "drain" || asked.skipsDrain !== true;
+  const { isApproval = false, isDown = () => false, despiteChecks = false } = asked;
+  const isRun = (step: StepName, from: SiteId | null): boolean =>
+    !(step === "drain" && despiteChecks && isDown(from));
   const decisionOf = (
     { group, state }: PolicyInput,
     { plan, from, to, reason, evidence }: Move,
@@ -76,12 +80,12 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, asked:
     steps:
       plan === "rollback"
         ? rollbackSteps(group, state, from)
-        : planSteps(group, plan, from, state.ticket).filter(isRun),
+        : planSteps(group, plan, from, state.ticket).filter((step) => isRun(step, from)),
     reason,
     evidence,
     by,
-    ...(asked.isApproval === true && state.proposal !== null ? { approves: state.proposal.index } : {}),
-    ...(asked.leavesDownSite === true ? { leavesDownSite: true } : {}),
+    ...(isApproval && state.proposal !== null ? { approves: state.proposal.index } : {}),
+    ...(isDown(from) ? { leavesDownSite: true } : {}),
   });
   const others = (input.partners ?? []).flatMap((partner) => {
     const own = move.others?.find(({ group }) => group === partner.group.id);
