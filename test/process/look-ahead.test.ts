@@ -30,7 +30,13 @@ async function ask(
     findings = [OBSTACLE],
     despiteChecks = false,
     current = state,
-  }: { findings?: readonly Fault[]; despiteChecks?: boolean; current?: typeof state } = {},
+    step = "promote",
+  }: {
+    findings?: readonly Fault[];
+    despiteChecks?: boolean;
+    current?: typeof state;
+    step?: Fault["step"];
+  } = {},
 ) {
   const asked: string[] = [];
   const reported: PreflightResult[] = [];
@@ -48,7 +54,7 @@ async function ask(
         asked.push(request.kind);
         if (request.kind === "transfer" && request.to === "w-c")
           return { kind: "accepted", index: logIndex(1), epoch: null, message: "" };
-        const preview = { group: "shop", from: siteId("a"), to: B, steps: [STEP], refusal };
+        const preview = { group: "shop", from: siteId("a"), to: B, steps: [{ ...STEP, step }], refusal };
         return request.kind === "plan"
           ? { kind: "plan", preview }
           : { kind: "refused", code: "busy", message: "the core's own answer", leader: null };
@@ -165,11 +171,15 @@ test("a switchover is refused only for what it would meet", async () => {
   assert.ok(!(await passes({ site: B })));
 });
 
-test("only what would stop a failover stops a switchover from a site that is down", async () => {
+function withSiteADown(): typeof state {
   const log = withPrimary();
   log.must({ kind: "upgrade", version: LOG_VERSION, nodes: log.state.members.map(({ node }) => node) });
   for (const witness of W)
     log.must({ kind: "observe", witness, abstaining: false, observations: [seen("shop/a/web", "down")] });
+  return log.state;
+}
+
+test("only what would stop a failover stops a switchover from a site that is down", async () => {
   const forPlanned: Fault = {
     ...OBSTACLE,
     code: "rehearsal_failed",
@@ -179,6 +189,16 @@ test("only what would stop a failover stops a switchover from a site that is dow
   const asked = async (finding: Fault, current: typeof state): Promise<string> =>
     (await ask("switchover", true, null, [], new Map(), { findings: [finding], current })).asked;
   assert.equal(await asked(forPlanned, state), "plan");
-  assert.equal(await asked(forPlanned, log.state), "plan admit switchover");
-  assert.equal(await asked({ ...forPlanned, stops: "any_witness" }, log.state), "plan");
+  assert.equal(await asked(forPlanned, withSiteADown()), "plan admit switchover");
+  assert.equal(await asked({ ...forPlanned, stops: "any_witness" }, withSiteADown()), "plan");
+});
+
+test("a missing drain hook does not stop a switchover that skips its drain", async () => {
+  const asked = async (current: typeof state, despiteChecks: boolean): Promise<string> => {
+    const options = { findings: [{ ...OBSTACLE, step: "drain" }], step: "drain" } as const;
+    return (await ask("switchover", true, null, [], new Map(), { ...options, current, despiteChecks })).asked;
+  };
+  assert.equal(await asked(withSiteADown(), true), "plan admit switchover");
+  assert.equal(await asked(withSiteADown(), false), "plan");
+  assert.equal(await asked(state, true), "plan");
 });

@@ -20,9 +20,7 @@ interface SwitchoverOptions extends PlanOptions {
 export function registerSwitchover(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("switchover")
-    .description(
-      "move a group to another site, step by step; rolls back if a step fails, unless the old site is down",
-    )
+    .description("move a group to another site, step by step; a failed step usually rolls the move back")
     .addArgument(groupArgument())
     .addOption(
       new Option("--to <site>", "site that becomes primary").argParser(parseName).makeOptionMandatory(),
@@ -30,7 +28,7 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
     .addOption(reasonOption())
     .option(
       "--despite-checks",
-      "move even if the site fails its checks for promotion or a preflight check, and do not drain an old site that is down; you take responsibility for its data",
+      "move even if the site fails its checks for promotion or a preflight check; also skips the drain if the old site is down. You accept the risk of losing data",
     );
   withWriteOptions(withBy(withWaiting(command), user)).action(
     async (group: string, options: SwitchoverOptions) => {

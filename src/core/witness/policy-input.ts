@@ -58,7 +58,7 @@ interface Asked {
   readonly isApproval?: boolean;
   /** Whether the site that a group leaves is down; groups that move together may be at different sites. */
   readonly isDown?: (from: SiteId | null) => boolean;
-  /** A drain may guard data, so a site that is down goes undrained only for somebody who accepts that risk. */
+  /** A drain may guard data, so it is skipped only if the site is down and the person accepts that risk. */
   readonly despiteChecks?: boolean;
 }
 
