@@ -6,6 +6,7 @@
  * requests or unread answers cost the client that has most of them, and requests are worked on in small portions, so
  * that the witness's own work comes in between.
  */
+import type { ServerHttp2Stream } from "node:http2";
 import {
   Server,
   ServerInterceptingCall,
@@ -125,17 +126,31 @@ class AdminGuard {
   }
 }
 
+/**
+ * grpc-js reads and discards all that a client sends after its call has ended, which can be 20 MB of buffers between
+ * two garbage collections. Resetting the stream after the status tells the client to stop.
+ */
+function refuseFurtherData(call: NextCall): void {
+  // grpc-js has no public way to the stream; flood.test.ts fails if this field goes.
+  const { stream } = call as { readonly stream?: ServerHttp2Stream };
+  stream?.on("data", () => {
+    if (stream.state.localClose === 1) stream.close();
+  });
+}
+
 class GuardedCall extends ServerInterceptingCall {
   readonly remote: string;
   unreadBytes = 0;
   private ended = false;
   private readonly guard: AdminGuard;
   private readonly method: Method;
+  private readonly call: NextCall;
 
   constructor(guard: AdminGuard, method: Method, call: NextCall) {
     super(call);
     this.guard = guard;
     this.method = method;
+    this.call = call;
     this.remote = call.getPeer();
   }
 
@@ -156,6 +171,7 @@ class GuardedCall extends ServerInterceptingCall {
         this.ended = true;
         this.guard.end(this);
         this.onRead(this.unreadBytes);
+        refuseFurtherData(this.call);
         listener.onCancel();
       },
     });

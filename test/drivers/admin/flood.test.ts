@@ -37,7 +37,10 @@ afterEach(async () => {
 
 /** A client that reads nothing when `window` is 0. */
 function client(window = 65_535): ClientHttp2Session {
-  const session = connect(`http://127.0.0.1:${server.port}`, { settings: { initialWindowSize: window } });
+  const session = connect(`http://127.0.0.1:${server.port}`, {
+    settings: { initialWindowSize: window },
+    maxSessionMemory: 100,
+  });
   session.on("error", () => {});
   sessions.push(session);
   return session;
@@ -193,3 +196,29 @@ test("a client that holds more calls than the port has loses its own, and nobody
   await isServed();
   assert.ok(isWatched);
 });
+
+for (const [what, method, piece, code] of [
+  ["that is too large", "Status", 16 * 2 ** 20, status.RESOURCE_EXHAUSTED],
+  ["that is not allowed", "ApplyConfig", 2 ** 15, status.PERMISSION_DENIED],
+  ["for an unknown method", "Unknown", 2 ** 15, status.UNIMPLEMENTED],
+] as const) {
+  test(`a request ${what} gets its status, and the rest of it is not read`, async () => {
+    const session = client();
+    const ask = async (name: string, requests: readonly Buffer[]): Promise<number> => {
+      const stream = call(session, `/pointsman.v1.Admin/${name}`, requests);
+      let answer: unknown;
+      for (const event of ["response", "trailers"])
+        stream.on(event, (headers) => {
+          answer = headers["grpc-status"];
+        });
+      await until("the call has ended", () => stream.closed && answer !== undefined);
+      return Number(answer);
+    };
+    // After one whole request, the limits on strangers no longer apply.
+    assert.equal(await ask("Status", [Buffer.alloc(0)]), status.OK);
+    const pieces = Array<Buffer>((16 * 2 ** 20) / piece).fill(Buffer.alloc(piece, 0xff));
+    assert.equal(await ask(method, pieces), code);
+    assert.ok(session.socket.bytesWritten < 2 ** 20, `${session.socket.bytesWritten} bytes were taken`);
+    assert.equal(await ask("Status", [Buffer.alloc(0)]), status.OK);
+  });
+}
