@@ -10,6 +10,7 @@
  *                    both: each loss in either way
  *   --rest N         seconds at rest (default 20)
  *   --viewers N      people who watch the leader's dashboard after the start (default 0); add --leader alive
+ *   --own-core       after the start the leader's main thread has a core to itself; add --leader alive
  *   --limit N        seconds after which a wait is given up, and the run with it (default 120)
  *   --profile DIR    CPU profiles of the witnesses; one that is killed writes none, so add --leader alive
  *
@@ -28,7 +29,8 @@ import { skipNameServer } from "../support/name-servers.js";
 import { skipWithoutNetns } from "../support/netns.js";
 import { command } from "./command.js";
 import type { SiteName } from "./document.js";
-import { lose, otherSite, restart, start } from "./scale/events.js";
+import { Cores } from "./scale/cores.js";
+import { lose, makeLeader, otherSite, restart, start } from "./scale/events.js";
 import { type Figures, problemsOf, tableOf } from "./scale/report.js";
 import { measureRest, sizeOf, timed } from "./scale/rest.js";
 import { type Scene, type SceneOptions, withScene } from "./scale/scene.js";
@@ -55,6 +57,7 @@ const values = readOptions(import.meta.url, {
   rest: { type: "string", default: "20" },
   limit: { type: "string", default: "120" },
   viewers: { type: "string", default: "0" },
+  "own-core": { type: "boolean", default: false },
   profile: { type: "string" },
 });
 const options: SceneOptions = {
@@ -79,6 +82,7 @@ if (options.checkout !== null && !existsSync(join(options.checkout, "dist/src/cl
 const lack = skipWithoutNetns() || skipHaproxy() || (options.route === "bind" && skipNameServer("bind"));
 if (lack !== false) refuse(`cannot measure here: ${lack}`);
 
+const cores = values["own-core"] ? new Cores() : null;
 const figures: Figures = { groups, losses: [] };
 
 const toJson = (value: unknown): string =>
@@ -112,6 +116,10 @@ async function run(scene: Scene): Promise<void> {
   figures.start = await start(scene);
   say("start", figures.start);
   if (figures.start.moved < groups) return;
+  if (cores !== null) {
+    cores.giveTo("w-a", scene);
+    await makeLeader(scene, "w-a");
+  }
   const viewers = new Viewers(scene);
   try {
     await runPhases(scene, check, viewers);
@@ -131,6 +139,7 @@ async function runPhases(scene: Scene, check: ConfigCheck, viewers: Viewers): Pr
       say(phase, figures.restartSeconds);
     } else if (phase !== "none") {
       for (const leader of fate === "both" ? (["killed", "alive"] as const) : [fate]) {
+        cores?.giveTo(`w-${primary}`, scene);
         const moves = await lose(scene, primary, phase, leader === "killed");
         figures.losses.push({ how: phase, leader, bound: boundOf(check, leader === "killed"), ...moves });
         say(`site ${primary} lost`, figures.losses.at(-1));

@@ -42,15 +42,19 @@ export async function start(scene: Scene): Promise<Moves> {
   return follow(scene, WITNESSES, "a", atMs, [0, 0, 0]);
 }
 
+export function makeLeader(scene: Scene, witness: string): Promise<void> {
+  return must(scene, `${witness} leads`, 1000, async () => {
+    if (scene.progress.leader === witness) return true;
+    await scene.cluster.ask("w-c", { kind: "transfer", to: witness as never }).catch(() => null);
+    return false;
+  });
+}
+
 /** Loses the site that is primary, whose witness leads, and brings it back when all groups have left it. */
 export async function lose(scene: Scene, site: SiteName, how: Loss, withLeader: boolean): Promise<Moves> {
   const { cluster, progress, services } = scene;
   const leader = `w-${site}`;
-  await must(scene, `${leader} leads`, 1000, async () => {
-    if (progress.leader === leader) return true;
-    await cluster.ask("w-c", { kind: "transfer", to: leader as never }).catch(() => null);
-    return false;
-  });
+  await makeLeader(scene, leader);
   const living = WITNESSES.filter((id) => !withLeader || id !== leader);
   const cpuBefore = await Promise.all(living.map((id) => cpuSeconds(cluster.pid(id))));
   progress.begin();
