@@ -5,7 +5,6 @@
  * said before anything is promised. Order of stop: the witness hands over, the servers close, the disk last.
  */
 import { randomInt } from "node:crypto";
-import { keepAgent } from "./agent.js";
 import { assert } from "./core/base/assert.js";
 import { NO_ACCESS } from "./core/model/access.js";
 import type { ClusterConfig, WitnessConfig } from "./core/model/config.js";
@@ -260,6 +259,8 @@ async function run(
   closers: Closer[],
 ): Promise<number> {
   const { identity, own, agent } = loaded;
+  // A witness without an agent keeps none of its code in memory.
+  const keepAgent = agent && (await import("./agent.js")).keepAgent;
   const { storage, restored } = await openStorage({ directory: dataDir, identity });
   closers.push(() => storage.close());
   logRepairs(restored, log);
@@ -399,7 +400,7 @@ async function run(
     watchCredentials(self.id, runtime, () => reportTls(config, logins, transport.machines()), log),
   );
 
-  const stopAgent = agent === null ? null : keepAgent(agent, log.child({ agent: agent.agent }));
+  const stopAgent = agent && keepAgent?.(agent, log.child({ agent: agent.agent }));
   // Also when the witness ends by itself: what the agent holds is given up in good order.
   closers.push(async () => stopAgent?.());
   const stop = async (): Promise<void> => {

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /**
- * The `pointsman` command; program.ts has its verbs.
+ * The `pointsman` command; verb-table.ts has its verbs.
  *
  * Verbs throw `CliError` to end with a code of exit-codes.ts; anything else that is thrown is a bug and ends with 70.
  * With `--json` the answer on stdout is JSON in every case: a failure prints one document
@@ -10,9 +10,9 @@ import { CommanderError } from "commander";
 import { AdminError } from "../client/error.js";
 import { TlsFileError } from "../drivers/tls/credentials.js";
 import { CliError, cliErrorOf, EXIT } from "./exit-codes.js";
-import { buildProgram } from "./program.js";
 import { checkResult } from "./render/summary.js";
 import { type Cli, terminal } from "./terminal.js";
+import { loadVerbs, programWith } from "./verb-table.js";
 
 /** So long the process may take to end by itself. Unit: ms. */
 const END_PATIENCE_MS = 250;
@@ -20,7 +20,7 @@ const END_PATIENCE_MS = 250;
 /** Runs one command line; gives the exit code. */
 async function run(cli: Cli, argv: readonly string[]): Promise<number> {
   try {
-    await buildProgram(cli).parseAsync(argv, { from: "user" });
+    await programWith(await loadVerbs(argv[0]), cli).parseAsync(argv, { from: "user" });
     return cli.exit;
   } catch (error) {
     if (error instanceof CommanderError) {
