@@ -17,6 +17,8 @@ const PROGRAMS = readFileSync(join(ROOT, "package.json"), "utf8");
 const PAGE_SCRIPT = "sim/page/browser/viewer.ts";
 /** Exported for tests alone, and why. */
 const FOR_TESTS: readonly string[] = [
+  // What the manual and the command line of the last release are compared with.
+  "src/cli/program.ts buildProgram",
   // What the list of new words in the log is compared with.
   "src/core/model/command-shape.ts commandPaths",
   // What the round trip of the codec has to cover.
