@@ -41,6 +41,7 @@ const TILES = {
 } as const;
 
 function passes(row: Row, show: string): boolean {
+  if (show === "hold") return row.onHold;
   return show === "" || (show === "unready" ? isUnready(row) : row.state === show);
 }
 

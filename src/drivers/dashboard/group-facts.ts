@@ -57,11 +57,12 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
       ? atRest(report, withoutService, justMoved, nowMs)
       : moving(report, history, running, nowMs);
   const { state, status } = wording;
+  const onHold = report.group.mode === "hold";
   const site = running?.to ?? ticket.site;
   const readiness = running === null ? readinessOf(report) : null;
   return {
     ...wording,
-    row: { id, state, site, withoutService, justMoved, status, readiness, lastMoveAtMs: movedAtMs },
+    row: { id, state, site, withoutService, onHold, justMoved, status, readiness, lastMoveAtMs: movedAtMs },
     cause: `${state} ${site} ${running === null ? report.standing.code : wording.advice === null}`,
     sites: report.sites.map(({ site, verdict, sinceMs }) => ({ site, verdict, sinceMs })),
     origin: (justMoved || plan?.status !== "done" ? plan?.from : null) ?? ticket.site,

@@ -22,6 +22,7 @@ function group(id: string, row: Partial<Row> = {}, fra: "up" | "down" = "up"): A
       state: "fine",
       site: "fra",
       withoutService: false,
+      onHold: false,
       justMoved: false,
       status: "",
       readiness,

@@ -210,6 +210,8 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       first,
       /The failover of mail to b failed.*Promote failed.*no space left <img.*What to do: Correct what made promote fail/s,
     );
+    // The failed switch has put mail on hold.
+    await button("On hold 1").waitFor();
     await assertAccessible();
     await assertFitsPhone();
 
