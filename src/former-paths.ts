@@ -135,6 +135,8 @@ const PRESENT: Readonly<Record<string, string | readonly string[]>> = {
   "drivers/probe/judge": "drivers/probe/body-match",
   "cli/config/read": "cli/config/read-text",
   "process/engine": "process/v8-settings",
+  "process/look-ahead": "process/switchover-preflight",
+  "drivers/storage/group-writer": "drivers/storage/batch-writer",
   "drivers/name-server/turns": "drivers/name-server/work-queue",
   "drivers/limits/names": "drivers/limits/dns",
   "drivers/limits/services": "drivers/limits/probes",

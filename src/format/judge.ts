@@ -26,7 +26,7 @@
  *     mirror settled (mirror.ts). If the log has a fault as well, the bound of claim 3 is unknown: refused.
  *     So is l > m + 1: the mirror forgot, so it proves nothing.
  *  5. A log with a base is nothing without a snapshot that stands for its beginning. That one was durable
- *     before the log was cut or replaced (group-writer.ts), and every byte of it is verified
+ *     before the log was cut or replaced (batch-writer.ts), and every byte of it is verified
  *     (snapshot-codec.ts): if it is not there, the disk lost it. Whatever a snapshot of this cluster holds
  *     was committed, so any is true, and of two the newer is the better. A sound log takes the newest whose
  *     place is its base or in it. One that was received and is ahead of the log or beside it is of an install

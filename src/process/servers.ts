@@ -21,8 +21,8 @@ import { parseAddress } from "../drivers/transport/address.js";
 import type { Transport } from "../drivers/transport/transport.js";
 import { packageVersion } from "../version.js";
 import { codeOf, messageOf } from "./failure.js";
-import { answerWithLook, type LookAhead } from "./look-ahead.js";
 import type { Closer } from "./stop.js";
+import { answerWithLook, type LookAhead } from "./switchover-preflight.js";
 import { reportTls } from "./tls.js";
 import type { Drivers } from "./world.js";
 

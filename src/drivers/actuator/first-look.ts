@@ -7,7 +7,7 @@
 import { siteId } from "../../core/base/ids.js";
 import type { GroupConfig } from "../../core/model/config.js";
 import type { Look, ServingSign } from "../../core/model/observation.js";
-import type { ZoneRoute } from "../../core/model/route.js";
+import { isZoneRoute, type ZoneRoute } from "../../core/model/route.js";
 import { SecretError } from "../config/secret.js";
 import { DnsError, DnsFormatError } from "../dns/error.js";
 import { rdataKey } from "../dns/rdata.js";
@@ -30,13 +30,7 @@ export async function lookAtNames(
   signal: AbortSignal,
 ): Promise<Look> {
   const looks = group.route.map(async (route) => {
-    if (
-      route.kind !== "rfc2136" &&
-      route.kind !== "powerdns" &&
-      route.kind !== "cloudflare" &&
-      route.kind !== "route53"
-    )
-      return { signs: [], problem: "" };
+    if (!isZoneRoute(route) || route.kind === "embedded") return { signs: [], problem: "" };
     try {
       const read = await pacer.runAt(route, async () =>
         signal.aborted ? null : readRoute(route, group, tools, signal),

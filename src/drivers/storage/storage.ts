@@ -30,8 +30,8 @@ import { type Judgement, judge, NOWHERE, type Slot, type VerifiedLog } from "../
 import { decodeMark, encodeMark, type Position } from "../../format/mark.js";
 import { type StartupState, startupStateFrom } from "../../format/startup-state.js";
 import { StorageError, storageError } from "../../format/storage-error.js";
+import { type AppendWrite, GroupWriter, type WriterStats } from "./batch-writer.js";
 import { ensureDirectory, exists, replaceFile, syncDirectory } from "./files.js";
-import { type AppendWrite, GroupWriter, type WriterStats } from "./group-writer.js";
 import { readIdentity } from "./identity-file.js";
 import { LogStore, lockDirectory, type OpenedLog, openExisting } from "./log-store.js";
 import { Mirror, readSlots } from "./mirror.js";

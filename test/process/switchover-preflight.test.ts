@@ -6,7 +6,7 @@ import { logIndex, siteId, term, witnessId } from "../../src/core/base/ids.js";
 import type { AdminResponse, PlanPreview } from "../../src/core/model/admin.js";
 import { LOG_VERSION } from "../../src/core/model/log-version.js";
 import type { Fault, PreflightResult } from "../../src/core/model/readiness.js";
-import { answerWithLook, type LookAhead, refuseForwarded } from "../../src/process/look-ahead.js";
+import { answerWithLook, type LookAhead, refuseForwarded } from "../../src/process/switchover-preflight.js";
 import { seen, W, withPrimary } from "../core/model/fixture.js";
 
 const B = siteId("b");
