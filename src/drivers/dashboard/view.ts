@@ -89,7 +89,7 @@ export interface Row {
   /** Its primary, the site that it moves to, or the one that it had last. */
   readonly site: string | null;
   readonly withoutService: boolean;
-  /** Also when `state` tells of something more urgent. */
+  /** True for every group on hold, even if `state` shows something more urgent. */
   readonly onHold: boolean;
   /** It came to its site a few minutes ago. */
   readonly justMoved: boolean;
