@@ -189,14 +189,7 @@ async function startDashboard(served: Served, backend: AdminBackend, closers: Cl
       present: () => witness.present(),
       peers: () => drivers.transport.stats(),
       // Not through the backend, which counts what people ask.
-      status: async (filter) =>
-        withTls(
-          await runtime.request(
-            { kind: "status", linearizable: false, filter },
-            new AbortController().signal,
-          ),
-          served,
-        ),
+      status: (filter) => withTls(runtime.status(filter), served),
     },
     request: backend.request,
     logins,

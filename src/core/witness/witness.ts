@@ -45,6 +45,7 @@ import { WitnessContext, type WitnessOptions } from "./witness-context.js";
 const ROUNDS_MAX = 100;
 /** A snapshot is taken after so many bytes of applied log, and so many entries stay for those a little behind. */
 const LIMITS = { snapshotBytes: 16 * 1024 * 1024, keepEntries: 2000 };
+const STARTING = refuse("not_ready", "this witness is still reading its disk; nothing was done, try again");
 
 export class Witness {
   private readonly context: WitnessContext;
@@ -242,9 +243,7 @@ export class Witness {
   /** Inputs come before the disk is read: clients are asked to try again, all else will be sent again. */
   private onEarly(input: Input): void {
     if (input.kind === "stop") this.halt("stopped");
-    if (input.kind !== "request") return;
-    const message = "this witness is still reading its disk; nothing was done, try again";
-    this.context.reply(input.id, refuse("not_ready", message));
+    if (input.kind === "request") this.context.reply(input.id, STARTING);
   }
 
   private onRestored(input: Extract<Input, { kind: "restored" }>): void {
@@ -396,8 +395,10 @@ export class Witness {
     if (raft.witnessOf(raft.node.basicStatus.lead) === sender.from) this.leaderHeardAtMonoMs = monoMs;
   }
 
-  private status(filter?: StatusFilter): AdminResponse {
+  /** Changes nothing, so it may be read between steps. */
+  status(filter?: StatusFilter): AdminResponse {
     const { context, membership } = this;
+    if (context.replica === null) return STARTING;
     const { self, config, configHash: hash } = context.options;
     const status = statusReport({
       self,

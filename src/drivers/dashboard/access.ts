@@ -12,7 +12,8 @@ import { assert } from "../../core/base/assert.js";
 import type { Role } from "../../core/model/access.js";
 import { type Refusal, refuse } from "../../core/model/admin.js";
 import type { Proof } from "../tls/endpoint.js";
-import { hashToken, type Logins } from "../tls/logins.js";
+import { hashToken } from "../tls/logins.js";
+import type { AskWitness, Settings } from "./messages.js";
 import type { Viewer } from "./view.js";
 
 const COOKIE = "__Secure-pointsman";
@@ -29,26 +30,33 @@ const LOOPBACK_HOST = /^(localhost|127\.\d+\.\d+\.\d+|\[::1\])(:\d+)?$/;
 export const LOGGED_OUT = `${COOKIE}=; Max-Age=0; ${ATTRIBUTES}`;
 
 export class Access {
-  readonly #logins: Logins;
-  readonly #localName: string | null;
+  readonly #settings: Settings;
+  readonly #ask: AskWitness;
   readonly #proofOf: (request: IncomingMessage) => Proof | null;
 
-  /** `localName`: under which a browser on this machine may act without a login; null: it may not. */
-  constructor(logins: Logins, localName: string | null, proofOf: (request: IncomingMessage) => Proof | null) {
-    this.#logins = logins;
-    this.#localName = localName;
+  constructor(settings: Settings, ask: AskWitness, proofOf: (request: IncomingMessage) => Proof | null) {
+    this.#settings = settings;
+    this.#ask = ask;
     this.#proofOf = proofOf;
   }
 
   /** Who sent the request, if they have the role `needed` at this moment. */
-  viewerOf(request: IncomingMessage, needed: Role, token = tokenOf(request)): Viewer | Refusal {
-    const canLogIn = this.#logins.endpoint !== null;
-    if (this.#localName !== null && token === null && isLocal(request))
-      return { name: this.#localName, role: "operator", canLogIn: false, canLogOut: false };
+  async viewerOf(
+    request: IncomingMessage,
+    needed: Role,
+    token = tokenOf(request),
+  ): Promise<Viewer | Refusal> {
+    const { localName, hasTls: canLogIn } = this.#settings;
+    if (localName !== null && token === null && isLocal(request))
+      return { name: localName, role: "operator", canLogIn: false, canLogOut: false };
     const proof = this.#proofOf(request);
     const authorization = token === null ? (request.headers.authorization ?? "") : `Bearer ${token}`;
     const address = request.socket.remoteAddress ?? "";
-    const caller = this.#logins.check({ port: "dashboard", address, proof, authorization }, needed);
+    const caller = await this.#ask(
+      "checkLogin",
+      { port: "dashboard", address, proof, authorization },
+      needed,
+    );
     if (caller.kind === "refused") return caller;
     assert(caller.role !== "heartbeat", "a token for beats was let in");
     if (!caller.name.startsWith("unproven "))
@@ -61,17 +69,16 @@ export class Access {
   }
 
   /** The value of `set-cookie` for a token that counts. */
-  logIn(request: IncomingMessage, token: unknown): string | Refusal {
+  async logIn(request: IncomingMessage, token: unknown): Promise<string | Refusal> {
     if (typeof token !== "string" || !TOKEN.test(token))
       return refuse(
         "invalid",
         "that is not a token: paste what `pointsman access grant` printed, which begins with pm_",
       );
-    const viewer = this.viewerOf(request, "viewer", token);
+    const viewer = await this.viewerOf(request, "viewer", token);
     if ("kind" in viewer) return viewer;
-    const hash = hashToken(token);
-    const known = this.#logins.endpoint?.access().tokens.find(({ sha256 }) => sha256 === hash);
-    const lifeSeconds = Math.floor(((known?.expiresWallMs ?? 0) - Date.now()) / 1000);
+    const expiresWallMs = await this.#ask("tokenExpiry", hashToken(token));
+    const lifeSeconds = Math.floor((expiresWallMs - Date.now()) / 1000);
     const seconds = viewer.role === "viewer" ? lifeSeconds : Math.min(lifeSeconds, OPERATOR_SECONDS);
     return `${COOKIE}=${token}; Max-Age=${seconds}; ${ATTRIBUTES}`;
   }

@@ -3,7 +3,7 @@
  * and logins. Requests that the admin API also has are read by its rules, and go the same way.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { type AdminRequest, type AdminResponse, type Refusal, refuse } from "../../core/model/admin.js";
+import { type AdminRequest, type Refusal, refuse } from "../../core/model/admin.js";
 import { isSafeToRetry, type RefusalCode } from "../../core/model/code.js";
 import { historyAnswer } from "../admin/history.js";
 import { historyQuery, isRefusal, type RequestMethod, readQuery, readRequest } from "../admin/requests.js";
@@ -15,14 +15,14 @@ import {
 import { BoundedBytes } from "../net/bounded-bytes.js";
 import type { WireObject } from "../protobuf/codec.js";
 import { type Access, LOGGED_OUT, refusalOfOrigin } from "./access.js";
-import type { Feed, Source } from "./feed.js";
+import type { Feed } from "./feed.js";
+import type { AskWitness } from "./messages.js";
 import type { Topic } from "./renderer.js";
-import { each, type Slices, type Work } from "./slices.js";
 import type { Act, Refused, Viewer } from "./view.js";
 
 const JSON_TYPE = "application/json; charset=utf-8";
-/** The page asks again after this time, with the same session. Unit: ms. */
-const ANSWER_MS = 10_000;
+/** The body of a request must arrive within this time. Unit: ms. */
+const BODY_MS = 10_000;
 
 const METHODS: ReadonlyMap<unknown, RequestMethod> = new Map<Act["kind"], RequestMethod>([
   ["switchover", "Switchover"],
@@ -41,10 +41,8 @@ const STATUS: Partial<Record<RefusalCode, number>> = {
 };
 
 export interface ApiParts {
-  readonly source: Source;
-  readonly request: (request: AdminRequest, signal: AbortSignal) => Promise<AdminResponse>;
+  readonly ask: AskWitness;
   readonly feed: Feed;
-  readonly slices: Slices;
   readonly access: Access;
 }
 
@@ -85,7 +83,7 @@ export class Api {
     call: Call,
     then: (call: Call, viewer: Viewer) => Promise<Refusal | null>,
   ): Promise<Refusal | null> {
-    const viewer = this.#parts.access.viewerOf(call.request, "viewer");
+    const viewer = await this.#parts.access.viewerOf(call.request, "viewer");
     return "kind" in viewer ? viewer : then.call(this, call, viewer);
   }
 
@@ -100,17 +98,16 @@ export class Api {
   }
 
   async #state({ response, query }: Call, viewer: Viewer): Promise<null> {
-    const { feed, slices } = this.#parts;
-    const round = await feed.round();
-    const detail = await this.#detail(query);
+    const round = await this.#parts.feed.round();
     response.setHeader("content-type", JSON_TYPE);
-    await slices.run(send(response, [`{"viewer":${JSON.stringify(viewer)},${detail}`, round.whole, "}"]));
-    response.end();
+    response.write(`{"viewer":${JSON.stringify(viewer)},${this.#detail(query)}`);
+    response.write(round.whole);
+    response.end("}");
     return null;
   }
 
   async #events({ request, response, query }: Call, viewer: Viewer): Promise<Refusal | null> {
-    const { feed, slices, access } = this.#parts;
+    const { feed, access } = this.#parts;
     if (this.streams >= DASHBOARD_STREAMS_MAX)
       return refuse("busy", `${DASHBOARD_STREAMS_MAX} pages get live updates already; ask api/state instead`);
     this.streams++;
@@ -120,15 +117,15 @@ export class Api {
       let sent = { number: 0, detail: "" };
       for (;;) {
         const round = await feed.round(sent.number);
-        const detail = await this.#detail(query);
+        const detail = this.#detail(query);
         if (request.socket.destroyed || response.writableLength > DASHBOARD_UNREAD_BYTES_MAX) break;
         // Its token may have been revoked, or have expired.
-        if ("kind" in access.viewerOf(request, "viewer")) break;
+        if ("kind" in (await access.viewerOf(request, "viewer"))) break;
         const isNext = sent.number > 0 && round.number === sent.number + 1;
         const frame = isNext
           ? [`event: change\ndata: {${detail === sent.detail ? "" : detail}`, round.changes]
           : [`event: state\ndata: {"viewer":${JSON.stringify(viewer)},${detail}`, round.whole];
-        await slices.run(send(response, [...frame, "}\n\n"]));
+        for (const piece of [...frame, "}\n\n"]) response.write(piece);
         sent = { number: round.number, detail };
       }
     } finally {
@@ -139,9 +136,9 @@ export class Api {
   }
 
   /** The member `detail` of a frame, with a comma; empty when no group is asked for. */
-  async #detail(query: URLSearchParams): Promise<string> {
+  #detail(query: URLSearchParams): string {
     const topic = topicOf(query);
-    return topic === null ? "" : `"detail":${await this.#parts.feed.detail(topic)},`;
+    return topic === null ? "" : `"detail":${this.#parts.feed.detail(topic)},`;
   }
 
   #plan({ response, query }: Call): Promise<Refusal | null> {
@@ -149,20 +146,17 @@ export class Api {
   }
 
   async #history({ response, query }: Call): Promise<Refusal | null> {
-    const { source, slices } = this.#parts;
     const read = readQuery(historyQuery, Object.fromEntries(query));
     if (isRefusal(read)) return read;
-    const { records, ...rest } = historyAnswer(source.state().history, read);
-    const texts = await slices.run(
-      each(records.entries(), ([at, record]) => (at === 0 ? "" : ",") + JSON.stringify(record)),
-    );
+    const { records, ...rest } = historyAnswer(await this.#parts.feed.history(), read);
     response.setHeader("content-type", JSON_TYPE);
+    response.write(`${JSON.stringify(rest).slice(0, -1)},"records":[`);
     // Up to 64 MB: it is written as fast as it is read.
-    for (const text of [`${JSON.stringify(rest).slice(0, -1)},"records":[`, ...texts, "]}"]) {
+    for (const [at, record] of records.entries()) {
       if (response.destroyed) return null;
-      if (!response.write(text)) await drained(response);
+      if (!response.write((at === 0 ? "" : ",") + JSON.stringify(record))) await drained(response);
     }
-    response.end();
+    response.end("]}");
     return null;
   }
 
@@ -178,7 +172,7 @@ export class Api {
   }
 
   async #act({ request, response }: Call, body: WireObject): Promise<Refusal | null> {
-    const viewer = this.#parts.access.viewerOf(request, "operator");
+    const viewer = await this.#parts.access.viewerOf(request, "operator");
     if ("kind" in viewer) return viewer;
     const method = METHODS.get(body["kind"]);
     if (method === undefined)
@@ -201,20 +195,14 @@ export class Api {
 
   async #pass(response: ServerResponse, request: AdminRequest | Refusal): Promise<Refusal | null> {
     if (isRefusal(request)) return request;
-    const signal = AbortSignal.timeout(ANSWER_MS);
-    const late = new Promise<Refusal>((resolve) =>
-      signal.addEventListener("abort", () =>
-        resolve(refuse("unknown_outcome", "the cluster gave no answer in time")),
-      ),
-    );
-    const answer = await Promise.race([this.#parts.request(request, signal), late]);
+    const answer = await this.#parts.ask("request", request);
     if (isRefusal(answer)) return answer;
     response.setHeader("content-type", JSON_TYPE).end(JSON.stringify(answer));
     return null;
   }
 
   async #logIn({ request, response }: Call, body: WireObject): Promise<Refusal | null> {
-    const cookie = this.#parts.access.logIn(request, body["token"]);
+    const cookie = await this.#parts.access.logIn(request, body["token"]);
     if (typeof cookie !== "string") return cookie;
     response.setHeader("set-cookie", cookie).setHeader("content-type", JSON_TYPE).end("{}");
     return null;
@@ -243,14 +231,6 @@ function topicOf(query: URLSearchParams): Topic | null {
   };
 }
 
-/** In one write, and within the slice: node:http would put it off until after the slice. */
-function* send(response: ServerResponse, pieces: readonly (string | Uint8Array)[]): Work<void> {
-  response.socket?.cork();
-  for (const piece of pieces) response.write(piece);
-  response.socket?.uncork();
-  yield;
-}
-
 function drained(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     const go = (): void => {
@@ -265,7 +245,7 @@ function drained(response: ServerResponse): Promise<void> {
 function bodyOf(request: IncomingMessage): Promise<WireObject | string> {
   return new Promise((resolve) => {
     const body = new BoundedBytes(DASHBOARD_BODY_BYTES);
-    const timer = setTimeout(() => request.destroy(), ANSWER_MS).unref();
+    const timer = setTimeout(() => request.destroy(), BODY_MS).unref();
     request.on("data", (chunk: Buffer) => {
       if (!body.add(chunk)) resolve(`the body is longer than ${DASHBOARD_BODY_BYTES} bytes`);
     });

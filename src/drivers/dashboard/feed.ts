@@ -1,18 +1,8 @@
-/**
- * The data of all viewers, computed once a second for all of them together, and not at all while nobody looks.
- * Raft's thread only reads the witness and sends what has changed to the dashboard's thread, which renders it.
- */
-import type { AdminResponse, StatusFilter } from "../../core/model/admin.js";
-import type { ClusterConfig } from "../../core/model/config.js";
+/** The data of all viewers, computed once a second for all of them together, and not at all while nobody looks. */
+import { assert } from "../../core/base/assert.js";
 import { lookup } from "../../core/model/group.js";
-import type { State } from "../../core/model/state.js";
-import { NO_GROUPS } from "../../core/model/status-filter.js";
-import type { Present } from "../../core/witness/policy-input.js";
-import type { ClusterInput } from "./cluster-view.js";
-import { RenderThread } from "./render-thread.js";
-import type { Results } from "./render-worker.js";
-import type { FrameBytes, Topic } from "./renderer.js";
-import type { Slices, Work } from "./slices.js";
+import type { AuditRecord } from "../../core/model/state.js";
+import { type FrameBytes, type Reading, Renderer, type Topic } from "./renderer.js";
 
 /** Unit: ms. */
 const ROUND_MS = 1000;
@@ -20,38 +10,24 @@ const ROUND_MS = 1000;
 const PAUSE_FACTOR = 9;
 const PAUSE_MAX_MS = 2000;
 
-/** The witness behind the dashboard. */
-export interface Source {
-  /** Its own file. */
-  readonly config: ClusterConfig;
-  readonly state: () => State;
-  readonly present: () => Present;
-  readonly status: (filter: StatusFilter) => Promise<AdminResponse>;
-  readonly peers: () => ClusterInput["peers"];
-}
-
 export interface Round extends FrameBytes {
   /** Counts from 1. */
   readonly number: number;
 }
 
 export class Feed {
-  readonly #source: Source;
-  readonly #slices: Slices;
-  readonly #about: { readonly version: string; readonly release: string };
-  /** Started now: by the time of the first viewer, an upgrade may have replaced its files. */
-  #thread = new RenderThread();
-  #isClosed = false;
+  readonly #read: () => Promise<Reading>;
+  readonly #renderer = new Renderer(() => this.#current());
+  #reading: Reading | null = null;
   #last: Round | null = null;
   #next: Promise<Round> | null = null;
+  #rounds = 0;
   #dueMs = 0;
   /** Of the last round, by topic. */
-  readonly #details = new Map<string, Promise<string>>();
+  readonly #details = new Map<string, string>();
 
-  constructor(source: Source, slices: Slices, about: { readonly version: string; readonly release: string }) {
-    this.#source = source;
-    this.#slices = slices;
-    this.#about = about;
+  constructor(read: () => Promise<Reading>) {
+    this.#read = read;
   }
 
   /** The newest round, or the next if it is old or is the round `after`. Rejects if the witness does not answer. */
@@ -65,64 +41,44 @@ export class Feed {
   }
 
   /** The view of a group as JSON, made once a round. Call `round` first. */
-  detail(topic: Topic): Promise<string> {
+  detail(topic: Topic): string {
     const key = `${topic.epoch} ${topic.group}`;
-    const known = this.#details.get(key) ?? this.#thread.ask({ kind: "detail", topic });
+    const known = this.#details.get(key) ?? this.#renderer.detail(topic);
     // Topics that do not exist cost little, and there is no end to them.
-    if (lookup(this.#source.state().groups, topic.group) !== undefined) this.#details.set(key, known);
+    if (lookup(this.#current().state.groups, topic.group) !== undefined) this.#details.set(key, known);
     return known;
   }
 
-  /** Waits for the next round, so that a move that has just ended is complete. */
-  async move(topic: Topic): Promise<Results["move"]> {
-    await this.round(this.#last?.number);
-    return this.#thread.ask({ kind: "move", topic });
+  /** The audit records of the newest round, oldest first. */
+  async history(): Promise<readonly AuditRecord[]> {
+    await this.round();
+    return this.#current().state.history;
   }
 
-  close(): Promise<void> {
-    this.#isClosed = true;
-    return this.#thread.close();
+  /** Waits for the next round, so that a move that has just ended is complete. */
+  async move(topic: Topic): Promise<ReturnType<Renderer["move"]>> {
+    await this.round(this.#rounds);
+    return this.#renderer.move(topic);
+  }
+
+  #current(): Reading {
+    assert(this.#reading !== null, "a round comes before anything is rendered");
+    return this.#reading;
   }
 
   async #compute(): Promise<Round> {
     const waitMs = this.#dueMs - performance.now();
-    if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs).unref());
-    const [fromMs, busyMs] = [performance.now(), this.#slices.busyMs];
+    if (waitMs > 0) await new Promise((resolve) => setTimeout(resolve, waitMs));
+    const fromMs = performance.now();
     this.#dueMs = fromMs + ROUND_MS;
-    const answer = await this.#source.status(NO_GROUPS);
-    if (answer.kind !== "status")
-      throw new Unanswered(answer.kind === "refused" ? answer.message : answer.kind);
-    const { tookMs, ...bytes } = await this.#render(answer.status);
-    const pauseMs = Math.min(PAUSE_MAX_MS, PAUSE_FACTOR * (this.#slices.busyMs - busyMs + tookMs));
-    this.#dueMs = Math.max(this.#dueMs, fromMs + pauseMs);
+    // After a time without viewers it may be hours old, and must not pass for this round.
+    this.#last = null;
+    this.#reading = await this.#read();
     this.#details.clear();
-    this.#last = { number: (this.#last?.number ?? 0) + 1, ...bytes };
+    const readMs = performance.now();
+    this.#last = { ...this.#renderer.frame(), number: ++this.#rounds };
+    const pauseMs = Math.min(PAUSE_MAX_MS, PAUSE_FACTOR * (performance.now() - readMs));
+    this.#dueMs = Math.max(this.#dueMs, fromMs + pauseMs);
     return this.#last;
   }
-
-  async #render(status: ClusterInput["status"]): Promise<Results["frame"]> {
-    try {
-      await this.#slices.run(this.#send(status));
-      return await this.#thread.ask({ kind: "frame" });
-    } catch (error) {
-      if (this.#isClosed) throw new Unanswered("the witness is stopping");
-      // The error closes all streams, so their pages start afresh with the new thread.
-      if (this.#thread.hasEnded) [this.#thread, this.#last] = [new RenderThread(), null];
-      throw error;
-    }
-  }
-
-  *#send(status: ClusterInput["status"]): Work<void> {
-    const source = this.#source;
-    const { version, release } = this.#about;
-    const [state, present] = [source.state(), source.present()];
-    const { witnesses, timings } = state.config ?? source.config;
-    const cluster = { status, config: { witnesses, timings }, peers: source.peers(), version };
-    const recordIndex = state.history.at(-1)?.index ?? 0;
-    const now = { wallMs: Date.now(), clusterMs: present.nowMs, recordIndex, release };
-    yield* this.#thread.send({ state, present, cluster, now });
-  }
 }
-
-/** The witness is starting or stopping. */
-export class Unanswered extends Error {}

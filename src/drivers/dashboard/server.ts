@@ -1,131 +1,110 @@
 /**
- * The dashboard's port: the page's files, and its API (api.ts). docs/dashboard.md describes both for users.
- *
- * All addresses are relative, so that a proxy can serve the page under any path.
+ * Starts and stops the dashboard. It runs in its own thread (worker.ts), with its own heap, so that TLS handshakes,
+ * HTTP, rendering and their garbage do not hold up Raft. The main thread only answers its calls (witness-calls.ts).
  */
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import { refuse } from "../../core/model/admin.js";
-import type { AdminLog } from "../admin/calls.js";
-import { Front } from "../front/front.js";
-import { DASHBOARD_CONNECTIONS_MAX, DASHBOARD_REQUESTS_MAX } from "../limits/dashboard.js";
-import { FIRST_REQUEST_MS } from "../limits/tcp-ports.js";
-import type { Logins } from "../tls/logins.js";
-import { Access } from "./access.js";
-import { Api, type ApiParts, sendRefusal } from "./api.js";
-import { Feed, Unanswered } from "./feed.js";
-import { loadPageFiles, type PageFiles } from "./files.js";
-import { Slices, type SliceTimes } from "./slices.js";
+import { setTimeout as sleep } from "node:timers/promises";
+import { Worker } from "node:worker_threads";
+import type { Credentials } from "../tls/credentials.js";
+import type { Settings, ToMain, ToWorker } from "./messages.js";
+import { WitnessCalls, type WitnessParts } from "./witness-calls.js";
 
-const HEADERS = {
-  "content-security-policy":
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
-  "x-content-type-options": "nosniff",
-  "referrer-policy": "no-referrer",
-  "cache-control": "no-store, no-transform",
-};
+/** V8 would let the space for young objects grow to 48 MB. */
+const YOUNG_MB = 12;
+/** A renewed certificate reaches the thread within this time. Unit: ms. */
+const CREDENTIALS_MS = 1000;
+/** The pause before a thread that has failed is replaced. Unit: ms. */
+const RESTART_MS = 1000;
+/** A thread that does not end when asked is terminated after this time. Unit: ms. */
+const CLOSE_MS = 1000;
 
-/** A connection that neither sends nor reads for so long is closed; a stream gets something every second. Unit: ms. */
-const IDLE_MS = 30_000;
-
-export interface DashboardOptions extends Pick<ApiParts, "source" | "request"> {
-  readonly host: string;
-  readonly port: number;
-  readonly version: string;
-  readonly logins: Logins;
-  /** Under which name a browser on this machine may act without a login; null: it may not. */
-  readonly localName: string | null;
-  /** Gets the length of each slice of work. */
-  readonly sliceTimes: SliceTimes;
-  readonly log: AdminLog;
-}
+export interface DashboardOptions extends WitnessParts, Omit<Settings, "hasTls"> {}
 
 /** Starts to listen; throws an error with the code `dashboard_listen`. */
 export async function startDashboardServer(options: DashboardOptions): Promise<{ close(): Promise<void> }> {
-  const { source, logins, log, version, host, port } = options;
-  const files = await loadPageFiles(version);
-  const slices = new Slices(options.sliceTimes);
-  const remoteOf = ({ socket }: IncomingMessage): string => `${socket.remoteAddress}:${socket.remotePort}`;
-  const feed = new Feed(source, slices, { version, release: files.release });
-  const api = new Api({
-    source,
-    request: options.request,
-    slices,
-    feed,
-    access: new Access(logins, options.localName, (request) => front.proofOf(remoteOf(request))),
-  });
-  let open = 0;
+  const { log } = options;
+  let thread = new DashboardThread(options);
+  await thread.listening;
+  let isClosed = false;
 
-  async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const [, path = "", search = ""] = /^([^?]*)\??(.*)$/s.exec(request.url ?? "") ?? [];
-    if (!path.startsWith("/api/")) return sendFile(files, path, request, response);
-    if (open - api.streams > DASHBOARD_REQUESTS_MAX)
-      return sendRefusal(response, refuse("busy", "the dashboard has too many requests; try again"));
-    const call = { request, response, query: new URLSearchParams(search) };
-    if (!(await api.answer(`${request.method} ${path.slice("/api/".length)}`, call))) notFound(response);
+  async function restartAfterFailures(): Promise<void> {
+    for (;;) {
+      const error = await thread.ended;
+      if (isClosed) return;
+      log.error({ err: error }, `the dashboard failed, and is restarting: ${String(error)}`);
+      await sleep(RESTART_MS, undefined, { ref: false });
+      if (isClosed) return;
+      thread = new DashboardThread(options);
+      await thread.listening;
+    }
   }
 
-  const server = createServer((request, response) => {
-    front.identified(remoteOf(request));
-    for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value);
-    open++;
-    void answer(request, response)
-      .catch((error: unknown) => {
-        if (error instanceof Unanswered) return sendRefusal(response, refuse("not_ready", error.message));
-        log.error({ err: error }, `a request at the dashboard port failed: ${String(error)}`);
-        if (response.headersSent) response.destroy();
-        else
-          response
-            .writeHead(500, { "content-type": "text/plain" })
-            .end("internal error; see the witness's log\n");
-      })
-      .finally(() => open--);
+  restartAfterFailures().catch((error: unknown) => {
+    if (!isClosed)
+      log.error({ err: error }, `the dashboard is off until this witness is restarted: ${String(error)}`);
   });
-  server.timeout = IDLE_MS;
-  const tlsFiles = logins.endpoint?.files;
-  const front: Front = new Front({
-    port: "dashboard",
-    connectionsMax: DASHBOARD_CONNECTIONS_MAX,
-    strangerMs: FIRST_REQUEST_MS,
-    // Anybody can make a request.
-    remembers: false,
-    log,
-    nowMs: () => performance.now(),
-    tls: tlsFiles && { files: tlsFiles, protocol: "http/1.1", minVersion: "TLSv1.2" },
-    serve: (socket) => void server.emit("connection", socket),
-  });
-  try {
-    await front.listen({ host, port });
-    return { close: () => front.close().finally(() => feed.close()) };
-  } catch (cause) {
-    await feed.close();
-    const why = cause instanceof Error ? cause.message : String(cause);
-    const message = `cannot listen on the dashboard address ${host}:${port}: ${why}; correct "dashboard" of this witness`;
-    throw Object.assign(new Error(message, { cause }), { code: "dashboard_listen" });
+  return {
+    close: () => {
+      isClosed = true;
+      return thread.close();
+    },
+  };
+}
+
+class DashboardThread {
+  /** Rejects if the thread ends first. */
+  readonly listening: Promise<void>;
+  /** Resolves with the reason. */
+  readonly ended: Promise<unknown>;
+  readonly #worker: Worker;
+  #sentCredentials: Credentials | null = null;
+
+  constructor(options: DashboardOptions) {
+    const { host, port, version, localName } = options;
+    const files = options.logins.endpoint?.files;
+    this.#worker = new Worker(new URL("./worker.js", import.meta.url), {
+      workerData: { host, port, version, localName, hasTls: files !== undefined } satisfies Settings,
+      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB },
+      // What the operator has Node load for a witness is not for this thread, and neither is the witness's log.
+      execArgv: [],
+      env: {},
+      stdout: true,
+      stderr: true,
+    });
+    this.ended = new Promise((resolve) => {
+      let reason: unknown = new Error("the dashboard's thread has ended");
+      this.#worker.on("error", (error) => {
+        reason = error;
+      });
+      this.#worker.on("exit", () => resolve(reason));
+    });
+    const calls = new WitnessCalls(options, (message) => this.#post(message));
+    this.listening = new Promise((resolve, reject) => {
+      this.#worker.on("message", (message: ToMain) =>
+        message.kind === "call" ? calls.take(message) : resolve(),
+      );
+      void this.ended.then(reject);
+    });
+    if (files === undefined) return;
+    this.#sendCredentials(files.current);
+    const timer = setInterval(() => this.#sendCredentials(files.current), CREDENTIALS_MS).unref();
+    void this.ended.then(() => clearInterval(timer));
   }
-}
 
-function sendFile(
-  { byPath, release }: PageFiles,
-  path: string,
-  request: IncomingMessage,
-  response: ServerResponse,
-): void {
-  const file = byPath.get(path);
-  if (file === undefined || (request.method !== "GET" && request.method !== "HEAD"))
-    return notFound(response);
-  const etag = `W/"${release}"`;
-  response
-    .setHeader("etag", etag)
-    .setHeader("cache-control", "no-cache")
-    .setHeader("vary", "accept-encoding");
-  if (request.headers["if-none-match"] === etag) return void response.writeHead(304).end();
-  const isGzipped = /\bgzip\b/.test(String(request.headers["accept-encoding"]));
-  if (isGzipped) response.setHeader("content-encoding", "gzip");
-  response.setHeader("content-type", file.type).end(isGzipped ? file.gzipped : file.plain);
-}
+  async close(): Promise<void> {
+    this.#post({ kind: "close" });
+    const timer = setTimeout(() => void this.#worker.terminate(), CLOSE_MS);
+    await this.ended;
+    clearTimeout(timer);
+  }
 
-function notFound(response: ServerResponse): void {
-  response
-    .writeHead(404, { "content-type": "text/plain; charset=utf-8" })
-    .end("not found: the dashboard is at /\n");
+  #sendCredentials(current: Credentials | null): void {
+    if (current === null || current === this.#sentCredentials) return;
+    this.#sentCredentials = current;
+    const { pem, authorities, domain } = current;
+    this.#post({ kind: "credentials", credentials: { pem, authorities, domain } });
+  }
+
+  #post(message: ToWorker): void {
+    this.#worker.postMessage(message);
+  }
 }

@@ -1,5 +1,5 @@
 /**
- * Does the part of the dashboard's work that stays in Raft's thread, in short slices: a slice ends after
+ * Does the part of the dashboard's work that stays in the main thread, in short slices: a slice ends after
  * `DASHBOARD_TURN_MS`, and the next begins when timers and sockets have had their turn.
  */
 import type { Histogram } from "../../core/base/histogram.js";
@@ -10,7 +10,7 @@ import { threadTimeMs } from "./thread-time.js";
 const LONG_WAIT_MS = 20;
 
 /** Work that can be interrupted wherever it yields. */
-export type Work<T> = Generator<void, T, void>;
+export type Work<T> = Iterator<void, T, void>;
 
 /** The length of each slice. Unit: seconds. */
 export interface SliceTimes {
@@ -21,8 +21,6 @@ export interface SliceTimes {
 }
 
 export class Slices {
-  /** All slices so far. Unit: ms. */
-  busyMs = 0;
   readonly #times: SliceTimes;
   /** Each does one piece, and says whether it has finished. */
   readonly #waiting: (() => boolean)[] = [];
@@ -49,6 +47,11 @@ export class Slices {
     });
   }
 
+  /** The same for work that is one short piece. */
+  call<T>(piece: () => T): Promise<T> {
+    return this.run({ next: () => ({ done: true, value: piece() }) });
+  }
+
   #schedule(): void {
     if (this.#isDue || this.#waiting.length === 0) return;
     this.#isDue = true;
@@ -68,20 +71,9 @@ export class Slices {
       if (!piece()) this.#waiting.push(piece);
       tookMs = performance.now() - fromMs;
     }
-    this.busyMs += tookMs;
     this.#times.elapsed.observe(tookMs / 1000);
     if (cpuFromMs !== null) this.#times.cpu.observe(((threadTimeMs() ?? cpuFromMs) - cpuFromMs) / 1000);
     this.#isDue = false;
     this.#schedule();
   }
-}
-
-/** `make` for each item, with a pause after each. */
-export function* each<Item, Result>(items: Iterable<Item>, make: (item: Item) => Result): Work<Result[]> {
-  const results: Result[] = [];
-  for (const item of items) {
-    results.push(make(item));
-    yield;
-  }
-  return results;
 }

@@ -32,6 +32,11 @@ const CLIENTS: Readonly<Record<string, string>> = {
 /** By port: connections that were closed since this process began. */
 export const refusedConnections = new Map<string, number>();
 
+/** Adds to `refusedConnections`. */
+export function countRefused(port: string, connections: number): void {
+  refusedConnections.set(port, (refusedConnections.get(port) ?? 0) + connections);
+}
+
 /** Logs one line a minute for each source, and for few sources. */
 export class SourceLog {
   private readonly log: FrontLog;
@@ -89,7 +94,7 @@ export class Refusals {
   /** Counts and logs a connection that was closed for any reason. */
   tell(remote: string, code: string, reason: string, why: string): void {
     const { port } = this;
-    refusedConnections.set(port, (refusedConnections.get(port) ?? 0) + 1);
+    countRefused(port, 1);
     // An idle connection of an honest client ends like this too.
     const level = reason === "silent" ? "info" : "warn";
     this.log.tell(

@@ -14,6 +14,7 @@ import {
   type AdminResponse,
   type ExerciseRequest,
   isWrite,
+  type StatusFilter,
 } from "../../core/model/admin.js";
 import type { AgentReply } from "../../core/model/agent.js";
 import type { DeliveryResult } from "../../core/model/notify.js";
@@ -188,6 +189,11 @@ export class Runtime {
       });
       this.postSoon({ kind: "request", id, request });
     });
+  }
+
+  /** What a request for this witness's own status would answer, without waiting for a step. */
+  status(filter: StatusFilter): AdminResponse {
+    return this.isHalted ? STOPPING : this.witness.status(filter);
   }
 
   /** The audit records that the state keeps, oldest first. */

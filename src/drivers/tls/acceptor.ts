@@ -8,15 +8,17 @@ import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions } from "node:tls";
 import type { Credentials } from "./credentials.js";
 import type { Proof } from "./endpoint.js";
-import type { TlsFiles } from "./files.js";
 import { verifySocket } from "./verify.js";
 
 /** The first byte of a TLS connection (RFC 8446, section 5.1). */
 const HANDSHAKE = 0x16;
 
+/** What a server needs for a handshake. It can be sent to another thread. */
+export type ServerCredentials = Pick<Credentials, "pem" | "authorities" | "domain">;
+
 /** How one port speaks TLS. */
 export interface AcceptorOptions {
-  readonly files: Pick<TlsFiles, "current">;
+  readonly files: { readonly current: ServerCredentials | null };
   readonly protocol: "h2" | "http/1.1";
   readonly minVersion: "TLSv1.2" | "TLSv1.3";
 }
@@ -24,7 +26,7 @@ export interface AcceptorOptions {
 export class TlsAcceptor {
   readonly #options: AcceptorOptions;
   readonly #onReady: (socket: Socket, proof: Proof) => void;
-  readonly #servers = new WeakMap<Credentials, Server>();
+  readonly #servers = new WeakMap<ServerCredentials, Server>();
 
   /** `onReady` gets the socket to speak on, unless the handshake fails. */
   constructor(options: AcceptorOptions, onReady: (socket: Socket, proof: Proof) => void) {
@@ -43,7 +45,7 @@ export class TlsAcceptor {
     socket.resume();
   }
 
-  #serverOf(credentials: Credentials): Server {
+  #serverOf(credentials: ServerCredentials): Server {
     const known = this.#servers.get(credentials);
     if (known !== undefined) return known;
     const { protocol, minVersion } = this.#options;
