@@ -23,6 +23,7 @@ export function filteredStatus(
   status: Omit<StatusReport, "groups">,
   candidates: readonly Candidate[],
   { groups: patterns, site, problems, briefAbove }: StatusFilter,
+  configured = candidates.length,
 ): StatusReport {
   const matching = candidates
     .filter(({ state }) => patterns?.some((pattern) => matchesGlob(pattern, state.id)) ?? true)
@@ -52,7 +53,7 @@ export function filteredStatus(
       groups: agent.groups.filter(({ group }) => ids.has(group)),
     })),
     selection: {
-      configured: candidates.length,
+      configured,
       matching: matching.length,
       brief,
       unknownSite:

@@ -9,7 +9,7 @@ import { configSourceOf } from "../model/config-change.js";
 import { lookup } from "../model/group.js";
 import { keepsMoves, movesOf } from "../model/move.js";
 import type { State } from "../model/state.js";
-import { type Candidate, filteredStatus } from "../model/status-filter.js";
+import { type Candidate, filteredStatus, NO_GROUPS } from "../model/status-filter.js";
 import { setOf } from "../model/together.js";
 import { explainMissing, type HeardView, type PolicyInput, standing } from "../policy/policy.js";
 import type { LeaderView } from "../state-machine/judge-members.js";
@@ -155,6 +155,8 @@ export function statusReport(input: {
     ...(state.config?.notify === undefined ? {} : { receivers: receiverReports(state) }),
     ...(state.maintenance === undefined ? {} : { maintenance: state.maintenance }),
   };
+  // The dashboard asks this every second, so it must not cost anything per group.
+  if (input.filter === NO_GROUPS) return filteredStatus(status, [], NO_GROUPS, state.config?.groups.length);
   const { nowMs, heard, openWindows } = input;
   const candidates = candidatesOf(state, { nowMs, heard, openWindows });
   return input.filter === undefined
