@@ -116,7 +116,7 @@ test("docs/configuration.md gives the defaults that the program has", () => {
   has(`| \`rfc2136.timeout\` | duration | ${show(DEFAULTS.routeTimeoutMs)} |`);
   has(`| \`haproxy.timeout\` | duration | ${show(DEFAULTS.routeTimeoutMs)} |`);
   has(`| \`maxStaleness\` | duration | ${show(DEFAULTS.dns.maxStalenessMs)} |`);
-  has(`| \`timeout\` | duration | ${show(DEFAULTS.verifyTimeoutMs)} | longer than the ttl`);
+  has(`| \`timeout\` | duration | ${show(DEFAULTS.verifyTimeoutMs)} | time limit of the step`);
 });
 
 test("the complete file and the examples of checks in docs/configuration.md are accepted as they stand", () => {
