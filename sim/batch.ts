@@ -3,7 +3,7 @@
  * What happens in a batch depends on its first seed only, not on the number of workers or their speed.
  */
 
-import type { Plan } from "./plan.js";
+import type { Plan } from "./fault-plan.js";
 import { variantOf } from "./plan-variants.js";
 import { drawHostilePlan, drawPlan } from "./random-plan.js";
 import { type Found, runSimulation, type SimResult } from "./run.js";

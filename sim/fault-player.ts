@@ -2,9 +2,10 @@
  * Plays a plan: each fault begins and ends at its time. When the storm is over, some of the witnesses are healed; what
  * concerns any other stays broken for good.
  */
+
+import type { Plan } from "./fault-plan.js";
 import { begin } from "./faults/all.js";
 import type { Fault, FaultContext, FaultKind } from "./faults/faults.js";
-import type { Plan } from "./plan.js";
 
 /** Faults that do nothing more once they have begun, so that a preflight check can know them. */
 const STANDING: ReadonlySet<FaultKind> = new Set([

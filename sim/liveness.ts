@@ -16,7 +16,7 @@ import type { Clients } from "./clients.js";
 import { demand, type Scene } from "./demand.js";
 import { playDetection } from "./detection-rounds.js";
 import { FIRST_GROUPS } from "./document.js";
-import type { Ending } from "./plan.js";
+import type { Ending } from "./fault-plan.js";
 import { isFirstRelease } from "./releases.js";
 import { playTogether } from "./together-rounds.js";
 import { Violation } from "./violation.js";

@@ -22,7 +22,7 @@ import { Worker } from "node:worker_threads";
 import type { Batch, BatchReport, Failure } from "./batch.js";
 import { readOptions } from "./command-line.js";
 import { COVERAGE_MARKS } from "./coverage.js";
-import { parsePlan, planText } from "./plan.js";
+import { parsePlan, planText } from "./fault-plan.js";
 import { drawHostilePlan, drawPlan } from "./random-plan.js";
 import { useReleased } from "./releases.js";
 import { runSimulation } from "./run.js";

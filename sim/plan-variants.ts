@@ -3,8 +3,8 @@
  * removed, repeated, or taken from another plan.
  */
 import { Dice } from "./dice.js";
+import type { Plan } from "./fault-plan.js";
 import type { Fault } from "./faults/faults.js";
-import type { Plan } from "./plan.js";
 
 /** A variant of `plan`; `seed` decides how it differs. `other` lends it faults, if it is for the same cluster. */
 export function variantOf(plan: Plan, other: Plan, seed: number): Plan {

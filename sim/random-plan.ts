@@ -6,9 +6,9 @@ import { targetKey } from "../src/core/model/config.js";
 import { allAgents } from "../src/core/model/lease.js";
 import { Dice } from "./dice.js";
 import { BEATING, type ClusterShape, documentOf, OPTIONAL } from "./document.js";
+import type { Ending, Plan, ReadinessRound } from "./fault-plan.js";
 import { FAULTS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
-import type { Ending, Plan, ReadinessRound } from "./plan.js";
 
 export function drawPlan(seed: number): Plan {
   const dice = new Dice(seed, "hostile");

@@ -8,8 +8,8 @@ import type { Readiness } from "../src/core/model/readiness.js";
 import type { GroupState, State } from "../src/core/model/state.js";
 import { checkSaid, NOTICED_MS, OBSTACLES_HOLD, READY_IS_TRUE } from "./checks/readiness.js";
 import { demand, type Scene } from "./demand.js";
+import type { ReadinessRound } from "./fault-plan.js";
 import type { Fault } from "./faults/faults.js";
-import type { ReadinessRound } from "./plan.js";
 import { Violation } from "./violation.js";
 import { leads, type World } from "./world.js";
 

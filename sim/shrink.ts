@@ -6,8 +6,8 @@
  * 2002). Dice are rolled by name, so what is left happens much as before.
  */
 import { documentOf, SMALL_CLUSTER } from "./document.js";
+import type { Ending, Plan } from "./fault-plan.js";
 import type { Fault } from "./faults/faults.js";
-import type { Ending, Plan } from "./plan.js";
 import { runSimulation } from "./run.js";
 
 export interface Shrunk {

@@ -23,7 +23,7 @@ import { createLog, type Log, type LogFormat, type LogLevel } from "./drivers/lo
 import { AgentRuntime } from "./drivers/runtime/agent-runtime.js";
 import { sleepClock } from "./drivers/runtime/sleep-clock.js";
 import { EpochFile } from "./drivers/storage/epoch-file.js";
-import type { TlsEndpoint } from "./drivers/tls/endpoint.js";
+import type { TlsEndpoint } from "./drivers/tls/certificate-policy.js";
 import { TlsPins } from "./drivers/tls/pins.js";
 import { openAgentTransport } from "./drivers/transport/agent-transport.js";
 import { warnOfCommands } from "./process/command-warnings.js";

@@ -18,9 +18,9 @@ import { commandsOfCluster } from "./drivers/config/commands.js";
 import { witnessCost } from "./drivers/config/cost.js";
 import { loadInChild, parseInChild } from "./drivers/config/load-in-child.js";
 import type { LocalConfig } from "./drivers/config/local-file.js";
+import { sumUpWarnings } from "./drivers/config/merge-warnings.js";
 import { formatPath, formatProblem } from "./drivers/config/problem.js";
 import { readConfigText } from "./drivers/config/read-file.js";
-import { sumUpWarnings } from "./drivers/config/sum-up.js";
 import { createLog, type Log, type LogFormat, type LogLevel } from "./drivers/log/log.js";
 import { Tallies } from "./drivers/metrics/server.js";
 import { createProber } from "./drivers/probe/probe.js";
@@ -34,9 +34,9 @@ import { ANY_SITE } from "./drivers/transport/agent-inbound.js";
 import { openTransport } from "./drivers/transport/transport.js";
 import type { StartupState } from "./format/startup-state.js";
 import { warnOfCommands } from "./process/command-warnings.js";
-import { keptConfig } from "./process/config/kept.js";
 import { defaultLocalFile, LocalFile, LocalRules } from "./process/config/local.js";
 import { listeningOf } from "./process/config/own-settings.js";
+import { keptConfig } from "./process/config/stored.js";
 import { takeConfigChanges } from "./process/config/wiring.js";
 import { watchCredentials } from "./process/credential-warnings.js";
 import { logEvent } from "./process/event-log.js";
@@ -46,7 +46,7 @@ import { Notifications } from "./process/notifications.js";
 import { reconcileRoutes } from "./process/route-reconciler.js";
 import { type Served, startServers } from "./process/servers.js";
 import { type Closer, closeAll, onStopSignal } from "./process/stop.js";
-import { lookAheadOf, refuseForwarded } from "./process/switchover-preflight.js";
+import { refuseForwarded, switchoverPreflightOf } from "./process/switchover-preflight.js";
 import { reportTls, watchFiles } from "./process/tls.js";
 import { tuneEngineForProbes } from "./process/v8-settings.js";
 import { WitnessWorld } from "./process/world.js";
@@ -312,8 +312,8 @@ async function run(
         return isRestored ? onConfigMessage(from, message) : undefined;
       const post = (): void => runtime.postSoon({ kind: "message", from, disk, logVersion, message });
       if (message.kind !== "forward" || message.write.kind !== "switchover") return post();
-      // Where the look itself fails, the steps will tell.
-      void refuseForwarded(message, lookAhead).then((refusal) => {
+      // If the check itself fails, the steps will tell.
+      void refuseForwarded(message, preflight).then((refusal) => {
         if (refusal === null) post();
         else transport.send(from, refusal, { urgent: true });
       }, post);
@@ -350,7 +350,7 @@ async function run(
   });
   closers.push(reconcileRoutes(runtime, actuator));
   announceFailures(runtime, actuator);
-  const lookAhead = lookAheadOf(self.id, runtime, actuator);
+  const preflight = switchoverPreflightOf(self.id, runtime, actuator);
   const rules = new LocalRules(
     loaded.localFile,
     loaded.local,
@@ -374,7 +374,7 @@ async function run(
       witness,
       runtime,
       drivers,
-      lookAhead,
+      preflight,
       changes,
       monoMs,
     },

@@ -6,9 +6,9 @@
 import type { TargetConfig } from "../../src/core/model/config.js";
 import { allTargets } from "../../src/core/model/config.js";
 import type { ProbeResult, View } from "../../src/core/model/observation.js";
+import type { Plan } from "../fault-plan.js";
 import { OUTSIDER_KINDS } from "../faults/all.js";
 import type { Hosts } from "../hosts/hosts.js";
-import type { Plan } from "../plan.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 import { isSentByLeader, watchRaftMessages } from "./raft-messages.js";

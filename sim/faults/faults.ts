@@ -1,7 +1,7 @@
 /**
  * The catalogue of what can go wrong, or be asked for: each kind with what it needs to know. A plan is a list of
- * these with times (plan.ts). What a kind does, how long it tends to last and how it is drawn stands in the file of
- * its family; `FAULTS` (all.ts) has them all.
+ * these with times (fault-plan.ts). What a kind does, how long it tends to last and how it is drawn stands in the file
+ * of its family; `FAULTS` (all.ts) has them all.
  *
  * Witnesses are named w-a, w-b, …; a place of the network is a witness, "site a", or "names", the name server.
  */

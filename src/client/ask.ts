@@ -1,7 +1,7 @@
 /**
  * Puts a request to the first witness that can answer it.
  *
- * Any witness answers; what differs is who is reachable (reach.ts). The next one is asked only while nothing can
+ * Any witness answers; what differs is who is reachable (connect.ts). The next one is asked only while nothing can
  * have been done: no connection, a read without an answer, or a refusal that says so. After an unknown
  * outcome nobody else is asked, since a second switchover is not the same as one.
  */
@@ -10,9 +10,9 @@ import { isSafeToRetry } from "../core/model/code.js";
 import type { AdminClientError, AdminConnection } from "../drivers/admin/client.js";
 import { isRefusal } from "../drivers/admin/requests.js";
 import { Deadline } from "../drivers/net/deadline.js";
+import { Reach } from "./connect.js";
 import { errorOfRefusal } from "./error.js";
 import { Failures } from "./failures.js";
-import { Reach } from "./reach.js";
 import type { Settings } from "./settings.js";
 
 /** An answer, and which address gave it. */

@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isRefusal } from "../drivers/admin/requests.js";
 import { Deadline } from "../drivers/net/deadline.js";
+import { connectAny } from "./connect.js";
 import { errorOfRefusal } from "./error.js";
 import { Failures } from "./failures.js";
-import { connectAny } from "./reach.js";
 import type { Settings } from "./settings.js";
 
 export interface BeatResult {

@@ -10,8 +10,8 @@ import type { AdminConnection } from "../drivers/admin/client.js";
 import type { Place, WatchQuery } from "../drivers/admin/requests.js";
 import type { WatchMessage } from "../drivers/admin/wire.js";
 import { pause } from "../drivers/net/pause.js";
+import { connectAny } from "./connect.js";
 import { AdminError, errorOfRefusal } from "./error.js";
-import { connectAny } from "./reach.js";
 import type { Settings } from "./settings.js";
 
 const RETRY_MIN_MS = 250;

@@ -23,7 +23,7 @@
  *     was once in this witness's log, and the log matching property holds for it.
  *  4. One slot that cannot be read hides nothing while the log is whole and l = s or s + 1 for the slot s
  *     that is left, with one exception: slot s + 1 and batch s + 1 both lost within the moment before the
- *     mirror settled (mirror.ts). If the log has a fault as well, the bound of claim 3 is unknown: refused.
+ *     mirror settled (mark-files.ts). If the log has a fault as well, the bound of claim 3 is unknown: refused.
  *     So is l > m + 1: the mirror forgot, so it proves nothing.
  *  5. A log with a base is nothing without a snapshot that stands for its beginning. That one was durable
  *     before the log was cut or replaced (batch-writer.ts), and every byte of it is verified

@@ -1,7 +1,7 @@
 /**
  * The durable mark: one fixed-size record that says all that this witness may have acknowledged.
  *
- * The same bytes stand in LevelDB (written in the batch of the entries) and in the mirror (see mirror.ts). It
+ * The same bytes stand in LevelDB (written in the batch of the entries) and in the mirror (see mark-files.ts). It
  * pins the whole log by the hash of its last entry, and its own predecessor by `previousDigest`: whether one
  * mark is the direct successor of another is therefore a fact that can be checked, not a guess from numbers
  * (see judge.ts, which needs it). Layout: magic:4 version:2 flags:2 diskId:16 sequence:8 term:8 vote:8

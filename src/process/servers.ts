@@ -22,7 +22,7 @@ import type { Transport } from "../drivers/transport/transport.js";
 import { packageVersion } from "../version.js";
 import { codeOf, messageOf } from "./failure.js";
 import type { Closer } from "./stop.js";
-import { answerWithLook, type LookAhead } from "./switchover-preflight.js";
+import { answerAfterPreflight, type SwitchoverPreflight } from "./switchover-preflight.js";
 import { reportTls } from "./tls.js";
 import type { Drivers } from "./world.js";
 
@@ -40,7 +40,7 @@ export interface Served {
   readonly witness: Witness;
   readonly runtime: Runtime;
   readonly drivers: Drivers;
-  readonly lookAhead: LookAhead;
+  readonly preflight: SwitchoverPreflight;
   readonly changes: ConfigBackend;
   readonly monoMs: () => number;
 }
@@ -69,12 +69,12 @@ export function goOnWithout(
 }
 
 async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBackend> {
-  const { self, runtime, drivers, lookAhead, logins, dataDir } = served;
+  const { self, runtime, drivers, preflight, logins, dataDir } = served;
   const { transport, tallies, log } = drivers;
   const backend: AdminBackend = {
     request: async (request, signal) => {
-      const ask: LookAhead["ask"] = (asked) => runtime.request(asked, signal);
-      const answer = await answerWithLook(request, { ...lookAhead, ask });
+      const ask: SwitchoverPreflight["ask"] = (asked) => runtime.request(asked, signal);
+      const answer = await answerAfterPreflight(request, { ...preflight, ask });
       const response = withTls(withSnapshots(answer, transport.snapshots()), served);
       tallies.onAnswer(request, response);
       return response;

@@ -28,12 +28,12 @@ import type { Runtime } from "../drivers/runtime/runtime.js";
 
 type Forward = Extract<PeerMessage, { readonly kind: "forward" }>;
 
-/** The look-ahead of this witness. */
-export function lookAheadOf(
+/** The preflight check of this witness. */
+export function switchoverPreflightOf(
   witness: WitnessId,
   runtime: Runtime,
-  actuator: LookAhead["actuator"],
-): LookAhead {
+  actuator: SwitchoverPreflight["actuator"],
+): SwitchoverPreflight {
   let leads = false;
   runtime.subscribe((event) => {
     if (event.kind === "role") leads = event.role === "leader";
@@ -55,8 +55,8 @@ export function lookAheadOf(
   };
 }
 
-/** What is needed to look ahead. */
-export interface LookAhead {
+/** What the preflight check needs. */
+export interface SwitchoverPreflight {
   /** Name of this witness. */
   readonly witness: string;
   readonly isLeader: () => boolean;
@@ -95,11 +95,11 @@ const NOTHING_TO_CHECK: ReadonlySet<string> = new Set<RefusalCode>([
 ]);
 
 /** The answer to the request; what a switchover needs is looked at first. */
-export async function answerWithLook(
+export async function answerAfterPreflight(
   request: AdminRequest | ExerciseRequest,
-  look: LookAhead,
+  preflight: SwitchoverPreflight,
 ): Promise<AdminResponse> {
-  const { witness, isLeader, ask } = look;
+  const { witness, isLeader, ask } = preflight;
   if (request.kind !== "plan" && request.kind !== "switchover") return ask(request);
   // A follower forwards it, and the leader looks.
   if (request.kind === "switchover" && !isLeader()) return ask(request);
@@ -107,12 +107,12 @@ export async function answerWithLook(
   const planned = await ask({ kind: "plan", group, to });
   if (planned.kind !== "plan") return request.kind === "plan" ? planned : ask(request);
   const { preview } = planned;
-  const subject = subjectIn(look, group);
+  const subject = subjectIn(preflight, group);
   if (subject === null || NOTHING_TO_CHECK.has(preview.refusal?.code ?? ""))
     return request.kind === "plan" ? planned : ask(request);
   const { remedy = null } = preview.refusal ?? {};
   if (request.kind === "plan") {
-    const obstacles = await findObstacles(subject, preview, remedy === "wait" ? POLLED : FRESH, look);
+    const obstacles = await findObstacles(subject, preview, remedy === "wait" ? POLLED : FRESH, preflight);
     if (obstacles.length === 0) return planned;
     const isForLeaderToo = isLeader() || obstacles.some(({ stops }) => stops === "any_witness");
     // The core's own refusal goes first, unless --despite-checks would overcome only that one.
@@ -130,13 +130,13 @@ export async function answerWithLook(
   const isDespite = request.despiteChecks === true;
   // Whatever else speaks against it is for the core to say; it also knows a write that is repeated.
   if (remedy !== null && !(remedy === "despite_checks" && isDespite)) return ask(request);
-  const found = await findObstacles(subject, preview, isDespite ? DESPITE_CHECKS : FRESH, look);
+  const found = await findObstacles(subject, preview, isDespite ? DESPITE_CHECKS : FRESH, preflight);
   const obstacles = isDespite ? found.filter(isMissingFile) : found;
-  if (obstacles.length === 0) look.actuator.admit(subject, to);
+  if (obstacles.length === 0) preflight.actuator.admit(subject, to);
   // If another switch began meanwhile, the findings are out of date.
-  if (obstacles.length === 0 || !isLeader() || subjectIn(look, group)?.epoch !== subject.epoch)
+  if (obstacles.length === 0 || !isLeader() || subjectIn(preflight, group)?.epoch !== subject.epoch)
     return ask(request);
-  const next = await giveAway(group, obstacles, look);
+  const next = await giveAway(group, obstacles, preflight);
   if (next !== null) {
     const message = `${witness} was the leader and cannot carry out the switch (${describeObstacles(obstacles)}), so ${next} leads now; nothing was done, try again`;
     return { kind: "refused", code: "not_ready", message, leader: next };
@@ -145,8 +145,8 @@ export async function answerWithLook(
   return { kind: "refused", code, message, leader: null };
 }
 
-function subjectIn(look: LookAhead, id: string): Subject | null {
-  const state = look.state();
+function subjectIn(preflight: SwitchoverPreflight, id: string): Subject | null {
+  const state = preflight.state();
   const group = state.config === null ? undefined : findGroup(state.config, id);
   return state.config === null || group === undefined ? null : subjectOf(state.config, group, state);
 }
@@ -156,7 +156,7 @@ async function findObstacles(
   subject: Subject,
   { from, to, steps }: PlanPreview,
   urgency: Urgency,
-  { actuator, state, report }: LookAhead,
+  { actuator, state, report }: SwitchoverPreflight,
 ): Promise<readonly Fault[]> {
   const { group, config, epoch, routed, primary } = subject;
   const findings = await actuator.lookAhead(subject, urgency);
@@ -192,22 +192,28 @@ function refusalFor(obstacles: readonly Fault[], witness: string): Required<Plan
  * A switchover that a client brought to a follower: the answer for that one if this witness leads and cannot carry it
  * out; null: the core answers.
  */
-export function refuseForwarded(forward: Forward, look: LookAhead): Promise<PeerMessage | null> {
-  const { forwarded } = look;
-  const answer = forwarded.get(forward.request) ?? judgeForwarded(forward, look);
+export function refuseForwarded(
+  forward: Forward,
+  preflight: SwitchoverPreflight,
+): Promise<PeerMessage | null> {
+  const { forwarded } = preflight;
+  const answer = forwarded.get(forward.request) ?? judgeForwarded(forward, preflight);
   forwarded.set(forward.request, answer);
   const [oldest] = forwarded.keys();
   if (forwarded.size > FORWARDED_MAX && oldest !== undefined) forwarded.delete(oldest);
   return answer;
 }
 
-async function judgeForwarded({ request, write }: Forward, look: LookAhead): Promise<PeerMessage | null> {
-  if (write.kind !== "switchover" || !look.isLeader()) return null;
+async function judgeForwarded(
+  { request, write }: Forward,
+  preflight: SwitchoverPreflight,
+): Promise<PeerMessage | null> {
+  if (write.kind !== "switchover" || !preflight.isLeader()) return null;
   let isForCore = false;
-  const response = await answerWithLook(write, {
-    ...look,
+  const response = await answerAfterPreflight(write, {
+    ...preflight,
     ask: (asked) => {
-      if (asked !== write) return look.ask(asked);
+      if (asked !== write) return preflight.ask(asked);
       isForCore = true;
       return Promise.resolve({ kind: "refused", code: "busy", message: "", leader: null });
     },
@@ -222,7 +228,7 @@ async function judgeForwarded({ request, write }: Forward, look: LookAhead): Pro
 async function giveAway(
   group: string,
   obstacles: readonly Fault[],
-  { gaveAway, others, ask, state }: LookAhead,
+  { gaveAway, others, ask, state }: SwitchoverPreflight,
 ): Promise<WitnessId | null> {
   const now = performance.now();
   if (obstacles.some(({ stops }) => stops === "any_witness")) return null;

@@ -349,7 +349,7 @@ describe("a new user follows docs/api.md", {
     await shell(`node --input-type=module -e '
       import { createRequire } from "node:module";
       import "pointsman/dist/src/cli/ask.js";
-      import "pointsman/dist/sim/plan.js";
+      import "pointsman/dist/sim/fault-plan.js";
       const require = createRequire(process.cwd() + "/");
       require("pointsman/package.json");
       for (const file of ["proto/pointsman/v1/admin.proto", "docs/errors.md", "sim/page/page.html"])

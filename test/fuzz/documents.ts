@@ -11,7 +11,7 @@ import { InvalidArgumentError } from "commander";
 import fc from "fast-check";
 import type { z } from "zod";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
-import { parsePlan } from "../../sim/plan.js";
+import { parsePlan } from "../../sim/fault-plan.js";
 import { parseScenario, ScenarioError } from "../../sim/rehearsal/scenario.js";
 import {
   parseAddresses,

@@ -9,7 +9,7 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { deserialize, serialize } from "node:v8";
 import fc from "fast-check";
 import { SMALL_CLUSTER } from "../../sim/document.js";
-import type { Plan } from "../../sim/plan.js";
+import type { Plan } from "../../sim/fault-plan.js";
 import { drawPlan } from "../../sim/random-plan.js";
 import { runSimulation } from "../../sim/run.js";
 import type { World } from "../../sim/world.js";

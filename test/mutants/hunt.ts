@@ -5,7 +5,7 @@
  * Arguments: arena, first seed, how many seeds at most, how many seconds of processor time, how many findings suffice,
  * and what a simulated cluster needs to have (mutant.ts).
  */
-import type { Plan } from "../../sim/plan.js";
+import type { Plan } from "../../sim/fault-plan.js";
 import { drawPlan } from "../../sim/random-plan.js";
 import { ARENAS, type ArenaName, type Found } from "./arenas.js";
 

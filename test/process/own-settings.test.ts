@@ -8,7 +8,7 @@ import { EMPTY_STATE } from "../../src/core/model/state.js";
 import { parseLocalConfig } from "../../src/drivers/config/local-file.js";
 import type { StartupState } from "../../src/format/startup-state.js";
 import { itemsOf, refusalOfItems, runningRefusal } from "../../src/process/config/judge.js";
-import { keptConfig } from "../../src/process/config/kept.js";
+import { keptConfig } from "../../src/process/config/stored.js";
 import { tryHere } from "../../src/process/config/try-here.js";
 import { goOnWithout } from "../../src/process/servers.js";
 import { ANY_ROUTE, configure } from "../drivers/actuator/fixture.js";

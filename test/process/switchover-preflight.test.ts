@@ -6,7 +6,11 @@ import { logIndex, siteId, term, witnessId } from "../../src/core/base/ids.js";
 import type { AdminResponse, PlanPreview } from "../../src/core/model/admin.js";
 import { LOG_VERSION } from "../../src/core/model/log-version.js";
 import type { Fault, PreflightResult } from "../../src/core/model/readiness.js";
-import { answerWithLook, type LookAhead, refuseForwarded } from "../../src/process/switchover-preflight.js";
+import {
+  answerAfterPreflight,
+  refuseForwarded,
+  type SwitchoverPreflight,
+} from "../../src/process/switchover-preflight.js";
 import { seen, W, withPrimary } from "../core/model/fixture.js";
 
 const B = siteId("b");
@@ -40,7 +44,7 @@ async function ask(
 ) {
   const asked: string[] = [];
   const reported: PreflightResult[] = [];
-  const answer = await answerWithLook(
+  const answer = await answerAfterPreflight(
     kind === "plan"
       ? { kind, group: "shop", to: B }
       : { kind, group: "shop", to: B, by: "ann", reason: "", despiteChecks },
@@ -113,7 +117,7 @@ test("a switchover that a follower forwards is looked at as well", async () => {
   const refusalWith = (
     obstacles: readonly Fault[],
     leads = true,
-    forwarded: LookAhead["forwarded"] = new Map(),
+    forwarded: SwitchoverPreflight["forwarded"] = new Map(),
   ) =>
     refuseForwarded(forward, {
       witness: witnessId("w-a"),
@@ -130,7 +134,7 @@ test("a switchover that a follower forwards is looked at as well", async () => {
       gaveAway: new Map(),
       forwarded,
     });
-  const forwarded: LookAhead["forwarded"] = new Map();
+  const forwarded: SwitchoverPreflight["forwarded"] = new Map();
   const refusal = await refusalWith([OBSTACLE], true, forwarded);
   assert.ok(refusal?.kind === "forwarded" && refusal.request === "w-b-1");
   assert.ok(refusal.response.kind === "refused" && refusal.response.code === "not_eligible");

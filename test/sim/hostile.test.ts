@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SMALL_CLUSTER } from "../../sim/document.js";
+import type { Plan } from "../../sim/fault-plan.js";
 import type { Fault } from "../../sim/faults/faults.js";
-import type { Plan } from "../../sim/plan.js";
 import { drawHostilePlan } from "../../sim/random-plan.js";
 import { runSimulation, type SimResult } from "../../sim/run.js";
 import type { World } from "../../sim/world.js";

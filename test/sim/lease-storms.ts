@@ -7,10 +7,10 @@ import { watchOnePrimary } from "../../sim/checks/one-primary.js";
 import { Clients } from "../../sim/clients.js";
 import { Dice } from "../../sim/dice.js";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
+import type { Plan } from "../../sim/fault-plan.js";
 import { FaultPlayer } from "../../sim/fault-player.js";
 import type { Fault } from "../../sim/faults/faults.js";
 import { Hosts } from "../../sim/hosts/hosts.js";
-import type { Plan } from "../../sim/plan.js";
 import { Violation } from "../../sim/violation.js";
 import { World } from "../../sim/world.js";
 

@@ -5,9 +5,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SMALL_CLUSTER } from "../../sim/document.js";
+import type { Plan } from "../../sim/fault-plan.js";
 import type { Fault } from "../../sim/faults/faults.js";
 import type { Hosts } from "../../sim/hosts/hosts.js";
-import type { Plan } from "../../sim/plan.js";
 import { runSimulation } from "../../sim/run.js";
 import type { World } from "../../sim/world.js";
 import { Witness } from "../../src/core/witness/witness.js";

@@ -5,8 +5,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SMALL_CLUSTER } from "../../sim/document.js";
+import type { Plan } from "../../sim/fault-plan.js";
 import type { Fault } from "../../sim/faults/faults.js";
-import type { Plan } from "../../sim/plan.js";
 import { runSimulation } from "../../sim/run.js";
 
 function planOf(seed: number, faults: readonly Fault[]): Plan {

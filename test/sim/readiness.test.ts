@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClusterShape, SMALL_CLUSTER } from "../../sim/document.js";
+import type { ReadinessRound } from "../../sim/fault-plan.js";
 import type { Fault } from "../../sim/faults/faults.js";
-import type { ReadinessRound } from "../../sim/plan.js";
 import { runSimulation } from "../../sim/run.js";
 
 const lacksKey = (witness: string): Fault => ({ atMs: 0, kind: "means", witness, lacks: "key" });

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SMALL_CLUSTER } from "../../sim/document.js";
+import type { Plan } from "../../sim/fault-plan.js";
 import type { Fault, ReleaseMove } from "../../sim/faults/faults.js";
-import type { Plan } from "../../sim/plan.js";
 import { drawPlan } from "../../sim/random-plan.js";
 import { isFirstRelease, useReleased } from "../../sim/releases.js";
 import { runSimulation } from "../../sim/run.js";

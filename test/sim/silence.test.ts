@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { watchConfirmation } from "../../sim/checks/confirmation.js";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
-import { loseInBursts } from "../../sim/faults/lines.js";
+import { loseInBursts } from "../../sim/faults/network.js";
 import { Hosts } from "../../sim/hosts/hosts.js";
 import { World } from "../../sim/world.js";
 import type { TargetConfig } from "../../src/core/model/config.js";

@@ -4,13 +4,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { type Access, type IdentityKind, NO_ACCESS } from "../../src/core/model/access.js";
+import type { TlsEndpoint } from "../../src/drivers/tls/certificate-policy.js";
 import {
   type ClientTrust,
   type Credentials,
   parseTrust,
   pathsIn,
 } from "../../src/drivers/tls/credentials.js";
-import type { TlsEndpoint } from "../../src/drivers/tls/endpoint.js";
 import { TlsFiles } from "../../src/drivers/tls/files.js";
 import {
   type Authority,

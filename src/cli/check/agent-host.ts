@@ -6,7 +6,7 @@ import { LEASE_DEFAULTS } from "../../core/model/lease.js";
 import type { AgentConfig } from "../../drivers/config/agent-file.js";
 import { directoryFault, hookFault } from "../../drivers/host/checks.js";
 import { ownAddresses } from "../../drivers/host/contract.js";
-import { isThere } from "../is-there.js";
+import { isThere } from "../path-exists.js";
 import { checkAddresses } from "./agent-addresses.js";
 import { checkGate } from "./agent-gate.js";
 import { checkRoutes } from "./agent-routes.js";

@@ -10,7 +10,7 @@ import { type AgentConfig, loadAgentConfig } from "../../drivers/config/agent-fi
 import type { ConfigProblem } from "../../drivers/config/problem.js";
 import type { GroupResources, ProcessWatch } from "../../drivers/host/contract.js";
 import { describeWatch, findProcess } from "../../drivers/host/find-process.js";
-import type { TlsEndpoint } from "../../drivers/tls/endpoint.js";
+import type { TlsEndpoint } from "../../drivers/tls/certificate-policy.js";
 import { expiryWarning } from "../../drivers/tls/warnings.js";
 import { openAgentTransport, type WitnessContact } from "../../drivers/transport/agent-transport.js";
 import { openAgentTls } from "../../process/tls.js";

@@ -17,7 +17,7 @@ import { EMPTY_STATE, type State } from "../../core/model/state.js";
 import { indexAfterRestore } from "../../core/state-machine/restore.js";
 import { replayLog } from "../../core/witness/replay-log.js";
 import type { StartupState } from "../../format/startup-state.js";
-import { isThere } from "../is-there.js";
+import { isThere } from "../path-exists.js";
 import { plural } from "../render/format.js";
 import { loadNewConfig, makeDirectory, requireNewer, storageErrors } from "./new-directory.js";
 import { recoveryError } from "./recovery-codes.js";

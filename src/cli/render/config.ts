@@ -4,8 +4,8 @@
  * in common is said once; the JSON has everything.
  */
 import type { FailoverBound } from "../../drivers/config/failover-bound.js";
+import { alike, sumUpWarnings } from "../../drivers/config/merge-warnings.js";
 import { formatProblem, sumUpProblems } from "../../drivers/config/problem.js";
-import { alike, sumUpWarnings } from "../../drivers/config/sum-up.js";
 import type { ConfigCheck, Totals } from "../check/config.js";
 import { type Paint, printable } from "../terminal.js";
 import { plural, span } from "./format.js";

@@ -13,7 +13,7 @@ import { type Authority, contentsOf, createAuthority, hostsIn, sign } from "../.
 import { DAY_MS, formatDate, isMachine } from "../../drivers/tls/verify.js";
 import { hostsOf } from "../../drivers/tls/warnings.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { isThere } from "../is-there.js";
+import { isThere } from "../path-exists.js";
 
 /** For how long certificates are valid unless `--days` is given. */
 const DAYS = { authority: 3653, machine: 731, person: 365 } as const;

@@ -150,7 +150,7 @@ async function writePage(file: string, page: string, cli: Cli): Promise<void> {
 }
 
 async function replay(file: string, options: SimOptions, cli: Cli): Promise<void> {
-  const { parsePlan } = await import("../../../sim/plan.js");
+  const { parsePlan } = await import("../../../sim/fault-plan.js");
   const { runSimulation } = await import("../../../sim/run.js");
   const { Recorder } = await import("../../../sim/rehearsal/recorder.js");
   const { readText } = await import("../../rehearse/rehearse.js");

@@ -31,10 +31,10 @@ import type { GroupView, Look, ProbeResult, UnheardSite, View, ViewHeader } from
 import type { HostFault } from "../model/readiness.js";
 import { AgentWatch } from "./agent-watch.js";
 import { HeartbeatWatch } from "./heartbeat-watch.js";
-import { HostRun } from "./host-run.js";
-import { Neighbours } from "./neighbours.js";
+import { HostSilence } from "./host-silence.js";
 import { ProbePace } from "./probe-pace.js";
 import { quickSilenceOf } from "./quick-silence.js";
+import { SameHostTargets } from "./same-host-targets.js";
 import { PathLoss } from "./silence.js";
 import { type Path, TargetWatch } from "./target-watch.js";
 import { unheardSites } from "./unheard.js";
@@ -406,8 +406,8 @@ export class Detector {
       hosts.add(host);
       const path = this.#paths.get(host) ?? {
         loss: new PathLoss(),
-        neighbours: new Neighbours(),
-        host: new HostRun(),
+        neighbours: new SameHostTargets(),
+        host: new HostSilence(),
       };
       this.#paths.set(host, path);
       const kept = old.get(key);

@@ -25,7 +25,7 @@
  * 300 answers 7, one that loses half of the probes about 28 (test/core/health/silence.test.ts measures them).
  *
  * What this cannot know: a path that turns bad at this very moment. Against that stand the neighbours on the same host
- * (neighbours.ts), and the quorum, whose paths differ.
+ * (same-host-targets.ts), and the quorum, whose paths differ.
  */
 
 /** How many probes of a path are remembered: counts fade by 1/MEMORY with each. */

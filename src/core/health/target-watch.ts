@@ -17,17 +17,17 @@
 import type { TargetConfig, TargetKey } from "../model/config.js";
 import type { Evidence, EvidenceKind, Observation, Opinion, ProbeResult } from "../model/observation.js";
 import { sayChance, sayCount, sayLoss, sayMs } from "./evidence-text.js";
-import type { HostRun } from "./host-run.js";
-import type { Neighbours } from "./neighbours.js";
+import type { HostSilence } from "./host-silence.js";
 import { quickSilenceOf, SPEED_UP } from "./quick-silence.js";
+import type { SameHostTargets } from "./same-host-targets.js";
 import { type PathLoss, RUN_MAX } from "./silence.js";
 import type { HeardTimes } from "./unheard.js";
 
 /** The way to a host: shared by all its targets. */
 export interface Path {
   readonly loss: PathLoss;
-  readonly neighbours: Neighbours;
-  readonly host: HostRun;
+  readonly neighbours: SameHostTargets;
+  readonly host: HostSilence;
 }
 
 /** What was settled last, with the evidence of that moment. */

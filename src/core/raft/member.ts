@@ -14,10 +14,10 @@ import { type LogIndex, logIndex, NO_NODE, type NodeId, type Term } from "../bas
 import { nextBelow, type RandomState, randomState } from "../base/random.js";
 import { isConfChange } from "./conf-change.js";
 import { payloadsSize } from "./entry-size.js";
-import { Lease } from "./lease.js";
 import { RaftLog } from "./log.js";
 import { message, ZERO_INDEX } from "./messages.js";
 import { ReadIndexQueue } from "./read-index-queue.js";
+import { Lease } from "./read-lease.js";
 import { hasRecovered } from "./recovery.js";
 import { baseOf, configurationAtStart, type RaftConfig, type Settings, settingsOf } from "./settings.js";
 import { Tracker } from "./tracker.js";

@@ -60,7 +60,7 @@ export interface RaftConfig {
   readonly maxUncommittedSize: number;
   /**
    * `safe` (default) asks a quorum for each read; `lease-based` answers at once while a lease holds, trusting
-   * check-quorum and that clock rates differ by no more than `maxClockDrift` (lease.ts).
+   * check-quorum and that clock rates differ by no more than `maxClockDrift` (read-lease.ts).
    */
   readonly readOnlyOption?: "safe" | "lease-based";
   /** Unit: fraction by which the rate of any member's ticks may differ from true time. Default 0.01. */

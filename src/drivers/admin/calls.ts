@@ -35,7 +35,7 @@ import {
   WATCHES_MAX,
 } from "../limits/tcp-ports.js";
 import type { WireObject } from "../protobuf/codec.js";
-import type { TlsEndpoint } from "../tls/endpoint.js";
+import type { TlsEndpoint } from "../tls/certificate-policy.js";
 import { formatDate } from "../tls/verify.js";
 import { callerOf } from "./authorize.js";
 import { serveBackup } from "./backup.js";

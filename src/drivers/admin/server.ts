@@ -35,10 +35,10 @@ import { parseAddress } from "../transport/address.js";
 import { authorizing, type CheckCaller } from "./authorize.js";
 import { GuardedServer } from "./call-limits.js";
 import { type AdminBackend, AdminCalls, type AdminLog } from "./calls.js";
-import { describedFiles } from "./described.js";
 import { listenError } from "./error.js";
 import { listenLocally } from "./local-socket.js";
 import { ADMIN_SERVICE, adminPackage, adminService } from "./proto.js";
+import { describedFiles } from "./reflection.js";
 
 export type { AdminBackend, AdminLog } from "./calls.js";
 

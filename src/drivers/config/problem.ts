@@ -8,7 +8,7 @@
 
 import { shortened } from "../../core/base/shortened.js";
 import { NAMES_SHOWN_MAX, PROBLEMS_ALIKE_MAX, PROBLEMS_MAX } from "../limits/files.js";
-import { alike } from "./sum-up.js";
+import { alike } from "./merge-warnings.js";
 
 /** Where in the configuration: mapping keys and list positions from the root. */
 export type Path = readonly (string | number)[];

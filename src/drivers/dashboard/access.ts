@@ -11,7 +11,7 @@ import type { IncomingMessage } from "node:http";
 import { assert } from "../../core/base/assert.js";
 import type { Role } from "../../core/model/access.js";
 import { type Refusal, refuse } from "../../core/model/admin.js";
-import type { Proof } from "../tls/endpoint.js";
+import type { Proof } from "../tls/certificate-policy.js";
 import { hashToken } from "../tls/logins.js";
 import type { AskWitness, Settings } from "./messages.js";
 import type { Viewer } from "./view.js";

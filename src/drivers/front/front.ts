@@ -9,7 +9,7 @@
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { type AcceptorOptions, TlsAcceptor } from "../tls/acceptor.js";
-import type { Proof } from "../tls/endpoint.js";
+import type { Proof } from "../tls/certificate-policy.js";
 import { Admission, type AdmissionOptions, type Connection, type Reason } from "./admission.js";
 import { type FrontLog, Refusals } from "./refusals.js";
 import { sourceOf } from "./source.js";

@@ -8,10 +8,11 @@
  * Before an address is taken, its neighbours are asked for it, by the kernel's own resolution (`ip neigh … use`), for
  * IPv4 and IPv6 alike. All that is done while the lease is being asked for, so that a failover need not wait for it.
  */
+
+import { prefixOn, putOn, takeOff } from "./address-commands.js";
 import type { VirtualAddress } from "./contract.js";
 import { firstLine, HostError } from "./host-error.js";
 import { askNeighbours, plain } from "./neighbours.js";
-import { prefixOn, putOn, takeOff } from "./place.js";
 import { ipBatch, ipShow } from "./tools.js";
 
 /** So long a verdict is believed; then an address that was refused is judged again. */

@@ -10,6 +10,7 @@ import { access, statfs } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import type { HostFault } from "../../core/model/readiness.js";
 import { startFault } from "../exec/start-fault.js";
+import { prefixOn } from "./address-commands.js";
 import { Addresses } from "./addresses.js";
 import { askBird } from "./bird.js";
 import type { RouteAnnouncement, VirtualAddress } from "./contract.js";
@@ -17,7 +18,6 @@ import { reachHelper } from "./exabgp.js";
 import type { HostCode } from "./host-error.js";
 import { hasIpv6, hasNeighbours, linkState, lookAtInterfaces } from "./interface.js";
 import { answersDirectly, isNear, plain, whoAnswers, withoutStatic } from "./neighbours.js";
-import { prefixOn } from "./place.js";
 import { ipShow, runTool, TOOL_PACKAGES, type Tool } from "./tools.js";
 
 /** The fault of one of several addresses that were checked together. */
@@ -176,7 +176,7 @@ interface Shown {
   readonly addr_info?: readonly { readonly local?: string }[];
 }
 
-/** On an interface with neighbours a virtual address stands alone, whatever its prefix (place.ts). */
+/** On an interface with neighbours a virtual address stands alone, whatever its prefix (address-commands.ts). */
 export async function prefixFaults(addresses: readonly VirtualAddress[]): Promise<AddressFault[]> {
   const wide = addresses.filter((one) => !isIPv6(one.address) && prefixOn(one) < 32);
   if (wide.length === 0) return [];

@@ -26,7 +26,7 @@ import { type LogChange, LogEnd, type MarkedState } from "../../format/log-end.j
 import { digestOf, encodeMark, type Mark } from "../../format/mark.js";
 import { StorageError, storageError } from "../../format/storage-error.js";
 import type { LogStore } from "./log-store.js";
-import type { Mirror } from "./mirror.js";
+import type { Mirror } from "./mark-files.js";
 import type { SnapshotFiles } from "./snapshot-files.js";
 
 /** Numbers about the writes, for metrics and for noticing a stalled disk. */
@@ -102,7 +102,7 @@ const WRITE_SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.2
 const SETTLE_MS = 20;
 
 /** See `Storage` in storage.ts, which is what other folders see of this class. */
-export class GroupWriter {
+export class BatchWriter {
   readonly #parts: WriterParts;
   /** The newest durable mark, and its bytes. */
   #mark: Mark;

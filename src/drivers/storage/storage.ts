@@ -30,11 +30,11 @@ import { type Judgement, judge, NOWHERE, type Slot, type VerifiedLog } from "../
 import { decodeMark, encodeMark, type Position } from "../../format/mark.js";
 import { type StartupState, startupStateFrom } from "../../format/startup-state.js";
 import { StorageError, storageError } from "../../format/storage-error.js";
-import { type AppendWrite, GroupWriter, type WriterStats } from "./batch-writer.js";
+import { type AppendWrite, BatchWriter, type WriterStats } from "./batch-writer.js";
 import { ensureDirectory, exists, replaceFile, syncDirectory } from "./files.js";
 import { readIdentity } from "./identity-file.js";
 import { LogStore, lockDirectory, type OpenedLog, openExisting } from "./log-store.js";
-import { Mirror, readSlots } from "./mirror.js";
+import { Mirror, readSlots } from "./mark-files.js";
 import { SnapshotFiles } from "./snapshot-files.js";
 
 /** Where, and whose. */
@@ -134,7 +134,7 @@ export async function openStorage(
         throw storageError(thrown, "write the identity file", paths.identity);
       });
     const restored = startupStateFrom(judgement, { snapshot, adopted: identity.adopted, fresh, notices });
-    const storage = new GroupWriter(
+    const storage = new BatchWriter(
       { directory: paths.directory, store, mirror, snapshots, writeAdopted, lock },
       judgement.mark,
       judgement.log,

@@ -6,8 +6,8 @@
 import { constants } from "node:crypto";
 import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions } from "node:tls";
+import type { Proof } from "./certificate-policy.js";
 import type { Credentials } from "./credentials.js";
-import type { Proof } from "./endpoint.js";
 import { verifySocket } from "./verify.js";
 
 /** The first byte of a TLS connection (RFC 8446, section 5.1). */

@@ -3,8 +3,9 @@
  *
  * Invariant: where TLS is required, no connection without it is made or kept.
  */
+
+import { type Proof, refusalOfMachine, type TlsEndpoint } from "./certificate-policy.js";
 import type { Credentials } from "./credentials.js";
-import { type Proof, refusalOfMachine, type TlsEndpoint } from "./endpoint.js";
 import { RETRY_MS } from "./files.js";
 
 export class TlsDialer {

@@ -9,7 +9,7 @@ import { type Refusal, refuse } from "../../core/model/admin.js";
 import { type FrontLog, SourceLog } from "../front/refusals.js";
 import { UNPROVEN_CALLERS_MAX } from "../limits/tcp-ports.js";
 import { Tally } from "../metrics/text.js";
-import { type Proof, refusalOfIdentity, type TlsEndpoint } from "./endpoint.js";
+import { type Proof, refusalOfIdentity, type TlsEndpoint } from "./certificate-policy.js";
 import { DAY_MS, formatDate, isMachine } from "./verify.js";
 
 /** What a request comes with. */

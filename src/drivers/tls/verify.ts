@@ -2,7 +2,8 @@
  * Whose certificate is this? The one rule for all ports, and for both sides of a connection.
  *
  * A certificate names exactly one identity, as the URI `spiffe://DOMAIN/KIND/NAME`, and is signed directly by a
- * trusted authority. Host names play no part. Dates are only read here: what follows from them is in endpoint.ts.
+ * trusted authority. Host names play no part. Dates are only read here: what follows from them is in
+ * certificate-policy.ts.
  */
 import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";

@@ -10,7 +10,7 @@
 import { randomInt } from "node:crypto";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
 import type { AskBalancer, BalancerAnswer, BalancerOrder } from "../balancer/contract.js";
-import type { TlsRefusal } from "../tls/endpoint.js";
+import type { TlsRefusal } from "../tls/certificate-policy.js";
 import { REFUSAL_REASONS, type RefusalReason } from "./errors.js";
 import { LatenessGauge } from "./freshness.js";
 import { type ByteStream, GRPC_STATUS, type StreamStatus } from "./grpc/server.js";

@@ -6,8 +6,8 @@
  * while any address works at all. What travels on them is the owner's.
  */
 import { formatHostPort, type HostPort } from "../net/host-port.js";
+import { GONE, type Path, Slot, type SlotHost } from "./connection-slot.js";
 import { Connection, type ConnectionEnd, type ConnectionOptions } from "./grpc/connection.js";
-import { GONE, type Path, Slot, type SlotHost } from "./slot.js";
 import { RoundTrips } from "./statistics.js";
 import type { TransportTiming } from "./timing.js";
 

@@ -9,7 +9,7 @@
  * that a message speaks for its sender. Invariant: a message is handed over only while its sender is a peer.
  */
 import type { WitnessId } from "../../core/base/ids.js";
-import type { TlsRefusal } from "../tls/endpoint.js";
+import type { TlsRefusal } from "../tls/certificate-policy.js";
 import { REFUSAL_REASONS, type RefusalReason } from "./errors.js";
 import { LatenessGauge, SeenWindow } from "./freshness.js";
 import { type ByteStream, GRPC_STATUS, type StreamStatus } from "./grpc/server.js";

@@ -8,7 +8,12 @@ import { isIP, type LookupFunction, type Socket } from "node:net";
 import { Front } from "../front/front.js";
 import { PEER_CONNECTIONS_MAX } from "../limits/tcp-ports.js";
 import { formatHostPort, type HostPort } from "../net/host-port.js";
-import { type Proof, refusalOfMachine, type TlsEndpoint, type TlsRefusal } from "../tls/endpoint.js";
+import {
+  type Proof,
+  refusalOfMachine,
+  type TlsEndpoint,
+  type TlsRefusal,
+} from "../tls/certificate-policy.js";
 import { listenError, REFUSAL_REASONS } from "./errors.js";
 import { GrpcServer, type GrpcServerOptions, turnAway } from "./grpc/server.js";
 import type { TransportLog } from "./log.js";

@@ -12,6 +12,7 @@ import type { LogIndex, WitnessId } from "../../core/base/ids.js";
 import type { PeerMessage } from "../../core/witness/contract.js";
 import { formatHostPort, type HostPort } from "../net/host-port.js";
 import { ConnectionPool } from "./connection-pool.js";
+import type { Path } from "./connection-slot.js";
 import { type RefusalReason, refusalReason, type SnapshotFailure } from "./errors.js";
 import {
   type Connection,
@@ -21,7 +22,6 @@ import {
 } from "./grpc/connection.js";
 import type { RateLimitedLog, TransportLog } from "./log.js";
 import { type Outgoing, PeerQueue, type QueueLimits, supersedingKey, trafficOf } from "./queue.js";
-import type { Path } from "./slot.js";
 import { OutgoingSnapshot, type SnapshotProgress } from "./snapshot-out.js";
 import type { TransportTiming } from "./timing.js";
 import { encodeFrame, type FrameBody } from "./wire/frame.js";

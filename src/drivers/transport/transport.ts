@@ -23,8 +23,8 @@ import { CHUNK_BYTES_MAX, FRAME_BYTES_MAX, SNAPSHOT_BYTES_MAX } from "../limits/
 import { CachedLookup, PEER_NAMES } from "../net/cached-lookup.js";
 import { formatHostPort, type HostPort } from "../net/host-port.js";
 import { everyBeat } from "../runtime/aligned-timers.js";
+import type { TlsEndpoint } from "../tls/certificate-policy.js";
 import { TlsDialer } from "../tls/dialer.js";
-import type { TlsEndpoint } from "../tls/endpoint.js";
 import { parseAddress } from "./address.js";
 import { AgentInbound } from "./agent-inbound.js";
 import { type RefusalReason, TransportError } from "./errors.js";

@@ -24,10 +24,10 @@ import type {
 } from "../../drivers/admin/wire-config.js";
 import type { ConfigResult } from "../../drivers/config/config.js";
 import { differencesOf, summarize } from "../../drivers/config/difference.js";
-import { packText, unpackText, withVersionLine } from "../../drivers/config/kept-text.js";
 import { parseInChild } from "../../drivers/config/load-in-child.js";
+import { sumUpWarnings } from "../../drivers/config/merge-warnings.js";
 import { formatPath, formatProblem } from "../../drivers/config/problem.js";
-import { sumUpWarnings } from "../../drivers/config/sum-up.js";
+import { packText, unpackText, withVersionLine } from "../../drivers/config/stored-text.js";
 import { FRAME_BYTES_MAX, TRIALS_MAX } from "../../drivers/limits/peers.js";
 import { oneLine } from "../../drivers/log/printable.js";
 import type { Runtime } from "../../drivers/runtime/runtime.js";

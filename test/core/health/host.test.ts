@@ -3,13 +3,13 @@
  */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { HostRun } from "../../../src/core/health/host-run.js";
-import { Neighbours } from "../../../src/core/health/neighbours.js";
+import { HostSilence } from "../../../src/core/health/host-silence.js";
+import { SameHostTargets } from "../../../src/core/health/same-host-targets.js";
 
 describe("neighbours on the same host", () => {
   /** `web` is silent since 1000; results of others are `time:target` with `!` for silence. */
   function floorOf(results: string): number {
-    const neighbours = new Neighbours();
+    const neighbours = new SameHostTargets();
     for (const word of results.split(" ").filter((each) => each !== "")) {
       const [time, target] = word.replace("!", "").split(":");
       neighbours.note(`shop/a/${target}`, Number(time), word.endsWith("!"));
@@ -42,8 +42,8 @@ describe("neighbours on the same host", () => {
 
 describe("a whole host", () => {
   /** A host whose targets answered in half of the probes. */
-  function lossy(): HostRun {
-    const host = new HostRun();
+  function lossy(): HostSilence {
+    const host = new HostSilence();
     for (let i = 0; i < 1000; i++) {
       if ((i * 7919) % 13 < 6) host.onSilence();
       else host.onAnswer(true);
@@ -52,7 +52,7 @@ describe("a whole host", () => {
     return host;
   }
 
-  function silent(host: HostRun, probes: number): HostRun {
+  function silent(host: HostSilence, probes: number): HostSilence {
     for (let i = 0; i < probes; i++) host.onSilence();
     return host;
   }

@@ -1,7 +1,7 @@
 /** Simulated lines for tests: which probes of a living target stay silent, from a seed. */
 import { nextFraction, type RandomState } from "../../../src/core/base/random.js";
-import { HostRun } from "../../../src/core/health/host-run.js";
-import { Neighbours } from "../../../src/core/health/neighbours.js";
+import { HostSilence } from "../../../src/core/health/host-silence.js";
+import { SameHostTargets } from "../../../src/core/health/same-host-targets.js";
 import { PathLoss } from "../../../src/core/health/silence.js";
 import { type Path, TargetWatch } from "../../../src/core/health/target-watch.js";
 import { ok, silence, targetOf } from "./fixture.js";
@@ -27,7 +27,7 @@ export function gilbertElliott(
 }
 
 export function newPath(): Path {
-  return { loss: new PathLoss(), neighbours: new Neighbours(), host: new HostRun() };
+  return { loss: new PathLoss(), neighbours: new SameHostTargets(), host: new HostSilence() };
 }
 
 /** Some targets of one host, probed in turn every 100 ms. */

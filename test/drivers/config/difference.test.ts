@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { ClusterConfig } from "../../../src/core/model/config.js";
 import { parseConfig } from "../../../src/drivers/config/config.js";
 import { differencesOf, summarize } from "../../../src/drivers/config/difference.js";
-import { packText, unpackText, withVersionLine } from "../../../src/drivers/config/kept-text.js";
+import { packText, unpackText, withVersionLine } from "../../../src/drivers/config/stored-text.js";
 import { changed, GOOD } from "./fixture.js";
 
 function configOf(text: string): ClusterConfig {

@@ -20,7 +20,7 @@ import { type DashboardOptions, startDashboardServer } from "../../../src/driver
 import type { Now } from "../../../src/drivers/dashboard/view.js";
 import { refusedConnections } from "../../../src/drivers/front/refusals.js";
 import { DASHBOARD_CONNECTIONS_MAX } from "../../../src/drivers/limits/dashboard.js";
-import type { TlsEndpoint } from "../../../src/drivers/tls/endpoint.js";
+import type { TlsEndpoint } from "../../../src/drivers/tls/certificate-policy.js";
 import { Logins } from "../../../src/drivers/tls/logins.js";
 import {
   A,

@@ -16,7 +16,7 @@ import type { Login } from "../../../src/drivers/admin/client-tls.js";
 import { adminMethod, adminService } from "../../../src/drivers/admin/proto.js";
 import { startAdminServer } from "../../../src/drivers/admin/server.js";
 import { startMetricsServer, Tallies } from "../../../src/drivers/metrics/server.js";
-import type { TlsEndpoint } from "../../../src/drivers/tls/endpoint.js";
+import type { TlsEndpoint } from "../../../src/drivers/tls/certificate-policy.js";
 import type { KeyPair } from "../../../src/drivers/tls/issue.js";
 import { hashToken, Logins } from "../../../src/drivers/tls/logins.js";
 import { DAY_MS } from "../../../src/drivers/tls/verify.js";

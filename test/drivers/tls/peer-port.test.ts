@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { beforeEach, type TestContext, test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { NO_ACCESS } from "../../../src/core/model/access.js";
-import type { TlsEndpoint } from "../../../src/drivers/tls/endpoint.js";
+import type { TlsEndpoint } from "../../../src/drivers/tls/certificate-policy.js";
 import type { KeyPair } from "../../../src/drivers/tls/issue.js";
 import { TlsPins } from "../../../src/drivers/tls/pins.js";
 import { type AgentTransport, openAgentTransport } from "../../../src/drivers/transport/agent-transport.js";

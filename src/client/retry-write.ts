@@ -17,9 +17,9 @@ import type { AdminConnection } from "../drivers/admin/client.js";
 import { isRefusal } from "../drivers/admin/requests.js";
 import { Deadline } from "../drivers/net/deadline.js";
 import type { Answered } from "./ask.js";
+import { Reach } from "./connect.js";
 import { type AdminError, errorOfRefusal } from "./error.js";
 import { Failures } from "./failures.js";
-import { Reach } from "./reach.js";
 import type { Settings } from "./settings.js";
 import { span } from "./words.js";
 

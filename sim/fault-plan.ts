@@ -4,8 +4,8 @@
  * again.
  */
 import type { ClusterShape } from "./document.js";
+import { planError } from "./fault-plan-check.js";
 import type { Fault } from "./faults/faults.js";
-import { planError } from "./plan-check.js";
 import type { Means } from "./world/outside.js";
 
 export interface Plan {

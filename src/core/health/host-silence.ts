@@ -12,7 +12,7 @@
  */
 import { PathLoss } from "./silence.js";
 
-export class HostRun {
+export class HostSilence {
   readonly #loss = new PathLoss();
   #run = 0;
   #calledAt: number | null = null;

@@ -17,7 +17,7 @@ import { upperShare } from "./silence.js";
 const KEPT = 64;
 
 /** The latest results of all targets of one host. */
-export class Neighbours {
+export class SameHostTargets {
   readonly #results: { readonly target: TargetKey; readonly sentMs: number; readonly silent: boolean }[] = [];
 
   /** A probe of `target`, sent at `sentMs`, was answered or stayed silent. */
