@@ -145,7 +145,7 @@ export class Api {
     return this.#pass(response, readRequest("Plan", Object.fromEntries(query)));
   }
 
-  async #history({ response, query }: Call): Promise<Refusal | null> {
+  async #history({ request, response, query }: Call): Promise<Refusal | null> {
     const read = readQuery(historyQuery, Object.fromEntries(query));
     if (isRefusal(read)) return read;
     const { records, ...rest } = historyAnswer(await this.#parts.feed.history(), read);
@@ -153,7 +153,7 @@ export class Api {
     response.write(`${JSON.stringify(rest).slice(0, -1)},"records":[`);
     // Up to 64 MB: it is written as fast as it is read.
     for (const [at, record] of records.entries()) {
-      if (response.destroyed) return null;
+      if (request.socket.destroyed) return null;
       if (!response.write((at === 0 ? "" : ",") + JSON.stringify(record))) await drained(response);
     }
     response.end("]}");
@@ -231,13 +231,14 @@ function topicOf(query: URLSearchParams): Topic | null {
   };
 }
 
+/** Also resolves when the client is gone. A pipelined response is not told of that, but its request is. */
 function drained(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     const go = (): void => {
-      response.off("drain", go).off("close", go);
+      response.off("drain", go).req.off("close", go);
       setImmediate(resolve);
     };
-    response.on("drain", go).on("close", go);
+    response.on("drain", go).req.on("close", go);
   });
 }
 

@@ -6,7 +6,11 @@
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { refuse } from "../../core/model/admin.js";
 import { Front } from "../front/front.js";
-import { DASHBOARD_CONNECTIONS_MAX, DASHBOARD_REQUESTS_MAX } from "../limits/dashboard.js";
+import {
+  DASHBOARD_BODY_BYTES,
+  DASHBOARD_CONNECTIONS_MAX,
+  DASHBOARD_REQUESTS_MAX,
+} from "../limits/dashboard.js";
 import { FIRST_REQUEST_MS } from "../limits/tcp-ports.js";
 import type { AcceptorOptions } from "../tls/acceptor.js";
 import { Access } from "./access.js";
@@ -65,6 +69,8 @@ export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: Htt
   const server = createServer((request, response) => {
     front.identified(remoteOf(request));
     for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value);
+    // To keep the connection, node:http would read all of a refused body.
+    if (mayBeTooLong(request)) response.setHeader("connection", "close");
     open++;
     void answer(request, response)
       .catch((error: unknown) => {
@@ -100,6 +106,12 @@ export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: Htt
     const message = `cannot listen on the dashboard address ${host}:${port}: ${why}; correct "dashboard" of this witness`;
     throw Object.assign(new Error(message, { cause }), { code: "dashboard_listen" });
   }
+}
+
+function mayBeTooLong({ headers }: IncomingMessage): boolean {
+  return (
+    headers["transfer-encoding"] !== undefined || Number(headers["content-length"]) > DASHBOARD_BODY_BYTES
+  );
 }
 
 function sendFile(

@@ -19,7 +19,7 @@ import { type Reading, Renderer } from "../../../src/drivers/dashboard/renderer.
 import { type DashboardOptions, startDashboardServer } from "../../../src/drivers/dashboard/server.js";
 import type { Now } from "../../../src/drivers/dashboard/view.js";
 import { refusedConnections } from "../../../src/drivers/front/refusals.js";
-import { DASHBOARD_CONNECTIONS_MAX } from "../../../src/drivers/limits/dashboard.js";
+import { DASHBOARD_CONNECTIONS_MAX, DASHBOARD_REQUESTS_MAX } from "../../../src/drivers/limits/dashboard.js";
 import type { TlsEndpoint } from "../../../src/drivers/tls/certificate-policy.js";
 import { Logins } from "../../../src/drivers/tls/logins.js";
 import {
@@ -209,4 +209,31 @@ test("refused connections reach the witness's log and metrics", async (t) => {
   }
   await logged(/to the dashboard port was closed/);
   await until("they are counted", () => refusedConnections.has("dashboard"));
+});
+
+test("a body that is too long is not read to its end", async (t) => {
+  const { port } = await start(t);
+  const body = Buffer.alloc(2 ** 26);
+  const chunked = `transfer-encoding: chunked\r\n\r\n${body.length.toString(16)}`;
+  for (const length of [`content-length: ${body.length}\r\n`, chunked]) {
+    const socket = connect({ port, host: HOST, allowHalfOpen: true }).on("error", () => {});
+    socket.write(`POST /api/act HTTP/1.1\r\nhost: x\r\n${length}\r\n`);
+    assert.match(String(await new Promise((resolve) => socket.write(body, resolve))), /EPIPE|ECONNRESET/);
+  }
+});
+
+test("pipelined requests give their places back when their client is gone", async (t) => {
+  const log = started();
+  const [record = assert.fail("there is no history")] = log.state.history;
+  log.state = { ...log.state, history: Array.from({ length: 1000 }, () => record) };
+  const { port, ask } = await start(t, log);
+  const request = (path: string): string => `GET /api/${path} HTTP/1.1\r\nhost: x\r\n\r\n`;
+  const socket = connect(port, HOST);
+  socket.write(request("events"));
+  await once(socket, "data");
+  socket.write(request("history?limit=1000").repeat(DASHBOARD_REQUESTS_MAX));
+  await once(socket, "data");
+  await until("it is busy", async () => (await ask("state")).resume().statusCode === 503);
+  socket.destroy();
+  await until("it answers again", async () => (await ask("state")).resume().statusCode === 200);
 });
