@@ -18,7 +18,10 @@ export interface Candidate {
   readonly report: () => GroupReport;
 }
 
-/** The status with those of the candidates that the filter lets pass, and only what is seen of them. */
+/**
+ * The status with those of the candidates that the filter lets pass, and only what is seen of them.
+ * `configured`: the number of all groups, if `candidates` leaves some out.
+ */
 export function filteredStatus(
   status: Omit<StatusReport, "groups">,
   candidates: readonly Candidate[],

@@ -155,7 +155,7 @@ export function statusReport(input: {
     ...(state.config?.notify === undefined ? {} : { receivers: receiverReports(state) }),
     ...(state.maintenance === undefined ? {} : { maintenance: state.maintenance }),
   };
-  // The dashboard asks this every second, so it must not cost anything per group.
+  // The dashboard asks this every second, so it builds no list of groups.
   if (input.filter === NO_GROUPS) return filteredStatus(status, [], NO_GROUPS, state.config?.groups.length);
   const { nowMs, heard, openWindows } = input;
   const candidates = candidatesOf(state, { nowMs, heard, openWindows });
