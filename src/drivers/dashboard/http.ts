@@ -3,15 +3,10 @@
  *
  * All addresses are relative, so that a proxy can serve the page under any path.
  */
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { refuse } from "../../core/model/admin.js";
-import { Front } from "../front/front.js";
-import {
-  DASHBOARD_BODY_BYTES,
-  DASHBOARD_CONNECTIONS_MAX,
-  DASHBOARD_REQUESTS_MAX,
-} from "../limits/dashboard.js";
-import { FIRST_REQUEST_MS } from "../limits/tcp-ports.js";
+import { closeIfBodyIsLong, httpFront, remoteOf } from "../front/http.js";
+import { DASHBOARD_CONNECTIONS_MAX, DASHBOARD_REQUESTS_MAX } from "../limits/dashboard.js";
 import type { AcceptorOptions } from "../tls/acceptor.js";
 import { Access } from "./access.js";
 import { Api, sendRefusal } from "./api.js";
@@ -47,7 +42,6 @@ export interface HttpParts {
 export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: HttpParts): Promise<void> {
   const { version, host, port, hasTls } = settings;
   const files = await loadPageFiles(version);
-  const remoteOf = ({ socket }: IncomingMessage): string => `${socket.remoteAddress}:${socket.remotePort}`;
   const feed = new Feed(async () => {
     const refusal = await ask("read", files.release);
     if (refusal !== null) throw new Unanswered(refusal.message);
@@ -66,11 +60,9 @@ export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: Htt
     if (!(await api.answer(`${request.method} ${path.slice("/api/".length)}`, call))) notFound(response);
   }
 
-  const server = createServer((request, response) => {
-    front.identified(remoteOf(request));
+  function onRequest(request: IncomingMessage, response: ServerResponse): void {
     for (const [name, value] of Object.entries(HEADERS)) response.setHeader(name, value);
-    // To keep the connection, node:http would read all of a refused body.
-    if (mayBeTooLong(request)) response.setHeader("connection", "close");
+    closeIfBodyIsLong(response);
     open++;
     void answer(request, response)
       .catch((error: unknown) => {
@@ -83,22 +75,21 @@ export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: Htt
             .end("internal error; see the witness's log\n");
       })
       .finally(() => open--);
-  });
-  server.timeout = IDLE_MS;
-  const front: Front = new Front({
-    port: "dashboard",
-    connectionsMax: DASHBOARD_CONNECTIONS_MAX,
-    strangerMs: FIRST_REQUEST_MS,
-    // Anybody can make a request.
-    remembers: false,
-    log: {
-      info: (fields, message) => void ask("log", "info", fields, message),
-      warn: (fields, message) => void ask("log", "warn", fields, message),
+  }
+
+  const front = httpFront(
+    {
+      port: "dashboard",
+      connectionsMax: DASHBOARD_CONNECTIONS_MAX,
+      log: {
+        info: (fields, message) => void ask("log", "info", fields, message),
+        warn: (fields, message) => void ask("log", "warn", fields, message),
+      },
+      tlsFiles: hasTls ? tlsFiles : undefined,
+      idleMs: IDLE_MS,
     },
-    nowMs: () => performance.now(),
-    tls: hasTls ? { files: tlsFiles, protocol: "http/1.1", minVersion: "TLSv1.2" } : undefined,
-    serve: (socket) => void server.emit("connection", socket),
-  });
+    onRequest,
+  );
   try {
     await front.listen({ host, port });
   } catch (cause) {
@@ -106,12 +97,6 @@ export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: Htt
     const message = `cannot listen on the dashboard address ${host}:${port}: ${why}; correct "dashboard" of this witness`;
     throw Object.assign(new Error(message, { cause }), { code: "dashboard_listen" });
   }
-}
-
-function mayBeTooLong({ headers }: IncomingMessage): boolean {
-  return (
-    headers["transfer-encoding"] !== undefined || Number(headers["content-length"]) > DASHBOARD_BODY_BYTES
-  );
 }
 
 function sendFile(

@@ -15,7 +15,7 @@ import { type FrontLog, Refusals } from "./refusals.js";
 import { sourceOf } from "./source.js";
 
 export interface FrontOptions extends AdmissionOptions {
-  /** Which port this is, for people: `peer`, `admin` or `metrics`. */
+  /** Which port this is, for people: `peer`, `admin`, `metrics` or `dashboard`. */
   readonly port: string;
   readonly log: FrontLog;
   /** Monotonic clock. Unit: ms. */

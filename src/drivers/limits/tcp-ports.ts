@@ -73,6 +73,9 @@ export const METRICS_CONNECTIONS_MAX = 256;
 /** A connection to the admin or metrics port that has made no whole request for so long is closed. Unit: ms. */
 export const FIRST_REQUEST_MS = 20_000;
 
+/** An HTTP request's body that is read and dropped, so that the connection can be kept. Unit: bytes. */
+export const IGNORED_BODY_BYTES = 8 * 1024;
+
 /** Calls at the admin port that are open at once, of every kind. */
 export const ADMIN_CALLS_MAX = 1024;
 

@@ -5,7 +5,7 @@
  * says whether this witness can do its part now, and if not, why, one line a reason. Both are text that a person can
  * read with curl. They need no login, and /metrics needs that of a viewer where the cluster has TLS.
  */
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
 import { Histogram } from "../../core/base/histogram.js";
 import type { CallerRole } from "../../core/model/access.js";
 import {
@@ -23,9 +23,9 @@ import { NO_GROUPS } from "../../core/model/status-filter.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import type { TakeBeat } from "../admin/beat.js";
 import { beatQuery, isRefusal, readQuery } from "../admin/requests.js";
-import { Front } from "../front/front.js";
+import { closeIfBodyIsLong, httpFront, remoteOf } from "../front/http.js";
 import type { FrontLog } from "../front/refusals.js";
-import { FIRST_REQUEST_MS, METRICS_CONNECTIONS_MAX } from "../limits/tcp-ports.js";
+import { METRICS_CONNECTIONS_MAX } from "../limits/tcp-ports.js";
 import type { DnsServerStats } from "../name-server/server.js";
 import { type Caller, Logins } from "../tls/logins.js";
 import { metricsText, Tally } from "./text.js";
@@ -98,6 +98,7 @@ export interface MetricsServer {
 /** A witness that cannot tell its status for so long is not ready, and says so. */
 const PATIENCE_MS = 2000;
 
+const PLAIN_TEXT = "text/plain; charset=utf-8";
 const BEAT_PATH = "/beat/";
 /** The HTTP status of refusals that are not about a missing login. */
 const REFUSED_WITH: Partial<Record<Refusal["code"], number>> = {
@@ -110,12 +111,11 @@ const REFUSED_WITH: Partial<Record<Refusal["code"], number>> = {
 export async function startMetricsServer(options: MetricsOptions): Promise<MetricsServer> {
   const { isOpen = false, beat, log = { info: () => {}, warn: () => {} } } = options;
   const logins = options.logins ?? new Logins(null, log);
-  const files = logins.endpoint?.files;
-  const callerOf = ({ socket, headers }: IncomingMessage, needed: CallerRole): Caller | Refusal => {
-    const { remoteAddress: address = "", remotePort } = socket;
-    const { authorization = "" } = headers;
+  const callerOf = (request: IncomingMessage, needed: CallerRole): Caller | Refusal => {
+    const { remoteAddress: address = "" } = request.socket;
+    const { authorization = "" } = request.headers;
     return logins.check(
-      { port: "metrics", address, proof: front.proofOf(`${address}:${remotePort}`), authorization },
+      { port: "metrics", address, proof: front.proofOf(remoteOf(request)), authorization },
       needed,
     );
   };
@@ -141,23 +141,13 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
         : { code: 200, text: metricsText(witnessFamilies(figuresOf(options, status))) };
     }),
   };
-  const server = createServer((request, response) => {
-    front.identified(`${request.socket.remoteAddress}:${request.socket.remotePort}`);
-    answer(ask, request, response).catch((error: unknown) =>
-      end(response, 500, `internal: ${String(error)}\n`),
-    );
-  });
-  const front: Front = new Front({
-    port: "metrics",
-    connectionsMax: METRICS_CONNECTIONS_MAX,
-    strangerMs: FIRST_REQUEST_MS,
-    // Anybody can make a request.
-    remembers: false,
-    log,
-    nowMs: () => performance.now(),
-    tls: files && { files, protocol: "http/1.1", minVersion: "TLSv1.2" },
-    serve: (socket) => void server.emit("connection", socket),
-  });
+  const front = httpFront(
+    { port: "metrics", connectionsMax: METRICS_CONNECTIONS_MAX, log, tlsFiles: logins.endpoint?.files },
+    (request, response) =>
+      void answer(ask, request, response).catch((error: unknown) =>
+        end(response, 500, `internal: ${String(error)}\n`),
+      ),
+  );
   const { host, port: wanted } = options;
   try {
     const port = await front.listen({ host, port: wanted });
@@ -186,7 +176,9 @@ async function answer(ask: Questions, request: IncomingMessage, response: Server
     // A link that somebody opens, or a program that follows links, must not keep a dead job alive.
     if (request.method !== "POST") return end(response, 405, "use POST\n");
     const refusal = ask.beat(request, path.slice(BEAT_PATH.length));
-    return refusal === null ? end(response, 200, "ok\n") : endRefused(response, refusal);
+    if (refusal !== null) return endRefused(response, refusal);
+    // The connection stays open: a job that pipes its output into the beat must not see an error.
+    return void response.setHeader("content-type", PLAIN_TEXT).end("ok\n");
   }
   if (request.method !== "GET" && request.method !== "HEAD") return end(response, 405, "use GET\n");
   if (path === "/healthz") return end(response, 200, "ok\n");
@@ -212,7 +204,8 @@ function endRefused(response: ServerResponse, { code, message }: Refusal): void 
 
 function end(response: ServerResponse, code: number, text: string): void {
   response.statusCode = code;
-  if (!response.hasHeader("content-type")) response.setHeader("content-type", "text/plain; charset=utf-8");
+  if (!response.hasHeader("content-type")) response.setHeader("content-type", PLAIN_TEXT);
+  closeIfBodyIsLong(response);
   response.end(text);
 }
 

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { type TestContext, test } from "node:test";
 import { Histogram } from "../../../src/core/base/histogram.js";
-import type { AdminResponse, StatusReport } from "../../../src/core/model/admin.js";
+import { type AdminResponse, refuse, type StatusReport } from "../../../src/core/model/admin.js";
 import { type MetricsServer, startMetricsServer, Tallies } from "../../../src/drivers/metrics/server.js";
 import { metricsText } from "../../../src/drivers/metrics/text.js";
 import { STATUS, until } from "../admin/samples.js";
@@ -53,6 +53,7 @@ async function start(t: TestContext, response: () => AdminResponse, port = 0): P
     }),
     lateness: new Histogram([0.1]),
     tallies,
+    beat: (name) => (name === "jobs" ? { witness: "w1" } : refuse("invalid", "no such heartbeat")),
   });
   t.after(() => server.close());
   return server;
@@ -196,4 +197,20 @@ test("a group that is not ready shows its obstacle and its warnings", async (t) 
     'pointsman_group_preflight_warnings{group="shop"} 1',
   ])
     assert.ok(text.includes(`${line}\n`), `${line} is missing in\n${text}`);
+});
+
+test("a long body is read to its end only with a beat that is accepted", async (t) => {
+  const { port } = await start(t, () => ({ kind: "status", status: READY }));
+  const body = Buffer.alloc(2 ** 26);
+  const chunked = `transfer-encoding: chunked\r\n\r\n${body.length.toString(16)}`;
+  for (const length of [`content-length: ${body.length}\r\n`, chunked]) {
+    for (const request of ["POST /beat/jobs", "POST /beat/other", "POST /metrics", "GET /readyz"]) {
+      const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true }).on("error", () => {});
+      socket.write(`${request} HTTP/1.1\r\nhost: x\r\n${length}\r\n`);
+      const error = await new Promise((resolve) => socket.write(body, resolve));
+      if (request === "POST /beat/jobs") assert.ifError(error);
+      else assert.match(String(error), /EPIPE|ECONNRESET/, request);
+      socket.destroy();
+    }
+  }
 });
