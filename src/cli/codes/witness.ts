@@ -187,7 +187,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       [
         "stalled",
-        "the process did not run for a while; it abstains until it has fresh probe results; see [operations.md](operations.md#a-witness-was-paused)",
+        "the process did not run for a while; it abstains until it has fresh probe results; see [logs.md](logs.md#a-witness-was-paused)",
       ],
       ["log_anomaly", "two logs contradict each other: a data directory was removed, restored or copied"],
       [
