@@ -179,7 +179,7 @@ async function startDashboard(served: Served, backend: AdminBackend, closers: Cl
   const { config, self, witness, runtime, drivers, logins, localActions } = served;
   if (self.dashboard === undefined) return;
   // A witness without a dashboard keeps none of this in memory.
-  const { startDashboardServer } = await import("../drivers/dashboard/server.js");
+  const { startDashboardServer } = await import("../drivers/dashboard/start-thread.js");
   const dashboard = await startDashboardServer({
     ...parseAddress(self.dashboard, "dashboard"),
     version: packageVersion(),

@@ -10,11 +10,11 @@ import { DASHBOARD_CONNECTIONS_MAX, DASHBOARD_REQUESTS_MAX } from "../limits/das
 import type { AcceptorOptions } from "../tls/acceptor.js";
 import { Access } from "./access.js";
 import { Api, sendRefusal } from "./api.js";
-import type { Copy } from "./copy.js";
 import { Feed } from "./feed.js";
 import { loadPageFiles, type PageFiles } from "./files.js";
 import type { AskWitness, Settings } from "./messages.js";
 import type { Reading } from "./renderer.js";
+import type { Copy } from "./thread-copy.js";
 
 const HEADERS = {
   "content-security-policy":

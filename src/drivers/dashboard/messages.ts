@@ -1,10 +1,10 @@
-/** What the main thread (server.ts) and the dashboard's thread (worker.ts) send each other. */
+/** What the main thread (start-thread.ts) and the dashboard's thread (worker.ts) send each other. */
 import type { Role } from "../../core/model/access.js";
 import type { AdminRequest, AdminResponse, Refusal } from "../../core/model/admin.js";
 import type { AdminLog } from "../admin/calls.js";
 import type { ServerCredentials } from "../tls/acceptor.js";
 import type { Caller, Presented } from "../tls/logins.js";
-import type { Change } from "./copy.js";
+import type { Change } from "./thread-copy.js";
 
 /** What the dashboard's thread starts with. */
 export interface Settings {

@@ -1,8 +1,8 @@
 /** The first page: the answer, what needs attention, and the sites. Pure. */
 import { listed, plural, span } from "../../cli/render/format.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import { answerOf, countSites, type SiteCount } from "./answer.js";
 import type { GroupFacts } from "./group-facts.js";
+import { answerOf, countSites, type SiteCount } from "./headline.js";
 import {
   type AgentView,
   type Attention,

@@ -4,8 +4,8 @@
  */
 import type { GroupReport } from "../../core/model/admin.js";
 import type { State } from "../../core/model/state.js";
-import { areSame } from "./copy.js";
 import { type GroupFacts, groupFacts } from "./group-facts.js";
+import { areSame } from "./thread-copy.js";
 
 /** Every group is judged at least once in this time, so that "just moved" ends, for example. Unit: ms. */
 export const REFRESH_MS = 10_000;

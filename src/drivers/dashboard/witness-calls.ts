@@ -16,10 +16,10 @@ import type { AdminLog } from "../admin/calls.js";
 import { countRefused } from "../front/refusals.js";
 import type { Logins } from "../tls/logins.js";
 import type { ClusterInput } from "./cluster-view.js";
-import { changesOf, type Split } from "./copy.js";
 import type { Call, Calls, ToWorker } from "./messages.js";
 import type { Reading } from "./renderer.js";
 import { Slices, type SliceTimes, type Work } from "./slices.js";
+import { changesOf, type Split } from "./thread-copy.js";
 
 /** The parts of a reading that grow with the number of groups. */
 const SPLIT: Split = {

@@ -2,10 +2,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { refusedConnections } from "../front/refusals.js";
 import type { ServerCredentials } from "../tls/acceptor.js";
-import { Copy } from "./copy.js";
 import { serveHttp } from "./http.js";
 import type { AskWitness, Settings, ToMain, ToWorker } from "./messages.js";
 import type { Reading } from "./renderer.js";
+import { Copy } from "./thread-copy.js";
 
 /** Refused connections reach the metrics within this time. Unit: ms. */
 const COUNT_MS = 1000;

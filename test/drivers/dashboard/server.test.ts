@@ -16,7 +16,7 @@ import { type AdminResponse, refuse } from "../../../src/core/model/admin.js";
 import { LOG_VERSION } from "../../../src/core/model/log-version.js";
 import { Feed } from "../../../src/drivers/dashboard/feed.js";
 import { type Reading, Renderer } from "../../../src/drivers/dashboard/renderer.js";
-import { type DashboardOptions, startDashboardServer } from "../../../src/drivers/dashboard/server.js";
+import { type DashboardOptions, startDashboardServer } from "../../../src/drivers/dashboard/start-thread.js";
 import type { Now } from "../../../src/drivers/dashboard/view.js";
 import { refusedConnections } from "../../../src/drivers/front/refusals.js";
 import { DASHBOARD_CONNECTIONS_MAX, DASHBOARD_REQUESTS_MAX } from "../../../src/drivers/limits/dashboard.js";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { siteId } from "../../../src/core/base/ids.js";
-import { type AnswerCluster, type AnswerGroup, answerOf } from "../../../src/drivers/dashboard/answer.js";
+import { type AnswerCluster, type AnswerGroup, answerOf } from "../../../src/drivers/dashboard/headline.js";
 import type { Row } from "../../../src/drivers/dashboard/view.js";
 
 const cluster = (leader: string | null, ...silent: string[]): AnswerCluster => ({

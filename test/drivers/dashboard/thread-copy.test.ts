@@ -8,7 +8,7 @@ import {
   changesOf,
   MEMBERS_MAX,
   type Split,
-} from "../../../src/drivers/dashboard/copy.js";
+} from "../../../src/drivers/dashboard/thread-copy.js";
 
 /** Brings a copy up to date, as if it were in another thread. */
 function follower<T extends object>(split: Split): (after: T) => { copy: T; changes: Change[] } {
