@@ -254,7 +254,7 @@ function longestOf(config: GroupConfig, state: GroupState): string | null {
   const steps = plannedSteps(config, state);
   if (steps.length === 0) return null;
   const total = steps.reduce((sum, { longestMs }) => sum + (longestMs ?? Number.POSITIVE_INFINITY), 0);
-  return Number.isFinite(total) ? `At most ${span(total)}` : "No upper limit";
+  return Number.isFinite(total) ? `A move takes at most ${span(total)}` : "A move has no time limit";
 }
 
 function actionsOf(

@@ -95,7 +95,7 @@ export function moveView(past: GroupPast, move: AnyMove): MoveView {
   const leftMs = Math.max(0, ...bars.map((bar) => bar.fromMs + bar.lengthMs)) - lengthMs;
   const isRunning = move.status === "running";
   // Once a step takes longer than usual, the usual times say nothing about the end.
-  const isOnTime = bars.some(({ state, fromMs }) => state === "waits" && fromMs > lengthMs);
+  const isOnTime = (bars.find(({ state }) => state === "waits")?.fromMs ?? 0) > lengthMs;
   const estimate = isOnTime ? `; usually it ends in about ${span(leftMs)}` : "";
   return {
     ...moveLine(move),

@@ -15,6 +15,7 @@ import {
   B,
   decideCommand,
   FAILED,
+  LEADER,
   type Log,
   runToEnd,
   seen,
@@ -85,6 +86,15 @@ test("a failover counts from the first witness that saw the failure, and the lan
   assert.deepEqual(lane(view, "primary"), ["none", "a, epoch 1", "none", "b, epoch 2"]);
   assert.equal(view.move?.isComplete, true);
   assert.doesNotMatch(view.answer.text, /without service/);
+});
+
+test("the end of a move is estimated only until a step takes longer than usual", () => {
+  const log = failing();
+  const key = { group: "shop", epoch: epoch(2), step: "precheck", attempt: 1 } as const;
+  log.must({ kind: "begin", key, leader: LEADER });
+  assert.match(viewOf(log).move?.timing ?? "", /usually it ends in about/);
+  log.nowMs += 2000;
+  assert.equal(viewOf(log).move?.timing, "6.0 s since the first failure");
 });
 
 test("a planned move has the time without service that `pointsman drill` prints", () => {
