@@ -19,6 +19,7 @@ export interface ClientRequest {
     | "hold"
     | "resume"
     | "switchover"
+    | "force failover"
     | "approve"
     | "reject"
     | "abort"
@@ -215,6 +216,8 @@ function requestOf(
       return { kind: "access_grant", name: to, role: "viewer", sha256: by, expiresWallMs: 1, by, ...named };
     case "revoke":
       return { kind: "access_revoke", name: to, untilWallMs: wallMs, by, ...named };
+    case "force failover":
+      return { kind: "switchover", group, to: siteId(to), by, reason: "", primaryDown: true, ...named };
     case "switchover":
       return { kind: "switchover", group, to: siteId(to), by, reason: "", ...named };
   }

@@ -77,6 +77,9 @@ function objection(state: State, command: Decide, atMs: number): string | null {
     if (!moved.some((one) => sinceMs(state, one, command.from ?? "", "down") !== null))
       return `${command.from} is not on record as down`;
   }
+  const needsDrain = plan === "switchover" && group.drain !== null && command.from !== null;
+  if (needsDrain && command.leavesDownSite !== true && !command.steps.includes("drain"))
+    return `${command.from} is left without a drain, although it is not down`;
   if (plan === "switchover" || from === null) return null;
   // Groups that move together share their reasons.
   const set = [group, ...(state.config === null ? [] : setOf(state.config, group.id))];

@@ -130,7 +130,16 @@ export async function answerAfterPreflight(
   const isDespite = request.despiteChecks === true;
   // Whatever else speaks against it is for the core to say; it also knows a write that is repeated.
   if (remedy !== null && !(remedy === "despite_checks" && isDespite)) return ask(request);
-  const found = await findObstacles(subject, preview, isDespite ? DESPITE_CHECKS : FRESH, preflight);
+  const skipsDrain =
+    (isDespite || request.primaryDown === true) &&
+    leavesDownSite(preflight.state(), subject.group, preview.from);
+  const steps = preview.steps.filter(({ step }) => !(skipsDrain && step === "drain"));
+  const found = await findObstacles(
+    subject,
+    { ...preview, steps },
+    isDespite ? DESPITE_CHECKS : FRESH,
+    preflight,
+  );
   const obstacles = isDespite ? found.filter(isMissingFile) : found;
   if (obstacles.length === 0) preflight.actuator.admit(subject, to);
   // If another switch began meanwhile, the findings are out of date.
@@ -165,8 +174,7 @@ async function findObstacles(
   const current = lookup(state().groups, group.id);
   const isRepair = routed?.site !== primary || (current !== undefined && isLastPlanFailed(current));
   const isDown = leavesDownSite(state(), group, from);
-  const skipsDrain = isDown && urgency === DESPITE_CHECKS;
-  const run = steps.map(({ step }) => step).filter((step) => !(skipsDrain && step === "drain"));
+  const run = steps.map(({ step }) => step);
   return obstaclesOf(findings, { group, to, steps: run, isRepair, leavesDownSite: isDown });
 }
 

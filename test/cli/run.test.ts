@@ -176,6 +176,8 @@ it("moves to no site that fails its check for promotion, until it passes or a pe
   const refused = await ask("switchover", "shop", "--to", "b");
   assert.equal(refused.exit, 1, refused.output);
   assert.match(refused.output, /--despite-checks.*not_eligible/s);
+  const forced = await ask("switchover", "shop", "--to", "b", "--primary-down");
+  assert.match(forced.output, /fails its checks for promotion.*not_eligible/s);
   const moved = await ask("switchover", "shop", "--to", "b", "--despite-checks", "--wait");
   assert.equal(moved.exit, 0, moved.output);
   const history = await ask("history", "shop");
@@ -183,6 +185,9 @@ it("moves to no site that fails its check for promotion, until it passes or a pe
   // Back at a by hand; then a fails once more, and b has caught up.
   const again = await serve(a.port);
   await told(/^ +a +up/m);
+  const needless = await ask("switchover", "shop", "--to", "a", "--primary-down", "--wait");
+  assert.equal(needless.exit, 1, needless.output);
+  assert.match(needless.output, /do not see site b as down/);
   assert.equal((await ask("switchover", "shop", "--to", "a", "--wait")).exit, 0);
   await writeFile(fresh, "");
   await told(/lag \(for promotion\) +up/);

@@ -9,7 +9,7 @@ import { startWebhookReceiver } from "./listeners.js";
 import { LOOPBACK } from "./machine.js";
 import { until } from "./until.js";
 
-test("a forced failover skips a lost name server, and a failover that cannot route pages", {
+test("a forced failover skips the drain and a lost name server, and a failover that cannot route pages", {
   skip: skipNameServer("bind"),
   timeout: 300_000,
 }, async (t) => {
@@ -22,6 +22,7 @@ test("a forced failover skips a lost name server, and a failover that cannot rou
   t.after(() => pager.close());
   const group = {
     holdDown: "0s",
+    drain: { exec: ["/bin/false"] },
     route: [
       { rfc2136: { zone: ZONE, server: primary.address, key: { name: primary.key.name, secretEnv: "KEY" } } },
     ],
@@ -56,7 +57,7 @@ test("a forced failover skips a lost name server, and a failover that cannot rou
     await run("hold", "--reason", "tonight a person decides");
     await Promise.all([cluster.kill("a/web"), secondary.stop()]);
     await untilSiteA("down");
-    await run("switchover", "--to", "b", "--wait");
+    await run("switchover", "--to", "b", "--primary-down", "--wait");
     const { plan } = await cluster.settled("w-c", "b");
     assert.deepEqual([plan?.kind, plan?.epoch], ["switchover", 2]);
     assert.deepEqual(digShort(primary, NAME, "A"), [ADDRESS.b]);

@@ -33,11 +33,13 @@ async function ask(
   {
     findings = [OBSTACLE],
     despiteChecks = false,
+    primaryDown = false,
     current = state,
     step = "promote",
   }: {
     findings?: readonly Fault[];
     despiteChecks?: boolean;
+    primaryDown?: boolean;
     current?: typeof state;
     step?: Fault["step"];
   } = {},
@@ -47,7 +49,7 @@ async function ask(
   const answer = await answerAfterPreflight(
     kind === "plan"
       ? { kind, group: "shop", to: B }
-      : { kind, group: "shop", to: B, by: "ann", reason: "", despiteChecks },
+      : { kind, group: "shop", to: B, by: "ann", reason: "", despiteChecks, primaryDown },
     {
       witness: "w-a",
       isLeader: () => leads,
@@ -198,11 +200,16 @@ test("only what would stop a failover stops a switchover from a site that is dow
 });
 
 test("a missing drain hook does not stop a switchover that skips its drain", async () => {
-  const asked = async (current: typeof state, despiteChecks: boolean): Promise<string> => {
-    const options = { findings: [{ ...OBSTACLE, step: "drain" }], step: "drain" } as const;
+  const asked = async (
+    current: typeof state,
+    despiteChecks: boolean,
+    primaryDown = false,
+  ): Promise<string> => {
+    const options = { findings: [{ ...OBSTACLE, step: "drain" }], step: "drain", primaryDown } as const;
     return (await ask("switchover", true, null, [], new Map(), { ...options, current, despiteChecks })).asked;
   };
   assert.equal(await asked(withSiteADown(), true), "plan admit switchover");
   assert.equal(await asked(withSiteADown(), false), "plan");
   assert.equal(await asked(state, true), "plan");
+  assert.equal(await asked(withSiteADown(), false, true), "plan admit switchover");
 });

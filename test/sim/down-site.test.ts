@@ -22,7 +22,7 @@ function scene(shape: Partial<ClusterShape> = {}, steps: GroupConfig["steps"] = 
     if (receiver.id === "chat") told.push(...message.notices);
   };
   const wait = (): void => void world.run(LONG_MS);
-  const ask = (wish: "hold" | "resume" | "switchover"): void => {
+  const ask = (wish: "hold" | "resume" | "switchover" | "force failover"): void => {
     clients.ask({ wish, group: "shop", to: siteId("b"), at: "w-c", patient: true });
     wait();
   };
@@ -68,10 +68,23 @@ for (const step of ["promote", "route"] as const) {
 }
 
 test("a switchover from a site that is down is still rolled back when its drain fails", () => {
-  const { world, ask, end } = heldAtDownSite();
+  const { world, told, ask, end } = heldAtDownSite();
   world.outside.hooks.set("drain", "fails");
   ask("switchover");
   assert.equal(end(), "rollback done, ticket at a");
+  assert.match(told.map(({ text }) => text).join("\n"), /repeat the switchover with --primary-down/);
+});
+
+test("a forced failover moves nothing while the primary is up, and skips every group's drain once it is down", () => {
+  const { world, wait, ask, end, loseA } = scene({ groups: 2, together: "with" });
+  world.outside.hooks.set("drain", "fails");
+  ask("hold");
+  ask("force failover");
+  assert.equal(end(), "initial done, ticket at a");
+  loseA();
+  wait();
+  ask("force failover");
+  assert.equal(end(), "switchover done, ticket at b");
 });
 
 test("a site that goes down only during the switchover is still the way back", () => {

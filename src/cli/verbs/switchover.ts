@@ -14,6 +14,7 @@ interface SwitchoverOptions extends PlanOptions {
   readonly by: string;
   readonly reason?: string;
   readonly despiteChecks?: true;
+  readonly primaryDown?: true;
 }
 
 /** Adds the verb. */
@@ -26,13 +27,14 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
       new Option("--to <site>", "site that becomes primary").argParser(parseName).makeOptionMandatory(),
     )
     .addOption(reasonOption())
+    .option("--primary-down", "force a failover: skips the drain, and is refused unless the primary is down")
     .option(
       "--despite-checks",
       "move even if the site fails its checks for promotion or a preflight check; also skips the drain if the old site is down. You accept the risk of losing data",
     );
   withWriteOptions(withBy(withWaiting(command), user)).action(
     async (group: string, options: SwitchoverOptions) => {
-      const { to, by, reason = "", despiteChecks } = options;
+      const { to, by, reason = "", despiteChecks, primaryDown } = options;
       const deadline = Deadline.in(options.waitTimeout);
       const accepted = await askWhenReady(
         {
@@ -42,6 +44,7 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
           by,
           reason,
           ...(despiteChecks === true ? { despiteChecks } : {}),
+          ...(primaryDown === true ? { primaryDown } : {}),
         },
         options,
         deadline,

@@ -45,6 +45,8 @@ export type AdminRequest =
       readonly to: SiteId;
       /** Also to a site that does not pass its checks for promotion: a person answers for its data. */
       readonly despiteChecks?: boolean;
+      /** Skips the drain; refused (`not_eligible`) unless the witnesses see the primary down. */
+      readonly primaryDown?: boolean;
       readonly by: string;
       readonly reason: string;
     } & OnGroup)

@@ -412,6 +412,10 @@ function giveUp(group: GroupConfig, plan: Plan, record: StepRecord): PlanAction 
     );
   }
   const follows = failureOf(group, plan, step);
+  if (follows === "rollback" && step === "drain" && plan.leavesDownSite === true) {
+    const reason = `${told} Site ${plan.from} was down: to skip the drain, repeat the switchover with --primary-down`;
+    return { kind: "close", status: "rolled_back", reason, hold: null };
+  }
   if (follows === "rollback") return { kind: "close", status: "rolled_back", reason: what, hold: null };
   if (plan.kind === "switchover" || plan.kind === "failback") {
     if (plan.leavesDownSite === true && needsTicket(step)) {

@@ -19,6 +19,7 @@ import {
 import type { Command } from "../model/command.js";
 import type { ClusterConfig } from "../model/config.js";
 import { runningPlan } from "../model/group.js";
+import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../model/together.js";
 import { previewSwitchover } from "../plan/plan.js";
@@ -105,6 +106,15 @@ export function previewPlan(
   };
 }
 
+function refusePrimaryDown(state: State, primary: SiteId): Refusal {
+  return refuse(
+    "not_eligible",
+    logVersionOf(state) < DOWN_SITE_VERSION
+      ? "--primary-down works only once all witnesses are upgraded; leave it out"
+      : `the witnesses do not see site ${primary} as down; try again when \`pointsman status\` shows it down, or leave out --primary-down for a planned move`,
+  );
+}
+
 /** `known.witnesses`: their records without what this leader cannot know to be true now. `nowMs`: cluster time. */
 export function judgeGroupWrite(
   state: State,
@@ -140,7 +150,9 @@ export function judgeGroupWrite(
         group: one.group,
       }));
       const isDown = (from: SiteId | null): boolean => leavesDownSite(state, group, from);
-      const how = { isDown, despiteChecks: write.despiteChecks === true };
+      if (write.primaryDown === true && judged.from !== null && !isDown(judged.from))
+        return refusePrimaryDown(state, judged.from);
+      const how = { isDown, maySkipDrain: write.despiteChecks === true || write.primaryDown === true };
       return decideCommand(input, { ...moveOf(judged, asked), others }, by, how);
     }
     case "approve": {

@@ -59,14 +59,14 @@ interface Asked {
   /** Whether the site that a group leaves is down; groups that move together may be at different sites. */
   readonly isDown?: (from: SiteId | null) => boolean;
   /** A drain may guard data, so it is skipped only if the site is down and the person accepts that risk. */
-  readonly despiteChecks?: boolean;
+  readonly maySkipDrain?: boolean;
 }
 
 /** The command that begins the move, and those that go with it. */
 export function decideCommand(input: PolicyInput, move: Move, by: string, asked: Asked = {}): Command {
-  const { isApproval = false, isDown = () => false, despiteChecks = false } = asked;
+  const { isApproval = false, isDown = () => false, maySkipDrain = false } = asked;
   const isRun = (step: StepName, from: SiteId | null): boolean =>
-    !(step === "drain" && despiteChecks && isDown(from));
+    !(step === "drain" && maySkipDrain && isDown(from));
   const decisionOf = (
     { group, state }: PolicyInput,
     { plan, from, to, reason, evidence }: Move,

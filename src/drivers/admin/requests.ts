@@ -133,7 +133,7 @@ const tables = writeTables({
   by: line("say who asks"),
   reason: line(null),
   requiredReason: line("say why"),
-  despiteChecks: { encode: (value) => value, decode: (wire) => flag.decode(wire) || undefined },
+  option: { encode: (value) => value, decode: (wire) => flag.decode(wire) || undefined },
   address,
   addresses: addresses(1),
   anyAddresses: addresses(0),

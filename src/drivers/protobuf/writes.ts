@@ -44,7 +44,8 @@ export interface WriteFields {
   /** May be empty. */
   readonly reason: Codec<string>;
   readonly requiredReason: Codec<string>;
-  readonly despiteChecks: Codec<boolean | undefined>;
+  /** A flag that is absent unless it is set. */
+  readonly option: Codec<boolean | undefined>;
   readonly address: Codec<string>;
   /** At least one address. */
   readonly addresses: Codec<readonly string[]>;
@@ -60,12 +61,12 @@ export type WriteTables = {
 };
 
 export function writeTables(fields: WriteFields): WriteTables {
-  const { name: group, by, reason, requiredReason, despiteChecks, address } = fields;
+  const { name: group, by, reason, requiredReason, option, address } = fields;
   const site = branded(siteId, group);
   const witness = branded(witnessId, group);
   const ifEpoch = optional(epochCount);
   return {
-    switchover: { group, to: site, by, reason, despiteChecks, ifEpoch },
+    switchover: { group, to: site, by, reason, despiteChecks: option, primaryDown: option, ifEpoch },
     hold: { group, by, reason: requiredReason, ifEpoch },
     resume: { group, by, ifEpoch },
     approve: { group, to: nullable(site), by, reason, ifEpoch },

@@ -39,8 +39,12 @@ test("a rejection that names a site is outdated when another one is proposed", (
   assert.equal(judged(log, { ...common, kind: "reject", to: B }), "reject");
 });
 
-test("a switchover says that it leaves a site that is down, and drops its drain only despite checks", () => {
-  const decided = (a: "up" | "down", despiteChecks: boolean, version = 9): string => {
+test("a switchover says that it leaves a site that is down, and drops its drain only on request", () => {
+  const decided = (
+    a: "up" | "down",
+    flags: { despiteChecks?: true; primaryDown?: true },
+    version = 9,
+  ): string => {
     const log = withPrimary();
     log.must({ kind: "upgrade", version, nodes: log.state.members.map(({ node }) => node) });
     const observations = Object.entries({ a, b: "up" } as const).flatMap(([site, opinion]) =>
@@ -48,13 +52,21 @@ test("a switchover says that it leaves a site that is down, and drops its drain 
     );
     for (const witness of W) log.must({ kind: "observe", witness, abstaining: false, observations });
     const { state, nowMs } = log;
-    const write = { ...common, kind: "switchover", to: B, despiteChecks } as const;
+    const write = { ...common, kind: "switchover", to: B, ...flags } as const;
     const result = judgeGroupWrite(state, { witnesses: state.witnesses, heard: [] }, nowMs + 1e6, write);
+    if (result.kind === "refused") return result.message;
     assert.ok(result.kind === "decide", JSON.stringify(result));
     return `${result.leavesDownSite === true ? "down" : "planned"}, then ${result.steps[1]}`;
   };
-  assert.equal(decided("up", true), "planned, then drain");
-  assert.equal(decided("down", false), "down, then drain");
-  assert.equal(decided("down", true), "down, then fence");
-  assert.equal(decided("down", true, 8), "planned, then drain", "an older member could not read it");
+  assert.equal(decided("up", { despiteChecks: true }), "planned, then drain");
+  assert.equal(decided("down", {}), "down, then drain");
+  assert.equal(decided("down", { despiteChecks: true }), "down, then fence");
+  assert.equal(
+    decided("down", { despiteChecks: true }, 8),
+    "planned, then drain",
+    "an older member could not read it",
+  );
+  assert.equal(decided("down", { primaryDown: true }), "down, then fence");
+  assert.match(decided("up", { primaryDown: true }), /do not see site a as down/);
+  assert.match(decided("down", { primaryDown: true }, 8), /once all witnesses are upgraded/);
 });

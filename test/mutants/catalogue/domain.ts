@@ -664,4 +664,11 @@ export const PLANS: readonly Mutant[] = [
     breaks: "S6 WayBack",
     edits: [witness("policy-input", 'verdict === "down"', "true")],
   },
+  {
+    id: "P63",
+    what: "a switchover skips the drain of a site that is up",
+    from: OWN,
+    breaks: "S5 DecidedOnRecord",
+    edits: [witness("policy-input", "maySkipDrain && isDown(from)", "true")],
+  },
 ];

@@ -37,7 +37,7 @@ const tables = writeTables({
   by: text,
   reason: text,
   requiredReason: text,
-  despiteChecks: zeroIfMissing(false, flag),
+  option: zeroIfMissing(false, flag),
   address: text,
   addresses,
   anyAddresses: addresses,

@@ -121,6 +121,7 @@ const unnamed: fc.Arbitrary<WriteRequest> = fc.oneof(
       group: text,
       to: text.map(siteId),
       despiteChecks: fc.constant(true),
+      primaryDown: fc.constant(true),
       by: text,
       reason: text,
     },
