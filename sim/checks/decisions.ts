@@ -74,8 +74,9 @@ function objection(state: State, command: Decide, atMs: number): string | null {
   }
   if (command.leavesDownSite === true) {
     const moved = [group, ...(state.config === null ? [] : setOf(state.config, group.id))];
-    if (!moved.some((one) => sinceMs(state, one, command.from ?? "", "down") !== null))
-      return `${command.from} is not on record as down`;
+    const left = moved.map(({ id }) => command.from ?? state.groups[id]?.routed?.site ?? "");
+    if (!moved.some((one) => left.some((site) => sinceMs(state, one, site, "down") !== null)))
+      return `${left[0]} is not on record as down`;
   }
   const needsDrain = plan === "switchover" && group.drain !== null && command.from !== null;
   if (needsDrain && command.leavesDownSite !== true && !command.steps.includes("drain"))

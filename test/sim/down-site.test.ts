@@ -87,6 +87,17 @@ test("a forced failover moves nothing while the primary is up, and skips every g
   assert.equal(end(), "switchover done, ticket at b");
 });
 
+test("a forced failover that is repeated after a failed promotion still leaves a site that is down", () => {
+  const { world, ask, group, end } = heldAtDownSite();
+  world.outside.hooks.set("promote", "fails");
+  ask("force failover");
+  ask("force failover");
+  assert.match(group().holdReason ?? "", /not rolled back, because the old site was down/);
+  world.outside.hooks.set("promote", "works");
+  ask("force failover");
+  assert.deepEqual([end(), group().plan?.leavesDownSite], ["switchover done, ticket at b", true]);
+});
+
 test("a site that goes down only during the switchover is still the way back", () => {
   const { world, ask, group, loseA } = scene();
   ask("hold");

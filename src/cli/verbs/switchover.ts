@@ -27,7 +27,10 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
       new Option("--to <site>", "site that becomes primary").argParser(parseName).makeOptionMandatory(),
     )
     .addOption(reasonOption())
-    .option("--primary-down", "force a failover: skips the drain, and is refused unless the primary is down")
+    .option(
+      "--primary-down",
+      "force a failover: skips the drain, so writes that are not replicated yet may be lost. Refused unless the primary is down for this group or one that moves with it",
+    )
     .option(
       "--despite-checks",
       "move even if the site fails its checks for promotion or a preflight check; also skips the drain if the old site is down. You accept the risk of losing data",

@@ -420,7 +420,7 @@ function giveUp(group: GroupConfig, plan: Plan, record: StepRecord): PlanAction 
   if (plan.kind === "switchover" || plan.kind === "failback") {
     if (plan.leavesDownSite === true && needsTicket(step)) {
       return failed(
-        `${how}: ${told} It was not rolled back, because ${plan.from} was down. Remove the cause, then resume to finish the move to ${plan.to}`,
+        `${how}: ${told} It was not rolled back, because ${plan.from ?? "the old site"} was down. Remove the cause, then resume to finish the move to ${plan.to}`,
       );
     }
     if (plan.from !== null) {

@@ -107,11 +107,11 @@ export function previewPlan(
 }
 
 function refusePrimaryDown(state: State, primary: SiteId): Refusal {
+  if (logVersionOf(state) < DOWN_SITE_VERSION)
+    return refuse("older_release", "--primary-down works only once all witnesses are upgraded; leave it out");
   return refuse(
     "not_eligible",
-    logVersionOf(state) < DOWN_SITE_VERSION
-      ? "--primary-down works only once all witnesses are upgraded; leave it out"
-      : `the witnesses do not see site ${primary} as down; try again when \`pointsman status\` shows it down, or leave out --primary-down for a planned move`,
+    `the witnesses do not see site ${primary} as down; try again when \`pointsman status\` shows it down, or leave out --primary-down for a planned move`,
   );
 }
 

@@ -47,9 +47,11 @@ export function leavesDownSite(
 ): boolean {
   const { config, groups, witnesses } = state;
   if (config === null || logVersionOf(state) < DOWN_SITE_VERSION) return false;
+  // After a switch that failed half-way, the new site has the ticket while the traffic still goes to the old one.
+  const left = from ?? lookup(groups, group.id)?.routed?.site;
   return [group, ...setOf(config, group.id)]
     .flatMap((one) => judgeGroup(config, one, witnesses, lookup(groups, one.id)))
-    .some(({ site, verdict }) => site === from && verdict === "down");
+    .some(({ site, verdict }) => site === left && verdict === "down");
 }
 
 /** What a person's request adds to a decision. */
