@@ -7,6 +7,7 @@
  * of its own term, because then it knows all that its predecessors decided; and after it noticed that it stood still
  * itself, only when a quorum has confirmed it again.
  */
+
 import { assert, assertNever } from "../base/assert.js";
 import { type LogIndex, logIndex, NO_NODE, type WitnessId } from "../base/ids.js";
 import { decodeUtf8 } from "../base/utf8.js";
@@ -17,6 +18,7 @@ import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
 import { lookup, runningPlan } from "../model/group.js";
 import type { State } from "../model/state.js";
+import { NO_GROUPS } from "../model/status-filter.js";
 import type { Message, ReadState } from "../raft/types.js";
 import { BeatRelay } from "./beat-relay.js";
 import { BootstrapDriver } from "./bootstrap-driver.js";
@@ -410,7 +412,8 @@ export class Witness {
       view: context.isLeader ? membership.view() : null,
       agents: this.detector.agentsHeard(context.monoMs),
       nowMs: context.moment.nowMs,
-      heard: this.views.newest(context.monoMs),
+      // Collecting the views walks through every group.
+      heard: filter === NO_GROUPS ? [] : this.views.newest(context.monoMs),
       openWindows: context.openWindows,
       filter,
     });

@@ -101,6 +101,10 @@ export class WitnessCalls {
     const answer = source.status(NO_GROUPS);
     if (answer.kind === "refused") return answer;
     assert(answer.kind === "status", "a status is the answer to a request for one");
+    // For the first viewer this code is not compiled yet, so each part may take a whole slice.
+    yield;
+    const peers = source.peers();
+    yield;
     // No page shows these, and they can be large.
     const { access: _a, configVersions: _c, notifications: _n, ...state } = source.state();
     const present = source.present();
@@ -109,7 +113,7 @@ export class WitnessCalls {
     const reading: Reading = {
       state: { ...state, sessions: [] },
       present,
-      cluster: { status: answer.status, config: { witnesses, timings }, peers: source.peers(), version },
+      cluster: { status: answer.status, config: { witnesses, timings }, peers, version },
       now: { wallMs: Date.now(), clusterMs: present.nowMs, recordIndex, release },
     };
     const changes = changesOf(this.#sent, reading, SPLIT);
