@@ -2,12 +2,17 @@
  * Does the part of the dashboard's work that stays in the main thread, in short slices: a slice ends after
  * `DASHBOARD_TURN_MS`, and the next begins when timers and sockets have had their turn.
  */
+import { getHeapSpaceStatistics } from "node:v8";
 import type { Histogram } from "../../core/base/histogram.js";
 import { DASHBOARD_RARE_TURN_MS, DASHBOARD_TURN_MS } from "../limits/dashboard.js";
 import { threadTimeMs } from "./thread-time.js";
 
 /** A slice that has waited for so long gets `DASHBOARD_RARE_TURN_MS`. Unit: ms. */
 const LONG_WAIT_MS = 20;
+/** More than a slice allocates. With less free space, V8 has already scheduled a collection. Unit: bytes. */
+const YOUNG_ROOM_MIN = 192 * 1024;
+/** How often a slice is postponed for that collection. */
+const POSTPONEMENTS_MAX = 3;
 
 /** Work that can be interrupted wherever it yields. */
 export type Work<T> = Iterator<void, T, void>;
@@ -22,11 +27,14 @@ export interface SliceTimes {
 
 export class Slices {
   readonly #times: SliceTimes;
+  readonly #youngRoom: () => number;
   /** Each does one piece, and says whether it has finished. */
   readonly #waiting: (() => boolean)[] = [];
   #isDue = false;
 
-  constructor(times: SliceTimes) {
+  /** `youngRoom` gives the bytes that can be allocated before the next collection of young objects. */
+  constructor(times: SliceTimes, youngRoom: () => number = freeYoungBytes) {
+    this.#youngRoom = youngRoom;
     this.#times = times;
   }
 
@@ -56,9 +64,13 @@ export class Slices {
     if (this.#isDue || this.#waiting.length === 0) return;
     this.#isDue = true;
     const sinceMs = performance.now();
-    setImmediate(() => {
+    const start = (postponed: number): void => {
+      // A slice that triggers a garbage collection holds Raft up for the slice and the collection together.
+      if (postponed < POSTPONEMENTS_MAX && this.#youngRoom() < YOUNG_ROOM_MIN)
+        return void setTimeout(() => setImmediate(start, postponed + 1), 1);
       this.#slice(performance.now() - sinceMs < LONG_WAIT_MS ? DASHBOARD_TURN_MS : DASHBOARD_RARE_TURN_MS);
-    });
+    };
+    setImmediate(start, 0);
   }
 
   #slice(turnMs: number): void {
@@ -76,4 +88,9 @@ export class Slices {
     this.#isDue = false;
     this.#schedule();
   }
+}
+
+function freeYoungBytes(): number {
+  const young = getHeapSpaceStatistics().find((space) => space.space_name === "new_space");
+  return young?.space_available_size ?? Number.POSITIVE_INFINITY;
 }

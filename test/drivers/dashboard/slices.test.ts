@@ -1,0 +1,24 @@
+/** A slice waits for an imminent garbage collection, but not for ever. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Histogram } from "../../../src/core/base/histogram.js";
+import { Slices } from "../../../src/drivers/dashboard/slices.js";
+
+/** Runs one piece of work, which returns the free space that it finds. */
+function freeBytesSeenByWork(isCollected: boolean): Promise<number> {
+  let free = 1000;
+  const slices = new Slices({ elapsed: new Histogram([1]), cpu: new Histogram([1]) }, () => free);
+  const seen = slices.call(() => free);
+  setImmediate(() => {
+    if (isCollected) free = 1_000_000;
+  });
+  return seen;
+}
+
+test("a slice starts after the collection when the space for young objects is nearly full", async () => {
+  assert.equal(await freeBytesSeenByWork(true), 1_000_000);
+});
+
+test("a slice starts anyway when no collection comes", async () => {
+  assert.equal(await freeBytesSeenByWork(false), 1000);
+});
