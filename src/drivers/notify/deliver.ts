@@ -26,7 +26,7 @@ export interface Delivery {
 }
 
 /** The channels keep their own time and say more; this much later whatever still hangs is given up. Unit: ms. */
-const SLACK_MS = 1000;
+const GRACE_MS = 1000;
 /** An environment variable has limited room. Unit: characters. */
 const VARIABLE_MAX = 8000;
 
@@ -36,7 +36,7 @@ export async function deliver(receiver: ReceiverConfig, message: Message, sender
   const end = new AbortController();
   const abort = (): void => end.abort();
   sender.signal.addEventListener("abort", abort);
-  const timer = setTimeout(abort, timeoutMs + (receiver.channel.kind === "mail" ? 0 : SLACK_MS));
+  const timer = setTimeout(abort, timeoutMs + (receiver.channel.kind === "mail" ? 0 : GRACE_MS));
   // Reading a secret from a file system that hangs cannot be aborted.
   const givenUp = new Promise<Delivery>((resolve) => {
     const delivery = { accepted: "no", text: `the attempt did not end within ${timeoutMs} ms` } as const;
