@@ -32,6 +32,7 @@ export function openDialog(
       plan: null,
       text: "",
       typed: "",
+      primaryDown: false,
       isBusy: false,
       problem: null,
     },
@@ -107,6 +108,7 @@ function asShownNow(): Partial<Dialog> {
   return {
     epoch: group.epoch,
     typed: "",
+    primaryDown: false,
     ...(isProposal && group.actions.proposal && { to: group.actions.proposal.to }),
   };
 }
@@ -198,40 +200,65 @@ interface Question {
   /** The same on the command line, without the reason. */
   readonly command: string;
   readonly despiteChecks?: boolean;
+  /** The plan's `drain` step would not run. */
+  readonly skipsDrain?: boolean;
+  /** The dialog has a checkbox to skip the drain. */
+  readonly offersSkip?: boolean;
 }
 
-function questionOf(kind: Act["kind"], { to, plan }: Dialog, { id, actions, sites }: GroupView): Question {
+function switchoverQuestion(
+  { to, plan, primaryDown }: Dialog,
+  { id, actions }: GroupView,
+  health: readonly string[],
+): Question {
+  const refusal = plan?.refusal ?? null;
+  const despiteChecks = refusal?.remedy === "despite_checks";
+  const drainsDownSite = plan?.drainsDownSite === true;
+  const skipsDrain = drainsDownSite && (primaryDown || despiteChecks);
+  const risk = `Checks fail: ${refusal?.message}. ${to} may lack data that the primary has, and those may be lost.`;
+  const isClear = plan !== null && refusal === null && !drainsDownSite;
+  const facts = [
+    `${despiteChecks ? risk : isClear ? "All checks pass." : ""} ${actions.moveEffect}`,
+    ...health,
+  ];
+  if (plan?.obstacle !== undefined) facts.push(`If this witness led, it could not do it: ${plan.obstacle}`);
+  if (drainsDownSite) {
+    const drain = skipsDrain ? "The drain will be skipped." : "The drain may fail and stop the move.";
+    facts.push(`The primary is down, so writes that were not replicated may be lost. ${drain}`);
+  }
+  let obstacle: string | null = null;
+  if (plan === null) obstacle = "Asking for the plan…";
+  else if (primaryDown && !drainsDownSite)
+    obstacle = 'The primary no longer counts as down. Untick "Skip the drain" to go on.';
+  else if (refusal !== null && !despiteChecks) {
+    // The plan includes the drain, so only the leader can tell whether the refusal holds without it.
+    if (primaryDown) facts.push(`It may be refused: ${refusal.message}`);
+    else obstacle = `It would be refused now: ${refusal.message}`;
+  }
+  return {
+    title: `Move ${id} ${plan?.from == null ? "" : `from ${plan.from} `}to ${to}?`,
+    facts,
+    obstacle,
+    reason: despiteChecks ? "required" : "optional",
+    button: `Move ${id} to ${to}${despiteChecks ? " although checks fail" : ""}`,
+    command: `switchover ${id} --to ${to}${primaryDown ? " --primary-down" : ""}${despiteChecks ? " --despite-checks" : ""}`,
+    despiteChecks,
+    skipsDrain,
+    offersSkip: primaryDown || (drainsDownSite && !despiteChecks),
+  };
+}
+
+function questionOf(kind: Act["kind"], dialog: Dialog, group: GroupView): Question {
+  const { to } = dialog;
+  const { id, actions, sites } = group;
   const { proposal, abort } = actions;
   const target = sites.find(({ site }) => site === to);
   const health = target === undefined ? [] : [`${target.site}: ${target.text}.`];
   const unproposed = proposal === null ? "Nothing is proposed any more." : null;
   const proposed = proposal === null ? [] : [proposal.text, ...health, ...proposal.evidence];
   switch (kind) {
-    case "switchover": {
-      const refusal = plan?.refusal ?? null;
-      const despiteChecks = refusal?.remedy === "despite_checks";
-      const risk = `Checks fail: ${refusal?.message}. ${to} may lack data that the primary has, and those may be lost.`;
-      return {
-        title: `Move ${id} ${plan?.from == null ? "" : `from ${plan.from} `}to ${to}?`,
-        facts: [
-          `${despiteChecks ? risk : plan !== null && refusal === null ? "All checks pass." : ""} ${actions.moveEffect}`,
-          ...health,
-          ...(plan?.obstacle === undefined
-            ? []
-            : [`If this witness led, it could not do it: ${plan.obstacle}`]),
-        ],
-        obstacle:
-          plan === null
-            ? "Asking for the plan…"
-            : refusal === null || despiteChecks
-              ? null
-              : `It would be refused now: ${refusal.message}`,
-        reason: despiteChecks ? "required" : "optional",
-        button: `Move ${id} to ${to}${despiteChecks ? " although checks fail" : ""}`,
-        command: `switchover ${id} --to ${to}${despiteChecks ? " --despite-checks" : ""}`,
-        despiteChecks,
-      };
-    }
+    case "switchover":
+      return switchoverQuestion(dialog, group, health);
     case "approve":
       return {
         title: `Approve the move of ${id} to ${to}?`,
@@ -240,6 +267,8 @@ function questionOf(kind: Act["kind"], { to, plan }: Dialog, { id, actions, site
         reason: "none",
         button: `Approve: move ${id} to ${to}`,
         command: `approve ${id} --to ${to}`,
+        // The plan is that of a switchover; a failover drains nothing.
+        skipsDrain: proposal?.isPlanned !== true,
       };
     case "reject":
       return {
@@ -302,6 +331,8 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
     button,
     command,
     despiteChecks = false,
+    skipsDrain = false,
+    offersSkip = false,
   } = questionOf(kind, dialog, group);
   const isComplete =
     (reason !== "required" || text.trim() !== "") && (!despiteChecks || dialog.typed === group.id);
@@ -312,6 +343,7 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
     ifEpoch: dialog.epoch,
     reason: text,
     despiteChecks,
+    primaryDown: dialog.primaryDown,
     ...(dialog.to !== null && { to: dialog.to }),
   };
   const quoted =
@@ -320,10 +352,7 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
         ? " --reason WHY"
         : ""
       : ` --reason '${text.replaceAll("'", "'\\''")}'`;
-  // The plan is that of a switchover; a failover drains nothing.
-  const steps = dialog.plan?.steps.filter(
-    ({ step }) => kind !== "approve" || step !== "drain" || group.actions.proposal?.isPlanned,
-  );
+  const steps = dialog.plan?.steps.filter(({ step }) => !(skipsDrain && step === "drain"));
   return (
     <Frame
       dialog={dialog}
@@ -335,6 +364,17 @@ export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | nul
       {facts.map((fact) => (
         <p>{fact}</p>
       ))}
+      {offersSkip && (
+        <label class="choice">
+          <input
+            type="checkbox"
+            checked={dialog.primaryDown}
+            disabled={isBusy}
+            onChange={() => change({ primaryDown: !dialog.primaryDown })}
+          />
+          Skip the drain, as a failover does
+        </label>
+      )}
       {steps !== undefined && <PlanTable steps={steps} />}
       {why !== null && !isBusy && <p class="obstacle">{why}</p>}
       {reason !== "none" && (

@@ -32,6 +32,8 @@ export interface Dialog {
   readonly text: string;
   /** The group's name, as it was typed to confirm a move despite checks. */
   readonly typed: string;
+  /** The operator has chosen to skip the drain of a primary that is down. */
+  readonly primaryDown: boolean;
   readonly isBusy: boolean;
   readonly problem: string | null;
 }

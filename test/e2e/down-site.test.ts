@@ -36,17 +36,17 @@ test("a forced failover skips the drain and a lost name server, and a failover t
     extra: { notify: { pager: { webhook: pager.url, events: "switch_blocked", gather: "100ms" } } },
   };
   await withCluster(options, async (cluster) => {
-    const run = async (verb: string, ...words: string[]): Promise<void> => {
+    const run = async (verb: string, ...words: string[]): Promise<string> => {
       const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
       const { exit, stdout, stderr } = await command([
         verb,
         GROUP,
         ...words,
-        "--patience",
-        "60s",
+        ...(verb === "plan" ? [] : ["--patience", "60s"]),
         ...addresses,
       ]);
       assert.equal(exit, 0, stdout + stderr);
+      return stdout;
     };
     const untilSiteA = (verdict: string) =>
       until(`site a is ${verdict}`, async () => {
@@ -55,8 +55,12 @@ test("a forced failover skips the drain and a lost name server, and a failover t
       });
     await cluster.settled("w-c", "a");
     await run("hold", "--reason", "tonight a person decides");
+    assert.doesNotMatch(await run("plan", "--to", "b"), /--primary-down/);
     await Promise.all([cluster.kill("a/web"), secondary.stop()]);
     await untilSiteA("down");
+    await until("the plan says how to skip the drain", async () =>
+      (await run("plan", "--to", "b")).includes("add --primary-down"),
+    );
     await run("switchover", "--to", "b", "--primary-down", "--wait");
     const { plan } = await cluster.settled("w-c", "b");
     assert.deepEqual([plan?.kind, plan?.epoch], ["switchover", 2]);

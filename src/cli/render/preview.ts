@@ -22,6 +22,12 @@ export function renderPreview(preview: PlanPreview, paint: Paint): string {
     ...(obstacle === undefined
       ? []
       : [`${paint.yellow("the witness that was asked could not carry it out")}: ${obstacle}`]),
+    ...(shown.drainsDownSite === true
+      ? [
+          `${paint.yellow("the primary is down")}: writes that were not replicated may be lost`,
+          "  the drain may fail and stop the switchover; to skip the drain, add --primary-down to the switchover",
+        ]
+      : []),
     refusal !== null
       ? `${paint.red("it would be refused now")}: ${refusal.message} [${refusal.code}]`
       : obstacle !== undefined

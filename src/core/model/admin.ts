@@ -409,6 +409,8 @@ export interface PlanPreview {
   readonly readiness?: Readiness;
   /** The share of each group that moves together with it, itself included, in their order. Absent: it moves alone. */
   readonly together?: readonly SharePreview[];
+  /** True if a `drain` step would run at a site that is down; a switchover with `primaryDown` skips it. Else absent. */
+  readonly drainsDownSite?: boolean;
 }
 
 export interface SharePreview extends Pick<PlanPreview, "group" | "from" | "steps" | "refusal"> {

@@ -96,12 +96,18 @@ export function previewPlan(
       ...stepsOf(one),
     }),
   );
+  const own = stepsOf(input);
+  const isDown = (from: SiteId | null): boolean => leavesDownSite(state, input.group, from);
+  const drainsDownSite =
+    (own.from === null || isDown(own.from)) &&
+    [own, ...together].some(({ from, steps }) => steps.some(({ step }) => step === "drain") && isDown(from));
   return {
     group: asked.group,
     to,
     refusal: refusalOf(judgeSwitchover(input, to)),
     readiness: readinessOf({ ...state, witnesses }, input),
-    ...stepsOf(input),
+    ...own,
+    ...(drainsDownSite ? { drainsDownSite } : {}),
     ...(together.length === 0 ? {} : { together }),
   };
 }

@@ -11,6 +11,7 @@ import { STEP_ORDER } from "../../core/model/step.js";
 import {
   branded,
   count,
+  flag,
   list,
   type MessageCodec,
   message,
@@ -58,4 +59,5 @@ export const planPreview: MessageCodec<PlanPreview> = message<PlanPreview>({
   together: missingIfEmpty(
     list(message<SharePreview>({ ...ofOneGroup, after: list(string), onFailure: string })),
   ),
+  drainsDownSite: optional(flag),
 });

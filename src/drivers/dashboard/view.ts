@@ -279,6 +279,7 @@ export interface Act {
   readonly to?: string;
   readonly reason: string;
   readonly despiteChecks: boolean;
+  readonly primaryDown: boolean;
   readonly session: SessionKey;
 }
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
-import { type GroupWrite, judgeGroupWrite } from "../../../src/core/witness/judge-write.js";
+import { type GroupWrite, judgeGroupWrite, previewPlan } from "../../../src/core/witness/judge-write.js";
 import { A, B, config, group, type Log, seen, W, withPrimary } from "../model/fixture.js";
 
 const common = { group: "shop", by: "ann", reason: "why" } as const;
@@ -52,6 +52,9 @@ test("a switchover says that it leaves a site that is down, and drops its drain 
     );
     for (const witness of W) log.must({ kind: "observe", witness, abstaining: false, observations });
     const { state, nowMs } = log;
+    const warns = (to: typeof A) =>
+      previewPlan(state, state.witnesses, nowMs, { group: "shop", to })?.drainsDownSite === true;
+    assert.deepEqual([warns(A), warns(B)], [false, a === "down" && version === 9]);
     const write = { ...common, kind: "switchover", to: B, ...flags } as const;
     const result = judgeGroupWrite(state, { witnesses: state.witnesses, heard: [] }, nowMs + 1e6, write);
     if (result.kind === "refused") return result.message;

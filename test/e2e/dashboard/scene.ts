@@ -1,6 +1,6 @@
 /**
  * Three witnesses with dashboards, and groups that answer the loss of site a in different ways: shop moves, with a hook
- * that can be held; billing waits for approval; the failover of mail fails.
+ * that can be held; billing waits for approval, and cannot be drained; the failover of mail fails.
  */
 import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -54,7 +54,7 @@ export async function startScene({
   const groups: Record<string, Section> = {
     // Longer than tests hold the hook, and short enough for them to sit out: a new leader waits for all of it.
     shop: { ...plain, promote: { exec: ["promote-shop"], timeout: "45s" } },
-    billing: { ...plain, mode: "approve" },
+    billing: { ...plain, mode: "approve", drain: { exec: ["/bin/false"] } },
     mail: { ...plain, promote: { exec: ["promote-mail"] }, retry: { limit: 2 }, onFailure: "wait" },
     ...Object.fromEntries(others.map((id) => [id, plain])),
   };
