@@ -17,7 +17,6 @@ import { until } from "./until.js";
 const FIRST = "w-c";
 /** RFC 2136: prerequisites that assert a set that is not so. */
 const NXRRSET = 8;
-const YXRRSET = 7;
 
 for (const kind of ["bind", "knot"] as const) {
   test(`an update of epoch 2 arrives at ${kind} after epoch 3: the server refuses it`, {
@@ -51,6 +50,10 @@ for (const kind of ["bind", "knot"] as const) {
           [`"epoch=2 site=b group=${GROUP}"`],
           "the next leader finished epoch 2",
         );
+        const begun = (await cluster.history(next)).find(
+          ({ kind, epoch, step }) => kind === "step_begun" && epoch === 2 && step === "route",
+        );
+        assert.equal(begun?.leader, FIRST, "the held update came from the first leader's route step");
         lab.heal();
         await cluster.leader();
         assert.equal(await cluster.switchover(next, "a", "back again"), 3);
@@ -59,8 +62,7 @@ for (const kind of ["bind", "knot"] as const) {
         const codes = (await proxy.release()).map((answer) => answer.readUInt8(3) & 0xf);
         t.diagnostic(`answers to ${codes.length} late update(s) of epoch 2: ${codes.join(", ")}`);
         assert.ok(codes.length > 0);
-        for (const code of codes)
-          assert.ok(code === NXRRSET || code === YXRRSET, `refused by its prerequisites, not ${code}`);
+        for (const code of codes) assert.equal(code, NXRRSET, "refused because the epoch record has changed");
         assert.deepEqual(scene.dig(), [ADDRESS.a]);
         assert.deepEqual(scene.digEpoch(), [`"epoch=3 site=a group=${GROUP}"`]);
       });

@@ -4,6 +4,8 @@
  * tests play the line that delays a deposed leader's order.
  */
 import { createConnection, createServer, type Socket } from "node:net";
+import { decodeMessage } from "../../src/drivers/dns/message.js";
+import { TYPE } from "../../src/drivers/dns/rdata.js";
 
 /**
  * What happens to a request: it passes; it is kept for `release`; it passes but its answer waits for
@@ -30,9 +32,14 @@ export interface DnsProxy {
   close(): Promise<void>;
 }
 
-/** True for a dynamic update (opcode 5). */
+/**
+ * True for a dynamic update (opcode 5) or the answer to one. The trial update of a preflight check does not count: it
+ * requires that the zone has no SOA record, so a server always refuses it.
+ */
 export function isUpdate(message: Buffer): boolean {
-  return ((message.readUInt8(2) >> 3) & 0xf) === 5;
+  if (((message.readUInt8(2) >> 3) & 0xf) !== 5) return false;
+  const { answers: prerequisites } = decodeMessage(message);
+  return !prerequisites.some(({ type }) => type === TYPE.SOA);
 }
 
 /** Calls `onMessage` for each whole message of a stream. */
