@@ -40,11 +40,13 @@ export class Viewers {
 
   /** Counts the elections while `work` runs. */
   async atRest<T>(work: () => Promise<T>): Promise<T> {
-    const term = async (): Promise<number> => {
+    const termAt = async (id: string): Promise<number> => {
       const filter = { groups: this.#scene.groups.slice(0, 1) };
-      const answer = await this.#scene.cluster.ask("w-c", { kind: "status", linearizable: false, filter });
+      const answer = await this.#scene.cluster.ask(id, { kind: "status", linearizable: false, filter });
       return answer.kind === "status" ? answer.status.raft.term : Number.NaN;
     };
+    // A busy follower may not yet know of a transfer that the benchmark itself has just asked for.
+    const term = async (): Promise<number> => Math.max(...(await Promise.all(WITNESSES.map(termAt))));
     const before = await term();
     const result = await work();
     this.#elections += (await term()) - before;
