@@ -9,10 +9,10 @@ import { threadTimeMs } from "./thread-time.js";
 
 /** A slice that has waited for so long gets `DASHBOARD_RARE_TURN_MS`. Unit: ms. */
 const LONG_WAIT_MS = 20;
-/** More than a slice allocates. With less free space, V8 has already scheduled a collection. Unit: bytes. */
-const YOUNG_ROOM_MIN = 192 * 1024;
-/** How often a slice is postponed for that collection. */
-const POSTPONEMENTS_MAX = 3;
+/** More than a slice allocates. With less free space, a collection is near. Unit: bytes. */
+const YOUNG_ROOM_MIN = 256 * 1024;
+/** How often a slice is postponed by 1 ms. V8 may not collect until other work has filled the space. */
+const POSTPONEMENTS_MAX = 100;
 
 /** Work that can be interrupted wherever it yields. */
 export type Work<T> = Iterator<void, T, void>;

@@ -19,6 +19,13 @@ test("a slice starts after the collection when the space for young objects is ne
   assert.equal(await freeBytesSeenByWork(true), 1_000_000);
 });
 
+test("a slice also waits for a collection that comes many turns later", async () => {
+  let checks = 0;
+  const free = (): number => (++checks > 20 ? 1_000_000 : 1000);
+  const slices = new Slices({ elapsed: new Histogram([1]), cpu: new Histogram([1]) }, free);
+  assert.equal(await slices.call(free), 1_000_000);
+});
+
 test("a slice starts anyway when no collection comes", async () => {
   assert.equal(await freeBytesSeenByWork(false), 1000);
 });
