@@ -46,7 +46,9 @@ export function watchPlans(world: World): void {
     // Such an end is judged by together.ts.
     const followsPartner = plan.endReason?.startsWith("it moves together") === true;
     // Whether the old site was down is judged by decisions.ts.
-    const mayStay = plan.leavesDownSite === true && needsTicket(currentStep(plan)?.step ?? "precheck");
+    const at = currentStep(plan)?.step ?? "precheck";
+    const drain = plan.steps.find(({ step }) => step === "drain")?.status;
+    const mayStay = plan.leavesDownSite === true && (at === "fence" ? drain !== "done" : needsTicket(at));
     if (mayStay && plan.status === "rolled_back" && plan.aborted == null && !followsPartner)
       throw new Violation("S6 WayBack", `${what} is rolled back to a site that was down`);
     if (

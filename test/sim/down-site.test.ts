@@ -22,8 +22,8 @@ function scene(shape: Partial<ClusterShape> = {}, steps: GroupConfig["steps"] = 
     if (receiver.id === "chat") told.push(...message.notices);
   };
   const wait = (): void => void world.run(LONG_MS);
-  const ask = (wish: "hold" | "resume" | "switchover" | "force failover"): void => {
-    clients.ask({ wish, group: "shop", to: siteId("b"), at: "w-c", patient: true });
+  const ask = (wish: "hold" | "resume" | "switchover" | "force failover", id = "shop"): void => {
+    clients.ask({ wish, group: id, to: siteId("b"), at: "w-c", patient: true });
     wait();
   };
   const group = () => world.processes.find(leads)?.witness?.state.groups["shop"] ?? assert.fail("no leader");
@@ -96,6 +96,51 @@ test("a forced failover that is repeated after a failed promotion still leaves a
   world.outside.hooks.set("promote", "works");
   ask("force failover");
   assert.deepEqual([end(), group().plan?.leavesDownSite], ["switchover done, ticket at b", true]);
+});
+
+const SETS: readonly Partial<ClusterShape>[] = [
+  { groups: 1 },
+  { groups: 2, together: "with" },
+  { groups: 2, together: "chain" },
+];
+
+for (const shape of SETS) {
+  test(`a forced failover whose fence fails never returns to the dead site: ${JSON.stringify(shape)}`, () => {
+    for (let broken = 0; broken < (shape.groups ?? 1); broken++) {
+      for (const remedy of ["resume", "force failover"] as const) {
+        const { world, ask } = heldAtDownSite({ ...shape, fence: true });
+        const ids = world.options.config.groups.map(({ id }) => id);
+        const id = ids[broken] ?? "";
+        const moved: string[] = [];
+        world.watch({
+          onEffect: (_, effect) => {
+            if (effect.kind === "actuate" && ["promote", "route"].includes(effect.key.step))
+              moved.push(`${effect.key.group} at ${effect.plan.to}`);
+          },
+        });
+        world.outside.groupHooks.set(`${id} fence`, "fails");
+        ask("force failover");
+        const { holdReason } = world.processes.find(leads)?.witness?.state.groups[id] ?? {};
+        assert.match(
+          holdReason ?? "",
+          /a may still serve: make sure that it does not, repair the fence hook/,
+        );
+        assert.ok(!moved.includes(`${id} at b`));
+        world.outside.groupHooks.set(`${id} fence`, "works");
+        for (const one of remedy === "resume" ? ids : [id]) ask(remedy, one);
+        const atB = new Set(ids.map((one) => `${one} at b`));
+        assert.deepEqual(new Set(moved), atB, `${remedy} after the fence of ${id} failed`);
+        assert.deepEqual(new Set(ids.map((one) => `${one} at ${world.outside.name(one)?.site}`)), atB);
+      }
+    }
+  });
+}
+
+test("a site that is down but was drained gets its traffic back when the fence fails", () => {
+  const { world, ask, end } = heldAtDownSite({ fence: true });
+  world.outside.hooks.set("fence", "fails");
+  ask("switchover");
+  assert.equal(end(), "rollback done, ticket at a");
 });
 
 test("a site that goes down only during the switchover is still the way back", () => {

@@ -122,7 +122,7 @@ export function awaitedBy(
     if (step === "precheck" && plan.kind !== "rollback") return `${group} has passed its precheck`;
     if (isLeaving && STOPPING_STEPS.includes(step) && comesAfter(config, group, plan.group))
       return `${group} has stopped at ${from ?? "its old site"}`;
-    // A failed drain or fence rolls all groups back to the dead site, so none is promoted until all have stopped.
+    // A failed drain or fence may roll all groups back to the dead site, so none is promoted until all have stopped.
     if (isDue && plan.leavesDownSite === true && STOPPING_STEPS.includes(step))
       return `${group} has stopped at ${from ?? "its old site"}`;
     if (isDue && !hasArrived(share) && comesAfter(config, plan.group, group))

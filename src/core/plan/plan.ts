@@ -14,7 +14,8 @@
  *   change that.
  * - switchover and failback: closed as `rolled_back`; that owes a rollback, which policy decides next under the next
  *   epoch. A rollback is never rolled back: hold. A switchover that took the ticket from nobody has no way back: hold.
- * - a switchover from a site that was already down, once the new site has the ticket: hold.
+ * - a switchover from a site that was already down, once the new site has the ticket: hold. So too at its fence,
+ *   unless the site was drained.
  * - failover and first grant: as `onFailure` says, the next candidate, or hold.
  * - what one witness lacks, such as a key, ends nothing before every witness has tried; and a failover does not give up
  *   its route while the names lead to a site that is down and the name server may still take the change.
@@ -417,7 +418,8 @@ function giveUp(group: GroupConfig, plan: Plan, record: StepRecord): PlanAction 
     return { kind: "close", status: "rolled_back", reason, hold: null };
   }
   if (follows === "rollback") return { kind: "close", status: "rolled_back", reason: what, hold: null };
-  if (plan.kind === "switchover" || plan.kind === "failback") {
+  const isFenceOfDownSite = step === "fence" && plan.leavesDownSite === true;
+  if ((plan.kind === "switchover" || plan.kind === "failback") && !isFenceOfDownSite) {
     if (plan.leavesDownSite === true && needsTicket(step)) {
       return failed(
         `${how}: ${told} It was not rolled back, because ${plan.from ?? "the old site"} was down. Remove the cause, then resume to finish the move to ${plan.to}`,

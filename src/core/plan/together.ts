@@ -25,9 +25,10 @@ export function togetherAction({ config, state, partners = [] }: PlanInput, plan
   });
   const undone = shares.find((share) => share.plan.status === "rolled_back");
   if (undone !== undefined && (isPlanned(plan) || isUntouched(own))) return end(undone.plan, true);
+  const canGoBack = isPlanned(plan) && plan.leavesDownSite !== true;
   for (const share of shares) {
     if (share.plan.status === "running" || hasArrived(share)) continue;
-    if (isUntouched(own) && !isGranted(share.state, share.plan)) return end(share.plan, isPlanned(plan));
+    if (isUntouched(own) && !isGranted(share.state, share.plan)) return end(share.plan, canGoBack);
     if (!isGranted(state, plan) && comesAfter(config, plan.group, share.plan.group))
       return end(share.plan, false);
   }

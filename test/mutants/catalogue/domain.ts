@@ -658,6 +658,13 @@ export const PLANS: readonly Mutant[] = [
     edits: [plan("failure", "plan.leavesDownSite === true", "false")],
   },
   {
+    id: "P82",
+    what: "a forced failover whose fence fails is rolled back to the dead site",
+    from: OWN,
+    breaks: "S6 WayBack",
+    edits: [plan("failure", 'step === "fence" && !isDrained', "false")],
+  },
+  {
     id: "P62",
     what: "a switchover takes a site that is up for down, and is not rolled back",
     from: OWN,
