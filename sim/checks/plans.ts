@@ -47,8 +47,8 @@ export function watchPlans(world: World): void {
     const followsPartner = plan.endReason?.startsWith("it moves together") === true;
     // Whether the old site was down is judged by decisions.ts.
     const at = currentStep(plan)?.step ?? "precheck";
-    const drain = plan.steps.find(({ step }) => step === "drain")?.status;
-    const mayStay = plan.leavesDownSite === true && (at === "fence" ? drain !== "done" : needsTicket(at));
+    const drains = plan.steps.some(({ step }) => step === "drain");
+    const mayStay = plan.leavesDownSite === true && (at === "fence" ? !drains : needsTicket(at));
     if (mayStay && plan.status === "rolled_back" && plan.aborted == null && !followsPartner)
       throw new Violation("S6 WayBack", `${what} is rolled back to a site that was down`);
     if (

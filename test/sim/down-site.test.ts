@@ -12,9 +12,12 @@ import type { Notice } from "../../src/core/model/notify.js";
 const LONG_MS = 30_000;
 
 /** Site a serves. */
-function scene(shape: Partial<ClusterShape> = {}, steps: GroupConfig["steps"] = {}) {
+function scene(shape: Partial<ClusterShape> = {}, ofShop: Partial<GroupConfig> = {}) {
   const document = documentOf({ ...SMALL_CLUSTER, tickMs: 50, notify: true, ...shape });
-  const config = { ...document, groups: document.groups.map((one) => ({ ...one, steps })) };
+  const config = {
+    ...document,
+    groups: document.groups.map((one) => (one.id === "shop" ? { ...one, ...ofShop } : one)),
+  };
   const world = new World({ seed: 1, config, loss: 0, delayMs: [1, 2] });
   const clients = new Clients(world);
   const told: Notice[] = [];
@@ -37,8 +40,8 @@ function scene(shape: Partial<ClusterShape> = {}, steps: GroupConfig["steps"] = 
 }
 
 /** Site a is down, and a hold keeps the group there. */
-function heldAtDownSite(shape: Partial<ClusterShape> = {}) {
-  const one = scene(shape);
+function heldAtDownSite(shape: Partial<ClusterShape> = {}, ofShop: Partial<GroupConfig> = {}) {
+  const one = scene(shape, ofShop);
   one.ask("hold");
   one.loseA();
   one.wait();
@@ -123,7 +126,7 @@ for (const shape of SETS) {
         const { holdReason } = world.processes.find(leads)?.witness?.state.groups[id] ?? {};
         assert.match(
           holdReason ?? "",
-          /a may still serve: make sure that it does not, repair the fence hook/,
+          /a may still serve: make sure that it does not\. Then repair the fence hook, repeat the switchover/,
         );
         assert.ok(!moved.includes(`${id} at b`));
         world.outside.groupHooks.set(`${id} fence`, "works");
@@ -140,6 +143,22 @@ test("a site that is down but was drained gets its traffic back when the fence f
   const { world, ask, end } = heldAtDownSite({ fence: true });
   world.outside.hooks.set("fence", "fails");
   ask("switchover");
+  assert.equal(end(), "rollback done, ticket at a");
+});
+
+test("a drained partner gets its traffic back when the fence of a group without a drain fails", () => {
+  const { world, ask } = heldAtDownSite({ fence: true, groups: 2, together: "chain" }, { drain: null });
+  world.outside.groupHooks.set("shop fence", "fails");
+  ask("switchover");
+  const { plan } = world.processes.find(leads)?.witness?.state.groups["mail"] ?? {};
+  assert.deepEqual([plan?.kind, plan?.status], ["rollback", "done"]);
+});
+
+test("a forced failover whose fence fails is rolled back if the configuration says so", () => {
+  const fence = { onFailure: "rollback", retry: null, deadlineMs: null } as const;
+  const { world, ask, end } = heldAtDownSite({ fence: true }, { steps: { fence } });
+  world.outside.hooks.set("fence", "fails");
+  ask("force failover");
   assert.equal(end(), "rollback done, ticket at a");
 });
 
@@ -181,7 +200,7 @@ test("no group is promoted while a partner's failed drain could still take it ba
 test("each step that is retried without end notifies", () => {
   const { world, told, wait, loseA } = scene(
     {},
-    { promote: { onFailure: "retry", retry: null, deadlineMs: null } },
+    { steps: { promote: { onFailure: "retry", retry: null, deadlineMs: null } } },
   );
   world.outside.hooks.set("promote", "fails");
   world.outside.refusesUpdates = true;

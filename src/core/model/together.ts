@@ -85,6 +85,12 @@ export function isPlanned({ kind }: Plan): boolean {
   return kind === "switchover" || kind === "failback";
 }
 
+/** A switchover away from a site that is down, in which no group is drained: it stands in for a failover. */
+export function isForcedFailover(plan: Plan, partners: readonly Partner[]): boolean {
+  const plans = [plan, ...sharesOf(plan, partners).map((share) => share.plan)];
+  return plans.every((one) => one.leavesDownSite === true && one.steps.every(({ step }) => step !== "drain"));
+}
+
 /** The new site serves, and that is verified: at most the announcement is left. */
 export function hasArrived({ state, plan }: Share): boolean {
   return isGranted(state, plan) && (currentStep(plan)?.step ?? "announce") === "announce";

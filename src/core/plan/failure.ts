@@ -23,9 +23,8 @@ export function failureOf(group: GroupConfig, plan: Plan, step: StepName): Exclu
   if (word === "wait") return "wait";
   if (step === "announce" || (word === "skip" && isSkippable(step))) return "skip";
   if (plan.kind === "rollback") return "wait";
-  // The way back would promote a dead site, and fence the only one that may work. A site that was drained is not dead.
-  const isDrained = plan.steps.some((one) => one.step === "drain" && one.status === "done");
-  if (plan.leavesDownSite === true && (needsTicket(step) || (step === "fence" && !isDrained))) return "wait";
+  // The way back would fence the only site that may work.
+  if (plan.leavesDownSite === true && needsTicket(step)) return "wait";
   if (plan.kind === "switchover" || plan.kind === "failback") return plan.from === null ? "wait" : "rollback";
   // The old primary may still serve, and another candidate would not change that.
   if (step === "fence") return "wait";

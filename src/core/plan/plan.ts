@@ -15,7 +15,7 @@
  * - switchover and failback: closed as `rolled_back`; that owes a rollback, which policy decides next under the next
  *   epoch. A rollback is never rolled back: hold. A switchover that took the ticket from nobody has no way back: hold.
  * - a switchover from a site that was already down, once the new site has the ticket: hold. So too at its fence,
- *   unless the site was drained.
+ *   unless the move includes a drain.
  * - failover and first grant: as `onFailure` says, the next candidate, or hold.
  * - what one witness lacks, such as a key, ends nothing before every witness has tried; and a failover does not give up
  *   its route while the names lead to a site that is down and the name server may still take the change.
@@ -49,6 +49,7 @@ import type {
   Ticket,
 } from "../model/state.js";
 import { lacksMeans, mayPass, needsTicket } from "../model/step.js";
+import { isForcedFailover } from "../model/together.js";
 import { failureOf, isForeignChange } from "./failure.js";
 import { previewSteps } from "./preview.js";
 import {
@@ -349,7 +350,7 @@ function failedAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAct
     () => `${plan.group} epoch ${plan.epoch}: ${record.step} ended without an outcome`,
   );
   if (!canRetry(group, turnsIn(input), record, outcome) && !isWaitedFor(input, plan, record.step, outcome))
-    return giveUp(group, plan, record);
+    return giveUp(input, plan, record);
   const atMs = tryAgainAtMs(input, record, outcome);
   if (nowMs < atMs) {
     return {
@@ -391,7 +392,7 @@ function isWaitedFor(
   return leadsAstray && verdictOf(plan.to) !== "down";
 }
 
-function giveUp(group: GroupConfig, plan: Plan, record: StepRecord): PlanAction {
+function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: StepRecord): PlanAction {
   const { step, outcome, attempt } = record;
   const what = `${step} ${record.status} after ${attempt} ${attempt === 1 ? "attempt" : "attempts"} [${outcome?.code ?? "?"}]: ${outcome?.message ?? "no outcome"}`;
   const told = /[.?!]$/.test(what) ? what : `${what}.`;
@@ -412,14 +413,19 @@ function giveUp(group: GroupConfig, plan: Plan, record: StepRecord): PlanAction 
       `${how}: ${told} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
     );
   }
+  // A rollback would promote the dead site. A resume alone might choose another site than the operator did.
+  if (step === "fence" && isForcedFailover(plan, partners) && group.steps?.fence?.onFailure !== "rollback") {
+    return failed(
+      `${how}: ${told} Site ${plan.from} may still serve: make sure that it does not. Then repair the fence hook, repeat the switchover for ${group.id}, and resume ${group.id}`,
+    );
+  }
   const follows = failureOf(group, plan, step);
   if (follows === "rollback" && step === "drain" && plan.leavesDownSite === true) {
     const reason = `${told} Site ${plan.from} was down: to skip the drain, repeat the switchover with --primary-down`;
     return { kind: "close", status: "rolled_back", reason, hold: null };
   }
   if (follows === "rollback") return { kind: "close", status: "rolled_back", reason: what, hold: null };
-  const isFenceOfDownSite = step === "fence" && plan.leavesDownSite === true;
-  if ((plan.kind === "switchover" || plan.kind === "failback") && !isFenceOfDownSite) {
+  if (plan.kind === "switchover" || plan.kind === "failback") {
     if (plan.leavesDownSite === true && needsTicket(step)) {
       return failed(
         `${how}: ${told} It was not rolled back, because ${plan.from ?? "the old site"} was down. Remove the cause, then resume to finish the move to ${plan.to}`,

@@ -7,7 +7,15 @@
  */
 import { isGranted } from "../model/group.js";
 import type { Plan } from "../model/state.js";
-import { awaitedBy, comesAfter, hasArrived, isPlanned, isUntouched, sharesOf } from "../model/together.js";
+import {
+  awaitedBy,
+  comesAfter,
+  hasArrived,
+  isForcedFailover,
+  isPlanned,
+  isUntouched,
+  sharesOf,
+} from "../model/together.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
 /** What to do instead of going on, while no step of the plan runs; null: go on. */
@@ -25,7 +33,7 @@ export function togetherAction({ config, state, partners = [] }: PlanInput, plan
   });
   const undone = shares.find((share) => share.plan.status === "rolled_back");
   if (undone !== undefined && (isPlanned(plan) || isUntouched(own))) return end(undone.plan, true);
-  const canGoBack = isPlanned(plan) && plan.leavesDownSite !== true;
+  const canGoBack = isPlanned(plan) && !isForcedFailover(plan, partners);
   for (const share of shares) {
     if (share.plan.status === "running" || hasArrived(share)) continue;
     if (isUntouched(own) && !isGranted(share.state, share.plan)) return end(share.plan, canGoBack);

@@ -662,7 +662,7 @@ export const PLANS: readonly Mutant[] = [
     what: "a forced failover whose fence fails is rolled back to the dead site",
     from: OWN,
     breaks: "S6 WayBack",
-    edits: [plan("failure", 'step === "fence" && !isDrained', "false")],
+    edits: [plan("plan", "isForcedFailover(plan, partners)", "false")],
   },
   {
     id: "P62",
