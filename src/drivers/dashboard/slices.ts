@@ -30,6 +30,8 @@ export class Slices {
   readonly #youngRoom: () => number;
   /** Each does one piece, and says whether it has finished. */
   readonly #waiting: (() => boolean)[] = [];
+  /** Long works that have not begun. Each starts a slice: its first piece takes 2 to 3 ms if V8 has to compile it. */
+  readonly #starting: (() => boolean)[] = [];
   #isDue = false;
 
   /** `youngRoom` gives the bytes that can be allocated before the next collection of young objects. */
@@ -40,8 +42,17 @@ export class Slices {
 
   /** Resolves with the work's result, or rejects with what it throws. Works take turns, piece by piece. */
   run<T>(work: Work<T>): Promise<T> {
+    return this.#add(this.#starting, work);
+  }
+
+  /** The same for work that is one short piece. */
+  call<T>(piece: () => T): Promise<T> {
+    return this.#add(this.#waiting, { next: () => ({ done: true, value: piece() }) });
+  }
+
+  #add<T>(queue: (() => boolean)[], work: Work<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push(() => {
+      queue.push(() => {
         try {
           const step = work.next();
           if (step.done === true) resolve(step.value);
@@ -55,13 +66,8 @@ export class Slices {
     });
   }
 
-  /** The same for work that is one short piece. */
-  call<T>(piece: () => T): Promise<T> {
-    return this.run({ next: () => ({ done: true, value: piece() }) });
-  }
-
   #schedule(): void {
-    if (this.#isDue || this.#waiting.length === 0) return;
+    if (this.#isDue || this.#waiting.length + this.#starting.length === 0) return;
     this.#isDue = true;
     const sinceMs = performance.now();
     const start = (postponed: number): void => {
@@ -76,6 +82,7 @@ export class Slices {
   #slice(turnMs: number): void {
     const cpuFromMs = threadTimeMs();
     const fromMs = performance.now();
+    this.#waiting.unshift(...this.#starting.splice(0, 1));
     let tookMs = 0;
     while (tookMs < turnMs) {
       const piece = this.#waiting.shift();

@@ -29,3 +29,24 @@ test("a slice also waits for a collection that comes many turns later", async ()
 test("a slice starts anyway when no collection comes", async () => {
   assert.equal(await freeBytesSeenByWork(false), 1000);
 });
+
+test("a long work begins at the start of a slice, never after other work in the same slice", async () => {
+  const events: string[] = [];
+  // Asked once before each slice.
+  const free = (): number => {
+    events.push("slice");
+    return 1_000_000;
+  };
+  const slices = new Slices({ elapsed: new Histogram([1]), cpu: new Histogram([1]) }, free);
+  function* work(): Generator<void, void, void> {
+    events.push("begin");
+    yield;
+  }
+  const request = (): Promise<void> => {
+    events.push("request");
+    return slices.run(work());
+  };
+  await Promise.all([slices.call(request), slices.call(request)]);
+  const beforeEachBegin = events.filter((_, at) => events[at + 1] === "begin");
+  assert.deepEqual(beforeEachBegin, ["slice", "slice"]);
+});
