@@ -40,9 +40,8 @@ export function watchHooks(world: World): void {
 }
 
 /** What every simulated group has a command for, in the plans that run it. */
-function wantedOf({ kind, from, steps, leavesDownSite }: Plan): readonly StepName[] {
+function wantedOf({ kind, from }: Plan): readonly StepName[] {
   if (kind === "rollback") return [];
   const isPlanned = kind === "switchover" || kind === "failback";
-  const isForced = leavesDownSite === true && !steps.some(({ step }) => step === "drain");
-  return isPlanned && from !== null && !isForced ? ["drain", "promote"] : ["promote"];
+  return isPlanned && from !== null ? ["drain", "promote"] : ["promote"];
 }

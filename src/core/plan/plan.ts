@@ -14,8 +14,8 @@
  *   change that.
  * - switchover and failback: closed as `rolled_back`; that owes a rollback, which policy decides next under the next
  *   epoch. A rollback is never rolled back: hold. A switchover that took the ticket from nobody has no way back: hold.
- * - a switchover from a site that was already down, once the new site has the ticket: hold. So too at its fence,
- *   unless the move includes a drain.
+ * - a switchover from a site that was already down, once the new site has the ticket: hold. A failed fence also
+ *   ends in a hold, unless the move includes a drain or the step has `onFailure: rollback`.
  * - failover and first grant: as `onFailure` says, the next candidate, or hold.
  * - what one witness lacks, such as a key, ends nothing before every witness has tried; and a failover does not give up
  *   its route while the names lead to a site that is down and the name server may still take the change.
@@ -413,7 +413,7 @@ function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: StepRec
       `${how}: ${told} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
     );
   }
-  // A rollback would promote the dead site. A resume alone might choose another site than the operator did.
+  // A rollback would promote the dead site. A resume alone might not pick the operator's chosen site.
   if (step === "fence" && isForcedFailover(plan, partners) && group.steps?.fence?.onFailure !== "rollback") {
     return failed(
       `${how}: ${told} Site ${plan.from} may still serve: make sure that it does not. Then repair the fence hook, repeat the switchover for ${group.id}, and resume ${group.id}`,

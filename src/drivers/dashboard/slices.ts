@@ -30,7 +30,7 @@ export class Slices {
   readonly #youngRoom: () => number;
   /** Each does one piece, and says whether it has finished. */
   readonly #waiting: (() => boolean)[] = [];
-  /** Long works that have not begun. Each starts a slice: its first piece takes 2 to 3 ms if V8 has to compile it. */
+  /** Long tasks that have not begun. Each starts a slice: its first piece takes 2 to 3 ms if V8 has to compile it. */
   readonly #starting: (() => boolean)[] = [];
   #isDue = false;
 

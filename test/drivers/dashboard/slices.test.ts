@@ -30,7 +30,7 @@ test("a slice starts anyway when no collection comes", async () => {
   assert.equal(await freeBytesSeenByWork(false), 1000);
 });
 
-test("a long work begins at the start of a slice, never after other work in the same slice", async () => {
+test("a long task begins at the start of a slice, never after other work in the same slice", async () => {
   const events: string[] = [];
   // Asked once before each slice.
   const free = (): number => {
