@@ -8,7 +8,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { request } from "node:https";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { after, afterEach, before, describe, test } from "node:test";
+import { after, afterEach, before, describe, test as nodeTest, type TestContext } from "node:test";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { siteId } from "../../../src/core/base/ids.js";
 import { hashToken } from "../../../src/drivers/tls/logins.js";
@@ -38,6 +38,21 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
   let errors: string[] = [];
   /** The test has requests refused or lost on purpose, which the browser reports. */
   let losesRequests = false;
+  let hasFailed = false;
+
+  /** Each test starts where the last one ended, so after a failure the others would only wait for their timeouts. */
+  function test(name: string, body: (t: TestContext) => Promise<void>): void {
+    void nodeTest(name, async (t) => {
+      if (hasFailed) return t.skip("an earlier test failed");
+      try {
+        await body(t);
+      } catch (cause) {
+        hasFailed = true;
+        const text = await page.textContent("body", { timeout: 5000 }).catch(String);
+        throw new Error(`the page says: ${text?.slice(0, 1000)}`, { cause });
+      }
+    });
+  }
 
   const open = (hash: string, base = `https://127.0.0.1:${port}/`) => page.goto(`${base}#${hash}`);
   const sees = (text: string | RegExp) => page.getByText(text).first().waitFor();
@@ -202,14 +217,13 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await headline("Nothing is wrong. All 3 groups are served.");
     scene.hooks.hold("promote");
     await cluster.kill("a/api");
+    // The headline alone proves nothing: mail is also "not being moved" just before its failover begins.
+    const failure =
+      /The failover of mail to b failed.*Promote failed.*no space left <img.*What to do: Correct what made promote fail/s;
+    await page.locator(".attention li").first().filter({ hasText: failure }).waitFor();
     await headline("Site a is down. Of its 3 groups, 1 is moving, 1 waits for you and 1 is not being moved.");
     await sees("Clients of shop, billing and mail are without service.");
-    assert.equal(await page.title(), "✕ 3 without service · acme");
-    const first = await page.locator(".attention li").first().allTextContents().then(String);
-    assert.match(
-      first,
-      /The failover of mail to b failed.*Promote failed.*no space left <img.*What to do: Correct what made promote fail/s,
-    );
+    await until("the title counts them", async () => (await page.title()) === "✕ 3 without service · acme");
     // The failed switch has put mail on hold.
     await button("On hold 1").waitFor();
     await assertAccessible();
@@ -444,10 +458,7 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       return Math.abs(((hours * 60 + minutes - zoneMinutes - Date.now() / 60_000 - 720) % 1440) + 720);
     };
     assert.ok((await minutesOff(0)) < 3);
-    assert.match(
-      await wrong.locator(".groups tr", { hasText: "shop" }).allTextContents().then(String),
-      /(just now|\d+ min ago)$/,
-    );
+    await wrong.locator(".groups tr", { hasText: /shop.*(just now|\d+ min ago)$/ }).waitFor();
     await wrong.getByText("show local time").click();
     await wrong.getByText("Times in GMT+5:30").waitFor();
     assert.ok((await minutesOff(330)) < 3);

@@ -61,6 +61,7 @@ try {
   await open("/");
   hooks.hold("promote");
   await cluster.kill("a/api");
+  await page.getByText("The failover of mail to b failed").waitFor();
   await take("incident", /3 have moved, 1 is moving, 1 waits for you and 1 is not/);
   await open("/groups/shop");
   await take("failover", "is being moved from a to b");
