@@ -28,13 +28,15 @@ export interface PolicyInput {
   readonly openWindows?: readonly string[] | undefined;
 }
 
-/** What a leader knows of one witness's view. */
+/** What is known here of one witness's view. */
 export interface HeardView {
   readonly witness: WitnessId;
   /** How long ago it came. */
   readonly ageMs: number;
   readonly unheard: readonly UnheardSite[];
   readonly looks: readonly Look[];
+  /** Only in a follower's reports: this view does not reach the follower, though the leader may well have it. */
+  readonly isMissing?: true;
 }
 
 /** The verdict on a site; unknown where the caller has none. */
@@ -98,6 +100,7 @@ export function isHeardSince(input: PolicyInput, site: SiteId, failing: SiteId):
   const hasHeard = (witness: WitnessId): boolean => {
     const view = heard.find((one) => one.witness === witness);
     if (view === undefined) return false;
+    if (view.isMissing) return true;
     if (view.unheard.some((one) => one.group === group.id && one.site === site && one.since === failing))
       return false;
     return (

@@ -38,8 +38,9 @@ export function placementOf(input: PolicyInput): Placement {
     });
     // One may lack the key, and another have found a record that no site has.
     const problems = [...new Set(looks.map(({ problem }) => problem))].join("; ");
+    const who = heard.some(({ isMissing }) => isMissing) ? "this witness cannot" : "no witness can";
     if (first !== undefined && haveAllLooked)
-      return { kind: "unclear", message: `no witness can find out which site serves: ${problems}` };
+      return { kind: "unclear", message: `${who} find out which site serves: ${problems}` };
     const soFar = first === undefined ? "" : `; one of them cannot: ${first.problem}`;
     return { kind: "waits", message: `the witnesses are finding out where its names point${soFar}` };
   }

@@ -12,6 +12,7 @@ import { allWatched, watchedOf } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { ViewContent, ViewRequest } from "../model/observation.js";
 import type { Preflight } from "../model/readiness.js";
+import type { HeardView } from "../policy/policy.js";
 import type { PeerMessage } from "./contract.js";
 import type { FirstLook } from "./first-look.js";
 import type { PreflightSchedule } from "./preflights.js";
@@ -135,14 +136,28 @@ export class ViewExchange {
     if (count > LARGE_SENDING)
       this.arrivedByMonoMs = monoMs + Math.min(ARRIVAL_MS * count, timings.viewTimeoutMs / 2);
     const { leader } = role;
-    // A witness keeps its own parts in any role: once it leads, it could ask nobody for them.
-    if (leader === self || !isWhole) for (const message of messages) this.keep(message);
+    // Kept in any role: a follower's reports need it, and a new leader could ask nobody for its own parts.
+    for (const message of messages) this.keep(message);
     if (leader === self) return true;
     // Everybody passes it on to the leader that it knows. In a large cluster only where the leader is not known here.
     const others = this.others();
     for (const to of leader !== null && others.length >= RELAY_MAX ? [leader] : others)
       for (const message of messages) this.send(to, message);
     return false;
+  }
+
+  /**
+   * The views that `status` and `explain` go by. A follower never gets the leader's view, and in a large cluster gets
+   * none but its own. It marks those as missing, or it would report that they hold up every failover.
+   */
+  heard(): readonly HeardView[] {
+    const { isLeader, monoMs, timings } = this.context;
+    const newest = this.views.newest(monoMs);
+    if (isLeader) return newest;
+    const recent = newest.filter(({ ageMs }) => ageMs < timings.viewTimeoutMs);
+    const missing = this.others().filter((id) => !recent.some(({ witness }) => witness === id));
+    const blank = { ageMs: timings.viewTimeoutMs, unheard: [], looks: [], isMissing: true } as const;
+    return [...recent, ...missing.map((witness) => ({ witness, ...blank }))];
   }
 
   private whole(): ViewMessage {

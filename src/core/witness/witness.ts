@@ -51,7 +51,6 @@ const STARTING = refuse("not_ready", "this witness is still reading its disk; no
 
 export class Witness {
   private readonly context: WitnessContext;
-  private readonly views: Views;
   private readonly viewExchange: ViewExchange;
   private readonly requests: PendingRequests;
   private readonly conductor: Conductor;
@@ -91,7 +90,6 @@ export class Witness {
     const { timings } = context;
     this.context = context;
     const views = new Views(2 * timings.viewIntervalMs, (group) => this.conductor.touch(group));
-    this.views = views;
     this.requests = new PendingRequests(context, {
       resendMs: timings.electionMinMs,
       patienceMs: Math.max(5000, 3 * timings.electionMaxMs),
@@ -130,7 +128,7 @@ export class Witness {
       membership: this.membership,
       knowledge: {
         currentRecords: () => this.conductor.currentRecords().witnesses,
-        heard: () => views.newest(context.monoMs),
+        heard: () => this.viewExchange.heard(),
         configRefusal: () => this.conductor.configRefusal(),
         status: (filter) => this.status(filter),
       },
@@ -155,8 +153,8 @@ export class Witness {
 
   /** What a report needs besides the state, read without a step. Not before the disk is read. */
   present(): Present {
-    const { moment, monoMs, openWindows } = this.context;
-    return { nowMs: moment.nowMs, heard: this.views.newest(monoMs), openWindows };
+    const { moment, openWindows } = this.context;
+    return { nowMs: moment.nowMs, heard: this.viewExchange.heard(), openWindows };
   }
 
   /**
@@ -413,7 +411,7 @@ export class Witness {
       agents: this.detector.agentsHeard(context.monoMs),
       nowMs: context.moment.nowMs,
       // Collecting the views walks through every group.
-      heard: filter === NO_GROUPS ? [] : this.views.newest(context.monoMs),
+      heard: filter === NO_GROUPS ? [] : this.viewExchange.heard(),
       openWindows: context.openWindows,
       filter,
     });

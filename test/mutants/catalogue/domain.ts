@@ -665,6 +665,26 @@ export const PLANS: readonly Mutant[] = [
     edits: [plan("plan", "isForcedFailover(plan, partners)", "false")],
   },
   {
+    id: "P83",
+    what: "a follower reports that the failover waits for views that it never gets",
+    from: OWN,
+    breaks: "S7 ObstaclesHold",
+    edits: [policy("candidates", "if (view.isMissing) return true;", "if (view.isMissing) return false;")],
+  },
+  {
+    id: "P84",
+    what: "a follower reports without its own view",
+    from: OWN,
+    breaks: "S7 ObstaclesHold",
+    edits: [
+      witness(
+        "view-exchange",
+        "const recent = newest.filter(",
+        "const recent = newest.filter((view) => view.witness !== this.context.self).filter(",
+      ),
+    ],
+  },
+  {
     id: "P62",
     what: "a switchover takes a site that is up for down, and is not rolled back",
     from: OWN,
