@@ -22,7 +22,7 @@ const SLOWEST = 10;
 
 /** With these the gate would take more than its 30 minutes, so `.ci/long` runs them. */
 const LONG =
-  /^(e2e.(balancers|down-site|drill|heartbeat|hostile|keepalived|leader-lost|members|noticing|package|preflight|refused-start|rehearsal|restore|slow-gate|soak|together)|fuzz.(harness|readers))\.test/;
+  /^(e2e.(balancers|by-hand|down-site|drill|heartbeat|hostile|keepalived|leader-lost|members|noticing|package|preflight|refused-start|rehearsal|restore|slow-gate|soak|together)|fuzz.(harness|readers))\.test/;
 
 /** What became of one file. */
 interface FileReport {

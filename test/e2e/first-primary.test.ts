@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { digShort, skipNameServer, startNameServer, testKey } from "../support/name-servers.js";
 import { Cluster } from "./cluster.js";
-import { ADDRESS, GROUP } from "./document.js";
+import { ADDRESS, GROUP, type Section } from "./document.js";
 import { LOOPBACK } from "./machine.js";
 import { HOST, VIP } from "./tickets/network.js";
 import { skipTickets, TicketsScene } from "./tickets/scene.js";
@@ -17,7 +17,7 @@ import { until } from "./until.js";
 const options = { skip: skipNameServer("bind"), timeout: 180_000 };
 
 /** A cluster whose name has these addresses when it starts. */
-async function begin(addresses: readonly string[]) {
+async function begin(addresses: readonly string[], group: Section = {}) {
   const zone = "taken.test";
   const bind = await startNameServer("bind", {
     zone,
@@ -36,7 +36,7 @@ async function begin(addresses: readonly string[]) {
   const right = machineWith(secret);
   const cluster = await Cluster.start({
     machines: { "w-a": machineWith(testKey().secret), "w-b": right, "w-c": right },
-    groups: { [GROUP]: { route: [{ rfc2136: server }], verify: { servers: [bind.address] } } },
+    groups: { [GROUP]: { route: [{ rfc2136: server }], verify: { servers: [bind.address] }, ...group } },
     names: { [GROUP]: `www.${zone}` },
   });
   const close = async (): Promise<void> => {
@@ -54,6 +54,35 @@ test("the first primary is the site to which the name points", options, async (t
   assert.equal(decisions.length, 1, "nothing was moved");
   assert.match(decisions[0]?.message ?? "", /site b serves already: www.taken.test points there/);
   assert.deepEqual(digShort(bind, www, "A"), [ADDRESS.b]);
+});
+
+test("a group that starts on hold is only observed until it is resumed", options, async (t) => {
+  const { cluster, close, bind, www } = await begin([ADDRESS.a], { mode: "hold" });
+  t.after(close);
+  const soa = digShort(bind, "taken.test", "SOA");
+  const wouldChoose = (site: string) =>
+    until(`the status says that ${site} would be chosen`, async () => {
+      const { groups } = await cluster.status("w-b");
+      assert.match(groups[0]?.standing.message ?? "", new RegExp(`without the hold: initial to ${site}`));
+      return true;
+    });
+  await wouldChoose("a");
+  await cluster.kill("a/web");
+  await until("site a is seen down", async () => {
+    const { groups } = await cluster.status("w-b");
+    return groups[0]?.sites[0]?.verdict === "down";
+  });
+  await cluster.startService("a/web");
+  await wouldChoose("a");
+  assert.equal((await cluster.group("w-b")).plan, null);
+  assert.deepEqual(digShort(bind, "taken.test", "SOA"), soa, "the zone is unchanged");
+
+  await until("a person resumes it", async () => {
+    const write = { kind: "resume", group: GROUP, by: "ann", reason: "" } as const;
+    return (await cluster.ask("w-b", write)).kind === "accepted";
+  });
+  await cluster.settled("w-b", "a");
+  assert.deepEqual(digShort(bind, www, "A"), [ADDRESS.a]);
 });
 
 test("where the name has the addresses of both sites, a person chooses", options, async (t) => {
