@@ -4,9 +4,12 @@
  * cannot ask it, and the others can.
  */
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { digShort, skipNameServer, startNameServer, testKey } from "../support/name-servers.js";
 import { Cluster } from "./cluster.js";
+import { command } from "./command.js";
 import { ADDRESS, GROUP, type Section } from "./document.js";
 import { LOOPBACK } from "./machine.js";
 import { HOST, VIP } from "./tickets/network.js";
@@ -17,7 +20,7 @@ import { until } from "./until.js";
 const options = { skip: skipNameServer("bind"), timeout: 180_000 };
 
 /** A cluster whose name has these addresses when it starts. */
-async function begin(addresses: readonly string[], group: Section = {}) {
+async function begin(addresses: readonly string[], group: Section = {}, hasWrongKey = true) {
   const zone = "taken.test";
   const bind = await startNameServer("bind", {
     zone,
@@ -35,7 +38,7 @@ async function begin(addresses: readonly string[], group: Section = {}) {
   });
   const right = machineWith(secret);
   const cluster = await Cluster.start({
-    machines: { "w-a": machineWith(testKey().secret), "w-b": right, "w-c": right },
+    machines: { "w-a": hasWrongKey ? machineWith(testKey().secret) : right, "w-b": right, "w-c": right },
     groups: { [GROUP]: { route: [{ rfc2136: server }], verify: { servers: [bind.address] }, ...group } },
     names: { [GROUP]: `www.${zone}` },
   });
@@ -56,34 +59,50 @@ test("the first primary is the site to which the name points", options, async (t
   assert.deepEqual(digShort(bind, www, "A"), [ADDRESS.b]);
 });
 
-test("a group that starts on hold is only observed until it is resumed", options, async (t) => {
-  const { cluster, close, bind, www } = await begin([ADDRESS.a], { mode: "hold" });
-  t.after(close);
-  const soa = digShort(bind, "taken.test", "SOA");
-  const wouldChoose = (site: string) =>
-    until(`the status says that ${site} would be chosen`, async () => {
+test(
+  "a group that starts on hold is only observed, and then goes live in mode approve",
+  options,
+  async (t) => {
+    const { cluster, close, bind, www } = await begin([ADDRESS.a], { mode: "hold" }, false);
+    t.after(close);
+    const soa = digShort(bind, "taken.test", "SOA");
+    const wouldChoose = (site: string) =>
+      until(`the status says that ${site} would be chosen`, async () => {
+        const { groups } = await cluster.status("w-b");
+        assert.match(groups[0]?.standing.message ?? "", new RegExp(`without the hold: initial to ${site}`));
+        return true;
+      });
+    await wouldChoose("a");
+    await cluster.kill("a/web");
+    await until("site a is seen down", async () => {
       const { groups } = await cluster.status("w-b");
-      assert.match(groups[0]?.standing.message ?? "", new RegExp(`without the hold: initial to ${site}`));
-      return true;
+      return groups[0]?.sites[0]?.verdict === "down";
     });
-  await wouldChoose("a");
-  await cluster.kill("a/web");
-  await until("site a is seen down", async () => {
-    const { groups } = await cluster.status("w-b");
-    return groups[0]?.sites[0]?.verdict === "down";
-  });
-  await cluster.startService("a/web");
-  await wouldChoose("a");
-  assert.equal((await cluster.group("w-b")).plan, null);
-  assert.deepEqual(digShort(bind, "taken.test", "SOA"), soa, "the zone is unchanged");
+    await cluster.startService("a/web");
+    await wouldChoose("a");
+    assert.equal((await cluster.group("w-b")).plan, null);
+    assert.deepEqual(digShort(bind, "taken.test", "SOA"), soa, "the zone is unchanged");
 
-  await until("a person resumes it", async () => {
-    const write = { kind: "resume", group: GROUP, by: "ann", reason: "" } as const;
-    return (await cluster.ask("w-b", write)).kind === "accepted";
-  });
-  await cluster.settled("w-b", "a");
-  assert.deepEqual(digShort(bind, www, "A"), [ADDRESS.a]);
-});
+    const socket = join(cluster.place("w-b").data, "admin.sock");
+    const pointsman = async (expected: number, ...words: string[]): Promise<string> => {
+      const { exit, stdout, stderr } = await command([...words, "-a", socket]);
+      assert.equal(exit, expected, stdout + stderr);
+      return stderr;
+    };
+    const approving = join(cluster.directory, "approve.yaml");
+    writeFileSync(approving, readFileSync(cluster.configFile, "utf8").replace("mode: hold", "mode: approve"));
+    await pointsman(0, "config", "adopt");
+    await pointsman(0, "config", "apply", approving, "--yes");
+    await pointsman(0, "switchover", GROUP, "--to", "a", "--wait");
+    await pointsman(0, "resume", GROUP);
+    await until("the group needs approvals", async () => (await cluster.group("w-b")).mode === "approve");
+    assert.match(
+      await pointsman(1, "config", "apply", cluster.configFile, "--yes"),
+      /would fail over without approval/,
+    );
+    assert.deepEqual(digShort(bind, www, "A"), [ADDRESS.a]);
+  },
+);
 
 test("where the name has the addresses of both sites, a person chooses", options, async (t) => {
   const { cluster, close } = await begin([ADDRESS.a, ADDRESS.b]);

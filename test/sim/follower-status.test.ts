@@ -10,11 +10,26 @@ import type { GroupConfig } from "../../src/core/model/config.js";
 /** Longer than an election and a switch. */
 const SETTLE_MS = 8000;
 
-function scene(shape: Partial<ClusterShape>, mode: GroupConfig["mode"]) {
+function scene(
+  shape: Partial<ClusterShape>,
+  mode: GroupConfig["mode"],
+  change = (group: GroupConfig) => group,
+) {
   const document = documentOf({ ...SMALL_CLUSTER, tickMs: 50, ...shape });
-  const config = { ...document, groups: document.groups.map((group) => ({ ...group, mode })) };
-  const world = new World({ seed: 1, config, loss: 0, delayMs: [1, 2] });
+  const config = { ...document, groups: document.groups.map((group) => change({ ...group, mode })) };
+  const world = new World({
+    seed: 1,
+    config,
+    loss: 0,
+    delayMs: [1, 2],
+    ...(shape.smallParts && { smallView: 1 }),
+  });
   const clients = new Clients(world);
+  world.run(SETTLE_MS);
+  // A restart clears the views that this follower got before there was a leader.
+  const follower = world.processes.find((process) => !leads(process)) ?? assert.fail("no follower");
+  world.crash(follower);
+  world.start(follower);
   world.run(SETTLE_MS);
 
   function ask(wish: "hold" | "approve"): void {
@@ -43,7 +58,7 @@ function scene(shape: Partial<ClusterShape>, mode: GroupConfig["mode"]) {
     assertNow();
   }
 
-  return { ask, loseA, assertAllSay };
+  return { world, ask, loseA, assertAllSay };
 }
 
 // Views travel whole, in parts, and to the leader alone.
@@ -62,6 +77,23 @@ for (const shape of [{}, { smallParts: true }, { witnesses: 9 }]) {
     ask("approve");
     loseA();
     assertAllSay(/awaits_approval: .*failover/);
+  });
+
+  test(`every witness says that the failover waits for a rare check of the standby: ${cluster}`, () => {
+    const intervalMs = 30_000;
+    const { world, loseA, assertAllSay } = scene(shape, "automatic", (group) => ({
+      ...group,
+      sites: group.sites.map((at) => ({
+        ...at,
+        targets: at.targets.map((one) =>
+          at.site === "b" && one.id === "api" ? { ...one, intervalMs } : one,
+        ),
+      })),
+    }));
+    world.run(2 * intervalMs);
+    world.outside.set("shop/b/api", "silent");
+    loseA();
+    assertAllSay(/failover_waits/);
   });
 
   test(`every witness says which site would be the first primary: ${cluster}`, () => {

@@ -35,7 +35,7 @@ export interface HeardView {
   readonly ageMs: number;
   readonly unheard: readonly UnheardSite[];
   readonly looks: readonly Look[];
-  /** Only in a follower's reports: this view does not reach the follower, though the leader may well have it. */
+  /** Only in a follower's reports: the real view does not reach the follower, and this is a guess. */
   readonly isMissing?: true;
 }
 
@@ -100,10 +100,10 @@ export function isHeardSince(input: PolicyInput, site: SiteId, failing: SiteId):
   const hasHeard = (witness: WitnessId): boolean => {
     const view = heard.find((one) => one.witness === witness);
     if (view === undefined) return false;
-    if (view.isMissing) return true;
     if (view.unheard.some((one) => one.group === group.id && one.site === site && one.since === failing))
       return false;
     return (
+      view.isMissing === true ||
       view.ageMs < downForMs ||
       down.targets.some((target) => target.required && target.down.includes(witness))
     );

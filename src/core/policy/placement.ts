@@ -29,13 +29,13 @@ export function placementOf(input: PolicyInput): Placement {
   const { group, heard } = input;
   const all = group.sites.map(({ site }) => site);
   if (heard === undefined) return { kind: "order", sites: all, because: [] };
-  const looks = heard.flatMap((view) => view.looks.filter((look) => look.group === group.id));
+  // The names may have changed since a lost witness last read them.
+  const recent = heard.filter(({ ageMs }) => ageMs < input.config.timings.viewTimeoutMs);
+  const looks = recent.flatMap((view) => view.looks.filter((look) => look.group === group.id));
   const found = looks.filter(({ problem }) => problem === "");
   if (found.length === 0) {
     const [first] = looks;
-    const haveAllLooked = heard.every(({ ageMs, looks: own }) => {
-      return ageMs >= input.config.timings.viewTimeoutMs || own.some((look) => look.group === group.id);
-    });
+    const haveAllLooked = recent.every((view) => view.looks.some((look) => look.group === group.id));
     // One may lack the key, and another have found a record that no site has.
     const problems = [...new Set(looks.map(({ problem }) => problem))].join("; ");
     const who = heard.some(({ isMissing }) => isMissing) ? "this witness cannot" : "no witness can";

@@ -63,6 +63,20 @@ export function configureRefusal(state: State, config: ClusterConfig): string | 
   return null;
 }
 
+/**
+ * Why a leader does not propose `config`, or null. Stricter than `configureRefusal`, which has to go on accepting what
+ * older leaders wrote to the log.
+ */
+export function newConfigRefusal(state: State, config: ClusterConfig): string | null {
+  const refusal = configureRefusal(state, config);
+  if (refusal !== null) return refusal;
+  const group = config.groups.find(
+    ({ id, mode }) => mode === "hold" && lookup(state.groups, id)?.mode === "approve",
+  );
+  if (group === undefined) return null;
+  return `groups.${group.id}.mode: "hold" pauses only a new group, so ${group.id} would fail over without approval. Keep "approve", and run \`pointsman hold ${group.id} --reason WHY\``;
+}
+
 /** Replaces the document, and gives each witness and group its record in the order of the new one. */
 export function configure(
   state: State,

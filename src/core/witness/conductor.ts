@@ -26,7 +26,7 @@ import { setOf } from "../model/together.js";
 import { turnsOf } from "../model/turns.js";
 import { judgeOutcome, nextAction, outcomeWithAgents, type PlanInput, retryNote } from "../plan/plan.js";
 import { decide, isAtRest, type PolicyInput } from "../policy/policy.js";
-import { configureRefusal } from "../state-machine/apply-config.js";
+import { newConfigRefusal } from "../state-machine/apply-config.js";
 import type { Founder } from "./bootstrap.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
 import { DueGroups } from "./due-groups.js";
@@ -303,7 +303,7 @@ export class Conductor {
 
   private refusalOf({ founders, command }: OwnConfig): string | null {
     const { config } = command;
-    const refusal = configureRefusal(this.context.state, config) ?? beginRefusal(founders, config);
+    const refusal = newConfigRefusal(this.context.state, config) ?? beginRefusal(founders, config);
     if (refusal !== null) return refusal;
     const older = this.parts.upgrade.waitsFor(command);
     if (older === null) return null;

@@ -31,7 +31,7 @@ import {
   type PolicyInput,
 } from "../policy/policy.js";
 import { abortRefusal } from "../state-machine/abort.js";
-import { configureRefusal } from "../state-machine/apply-config.js";
+import { newConfigRefusal } from "../state-machine/apply-config.js";
 import { isResumable } from "../state-machine/apply-group.js";
 import { adoptRefusal, changeRefusal } from "../state-machine/config-versions.js";
 import { decideCommand, leavesDownSite, type Present, policyInputOf } from "./policy-input.js";
@@ -66,7 +66,7 @@ export function configWriteRefusal(state: State, write: ConfigWrite): Refusal | 
   if (write.kind === "config_adopt") return adoptRefusal(state, write);
   const refusal = changeRefusal(state, write.config.version - 1);
   if (refusal !== null) return refusal;
-  const conflict = configureRefusal(state, write.config);
+  const conflict = newConfigRefusal(state, write.config);
   return conflict === null ? null : refuse("config_conflict", conflict);
 }
 

@@ -148,16 +148,18 @@ export class ViewExchange {
 
   /**
    * The views that `status` and `explain` go by. A follower never gets the leader's view, and in a large cluster gets
-   * none but its own. It marks those as missing, or it would report that they hold up every failover.
+   * none but its own. It assumes that those witnesses hear the same sites as it does; without their views it would
+   * report that every failover is waiting.
    */
   heard(): readonly HeardView[] {
-    const { isLeader, monoMs, timings } = this.context;
+    const { self, role, isLeader, monoMs, timings } = this.context;
     const newest = this.views.newest(monoMs);
-    if (isLeader) return newest;
+    if (isLeader || role.leader === null) return newest;
     const recent = newest.filter(({ ageMs }) => ageMs < timings.viewTimeoutMs);
     const missing = this.others().filter((id) => !recent.some(({ witness }) => witness === id));
-    const blank = { ageMs: timings.viewTimeoutMs, unheard: [], looks: [], isMissing: true } as const;
-    return [...recent, ...missing.map((witness) => ({ witness, ...blank }))];
+    const unheard = recent.find(({ witness }) => witness === self)?.unheard ?? [];
+    const guess = { ageMs: timings.viewTimeoutMs, unheard, looks: [], isMissing: true } as const;
+    return [...recent, ...missing.map((witness) => ({ witness, ...guess }))];
   }
 
   private whole(): ViewMessage {

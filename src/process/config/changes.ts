@@ -9,7 +9,7 @@ import { logVersionOf } from "../../core/model/log-version.js";
 import { siteToUpdate } from "../../core/model/records.js";
 import type { SessionKey, State } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
-import { configureRefusal } from "../../core/state-machine/apply-config.js";
+import { newConfigRefusal } from "../../core/state-machine/apply-config.js";
 import { adoptRefusal, changeRefusal } from "../../core/state-machine/config-versions.js";
 import { recall } from "../../core/state-machine/sessions.js";
 import { responseOf } from "../../core/witness/pending-requests.js";
@@ -258,7 +258,7 @@ export class ConfigChanges implements ConfigBackend {
         differences.length === 0 && plain(document) === plain(this.#documentOf(state, baseVersion) ?? ""),
       needsRestart: restartSettings(state.config, config),
     };
-    const conflict = configureRefusal(state, config) ?? runningRefusal(state.config, config);
+    const conflict = newConfigRefusal(state, config) ?? runningRefusal(state.config, config);
     if (conflict !== null) return { ...described, refusal: { code: "config_conflict", message: conflict } };
     if (prepared.results === null) {
       prepared.results = differences.length === 0 ? new Map() : await this.#options.trials.everywhere(config);

@@ -669,7 +669,7 @@ export const PLANS: readonly Mutant[] = [
     what: "a follower reports that the failover waits for views that it never gets",
     from: OWN,
     breaks: "S7 ObstaclesHold",
-    edits: [policy("candidates", "if (view.isMissing) return true;", "if (view.isMissing) return false;")],
+    edits: [policy("candidates", "view.isMissing === true ||", "view.isMissing ? false :")],
   },
   {
     id: "P84",
@@ -683,6 +683,20 @@ export const PLANS: readonly Mutant[] = [
         "const recent = newest.filter((view) => view.witness !== this.context.self).filter(",
       ),
     ],
+  },
+  {
+    id: "P85",
+    what: "what a dead witness once read in DNS chooses the first primary",
+    from: OWN,
+    breaks: "S5 DecidedOnRecord",
+    edits: [policy("placement", "const looks = recent.", "const looks = heard.")],
+  },
+  {
+    id: "P86",
+    what: "a change from mode approve to hold makes the group automatic",
+    from: OWN,
+    breaks: "S5 DecidedOnRecord",
+    edits: [stateMachine("apply-config", 'mode === "hold" && lookup(', "false && lookup(")],
   },
   {
     id: "P62",
