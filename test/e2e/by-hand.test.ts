@@ -1,4 +1,4 @@
-/** The manual's emergency procedures (docs/incidents.md, docs/recovery.md), with real agents, firewalls and a client. */
+/** The manual's emergency procedures (docs/incidents.md, docs/recovery.md), with real agents and firewalls. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { act } from "./act.js";
