@@ -458,7 +458,10 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
       return Math.abs(((hours * 60 + minutes - zoneMinutes - Date.now() / 60_000 - 720) % 1440) + 720);
     };
     assert.ok((await minutesOff(0)) < 3);
-    await wrong.locator(".groups tr", { hasText: /shop.*(just now|\d+ min ago)$/ }).waitFor();
+    assert.match(
+      await wrong.locator(".groups tr", { hasText: "shop" }).allTextContents().then(String),
+      /(just now|\d+ min ago)$/,
+    );
     await wrong.getByText("show local time").click();
     await wrong.getByText("Times in GMT+5:30").waitFor();
     assert.ok((await minutesOff(330)) < 3);
