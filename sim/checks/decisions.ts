@@ -37,14 +37,31 @@ function checkDecision(process: Process, envelope: Envelope): void {
   const { command, atMs } = envelope;
   if (command.kind === "decide_together")
     for (const one of command.decisions) checkDecision(process, { ...envelope, command: one });
-  if (command.kind !== "decide" || command.plan === "rollback") return;
   // In one step it may have decided, and then applied more.
   const states = [process.seen, process.witness?.state].filter((state) => state != null);
+  if (command.kind === "abort" && states.every((state) => hasLeftDownSite(state, command.group)))
+    throw new Violation(
+      "S6 WayBack",
+      `${process.id} sends ${command.group} back to a site that is still down`,
+    );
+  if (command.kind !== "decide" || command.plan === "rollback") return;
   const objections = states.map((state) => objection(state, command, atMs));
   if (objections.includes(null)) return;
   throw new Violation(
     "S5 DecidedOnRecord",
     `${process.id} decides a ${command.plan} of ${command.group} to ${command.to}: ${objections.at(-1)}`,
+  );
+}
+
+/** Whether a switchover has given the ticket to the new site, while the old one was and is on record as down. */
+function hasLeftDownSite(state: State, id: string): boolean {
+  const group = state.config?.groups.find((one) => one.id === id);
+  const { plan, ticket } = state.groups[id] ?? {};
+  if (group === undefined || plan?.leavesDownSite !== true || plan.from === null) return false;
+  return (
+    ticket?.epoch === plan.epoch &&
+    ticket.site === plan.to &&
+    sinceMs(state, group, plan.from, "down") !== null
   );
 }
 

@@ -80,3 +80,35 @@ test("a forced failover skips the drain and a lost name server, and a failover t
     assert.deepEqual(digShort(primary, NAME, "A"), [ADDRESS.a]);
   });
 });
+
+test("abort refuses to take a forced failover back to the dead site", async () => {
+  // The fence hook runs only when a primary is left, so the first switch does not wait for it.
+  const group = {
+    mode: "approve",
+    route: [{ embedded: ZONE }],
+    fence: { exec: ["/bin/false"] },
+    steps: { fence: { onFailure: "retry" } },
+  };
+  const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
+  await withCluster({ machines, embeddedDns: true, groups: { [GROUP]: group } }, async (cluster) => {
+    const addresses = cluster.adminAddresses.flatMap((address) => ["-a", address]);
+    const run = (verb: string, ...words: string[]) => command([verb, GROUP, ...words, ...addresses]);
+    const untilAccepted = (verb: string, ...words: string[]) =>
+      until(`${verb} is accepted`, async () => (await run(verb, ...words)).exit === 0);
+    await untilAccepted("approve", "--to", "a");
+    await cluster.settled("w-c", "a");
+    await cluster.kill("a/web");
+    await untilAccepted("switchover", "--to", "b", "--primary-down");
+    await until("the fence has begun", async () => {
+      const { plan } = await cluster.group(await cluster.leader(), GROUP);
+      return plan?.steps.some(({ step, attempt }) => step === "fence" && attempt > 0) === true;
+    });
+    const { exit, stderr } = await run("abort");
+    assert.notEqual(exit, 0);
+    assert.match(stderr, /cannot go back to site a, which has not recovered/);
+
+    await cluster.startService("a/web");
+    await untilAccepted("abort");
+    assert.equal((await cluster.settled("w-c", "a")).plan?.kind, "rollback");
+  });
+});

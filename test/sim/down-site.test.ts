@@ -1,6 +1,7 @@
 /** Moves away from a site that is down, in virtual time: steps that fail, and who is told. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { watchDecisions } from "../../sim/checks/decisions.js";
 import { Clients } from "../../sim/clients.js";
 import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { leads, World } from "../../sim/world.js";
@@ -25,7 +26,7 @@ function scene(shape: Partial<ClusterShape> = {}, ofShop: Partial<GroupConfig> =
     if (receiver.id === "chat") told.push(...message.notices);
   };
   const wait = (): void => void world.run(LONG_MS);
-  const ask = (wish: "hold" | "resume" | "switchover" | "force failover", id = "shop"): void => {
+  const ask = (wish: "hold" | "resume" | "abort" | "switchover" | "force failover", id = "shop"): void => {
     clients.ask({ wish, group: id, to: siteId("b"), at: "w-c", patient: true });
     wait();
   };
@@ -36,7 +37,7 @@ function scene(shape: Partial<ClusterShape> = {}, ofShop: Partial<GroupConfig> =
   };
   wait();
   assert.equal(end(), "initial done, ticket at a");
-  return { world, told, wait, ask, group, end, loseA };
+  return { world, clients, told, wait, ask, group, end, loseA };
 }
 
 /** Site a is down, and a hold keeps the group there. */
@@ -138,6 +139,58 @@ for (const shape of SETS) {
     }
   });
 }
+
+/** Site a is down, and the move to b keeps retrying `step`. */
+function stuckAt(
+  step: "drain" | "fence" | "promote",
+  wish: "switchover" | "force failover",
+  shape: Partial<ClusterShape> = {},
+) {
+  const steps = { [step]: { onFailure: "retry", retry: null, deadlineMs: null } };
+  const one = heldAtDownSite({ ...shape, fence: true }, { steps });
+  watchDecisions(one.world);
+  one.world.outside.groupHooks.set(`shop ${step}`, "fails");
+  one.ask(wish);
+  assert.match(one.end(), /^switchover running/);
+  return one;
+}
+
+for (const shape of SETS) {
+  test(`an abort takes no group back to a site that is still down: ${JSON.stringify(shape)}`, () => {
+    for (const step of ["promote", "fence"] as const) {
+      for (const wish of ["force failover", "switchover"] as const) {
+        const { world, clients, wait, ask, end } = stuckAt(step, wish, shape);
+        for (const { id } of world.options.config.groups) {
+          ask("abort", id);
+          assert.match(
+            JSON.stringify(clients.asked.at(-1)?.answers),
+            /too_late.*shop cannot go back to site a/,
+            `${wish}, ${step}, ${id}`,
+          );
+        }
+        world.outside.groupHooks.set(`shop ${step}`, "works");
+        wait();
+        assert.equal(end(), "switchover done, ticket at b");
+      }
+    }
+  });
+}
+
+test("a forced failover can be aborted once the old site has recovered", () => {
+  const { world, wait, ask, end } = stuckAt("fence", "force failover");
+  for (const target of ["web", "db"]) world.outside.set(`shop/a/${target}`, "up");
+  wait();
+  ask("abort");
+  assert.equal(end(), "rollback done, ticket at a");
+});
+
+test("a switchover that is stuck draining a dead site can be aborted, and repeated without the drain", () => {
+  const { ask, end } = stuckAt("drain", "switchover");
+  ask("abort");
+  assert.equal(end(), "rollback done, ticket at a");
+  ask("force failover");
+  assert.equal(end(), "switchover done, ticket at b");
+});
 
 test("a site that is down but was drained gets its traffic back when the fence fails", () => {
   const { world, ask, end } = heldAtDownSite({ fence: true });

@@ -70,9 +70,9 @@ export function configureRefusal(state: State, config: ClusterConfig): string | 
 export function newConfigRefusal(state: State, config: ClusterConfig): string | null {
   const refusal = configureRefusal(state, config);
   if (refusal !== null) return refusal;
-  const group = config.groups.find(
-    ({ id, mode }) => mode === "hold" && lookup(state.groups, id)?.mode === "approve",
-  );
+  // A group that was removed comes back with the state that it had.
+  const modeOf = (id: string) => (lookup(state.groups, id) ?? lookup(state.retired ?? {}, id))?.mode;
+  const group = config.groups.find(({ id, mode }) => mode === "hold" && modeOf(id) === "approve");
   if (group === undefined) return null;
   return `groups.${group.id}.mode: "hold" pauses only a new group, so ${group.id} would fail over without approval. Keep "approve", and run \`pointsman hold ${group.id} --reason WHY\``;
 }

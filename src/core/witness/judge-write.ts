@@ -18,7 +18,7 @@ import {
 } from "../model/admin.js";
 import type { Command } from "../model/command.js";
 import type { ClusterConfig } from "../model/config.js";
-import { runningPlan } from "../model/group.js";
+import { isGranted, runningPlan } from "../model/group.js";
 import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../model/together.js";
@@ -186,9 +186,30 @@ export function judgeGroupWrite(
   }
 }
 
-/** To stop one plan of a move stops all. */
-function judgeAbort({ state, partners = [] }: PolicyInput, by: string, reason: string): Command | Refusal {
+/**
+ * Refuses to take a group back to a site that was down when the switchover began, and has not recovered.
+ * Not part of `abortRefusal`, which has to go on accepting what older leaders wrote to the log.
+ */
+function refuseReturnToDownSite({ state, verdicts }: PolicyInput): Refusal | null {
   const plan = runningPlan(state);
+  if (plan?.leavesDownSite !== true || plan.from === null || plan.aborted !== null) return null;
+  const isFenceBegun = plan.steps.some(({ step, attempt }) => step === "fence" && attempt > 0);
+  if (!isFenceBegun && !isGranted(state, plan)) return null;
+  if (verdicts.some(({ site, verdict }) => site === plan.from && verdict === "up")) return null;
+  return refuse(
+    "too_late",
+    `${state.id} cannot go back to site ${plan.from}, which has not recovered. The switchover to ${plan.to} continues`,
+  );
+}
+
+/** The command that stops the group's move, or why it cannot be stopped. To stop one plan of a move stops all. */
+export function judgeAbort(input: PolicyInput, by: string, reason: string): Command | Refusal {
+  const { state, partners = [] } = input;
+  const plan = runningPlan(state);
+  const [noWayBack] = [input, ...partners]
+    .filter((one) => one.state.plan?.index === plan?.index)
+    .flatMap((one) => refuseReturnToDownSite(one) ?? []);
+  if (noWayBack !== undefined) return noWayBack;
   const shares = plan === null ? [] : sharesOf(plan, partners);
   const abort = ({ id, lastEpoch }: GroupState): Command => ({
     kind: "abort",

@@ -11,8 +11,8 @@ import type { SiteVerdict } from "../../core/model/observation.js";
 import type { GroupState, State } from "../../core/model/state.js";
 import { previewSteps } from "../../core/plan/preview.js";
 import { standing } from "../../core/policy/policy.js";
-import { abortRefusal } from "../../core/state-machine/abort.js";
 import { resume } from "../../core/state-machine/apply-group.js";
+import { judgeAbort } from "../../core/witness/judge-write.js";
 import { policyInputOf } from "../../core/witness/policy-input.js";
 import { groupFacts, INTERRUPTING } from "./group-facts.js";
 import { healthHistory } from "./health-history.js";
@@ -274,7 +274,8 @@ function actionsOf(
   const after = resumed.kind === "changed" ? resumed.state.groups[id] : undefined;
   const input = policyInputOf(state, id, { nowMs });
   const then = after && input ? standing({ ...input, state: after, verdicts: report.sites }) : undefined;
-  const refusal = abortRefusal(current);
+  const aborted = input && judgeAbort({ ...input, state: current, verdicts: report.sites }, "", "");
+  const refusal = aborted?.kind === "refused" ? aborted : null;
   const isDown = report.sites.some(({ site, verdict }) => site === proposal?.from && verdict === "down");
   return {
     moveTo:

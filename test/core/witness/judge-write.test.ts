@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
+import { newConfigRefusal } from "../../../src/core/state-machine/apply-config.js";
 import { type GroupWrite, judgeGroupWrite, previewPlan } from "../../../src/core/witness/judge-write.js";
 import { A, B, config, group, type Log, seen, W, withPrimary } from "../model/fixture.js";
 
@@ -72,4 +73,13 @@ test("a switchover says that it leaves a site that is down, and drops its drain 
   assert.equal(decided("down", { primaryDown: true }), "down, then fence");
   assert.match(decided("up", { primaryDown: true }), /do not see site a as down/);
   assert.match(decided("down", { primaryDown: true }, 8), /once all witnesses are upgraded/);
+});
+
+test("a removed group that needed approval cannot come back with mode hold, which would make it automatic", () => {
+  const log = withPrimary(config([group({ mode: "approve" })]));
+  log.must({ kind: "configure", config: { ...config([group({ id: "mail" })]), version: 2 }, hash: "second" });
+  const refusal = (mode: "hold" | "approve") =>
+    newConfigRefusal(log.state, { ...config([group({ mode })]), version: 3 });
+  assert.match(refusal("hold") ?? "", /shop would fail over without approval/);
+  assert.equal(refusal("approve"), null);
 });

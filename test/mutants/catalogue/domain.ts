@@ -696,7 +696,14 @@ export const PLANS: readonly Mutant[] = [
     what: "a change from mode approve to hold makes the group automatic",
     from: OWN,
     breaks: "S5 DecidedOnRecord",
-    edits: [stateMachine("apply-config", 'mode === "hold" && lookup(', "false && lookup(")],
+    edits: [stateMachine("apply-config", 'mode === "hold" && modeOf(', "false && modeOf(")],
+  },
+  {
+    id: "P87",
+    what: "an abort takes a forced failover back to the dead site",
+    from: OWN,
+    breaks: "S6 WayBack",
+    edits: [witness("judge-write", "noWayBack !== undefined", "false")],
   },
   {
     id: "P62",
