@@ -39,7 +39,10 @@ function checkDecision(process: Process, envelope: Envelope): void {
     for (const one of command.decisions) checkDecision(process, { ...envelope, command: one });
   // In one step it may have decided, and then applied more.
   const states = [process.seen, process.witness?.state].filter((state) => state != null);
-  if (command.kind === "abort" && states.every((state) => hasLeftDownSite(state, command.group)))
+  if (
+    command.kind === "abort" &&
+    states.every((state) => hasLeftDownSite(state, command.group) && !mayRetryForever(state))
+  )
     throw new Violation(
       "S6 WayBack",
       `${process.id} sends ${command.group} back to a site that is still down`,
@@ -51,6 +54,12 @@ function checkDecision(process: Process, envelope: Envelope): void {
     "S5 DecidedOnRecord",
     `${process.id} decides a ${command.plan} of ${command.group} to ${command.to}: ${objections.at(-1)}`,
   );
+}
+
+/** An abort is the only way to end such a step, so it must stay possible. */
+function mayRetryForever({ config }: State): boolean {
+  const steps = config?.groups.flatMap((group) => Object.values(group.steps ?? {})) ?? [];
+  return steps.some(({ onFailure }) => onFailure === "retry");
 }
 
 /** Whether a switchover has given the ticket to the new site, while the old one was and is on record as down. */

@@ -87,7 +87,7 @@ test("abort refuses to take a forced failover back to the dead site", async () =
     mode: "approve",
     route: [{ embedded: ZONE }],
     fence: { exec: ["/bin/false"] },
-    steps: { fence: { onFailure: "retry" } },
+    steps: { fence: { limit: 100 } },
   };
   const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
   await withCluster({ machines, embeddedDns: true, groups: { [GROUP]: group } }, async (cluster) => {

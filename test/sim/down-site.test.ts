@@ -145,8 +145,10 @@ function stuckAt(
   step: "drain" | "fence" | "promote",
   wish: "switchover" | "force failover",
   shape: Partial<ClusterShape> = {},
+  onFailure: "retry" | null = null,
 ) {
-  const steps = { [step]: { onFailure: "retry", retry: null, deadlineMs: null } };
+  const retry = { limit: 100, backoffMs: 3_000, backoffMaxMs: 3_000 };
+  const steps = { [step]: { onFailure, retry, deadlineMs: null } };
   const one = heldAtDownSite({ ...shape, fence: true }, { steps });
   watchDecisions(one.world);
   one.world.outside.groupHooks.set(`shop ${step}`, "fails");
@@ -185,11 +187,34 @@ test("a forced failover can be aborted once the old site has recovered", () => {
 });
 
 test("a switchover that is stuck draining a dead site can be aborted, and repeated without the drain", () => {
-  const { ask, end } = stuckAt("drain", "switchover");
+  for (const shape of SETS) {
+    const { world, wait, ask, end } = stuckAt("drain", "switchover", shape);
+    if (shape.groups === 2) world.outside.set("mail/a/web", "refused");
+    wait();
+    ask("abort");
+    assert.equal(end(), "rollback done, ticket at a");
+    ask("force failover");
+    assert.equal(end(), "switchover done, ticket at b");
+  }
+});
+
+test("a forced failover that retries without end can be aborted", () => {
+  const { ask, end } = stuckAt("fence", "force failover", {}, "retry");
   ask("abort");
   assert.equal(end(), "rollback done, ticket at a");
+});
+
+test("an abort does not take a healthy group away from a partner whose forced failover has failed", () => {
+  const retry = { limit: 100, backoffMs: 3_000, backoffMaxMs: 3_000 };
+  const steps = { promote: { onFailure: null, retry, deadlineMs: null } };
+  const { world, wait, ask, end } = scene({ groups: 2, together: "with" }, { steps });
+  ask("hold");
+  world.outside.set("mail/a/web", "refused");
+  wait();
+  world.outside.hooks.set("promote", "fails");
   ask("force failover");
-  assert.equal(end(), "switchover done, ticket at b");
+  ask("abort");
+  assert.equal(end(), "switchover running, ticket at b");
 });
 
 test("a site that is down but was drained gets its traffic back when the fence fails", () => {

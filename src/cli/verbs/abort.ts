@@ -17,7 +17,7 @@ import type { Cli } from "../terminal.js";
 export function registerAbort(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("abort")
-    .description("stop the running switch and go back; refused if no site could serve then")
+    .description("stop the running switch and go back; refused if it is too late for that")
     .addArgument(groupArgument())
     .addOption(reasonOption());
   withWriteOptions(withBy(command, user)).action(

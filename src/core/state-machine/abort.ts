@@ -5,6 +5,7 @@
  * and goes back there under a new epoch, from every step but the last. An unplanned one took it from a site that is
  * down: as long as nothing was touched that site can have its ticket back; after that the only way is on. The leader
  * asks here before it proposes, and `apply` asks again, because the plan goes on meanwhile.
+ * The leader also refuses a return to a site that is still down (witness/judge-write.ts).
  *
  * The mark in the plan stops new steps and the grant at once (apply-plan.ts); how it ends is plan/stop.ts.
  */

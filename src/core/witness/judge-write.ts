@@ -18,9 +18,9 @@ import {
 } from "../model/admin.js";
 import type { Command } from "../model/command.js";
 import type { ClusterConfig } from "../model/config.js";
-import { isGranted, runningPlan } from "../model/group.js";
+import { currentStep, runningPlan } from "../model/group.js";
 import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
-import type { GroupState, State } from "../model/state.js";
+import type { GroupState, Plan, State } from "../model/state.js";
 import { isPlanned, isUntouched, setOf, sharesOf } from "../model/together.js";
 import { previewSwitchover } from "../plan/plan.js";
 import {
@@ -190,26 +190,33 @@ export function judgeGroupWrite(
  * Refuses to take a group back to a site that was down when the switchover began, and has not recovered.
  * Not part of `abortRefusal`, which has to go on accepting what older leaders wrote to the log.
  */
-function refuseReturnToDownSite({ state, verdicts }: PolicyInput): Refusal | null {
-  const plan = runningPlan(state);
-  if (plan?.leavesDownSite !== true || plan.from === null || plan.aborted !== null) return null;
-  const isFenceBegun = plan.steps.some(({ step, attempt }) => step === "fence" && attempt > 0);
-  if (!isFenceBegun && !isGranted(state, plan)) return null;
-  if (verdicts.some(({ site, verdict }) => site === plan.from && verdict === "up")) return null;
-  return refuse(
-    "too_late",
-    `${state.id} cannot go back to site ${plan.from}, which has not recovered. The switchover to ${plan.to} continues`,
-  );
+function refuseReturnToDownSite(input: PolicyInput, { index }: Plan): Refusal | null {
+  let refusal: Refusal | null = null;
+  for (const { group, state, verdicts } of [input, ...(input.partners ?? [])]) {
+    const { plan } = state;
+    if (plan?.index !== index) continue;
+    if (plan.aborted !== null) return null;
+    const step = plan.status === "running" ? currentStep(plan)?.step : undefined;
+    // No group is promoted yet, and the operator may want to start again without the drain.
+    if (step === "precheck" || step === "drain") return null;
+    // Only an abort ends these retries.
+    if (step !== undefined && group.steps?.[step]?.onFailure === "retry") return null;
+    const hasRecovered = verdicts.some(({ site, verdict }) => site === plan.from && verdict === "up");
+    if (plan.leavesDownSite === true && plan.from !== null && !hasRecovered)
+      refusal ??= refuse(
+        "too_late",
+        `${state.id} cannot go back to site ${plan.from}, which has not recovered. The switchover to ${plan.to} continues`,
+      );
+  }
+  return refusal;
 }
 
 /** The command that stops the group's move, or why it cannot be stopped. To stop one plan of a move stops all. */
 export function judgeAbort(input: PolicyInput, by: string, reason: string): Command | Refusal {
   const { state, partners = [] } = input;
   const plan = runningPlan(state);
-  const [noWayBack] = [input, ...partners]
-    .filter((one) => one.state.plan?.index === plan?.index)
-    .flatMap((one) => refuseReturnToDownSite(one) ?? []);
-  if (noWayBack !== undefined) return noWayBack;
+  const noWayBack = plan === null ? null : refuseReturnToDownSite(input, plan);
+  if (noWayBack !== null) return noWayBack;
   const shares = plan === null ? [] : sharesOf(plan, partners);
   const abort = ({ id, lastEpoch }: GroupState): Command => ({
     kind: "abort",

@@ -703,7 +703,14 @@ export const PLANS: readonly Mutant[] = [
     what: "an abort takes a forced failover back to the dead site",
     from: OWN,
     breaks: "S6 WayBack",
-    edits: [witness("judge-write", "noWayBack !== undefined", "false")],
+    edits: [witness("judge-write", "noWayBack !== null", "false")],
+  },
+  {
+    id: "P88",
+    what: "a forced failover that retries without end cannot be aborted",
+    from: OWN,
+    breaks: "S6 WayBack",
+    edits: [witness("judge-write", 'onFailure === "retry"', 'onFailure === "never"')],
   },
   {
     id: "P62",
