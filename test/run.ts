@@ -1,17 +1,19 @@
 /**
- * Runs the compiled tests with node's own runner: every `*.test.js` below `dist/test`, or those whose path contains
- * one of the words on the command line (`npm test -- storage dns`). The files of `LONG` run only when a word names
- * them, or with `--long`, which runs them alone.
+ * Runs the compiled tests with Node's own runner. A file's suffix is its tier (CONTRIBUTING.md).
  *
- * Three files run at a time: one that only computes, two that often wait. Those with several real processes (`e2e/`,
- * `upgrade/`) judge what happens in time, so they come afterwards, two at a time or alone. A line for each file;
- * what failed stands once more at the end, whole, because the end is what people and builds keep.
+ *   npm test                 the `.test` files, which need only Node.js and may not skip
+ *   npm test -- --system     the `.system` files: real servers, namespaces and a few clusters
+ *   npm test -- --slow       the `.slow` files
+ *   npm test -- WORD...      only the files of the tier whose path contains one of the words
+ *
+ * Failures are printed in full at the end, because CI may keep only the end of a log.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { run } from "node:test";
 import { fileURLToPath } from "node:url";
-import { inspect } from "node:util";
+import { inspect, parseArgs } from "node:util";
 
 /** Of what a file prints, so much of its end stands beside its failures. Unit: characters. */
 const OUTPUT_MAX = 8000;
@@ -19,10 +21,8 @@ const OUTPUT_MAX = 8000;
 const FILE_MS_MAX = 15 * 60_000;
 /** How many of the slowest files are named at the end of a long run. */
 const SLOWEST = 10;
-
-/** With these the gate would take more than its 30 minutes, so `.ci/long` runs them. */
-const LONG =
-  /^(e2e.(balancers|by-hand|down-site|drill|heartbeat|hostile|keepalived|leader-lost|members|noticing|package|preflight|refused-start|rehearsal|restore|slow-gate|soak|together)|fuzz.(harness|readers))\.test/;
+/** Many files mostly wait for sockets and timers. */
+const FILES_AT_ONCE = Math.min(2 * availableParallelism(), 16);
 
 /** What became of one file. */
 interface FileReport {
@@ -67,6 +67,10 @@ async function runFile(file: string): Promise<FileReport> {
     report.failures.push({ name: name === path ? "the file itself" : name, error: errorText(details.error) });
   });
   for await (const _event of stream);
+  if (file.endsWith(".test.js") || process.env["CI"] === "true") {
+    for (const name of report.skipped.splice(0))
+      report.failures.push({ name, error: "skipped: only .system and .slow files may skip, and not in CI" });
+  }
   report.seconds = (performance.now() - startedAt) / 1000;
   return report;
 }
@@ -114,41 +118,33 @@ function summarize(reports: readonly FileReport[]): number {
   return failed;
 }
 
-const words = process.argv.slice(2);
-const files = readdirSync(root, { recursive: true, encoding: "utf8" })
-  .filter((file) => file.endsWith(".test.js"))
-  .filter((file) =>
-    words.length === 0
-      ? !LONG.test(file)
-      : words.some((word) => (word === "--long" ? LONG.test(file) : file.includes(word))),
-  )
+const { values, positionals: words } = parseArgs({
+  options: { system: { type: "boolean" }, slow: { type: "boolean" } },
+  allowPositionals: true,
+});
+const tiers = values.system || values.slow ? Object.keys(values) : ["test"];
+// Lists the sources, because `dist` keeps the output of files that were moved or deleted.
+const files = readdirSync(join(root, "../../test"), { recursive: true, encoding: "utf8" })
+  .filter((file) => tiers.some((tier) => file.endsWith(`.${tier}.ts`)))
+  .filter((file) => words.length === 0 || words.some((word) => `test/${file}`.includes(word)))
+  .map((file) => file.replace(/ts$/, "js"))
   .sort();
 if (files.length === 0) {
-  console.error(`no test file matches ${words.join(" ")} below ${root}`);
+  console.error(
+    `no .${tiers.join(" or .")} file matches ${words.join(" ")}; --system and --slow select the other tiers`,
+  );
   process.exit(2);
 }
 process.env["UV_THREADPOOL_SIZE"] ??= "16";
 // The runner hands its own flags on to the files.
 process.execArgv.push("--enable-source-maps");
-const isReal = (file: string): boolean => /^(e2e|upgrade)/.test(file);
-/**
- * The processes of a scene with agents have the highest priority. While they start, the witnesses of another file get
- * no processor for seconds; and two such scenes need more than two cores to keep their leases.
- */
-const hasAgents = (file: string): boolean => readFileSync(join(root, file), "utf8").includes("TicketsScene");
-/**
- * `hostile` and `many-groups` load the machine on purpose.
- * In `ask-again` the command has to start within an election timeout.
- * In `dashboard`, Chromium aborts its requests whenever another test adds a network interface (ERR_NETWORK_CHANGED).
- */
-const isAlone = (file: string): boolean =>
-  /^e2e.(ask-again|hostile|dashboard)/.test(file) || (isReal(file) && hasAgents(file));
-const computes = (file: string): boolean => /^(core|sim|fuzz)/.test(file);
-const waits = (file: string): boolean => !computes(file) && !isReal(file);
+/** A cluster of real processes needs the machine to itself to keep its leader and its leases. */
+const isCluster = (file: string): boolean => /^(e2e|upgrade)\/.*\.(system|slow)\.js$/.test(file);
 const reports = [
-  ...(await Promise.all([runAll(files.filter(computes), 1), runAll(files.filter(waits), 2)])).flat(),
-  // From the end: the longest ones are there.
-  ...(await runAll(files.filter((file) => isReal(file) && !isAlone(file)).reverse(), 2)),
-  ...(await runAll(files.filter(isAlone), 1)),
+  ...(await runAll(
+    files.filter((file) => !isCluster(file)),
+    FILES_AT_ONCE,
+  )),
+  ...(await runAll(files.filter(isCluster), 1)),
 ];
 process.exit(summarize(reports) === 0 ? 0 : 1);

@@ -7,8 +7,8 @@ import { refuse } from "../../src/core/model/admin.js";
 import { type AdminServer, startAdminServer } from "../../src/drivers/admin/server.js";
 import { AdminClient, AdminError } from "../../src/index.js";
 import { SampleBackend, SILENT_LOG, STATUS } from "../drivers/admin/samples.js";
-import { until } from "../e2e/until.js";
 import { silentPort } from "../support/silent-port.js";
+import { until } from "../support/until.js";
 
 const [first, second] = [new SampleBackend(), new SampleBackend()];
 const usual = first.answer;

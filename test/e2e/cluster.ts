@@ -21,6 +21,7 @@ import type { AdminRequest, AdminResponse, StatusReport } from "../../src/core/m
 import type { AuditRecord, GroupState } from "../../src/core/model/state.js";
 import { type AdminConnection, connectAdmin } from "../../src/drivers/admin/client.js";
 import { readIdentityFile } from "../../src/drivers/tls/credentials.js";
+import { until } from "../support/until.js";
 import {
   GROUP,
   SERVICES,
@@ -34,7 +35,6 @@ import {
   writeDocument,
 } from "./document.js";
 import type { Machine } from "./machine.js";
-import { until } from "./until.js";
 
 /** The `pointsman` command. */
 export const COMMAND = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));

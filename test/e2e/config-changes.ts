@@ -14,13 +14,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Document, parse, stringify } from "yaml";
 import { readOptions } from "../../sim/command-line.js";
 import { Dice } from "../../sim/dice.js";
+import { cpuSeconds } from "../bench/load.js";
 import { digShort, startNameServer } from "../support/name-servers.js";
-import { cpuSeconds } from "./bench-load.js";
+import { until } from "../support/until.js";
 import { type Cluster, withCluster } from "./cluster.js";
 import { config, edited } from "./config-file.js";
 import { GROUP, NAME, SITES, type SiteName, WITNESSES, ZONE } from "./document.js";
 import { LOOPBACK } from "./machine.js";
-import { until } from "./until.js";
 
 const options = readOptions(import.meta.url, {
   changes: { type: "string", default: "100" },

@@ -3,8 +3,8 @@
  * to know of the difference is here and nowhere else.
  */
 import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
-import { freePort } from "../support/name-servers.js";
 import type { NetLab } from "../support/netns.js";
+import { freePort } from "../support/ports.js";
 
 export interface Machine {
   /** Where its processes listen for each other. */

@@ -14,10 +14,10 @@ import {
   startNameServer,
 } from "../support/name-servers.js";
 import { NetLab, skipWithoutNetns } from "../support/netns.js";
+import { until } from "../support/until.js";
 import { Cluster } from "./cluster.js";
 import { ADDRESS, GROUP, NAME, type Section, type SiteName, type WitnessName, ZONE } from "./document.js";
 import { builtIn, siteMachine } from "./machine.js";
-import { until } from "./until.js";
 
 /** Where each part of the scene stands. */
 export const PLACE = { a: 1, b: 2, tieBreaker: 3, nameServer: 4 } as const;

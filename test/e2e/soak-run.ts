@@ -12,11 +12,11 @@ import { nextBelow, type RandomState, randomState } from "../../src/core/base/ra
 import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js";
 import { connectAdmin } from "../../src/drivers/admin/client.js";
 import { queryDns } from "../../src/drivers/dns-client/query.js";
+import { until } from "../support/until.js";
 import { Cluster } from "./cluster.js";
 import { ADDRESS, SITES, type SiteName, WITNESSES, ZONE } from "./document.js";
 import { LOOPBACK } from "./machine.js";
 import { Ledger, type Testimony } from "./soak-ledger.js";
-import { until } from "./until.js";
 
 const GROUPS = ["shop", "files"] as const;
 const CLIENTS = 3;

@@ -1,8 +1,8 @@
 /** What witnesses say when all of them have applied the same, for the ledger to compare. */
 import type { AuditRecord } from "../../src/core/model/state.js";
+import { until } from "../support/until.js";
 import type { Cluster } from "./cluster.js";
 import type { Testimony } from "./soak-ledger.js";
-import { until } from "./until.js";
 
 /** Waits until these rest at the same place of the log. Nobody may write any more. */
 export function testimonies(cluster: Cluster, ids: readonly string[]): Promise<Testimony[]> {

@@ -128,7 +128,7 @@ test("each file is used by another one, or is where a program begins", () => {
   const dead = sources.filter(
     ({ path }) =>
       !used.has(path) &&
-      !path.endsWith(".test.ts") &&
+      !/\.(test|system|slow)\.ts$/.test(path) &&
       path !== PAGE_SCRIPT &&
       !PROGRAMS.includes(`dist/${path.replace(/ts$/, "js")}`),
   );

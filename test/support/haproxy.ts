@@ -11,7 +11,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePort } from "./name-servers.js";
+import { freePort } from "./ports.js";
 
 const BINARY = "/usr/sbin/haproxy";
 

@@ -6,14 +6,15 @@
  * the directory is shared by both worlds, so the journal of a server that was killed is there when it starts
  * again.
  */
+
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { freePort } from "./ports.js";
 
 /** The products that the tests know. */
 export type NameServerKind = "bind" | "knot";
@@ -100,30 +101,6 @@ export function skipNameServer(kind: NameServerKind): string | false {
 /** A key with a random secret. */
 export function testKey(name = "pointsman.", algorithm: TestKey["algorithm"] = "hmac-sha256"): TestKey {
   return { name, algorithm, secret: randomBytes(32) };
-}
-
-/** Reserves the port among all test processes, until this one ends: whoever got a port may not listen on it yet. */
-function claim(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer().unref();
-    server.once("error", () => resolve(false));
-    server.listen({ path: `\0pointsman-test-port/${port}` }, () => resolve(true));
-  });
-}
-
-/** A TCP port that was free a moment ago; taken below the range that the kernel gives to clients, and given once. */
-export async function freePort(host = "127.0.0.1"): Promise<number> {
-  for (let trial = 0; trial < 50; trial++) {
-    const port = 20_000 + Math.floor(Math.random() * 10_000);
-    if (!(await claim(port))) continue;
-    const isFree = await new Promise<boolean>((resolve) => {
-      const server = createServer();
-      server.once("error", () => resolve(false));
-      server.listen(port, host, () => server.close(() => resolve(true)));
-    });
-    if (isFree) return port;
-  }
-  throw new Error(`no free port on ${host}`);
 }
 
 function zoneFile(zone: string, host: string, options: NameServerOptions): string {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { Cluster } from "../e2e/cluster.js";
 import { command } from "../e2e/command.js";
 import { GROUP, type SiteName } from "../e2e/document.js";
-import { until } from "../e2e/until.js";
+import { until } from "../support/until.js";
 import { missed, type Places, placesOf } from "./contract.js";
 
 /** What a script sees of one call. */

@@ -10,8 +10,8 @@ import type { State } from "../../src/core/model/state.js";
 import type { Cluster } from "../e2e/cluster.js";
 import { WITNESSES } from "../e2e/document.js";
 import { testimonies } from "../e2e/testimony.js";
-import { until } from "../e2e/until.js";
 import type { Writers } from "../e2e/writers.js";
+import { until } from "../support/until.js";
 
 export type Build = "released" | "this";
 /** What a witness is when its turn comes. */

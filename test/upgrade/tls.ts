@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { command } from "../e2e/command.js";
 import { WITNESSES } from "../e2e/document.js";
 import { clockMs, type TicketsScene } from "../e2e/tickets/scene.js";
-import { until } from "../e2e/until.js";
 import { Writers } from "../e2e/writers.js";
+import { until } from "../support/until.js";
 import { expectNothingLost, primaries, type Rolling } from "./rolling.js";
 
 /** With one member on the released build, whoever leads and whoever is asked. */

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { AgentCheck } from "../../../src/cli/check/agent.js";
-import { until } from "../../e2e/until.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
+import { until } from "../../support/until.js";
 
 const MAIN = fileURLToPath(new URL("../../../src/cli/main.js", import.meta.url));
 const skip = skipWithoutNetns();

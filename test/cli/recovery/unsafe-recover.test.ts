@@ -1,6 +1,6 @@
 /**
  * What `pointsman unsafe-recover` makes of the end of a log: entries that may have been decided stay, unless they are
- * to be dropped; the old directory is kept to the byte. Real processes are in test/e2e/restore.test.ts.
+ * to be dropped; the old directory is kept to the byte. Real processes are in test/e2e/restore.slow.ts.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";

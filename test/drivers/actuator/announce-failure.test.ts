@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { until } from "../../e2e/until.js";
+import { until } from "../../support/until.js";
 import { ANY_ROUTE, actuatorOf, configure, directoryOf, order, restingGroup, script } from "./fixture.js";
 
 test("a command that cannot announce a failure is logged with its output", async (context) => {

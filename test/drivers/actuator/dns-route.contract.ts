@@ -26,13 +26,13 @@ import { Deadline } from "../../../src/drivers/net/deadline.js";
 import { isUpdate, startDnsProxy } from "../../support/dns-proxy.js";
 import {
   digShort,
-  freePort,
   type NameServer,
   type NameServerKind,
   skipNameServer,
   startNameServer,
   testKey,
 } from "../../support/name-servers.js";
+import { freePort } from "../../support/ports.js";
 
 const never = new AbortController().signal;
 const stranger = testKey("stranger.", "hmac-sha512");

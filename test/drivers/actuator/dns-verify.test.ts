@@ -13,7 +13,7 @@ import { ZONE_QUESTION_MS } from "../../../src/drivers/limits/dns.js";
 import { answerDns } from "../../../src/drivers/name-server/answer.js";
 import { type DnsServer, startDnsServer } from "../../../src/drivers/name-server/server.js";
 import type { DnsZoneData, EmbeddedRecordSet } from "../../../src/drivers/name-server/zone.js";
-import { freePort } from "../../support/name-servers.js";
+import { freePort } from "../../support/ports.js";
 import { recordOf, speaker } from "../dns-client/speaker.js";
 
 const never = new AbortController().signal;

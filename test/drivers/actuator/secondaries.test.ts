@@ -7,7 +7,6 @@ import assert from "node:assert/strict";
 import { after, describe, type TestContext, test } from "node:test";
 import type { StepName } from "../../../src/core/model/state.js";
 import {
-  freePort,
   type NameServerKind,
   skipNameServer,
   startNameServer,
@@ -15,6 +14,7 @@ import {
   testKey,
 } from "../../support/name-servers.js";
 import { NetLab, skipWithoutNetns } from "../../support/netns.js";
+import { freePort } from "../../support/ports.js";
 import { type Powerdns, skipPowerdns, startPowerdns } from "../../support/powerdns.js";
 import { actuatorOf, configure, order } from "./fixture.js";
 

@@ -34,9 +34,9 @@ import {
   started,
   W,
 } from "../../core/model/fixture.js";
-import { until } from "../../e2e/until.js";
 import { TestAuthority } from "../../support/certificates.js";
-import { freePort } from "../../support/name-servers.js";
+import { freePort } from "../../support/ports.js";
+import { until } from "../../support/until.js";
 import { STATUS } from "../admin/samples.js";
 import { MemoryLog } from "../transport/helpers.js";
 

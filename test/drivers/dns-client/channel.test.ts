@@ -21,7 +21,7 @@ import { queryDns, queryMessage } from "../../../src/drivers/dns-client/query.js
 import { openTcp } from "../../../src/drivers/dns-client/tcp.js";
 import { openUdp } from "../../../src/drivers/dns-client/udp.js";
 import { Deadline } from "../../../src/drivers/net/deadline.js";
-import { freePort } from "../../support/name-servers.js";
+import { freePort } from "../../support/ports.js";
 
 /** Skips where no network namespace can be made; in CI it fails there instead. */
 const blackhole = {

@@ -10,7 +10,7 @@ import { endpoint } from "../../../src/drivers/dns-client/endpoint.js";
 import { openHedged } from "../../../src/drivers/dns-client/hedge.js";
 import { queryMessage } from "../../../src/drivers/dns-client/query.js";
 import { Deadline } from "../../../src/drivers/net/deadline.js";
-import { freePort } from "../../support/name-servers.js";
+import { freePort } from "../../support/ports.js";
 
 const never = new AbortController().signal;
 const question = (id: number): Buffer =>

@@ -11,7 +11,7 @@ import {
   type ResourceRecord,
 } from "../../../src/drivers/dns/message.js";
 import { CLASS } from "../../../src/drivers/dns/rdata.js";
-import { freePort } from "../../support/name-servers.js";
+import { freePort } from "../../support/ports.js";
 
 /** A record of class IN with these bytes as data. */
 export function recordOf(name: string, type: number, rdata: Buffer, ttl = 5): ResourceRecord {

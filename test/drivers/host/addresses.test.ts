@@ -3,9 +3,9 @@
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { until } from "../../e2e/until.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
+import { until } from "../../support/until.js";
 import { groupResources, HostProcess } from "./fixture.js";
 
 const skip = skipWithoutNetns();

@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { readOrder } from "../../../src/drivers/host/exabgp-order.js";
 import { hostMs } from "../../../src/drivers/host/route.js";
 import { EXABGP_ORDER_BYTES_MAX } from "../../../src/drivers/limits/host.js";
-import { until } from "../../e2e/until.js";
+import { until } from "../../support/until.js";
 
 const HELPER = fileURLToPath(new URL("../../../src/drivers/host/exabgp-helper.js", import.meta.url));
 const LONG_MS = 600_000;

@@ -8,10 +8,10 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
-import { until } from "../../e2e/until.js";
 import { unpackDebian } from "../../support/debian.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
+import { until } from "../../support/until.js";
 import { groupResources, HostProcess } from "./fixture.js";
 
 const skip = skipWithoutNetns();

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { HostPreflight } from "../../../src/drivers/host/preflight.js";
-import { until } from "../../e2e/until.js";
+import { until } from "../../support/until.js";
 import { groupResources } from "./fixture.js";
 
 test("more hooks than fit into a round are all checked, and a fault of all groups is logged once", async (t) => {

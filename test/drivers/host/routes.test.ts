@@ -10,9 +10,9 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { GroupResources } from "../../../src/drivers/host/contract.js";
-import { until } from "../../e2e/until.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
+import { until } from "../../support/until.js";
 import { groupResources, HostProcess } from "./fixture.js";
 
 const skip = skipWithoutNetns();

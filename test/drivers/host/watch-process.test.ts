@@ -10,7 +10,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ProcessWatch } from "../../../src/drivers/host/contract.js";
 import { findProcess } from "../../../src/drivers/host/find-process.js";
 import { watchProcess } from "../../../src/drivers/host/watch-process.js";
-import { until } from "../../e2e/until.js";
+import { until } from "../../support/until.js";
 
 const skip = process.platform === "linux" ? false : "needs /proc";
 const RULE = { confirmMs: 0, isOnlyAtPrimary: false };

@@ -24,7 +24,7 @@ import { queryDns } from "../../../src/drivers/dns-client/query.js";
 import { answerDns } from "../../../src/drivers/name-server/answer.js";
 import { type DnsServer, DnsServerError, startDnsServer } from "../../../src/drivers/name-server/server.js";
 import type { DnsZoneData, EmbeddedZone } from "../../../src/drivers/name-server/zone.js";
-import { until } from "../../e2e/until.js";
+import { until } from "../../support/until.js";
 import { message, wildName, wildRecord } from "../dns/arbitrary.js";
 
 const ZONE: EmbeddedZone = {

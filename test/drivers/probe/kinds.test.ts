@@ -12,13 +12,14 @@ import { Server as GrpcServer, ServerCredentials } from "@grpc/grpc-js";
 import { HealthImplementation } from "grpc-health-check";
 import type { ProbeResult } from "../../../src/core/model/observation.js";
 import { createProber } from "../../../src/drivers/probe/probe.js";
-import { until } from "../../e2e/until.js";
 import { TestAuthority } from "../../support/certificates.js";
 import { Daemon, scratchDirectory } from "../../support/daemon.js";
 import { startMailServer } from "../../support/mail-server.js";
-import { freePort, skipNameServer, startNameServer } from "../../support/name-servers.js";
+import { skipNameServer, startNameServer } from "../../support/name-servers.js";
 import { NetLab, skipWithoutNetns } from "../../support/netns.js";
+import { freePort } from "../../support/ports.js";
 import { skipWithout } from "../../support/programs.js";
+import { until } from "../../support/until.js";
 import { targetOf } from "../config/fixture.js";
 
 /** An answer may take long on a busy machine; silence is waited for briefly. Unit: ms. */

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { logIndex } from "../../../src/core/base/ids.js";
 import type { StartupState } from "../../../src/format/startup-state.js";
-import { mountSmallDisk } from "../../e2e/small-disk.js";
+import { mountSmallDisk } from "../../support/small-disk.js";
 import { filesIn } from "./damage.js";
 import {
   entries,

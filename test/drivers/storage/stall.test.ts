@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { logIndex } from "../../../src/core/base/ids.js";
-import { mountFrozenDisk } from "../../e2e/frozen-disk.js";
+import { mountFrozenDisk } from "../../support/frozen-disk.js";
 import { entries, entry, hardState, open, readBack, snapshotAt } from "./disk.js";
 
 test("on a frozen disk nothing is acknowledged, and what is outstanding is told; thawed, all goes on", async (t) => {

@@ -6,12 +6,12 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse, stringify } from "yaml";
-import { freePort } from "../../support/name-servers.js";
+import { freePort } from "../../support/ports.js";
+import { until } from "../../support/until.js";
 import { Cluster } from "../cluster.js";
 import { type Section, WITNESSES, ZONE } from "../document.js";
 import { Hooks } from "../hooks.js";
 import { LOOPBACK } from "../machine.js";
-import { until } from "../until.js";
 
 export interface SceneOptions {
   /** Without TLS, the witnesses let a browser on this machine act. */

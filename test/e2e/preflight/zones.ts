@@ -5,8 +5,9 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { queryDns } from "../../../src/drivers/dns-client/query.js";
-import { freePort, type NameServerKind, nameServerBinary } from "../../support/name-servers.js";
-import { until } from "../until.js";
+import { type NameServerKind, nameServerBinary } from "../../support/name-servers.js";
+import { freePort } from "../../support/ports.js";
+import { until } from "../../support/until.js";
 
 const run = promisify(execFile);
 

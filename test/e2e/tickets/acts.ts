@@ -6,7 +6,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AuditRecord, StepName } from "../../../src/core/model/state.js";
-import { until } from "../until.js";
+import { until } from "../../support/until.js";
 import { HOST, type HostName } from "./network.js";
 import { clockMs, FROM_WALL_MS, GROUP, type TicketsScene } from "./scene.js";
 

@@ -12,10 +12,10 @@ import { parse, stringify } from "yaml";
 import { witnessId } from "../../../src/core/base/ids.js";
 import type { AuditRecord } from "../../../src/core/model/state.js";
 import { type NetLab, skipWithoutNetns } from "../../support/netns.js";
+import { until } from "../../support/until.js";
 import { Cluster, COMMAND } from "../cluster.js";
 import type { Section } from "../document.js";
 import { builtIn, type Machine, siteMachine } from "../machine.js";
-import { until } from "../until.js";
 import { HOST, HOSTS, type HostName, TicketsNetwork, VIP } from "./network.js";
 import { type Answer, longestOutageMs, overlapMs, type Span } from "./witnessed.js";
 

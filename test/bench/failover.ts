@@ -1,0 +1,269 @@
+/**
+ * `npm run bench:failover`: how long a failover takes, and what packet loss does to it. Real witnesses, a real BIND,
+ * real agents, network namespaces. Needs root, `ip`, `nft`, `named`, `ping`, `arping` and faketime.
+ *
+ *   --only WHAT   with commas: dns (names at a BIND), silent (the same, and the site is cut off), agents (an address
+ *                 under a lease), loss (nothing may move with `confirm`: tickets/lossy-lines.ts); default: all
+ *   --agent-rounds N  of each case with agents, at each setting (default 15)
+ *   --settings NAMES  with commas: wan, wanConfirmed, fast, fastConfirmed (default: all)
+ *   --minutes N   of 30 % loss between all sites during which nothing may move (default 5)
+ *   --rounds N    failovers measured without loss, and again under loss (default 10 each)
+ *   --loss N      per cent (default 30)
+ *   --against DIR instead: the rounds without loss, in turns with a cluster of another built checkout
+ *
+ * A round of dns kills one service of the present primary and ends when the name server gives the other site's address;
+ * those of agents end when a client is answered by the other host (tickets/bench.ts). The last line is one JSON object;
+ * exit code 1 when something moved that must not.
+ */
+
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { readOptions } from "../../sim/command-line.js";
+import { SERVICES, type SiteName } from "../e2e/document.js";
+import { lead, PLACE, type Scene, skipSites, withSites } from "../e2e/sites.js";
+import { skipTickets } from "../e2e/tickets/scene.js";
+import { benchAgents, SETTINGS } from "./agents.js";
+import { benchLoss } from "./lossy-lines.js";
+
+const values = readOptions(import.meta.url, {
+  minutes: { type: "string", default: "5" },
+  rounds: { type: "string", default: "10" },
+  loss: { type: "string", default: "30" },
+  against: { type: "string" },
+  only: { type: "string", default: "dns,silent,agents,loss" },
+  settings: { type: "string", default: Object.keys(SETTINGS).join() },
+  "agent-rounds": { type: "string", default: "15" },
+});
+const minutes = Number(values.minutes);
+const rounds = Number(values.rounds);
+const loss = Number(values.loss);
+const agentRounds = Number(values["agent-rounds"]);
+const only = values.only.split(",");
+if (![minutes, rounds, loss, agentRounds].every(Number.isFinite)) {
+  console.error("--minutes, --rounds, --agent-rounds and --loss take numbers");
+  process.exit(2);
+}
+if (!only.every((part) => ["dns", "silent", "agents", "loss"].includes(part))) {
+  console.error("--only takes dns, silent, agents and loss, with commas");
+  process.exit(2);
+}
+const settings = values.settings.split(",");
+if (!settings.every((name) => Object.hasOwn(SETTINGS, name))) {
+  console.error(`--settings takes ${Object.keys(SETTINGS).join(", ")}, with commas`);
+  process.exit(2);
+}
+const other = values.against === undefined ? null : resolve(values.against);
+if (other !== null && !existsSync(join(other, "dist/src/cli/main.js"))) {
+  console.error(`${other} is no built checkout: run npm ci and npm run build there`);
+  process.exit(2);
+}
+const wants = (...parts: readonly string[]): boolean => parts.some((part) => only.includes(part));
+const reason = (wants("dns", "silent") && skipSites("bind")) || (wants("agents", "loss") && skipTickets());
+if (reason !== false) {
+  console.error(`cannot measure here: ${reason}`);
+  process.exit(2);
+}
+
+function say(line: string): void {
+  console.error(`${new Date().toISOString().slice(11, 19)}  ${line}`);
+}
+
+function median(numbers: readonly number[]): number | null {
+  const sorted = [...numbers].sort((a, b) => a - b);
+  const middle = sorted.length >> 1;
+  const upper = sorted[middle];
+  if (upper === undefined) return null;
+  return sorted.length % 2 === 1 ? upper : Math.round(((sorted[middle - 1] ?? upper) + upper) / 2);
+}
+
+/**
+ * Parts of a failover, ms: until the majority's last observation, until the decision, until the route step,
+ * until it was done.
+ */
+interface Phases {
+  readonly detect: number;
+  readonly agree: number;
+  readonly before: number;
+  readonly route: number;
+}
+
+/** From the audit records of the newest failover; all processes are on one machine, so their wall clocks agree. */
+async function phases(scene: Scene, killedWallMs: number): Promise<Phases> {
+  const records = (await scene.cluster.history("w-c")).filter(({ wallMs }) => wallMs >= killedWallMs);
+  const at = (kind: string, step: string | null): number =>
+    records.find((record) => record.kind === kind && record.step === step)?.wallMs ?? Number.NaN;
+  const decidedMs = at("decision", null);
+  const seenMs =
+    records.findLast(({ kind, wallMs }) => kind === "observation" && wallMs <= decidedMs)?.wallMs ??
+    decidedMs;
+  const begunMs = at("step_begun", "route");
+  return {
+    detect: Math.round(seenMs - killedWallMs),
+    agree: Math.round(decidedMs - seenMs),
+    before: Math.round(begunMs - decidedMs),
+    route: Math.round(at("step_finished", "route") - begunMs),
+  };
+}
+
+/** The failovers of one cluster so far, and where its primary is. Times in ms, from the kill to the new answer. */
+interface Series {
+  readonly scene: Scene;
+  readonly label: string;
+  readonly times: number[];
+  readonly parts: Phases[];
+  at: SiteName;
+}
+
+function series(scene: Scene, label: string, at: SiteName = "a"): Series {
+  return { scene, label, times: [], parts: [], at };
+}
+
+/** Kills one service at the site that is primary, and starts it again after the failover. */
+async function failOver(of: Series, round: number): Promise<void> {
+  const { scene, label, at } = of;
+  const { cluster } = scene;
+  const to: SiteName = at === "a" ? "b" : "a";
+  const service = `${at}/${SERVICES[round % SERVICES.length]}`;
+  const killedAtMs = performance.now();
+  const killedWallMs = Date.now();
+  await cluster.kill(service);
+  await scene.named(to);
+  const tookMs = Math.round(performance.now() - killedAtMs);
+  of.times.push(tookMs);
+  say(`${label}, round ${round + 1}: ${service} killed, the name moved to ${to} after ${tookMs} ms`);
+  await cluster.settled("w-c", to);
+  const part = await phases(scene, killedWallMs);
+  of.parts.push(part);
+  say(`  ${JSON.stringify(part)}`);
+  await cluster.startService(service);
+  of.at = to;
+  await cluster.calm("w-c");
+}
+
+/** Plays all rounds, in each cluster in turn. */
+async function measure(...all: readonly Series[]): Promise<void> {
+  for (let round = 0; round < rounds; round++)
+    for (const each of all) {
+      await failOver(each, round);
+      // Past the hold-down of one second, so that the next round measures detection and not policy.
+      // The rest spreads the kills over the probe interval: a fixed pause would hit the same moment of it each time.
+      await sleep(2500 / all.length + ((round * 61.8) % 100));
+    }
+}
+
+/** Leader changes since the start: the highest term that any witness is in. */
+async function highestTerm(scene: Scene): Promise<number> {
+  const terms = await Promise.all(
+    scene.cluster.witnesses.map(async ({ id }) => (await scene.cluster.status(id)).raft.term),
+  );
+  return Math.max(...terms);
+}
+
+async function decisions(scene: Scene): Promise<number> {
+  return (await scene.cluster.history("w-c")).filter(({ kind }) => kind === "decision").length;
+}
+
+function summary({ times, parts }: Pick<Series, "times" | "parts">): object {
+  const part = (name: keyof Phases): number | null => median(parts.map((each) => each[name]));
+  return {
+    median: median(times),
+    max: Math.max(...times),
+    all: times,
+    phases: { detect: part("detect"), agree: part("agree"), before: part("before"), route: part("route") },
+  };
+}
+
+// The profile as it is, not the tests' calmer one: heartbeats every 50 ms, elections 300 to 600 ms, probes every
+// 100 ms.
+const extra = { timings: { profile: "fast" }, probes: { interval: "100ms", timeout: "250ms" } };
+
+const SCENARIO = { nameServer: "bind", prepare: async () => ({ extra }) } as const;
+
+async function atRest(scene: Scene): Promise<void> {
+  await scene.cluster.settled("w-c", "a");
+  await scene.cluster.calm("w-c");
+  await scene.named("a");
+  await sleep(2000);
+}
+
+async function compare(mine: Scene, theirs: Scene): Promise<object> {
+  await Promise.all([atRest(mine), atRest(theirs)]);
+  const [here, there] = [series(mine, "this checkout"), series(theirs, "the other")];
+  await measure(here, there);
+  return { against: other, rounds, cleanMs: summary(here), againstMs: summary(there) };
+}
+
+async function measureNames(scene: Scene): Promise<object> {
+  const { lab } = scene;
+  await atRest(scene);
+  const clean = series(scene, "no loss");
+  await measure(clean);
+
+  const before = { decisions: await decisions(scene), term: await highestTerm(scene) };
+  say(`${loss} % loss between all sites for ${minutes} min`);
+  lab.lossEverywhere(loss);
+  for (let second = 0; second < minutes * 60; second += 30) {
+    await sleep(Math.min(30, minutes * 60 - second) * 1000);
+    say(
+      `  ${(await decisions(scene)) - before.decisions} decisions, ${(await highestTerm(scene)) - before.term} new terms so far`,
+    );
+  }
+  const moved = (await decisions(scene)) - before.decisions;
+  const terms = (await highestTerm(scene)) - before.term;
+  const lossy = series(scene, `${loss} % loss`, clean.at);
+  await measure(lossy);
+  lab.heal();
+  if (moved > 0) process.exitCode = 1;
+  return {
+    lossPercent: loss,
+    minutes,
+    switchesUnderLossAlone: moved,
+    leaderChangesUnderLoss: terms,
+    rounds,
+    cleanMs: summary(clean),
+    lossyMs: summary(lossy),
+  };
+}
+
+/** The defaults with `confirm: 300ms`. Each round has a new cluster: after a site has come back, it waits longer. */
+async function measureSilence(): Promise<object> {
+  const prepare = async () => ({
+    extra: { timings: { profile: "wan" }, probes: { confirm: "300ms" } },
+    group: { stability: "1s" },
+  });
+  const all: Pick<Series, "times" | "parts"> = { times: [], parts: [] };
+  for (let round = 1; round <= rounds; round++)
+    await withSites({ nameServer: "bind", prepare }, async (scene) => {
+      await atRest(scene);
+      await lead(scene, "w-c");
+      await sleep((round * 618) % 1000);
+      scene.lab.isolate(PLACE.a);
+      const [cutAtMs, cutWallMs] = [performance.now(), Date.now()];
+      await scene.named("b");
+      all.times.push(Math.round(performance.now() - cutAtMs));
+      await scene.cluster.settled("w-c", "b");
+      all.parts.push(await phases(scene, cutWallMs));
+      say(`silent site, round ${round}: ${all.times.at(-1)} ms, ${JSON.stringify(all.parts.at(-1))}`);
+    });
+  return summary(all);
+}
+
+let names: object = {};
+if (other !== null) {
+  await withSites(SCENARIO, (mine) =>
+    withSites({ ...SCENARIO, root: other }, async (theirs) => {
+      names = await compare(mine, theirs);
+    }),
+  );
+} else if (wants("dns")) {
+  await withSites(SCENARIO, async (scene) => {
+    names = await measureNames(scene);
+  });
+}
+const plays = (part: string): boolean => other === null && wants(part);
+const silent = plays("silent") ? { silentSiteMs: await measureSilence() } : {};
+const agents = plays("agents") ? { agents: await benchAgents(agentRounds, settings, say) } : {};
+const lossy = plays("loss") ? await benchLoss(loss, minutes, say) : null;
+if (Object.values(lossy ?? {}).some(({ moves, overlapMs }) => moves + overlapMs > 0)) process.exitCode = 1;
+console.log(JSON.stringify({ ...names, ...silent, ...agents, ...(lossy && { loss: lossy }) }));

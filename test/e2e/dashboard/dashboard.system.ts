@@ -1,0 +1,520 @@
+/**
+ * The dashboard in Chromium, against three real witnesses that require TLS. One cluster and one browser serve all
+ * tests, which follow each other as one night would. An error on the browser's console fails the test that caused it.
+ */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import { request } from "node:https";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { after, afterEach, before, describe, test as nodeTest, type TestContext } from "node:test";
+import type { Browser, BrowserContext, Page } from "playwright-core";
+import { siteId } from "../../../src/core/base/ids.js";
+import { hashToken } from "../../../src/drivers/tls/logins.js";
+import { until } from "../../support/until.js";
+import type { Cluster } from "../cluster.js";
+import { command } from "../command.js";
+import { launchBrowser, skipBrowser } from "./browser.js";
+import { startProxy, startRelay } from "./proxies.js";
+import { type Scene, startScene } from "./scene.js";
+
+const MARKUP = "<img src=x onerror=alert(1)>";
+const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
+/** The witness that the browser looks at; it is kept from leading. */
+const SEEN = "w-c";
+
+describe("the dashboard", { skip: skipBrowser() }, () => {
+  const tokens = {
+    viewer: `pm_${randomBytes(32).toString("base64url")}`,
+    operator: `pm_${randomBytes(32).toString("base64url")}`,
+  };
+  let scene: Scene;
+  let cluster: Cluster;
+  let browser: Browser;
+  let context: BrowserContext;
+  let page: Page;
+  let port: number;
+  let errors: string[] = [];
+  /** The test has requests refused or lost on purpose, which the browser reports. */
+  let losesRequests = false;
+  let hasFailed = false;
+
+  /** Each test starts where the last one ended, so after a failure the others would only wait for their timeouts. */
+  function test(name: string, body: (t: TestContext) => Promise<void>): void {
+    void nodeTest(name, async (t) => {
+      if (hasFailed) return t.skip("an earlier test failed");
+      try {
+        await body(t);
+      } catch (cause) {
+        hasFailed = true;
+        const text = await page.textContent("body", { timeout: 5000 }).catch(String);
+        throw new Error(`the page says: ${text?.slice(0, 1000)}`, { cause });
+      }
+    });
+  }
+
+  const open = (hash: string, base = `https://127.0.0.1:${port}/`) => page.goto(`${base}#${hash}`);
+  const sees = (text: string | RegExp) => page.getByText(text).first().waitFor();
+  const headline = (text: string | RegExp) => page.locator("h1").filter({ hasText: text }).waitFor();
+  const button = (name: string | RegExp) => page.getByRole("button", { name });
+  const closed = () => page.locator("dialog").waitFor({ state: "detached" });
+  const lastEpoch = async (group = "shop") => (await cluster.group(SEEN, group)).lastEpoch;
+
+  async function logIn(token: string, opener: string): Promise<void> {
+    await button(opener).click();
+    await page.getByLabel("Token").fill(token);
+    await page.keyboard.press("Enter");
+    await closed();
+  }
+
+  async function assertAccessible(): Promise<void> {
+    await page.evaluate(`globalThis.axe || eval(${JSON.stringify(`${AXE};0`)}), 0`);
+    const found = await page.evaluate(
+      `axe.run().then((r) => r.violations.map((v) => v.id + ": " + v.nodes[0].html))`,
+    );
+    assert.deepEqual(found, []);
+  }
+
+  async function assertFitsPhone(): Promise<void> {
+    await page.setViewportSize({ width: 400, height: 800 });
+    assert.equal(await page.evaluate("document.documentElement.scrollWidth"), 400);
+    await page.setViewportSize({ width: 1100, height: 700 });
+  }
+
+  /** A request that no page of ours makes; resolves with status and code. */
+  function post(headers: Record<string, string>, body: string): Promise<string> {
+    return new Promise((resolve, reject) => {
+      const options = {
+        host: "127.0.0.1",
+        port,
+        path: "/api/act",
+        method: "POST",
+        headers,
+        rejectUnauthorized: false,
+      };
+      request(options, (answer) => {
+        answer
+          .toArray()
+          .then((chunks) => resolve(`${answer.statusCode} ${JSON.parse(chunks.join("")).code}`), reject);
+      })
+        .on("error", reject)
+        .end(body);
+    });
+  }
+
+  before(async () => {
+    [scene, browser] = await Promise.all([
+      startScene({ tls: true, complaint: `no space left ${MARKUP}` }),
+      launchBrowser(),
+    ]);
+    cluster = scene.cluster;
+    port = scene.ports.get(SEEN) ?? 0;
+    for (const role of ["viewer", "operator"] as const) {
+      const token = {
+        name: role,
+        role,
+        sha256: hashToken(tokens[role]),
+        expiresWallMs: Date.now() + 300 * 86_400_000,
+      };
+      const session = { id: `grant-of-the-${role}`, sequence: 1 };
+      await until(
+        "a token is granted",
+        async () =>
+          (await cluster.ask(SEEN, { kind: "access_grant", by: "e2e", session, ...token })).kind ===
+          "accepted",
+      );
+    }
+    context = await browser.newContext({
+      ignoreHTTPSErrors: true,
+      reducedMotion: "reduce",
+      timezoneId: "Asia/Kolkata",
+      viewport: { width: 1100, height: 700 },
+    });
+    context.setDefaultTimeout(60_000);
+    context.on("console", (message) => void (message.type() === "error" && errors.push(message.text())));
+    context.on("weberror", (error) => errors.push(String(error.error())));
+    context.on("dialog", (dialog) => errors.push(`a script ran: ${dialog.message()}`));
+    page = await context.newPage();
+  });
+
+  afterEach(() => {
+    const unexpected = errors.filter(
+      // During an election a request is answered with 503, and the page repeats it.
+      (text) =>
+        !(text.startsWith("Failed to load resource") && (losesRequests || text.includes("status of 503"))),
+    );
+    [errors, losesRequests] = [[], false];
+    assert.deepEqual(unexpected, []);
+  });
+
+  after(async () => {
+    await browser?.close();
+    await scene?.destroy();
+  });
+
+  test("shows nothing without a login, and no buttons to a viewer", async () => {
+    losesRequests = true;
+    const loaded = await open("/groups/shop");
+    assert.match(loaded?.headers()["content-security-policy"] ?? "", /frame-ancestors 'none'/);
+    await headline("Log in to see the cluster");
+    await logIn(tokens.viewer, "Log in…");
+    await headline("shop is served from a, and could fail over");
+    assert.deepEqual(await page.locator(".answer button").allTextContents(), ["Log in as operator to act"]);
+    const [cookie] = await context.cookies();
+    assert.deepEqual(
+      [cookie?.httpOnly, cookie?.secure, cookie?.sameSite, cookie?.path],
+      [true, true, "Strict", "/api"],
+    );
+    assert.ok((cookie?.expires ?? 0) > Date.now() / 1000 + 6 * 86_400, "a wall screen stays logged in");
+
+    await logIn(tokens.operator, "Log in as operator to act");
+    await button("Move to b").waitFor();
+    assert.ok(((await context.cookies())[0]?.expires ?? 0) < Date.now() / 1000 + 12 * 3600 + 60);
+  });
+
+  test("refuses an action of a viewer, from another origin, at another host, and one that is malformed", async () => {
+    const hold = {
+      kind: "hold",
+      group: "shop",
+      reason: "x",
+      ifEpoch: 1,
+      session: { id: "a".repeat(16), sequence: 1 },
+    };
+    const own = {
+      cookie: `__Secure-pointsman=${tokens.operator}`,
+      origin: `https://127.0.0.1:${port}`,
+      "content-type": "application/json",
+    };
+    const cases: [Record<string, string>, unknown, string][] = [
+      [{ cookie: `__Secure-pointsman=${tokens.viewer}` }, hold, "403 not_allowed"],
+      [{ cookie: "" }, hold, "401 no_identity"],
+      [{ origin: "https://other.example" }, hold, "403 not_allowed"],
+      [{ host: "other.example" }, hold, "403 not_allowed"],
+      [{ "sec-fetch-site": "same-site" }, hold, "403 not_allowed"],
+      [{ "content-type": "text/plain" }, hold, "403 not_allowed"],
+      [{}, { ...hold, ifEpoch: undefined }, "400 invalid"],
+      [{}, { ...hold, kind: "member_remove" }, "400 invalid"],
+      [{}, { ...hold, reason: "two\nlines" }, "400 invalid"],
+      [{}, { ...hold, reason: "x".repeat(9000) }, "400 invalid"],
+      [{}, null, "400 invalid"],
+      [{}, { ...hold, ifEpoch: 7 }, "409 outdated"],
+    ];
+    for (const [headers, body, expected] of cases)
+      assert.equal(
+        await until("a leader answers", async () => {
+          const answer = await post({ ...own, ...headers }, JSON.stringify(body));
+          return !answer.startsWith("503") && answer;
+        }),
+        expected,
+        JSON.stringify(headers),
+      );
+    assert.equal((await cluster.group(SEEN)).mode, "automatic");
+  });
+
+  test("follows a failover to its end, and tells what is broken, who is without service and what to do", async () => {
+    await open("/");
+    await headline("Nothing is wrong. All 3 groups are served.");
+    scene.hooks.hold("promote");
+    await cluster.kill("a/api");
+    // The headline alone proves nothing: mail is also "not being moved" just before its failover begins.
+    const failure =
+      /The failover of mail to b failed.*Promote failed.*no space left <img.*What to do: Correct what made promote fail/s;
+    await page.locator(".attention li").first().filter({ hasText: failure }).waitFor();
+    await headline("Site a is down. Of its 3 groups, 1 is moving, 1 waits for you and 1 is not being moved.");
+    await sees("Clients of shop, billing and mail are without service.");
+    await until("the title counts them", async () => (await page.title()) === "✕ 3 without service · acme");
+    // The failed switch has put mail on hold.
+    await button("On hold 1").waitFor();
+    await assertAccessible();
+    await assertFitsPhone();
+
+    await page.getByRole("link", { name: /^Follow/ }).click();
+    await headline("shop is being moved from a to b");
+    await button("Abort: too late").waitFor();
+    await page.emulateMedia({ colorScheme: "dark" });
+    await assertAccessible();
+    await assertFitsPhone();
+    scene.hooks.release("promote");
+    await headline("shop is served from b");
+  });
+
+  test("gives a move its own address, with the times of `pointsman history`, on two pages and as Markdown", async () => {
+    const printed = command([
+      "history",
+      "shop",
+      "--moves",
+      "--address",
+      cluster.place(SEEN).admin,
+      "--identity",
+      cluster.identityFile,
+    ]);
+    await open("/groups/shop/moves/2");
+    await sees(
+      /^Clients were without service for .*, from the first failure that a witness saw until the traffic was moved/,
+    );
+    await sees(/^w-. saw api at a down/);
+    const text = (await printed).stdout.split("\n\n").at(-1) ?? "";
+    const [, instant, took] =
+      /^(.{19})Z {2}failover a → b, epoch 2, by policy: done in (.*)$/m.exec(text) ?? assert.fail(text);
+    assert.equal(
+      await page.locator("h1").allTextContents().then(String),
+      `shop, failover from a to b: done in ${took}`,
+    );
+    await sees(`Decided at ${instant} UTC by policy`);
+    const steps = [...text.matchAll(/^ {2}(\w+) .*took (.*)$/gm)].map(([, step, time]) => `${step} ${time}`);
+    const rows = await page.locator(".plan li.done").allInnerTexts();
+    assert.equal(steps.length, 4);
+    assert.deepEqual(
+      rows.map((row) => row.replace(/\s+/g, " ").split(" ").slice(0, 3).join(" ")),
+      steps,
+    );
+
+    const pages =
+      (await page.pdf({ format: "A4" })).toString("latin1").match(/\/Type \/Page\b/g)?.length ?? 0;
+    assert.ok(pages >= 1 && pages <= 2, `${pages} pages`);
+    const [download] = await Promise.all([
+      page.waitForEvent("download"),
+      page.getByText("Export as Markdown").click(),
+    ]);
+    assert.equal(download.suggestedFilename(), "shop-move-2.md");
+    const markdown = readFileSync(await download.path(), "utf8");
+    assert.match(
+      markdown,
+      /Clients were without service for.*## What was seen.*\| w-. \| a \| api \| down \|.*## What was done.*\| promote \|/s,
+    );
+  });
+
+  test("rejects and approves what is proposed, and resumes a group after its repair", async () => {
+    await open("/groups/billing");
+    await button("Reject…").click();
+    await sees("billing stays at a, which is down");
+    assert.equal(await button("Reject the move to b").isDisabled(), true, "it needs a reason");
+    await page.getByLabel(/^Reason/).fill("not yet");
+    await button("Reject the move to b").click();
+    await sees("was rejected by token operator (not yet)");
+    await button("Approve…").click();
+    await sees("pointsman approve billing --to b");
+    await button("Approve: move billing to b").click();
+    await headline("billing is served from b");
+    assert.equal((await cluster.group(SEEN, "billing")).plan?.by, "token operator");
+
+    await open("/groups/mail");
+    await sees(`no space left ${MARKUP}`);
+    scene.repairMail();
+    await button("Resume…").click();
+    await sees(/^This would begin at once: failover to b/);
+    await button("Resume mail").click();
+    await headline("mail is served from b");
+    await open("/groups/mail/moves/2");
+    await sees(/^Clients were without service for .* in move 3\.$/);
+    await cluster.startService("a/api");
+  });
+
+  test("shows markup in a reason, in a hook's output and in a group's name as text", async () => {
+    const markdown = await page.evaluate(
+      `fetch("api/move?group=mail&move=2").then((answer) => answer.text())`,
+    );
+    assert.ok(String(markdown).includes("\\<img src=x onerror=alert(1)\\>"), String(markdown));
+    await open("/groups/mail");
+    await button("Hold…").click();
+    await page.getByLabel(/^Reason/).fill(MARKUP);
+    await button("Put mail on hold").click();
+    await headline("and is on hold");
+    await sees(`token operator: ${MARKUP}`);
+    await open("/events?group=mail&find=img");
+    await sees(`no space left ${MARKUP}`);
+    assert.equal(await page.locator("img").count(), 0);
+    const [download] = await Promise.all([page.waitForEvent("download"), button("Download as JSON").click()]);
+    const { records } = JSON.parse(readFileSync(await download.path(), "utf8")) as { records: unknown };
+    assert.ok(JSON.stringify(records).includes(`no space left ${MARKUP}`));
+    await open(`/groups/${encodeURIComponent(MARKUP)}`);
+    await sees(`group ${MARKUP} is not configured`);
+  });
+
+  test("moves a group by the keyboard alone", async () => {
+    const focused = () => page.evaluate("document.activeElement.textContent");
+    const tabTo = (text: string) =>
+      until(
+        `the focus is on ${text}`,
+        async () => {
+          await page.keyboard.press("Tab");
+          return (await focused()) === text;
+        },
+        { everyMs: 0 },
+      );
+    await open("/groups/shop");
+    await headline(/shop is served from b, and could fail over$/);
+    await tabTo("Move to a…");
+    await page.keyboard.press("Enter");
+    await sees("All checks pass");
+    assert.equal(await focused(), "Cancel");
+    await assertAccessible();
+    await page.keyboard.press("Shift+Tab");
+    await page.keyboard.type("back");
+    await sees("pointsman switchover shop --to a --reason 'back'");
+    await tabTo("Move shop to a");
+    await page.keyboard.press("Enter");
+    await headline("shop is served from a");
+    assert.equal((await cluster.settled(SEEN, "a")).plan?.reason, "back (asked for by token operator)");
+  });
+
+  test("does nothing when the group has moved while the dialog was open", async () => {
+    losesRequests = true;
+    await button("Move to b").click();
+    await sees("All checks pass");
+    for (const site of ["b", "a"] as const) {
+      await cluster.switchover(SEEN, site, "somebody else");
+      await cluster.settled(SEEN, site);
+    }
+    const epoch = await lastEpoch();
+    await sees(`epoch ${epoch}`);
+    await button("Move shop to b").click();
+    await sees(`Refused (outdated): shop has changed: its epoch is ${epoch} now`);
+    assert.equal(await lastEpoch(), epoch);
+    await page.keyboard.press("Escape");
+    await closed();
+  });
+
+  test("aborts a switchover, and the group goes back", async () => {
+    losesRequests = true;
+    scene.hooks.hold("promote");
+    await cluster.switchover(SEEN, "b", "by mistake");
+    // Until its next update the page may still offer to abort an earlier move, which would be refused as outdated.
+    await sees(`epoch ${await lastEpoch()}`);
+    await headline("shop is being moved from a to b");
+    await button("Abort…").click();
+    await sees("shop goes back to a");
+    await button("Abort the move of shop").click();
+    await closed();
+    scene.hooks.release("promote");
+    assert.equal((await cluster.settled(SEEN, "a")).plan?.kind, "rollback");
+  });
+
+  test("turns grey when a relay stops passing data, and recovers by itself", async (t) => {
+    losesRequests = true;
+    const relay = await startRelay(port);
+    t.after(relay.close);
+    await open("/groups/shop", `https://127.0.0.1:${relay.port}/`);
+    await button("Move to b").waitFor();
+    relay.isCut = true;
+    // The first age that the page shows is its own measure of how soon it noticed.
+    const bar = await page.evaluate(
+      `new Promise((resolve) => new MutationObserver(() => document.querySelector(".old") && resolve(document.querySelector(".cut").textContent)).observe(document.body, { subtree: true, childList: true }))`,
+    );
+    assert.match(String(bar), /^No data from w-c for \d s\./);
+    await headline(/^At \d\d:\d\d:\d\d: shop is served/);
+    assert.equal(await button("Move to b").isDisabled(), true);
+    assert.equal(
+      await page.evaluate(`getComputedStyle(document.querySelector("main")).filter`),
+      "grayscale(1)",
+    );
+    assert.equal(
+      await page.getByRole("link", { name: "Open w-a" }).getAttribute("href"),
+      `https://127.0.0.1:${scene.ports.get("w-a")}/#/groups/shop`,
+    );
+    relay.isCut = false;
+    await sees("live from w-c");
+    assert.equal(await button("Move to b").isDisabled(), false);
+    await page.goto("about:blank");
+  });
+
+  test("works under the path of a proxy, and polls where a proxy buffers", async (t) => {
+    losesRequests = true;
+    const folder = join(cluster.tlsFolder, SEEN);
+    const pem = Buffer.concat(
+      readdirSync(folder)
+        .filter((name) => !name.startsWith("ca."))
+        .map((name) => readFileSync(join(folder, name))),
+    );
+    const proxy = await startProxy(port, { key: pem, cert: pem });
+    t.after(proxy.close);
+    for (const path of ["tools/pointsman", "buffered"]) {
+      await open("/groups/billing", `https://127.0.0.1:${proxy.port}/${path}/`);
+      await logIn(tokens.operator, "Log in…");
+      assert.ok((await context.cookies()).some((cookie) => cookie.path === `/${path}/api`));
+      const [opener, act, result] =
+        path === "buffered"
+          ? ["Resume…", "Resume billing", "could fail over"]
+          : ["Hold…", "Put billing on hold", "and is on hold"];
+      await button(opener).click();
+      if (path !== "buffered") await page.getByLabel(/^Reason/).fill("through a proxy");
+      await button(act).click();
+      await headline(result);
+    }
+    await page.goto("about:blank");
+  });
+
+  test("shows the right times and ages in a browser whose clock is an hour wrong", async (t) => {
+    const wrong = await context.newPage();
+    t.after(() => wrong.close());
+    await wrong.addInitScript("{ const now = Date.now; Date.now = () => now() + 3_600_000; }");
+    await wrong.goto(`https://127.0.0.1:${port}/#/`);
+    await wrong.getByText("live from w-c").waitFor();
+    const minutesOff = async (zoneMinutes: number): Promise<number> => {
+      const [hours = 0, minutes = 0] = (await wrong.locator(".live b").allTextContents().then(String))
+        .split(":")
+        .map(Number);
+      return Math.abs(((hours * 60 + minutes - zoneMinutes - Date.now() / 60_000 - 720) % 1440) + 720);
+    };
+    assert.ok((await minutesOff(0)) < 3);
+    assert.match(
+      await wrong.locator(".groups tr", { hasText: "shop" }).allTextContents().then(String),
+      /(just now|\d+ min ago)$/,
+    );
+    await wrong.getByText("show local time").click();
+    await wrong.getByText("Times in GMT+5:30").waitFor();
+    assert.ok((await minutesOff(330)) < 3);
+    await wrong.getByText("show UTC").click();
+  });
+
+  test("makes one switchover of a double click, although the leader is killed and an answer is lost", async () => {
+    losesRequests = true;
+    await open("/groups/shop");
+    await button("Move to b").click();
+    await sees("All checks pass");
+    const leader = await until("another witness leads", async () => {
+      const now = await cluster.leader();
+      if (now === SEEN) await cluster.ask(SEEN, { kind: "transfer", to: "w-a" as never });
+      return now !== SEEN && now;
+    });
+    const epoch = await lastEpoch();
+    const sessions = new Set<string>();
+    let accepted = 0;
+    await page.route("**/api/act", async (route) => {
+      sessions.add(route.request().postDataJSON().session.id);
+      const isFirst = cluster.isRunning(leader);
+      if (isFirst) cluster.signal(leader, "SIGSTOP");
+      else if (accepted === 0)
+        await until("both remaining witnesses see b up", async () => {
+          const answer = await cluster.ask(SEEN, { kind: "plan", group: "shop", to: siteId("b") });
+          return answer.kind === "plan" && answer.preview.refusal?.code !== "not_eligible";
+        });
+      const [response] = await Promise.all([
+        route.fetch({ headers: await route.request().allHeaders() }),
+        isFirst && new Promise((resolve) => setTimeout(resolve, 300)).then(() => cluster.kill(leader)),
+      ]);
+      if (response.ok() && ++accepted === 1) await route.abort();
+      else await route.fulfill({ response });
+    });
+    await button("Move shop to b").dblclick();
+    await closed();
+    await headline("shop is served from b");
+    assert.deepEqual([sessions.size, accepted, await lastEpoch()], [1, 2, epoch + 1]);
+  });
+
+  test("says that there is no leader when two of three witnesses are gone, and ends with the token", async () => {
+    losesRequests = true;
+    const session = { id: "revoke-the-operator", sequence: 1 };
+    await open("/");
+    await sees("Only 2 of 3 witnesses respond");
+    const revoke = { kind: "access_revoke", name: "operator", untilWallMs: 0, by: "e2e", session } as const;
+    await until("the token is revoked", async () => (await cluster.ask(SEEN, revoke)).kind === "accepted");
+    await headline("Log in to see the cluster");
+    await Promise.all([cluster.kill("w-a"), cluster.kill("w-b")]);
+    await logIn(tokens.viewer, "Log in…");
+    await headline("No leader: nothing can fail over.");
+    await sees("1 of 3 witnesses responds, and 2 are needed. Start w-a and w-b");
+    await page.getByRole("link", { name: "Open w-b" }).waitFor();
+  });
+});

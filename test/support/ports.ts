@@ -1,0 +1,26 @@
+/** Free ports for tests that run side by side. */
+import { createServer } from "node:net";
+
+/** Reserves the port among all test processes, until this one ends: whoever got a port may not listen on it yet. */
+function claim(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer().unref();
+    server.once("error", () => resolve(false));
+    server.listen({ path: `\0pointsman-test-port/${port}` }, () => resolve(true));
+  });
+}
+
+/** A TCP port that was free a moment ago; taken below the range that the kernel gives to clients, and given once. */
+export async function freePort(host = "127.0.0.1"): Promise<number> {
+  for (let trial = 0; trial < 50; trial++) {
+    const port = 20_000 + Math.floor(Math.random() * 10_000);
+    if (!(await claim(port))) continue;
+    const isFree = await new Promise<boolean>((resolve) => {
+      const server = createServer();
+      server.once("error", () => resolve(false));
+      server.listen(port, host, () => server.close(() => resolve(true)));
+    });
+    if (isFree) return port;
+  }
+  throw new Error(`no free port on ${host}`);
+}
