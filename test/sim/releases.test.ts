@@ -8,7 +8,7 @@ import { drawPlan } from "../../sim/random-plan.js";
 import { isFirstRelease, useReleased } from "../../sim/releases.js";
 import { runSimulation } from "../../sim/run.js";
 import { LOG_VERSION } from "../../src/core/model/log-version.js";
-import { installReleased, skipWithoutHistory } from "../upgrade/released.js";
+import { installReleased, RELEASES, skipWithoutHistory } from "../upgrade/released.js";
 
 /** Runs that begin with the first release. */
 const RUNS = 8;
@@ -69,13 +69,9 @@ test("a witness that is down while the others are upgraded comes back with the f
 
 // Last: from then on this process has the first release itself.
 test("so do clusters in which the first release itself runs beside this one", {
-  skip: skipWithoutHistory(),
+  skip: skipWithoutHistory(RELEASES["0.1.0"]),
 }, async () => {
-  const released = installReleased();
-  try {
-    await useReleased(released.root);
-    playDrawn(RUNS);
-  } finally {
-    released.remove();
-  }
+  const released = installReleased(RELEASES["0.1.0"]);
+  await useReleased(released.root);
+  playDrawn(RUNS);
 });

@@ -8,7 +8,7 @@ import type * as agentFiles from "../../src/drivers/config/agent-file.js";
 import type * as clusterFiles from "../../src/drivers/config/config.js";
 import { moduleOf } from "./contract.js";
 import { THIS } from "./packages.js";
-import { RELEASED } from "./released.js";
+import { RELEASES } from "./released.js";
 
 /** What operators may write in the place of a value, by mistake or on purpose. */
 const OTHER_VALUES: readonly unknown[] = [
@@ -76,13 +76,13 @@ export async function compareDocuments(before: string, now: string, changes = 1)
   // The release's package has no examples.
   const git = (...words: string[]): string =>
     execFileSync("git", ["-C", THIS, ...words], { encoding: "utf8" });
-  const files = git("ls-tree", "-r", "--name-only", RELEASED, "examples")
+  const files = git("ls-tree", "-r", "--name-only", RELEASES["0.1.0"].commit, "examples")
     .split("\n")
     .filter((name) => name.endsWith(".yaml"));
   let taken = 0;
   const refused: string[] = [];
   for (const file of files) {
-    const text = git("show", `${RELEASED}:${file}`);
+    const text = git("show", `${RELEASES["0.1.0"].commit}:${file}`);
     const kind = file.includes("agent-") ? "agent" : "cluster";
     for (const each of [text, ...changesOf(parse(text), changes)]) {
       const [old, current] = judges.map((judge) => judge[kind](each, file, "start"));

@@ -18,9 +18,9 @@ import { builtIn, LOOPBACK } from "../e2e/machine.js";
 import { agentContents, backupContents, directoryContents } from "./contents.js";
 import { moduleOf } from "./contract.js";
 import { THIS } from "./packages.js";
-import { installReleased, RELEASED } from "./released.js";
+import { installReleased, RELEASES } from "./released.js";
 
-const released = installReleased();
+const released = installReleased(RELEASES["0.1.0"]);
 const directory = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
 const copy = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
 const at = (name: string): string => join(directory, name);
@@ -81,10 +81,9 @@ try {
     backup: await backupContents(released.root, join(copy, "state.pmbackup")),
   };
   writeFileSync(at("contents.json"), JSON.stringify(contents));
-  const archive = join(THIS, "test/upgrade/samples", `${RELEASED.slice(0, 7)}.tgz`);
+  const archive = join(THIS, "test/upgrade/samples", `${RELEASES["0.1.0"].commit.slice(0, 7)}.tgz`);
   execFileSync("tar", ["--owner=0", "--group=0", "-czf", archive, "-C", directory, "."]);
   console.log(archive);
 } finally {
   for (const each of [directory, copy]) rmSync(each, { recursive: true, force: true });
-  released.remove();
 }

@@ -17,8 +17,6 @@ export interface Installed {
   readonly project: string;
   /** Of the package: below it lies `dist/src/cli/main.js`. */
   readonly root: string;
-  /** Removes both. */
-  remove(): void;
 }
 
 /** Packs a built checkout into `folder`; gives the path of the file. */
@@ -28,19 +26,22 @@ export function pack(checkout: string, folder: string): string {
   return join(folder, printed.trim().split("\n").at(-1) ?? "");
 }
 
-/** Installs what `make` packs into a temporary project, which goes with this process at the latest. */
-export function install(make: (folder: string) => string): Installed {
-  const project = mkdtempSync(join(TEMPORARY, "pointsman-package-"));
-  const remove = (): void => rmSync(project, { recursive: true, force: true });
-  process.once("exit", remove);
+/** Makes the folder `project` depend on the package in the file `packed`. */
+export function installInto(project: string, packed: string): void {
   writeFileSync(join(project, "package.json"), '{ "type": "module" }');
-  npm(project, ["install", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund", make(project)]);
-  return { project, root: join(project, "node_modules/pointsman"), remove };
+  npm(project, ["install", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund", packed]);
 }
 
-/** Installs the package of this checkout. */
+export function installedIn(project: string): Installed {
+  return { project, root: join(project, "node_modules/pointsman") };
+}
+
+/** Installs the package of this checkout into a temporary project, which is removed when this process exits. */
 export function installThis(): Installed {
-  return install((folder) => pack(THIS, folder));
+  const project = mkdtempSync(join(TEMPORARY, "pointsman-package-"));
+  process.once("exit", () => rmSync(project, { recursive: true, force: true }));
+  installInto(project, pack(THIS, project));
+  return installedIn(project);
 }
 
 function npm(cwd: string, words: readonly string[]): string {

@@ -1,56 +1,96 @@
 /**
- * The release that users have, as a package, made from the history.
+ * The releases that users have, as packages built from the git history.
  *
- * The next release is one line here, and its samples (make-samples.ts).
+ * The next release needs an entry in `RELEASES`, a new `LATEST`, and its samples (make-samples.ts).
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Installed, install, pack, THIS } from "./packages.js";
+import { type Installed, installedIn, installInto, pack, THIS } from "./packages.js";
 
-/** The released commit. */
-export const RELEASED = "910df598e3dfbee793479fef1ceffaea290b85cf";
-
-/** Why the release cannot be built here, with the remedy; null: it can. */
-function missingHistory(): string | null {
-  const found = spawnSync("git", ["-C", THIS, "cat-file", "-e", `${RELEASED}^{commit}`], { stdio: "ignore" });
-  if (found.status === 0) return null;
-  const remedy = `git fetch --depth 1 origin ${RELEASED}`;
-  return `the released commit is not in this checkout's history: in a clone, ${remedy}`;
+export interface Released {
+  readonly version: string;
+  readonly commit: string;
+  /** The highest log version that it reads. */
+  readonly logVersion: number;
+  /** Shell command that builds the contents of its package. Leaves out its tests, which take longest to compile. */
+  readonly build: string;
 }
 
-/** For `test(name, { skip: skipWithoutHistory() }, …)`: in CI nothing is skipped, so that what cannot run fails. */
-export function skipWithoutHistory(): string | false {
-  return process.env["CI"] === "true" ? false : (missingHistory() ?? false);
+export const RELEASES = {
+  "0.1.0": {
+    version: "0.1.0",
+    commit: "910df598e3dfbee793479fef1ceffaea290b85cf",
+    logVersion: 0,
+    build: "tsc -b src sim",
+  },
+  "0.2.0": {
+    version: "0.2.0",
+    commit: "ed5f92127f6bf7949e478fe87bcfe747fcb4eab2",
+    logVersion: 9,
+    build:
+      "tsc -b --noCheck src/dashboard && node dist/src/former-paths.js && tsc -p src/tsconfig.types.json",
+  },
+} as const satisfies Record<string, Released>;
+
+/** The release that the gate upgrades from. */
+export const LATEST: Released = RELEASES["0.2.0"];
+
+/** Holds one installation for each commit. `npm ci` empties it. */
+const CACHE = join(THIS, "node_modules/.cache/pointsman-releases");
+
+/** Why the release cannot be built here, with the remedy; null if it can. */
+function missingHistory({ version, commit }: Released): string | null {
+  const found = spawnSync("git", ["-C", THIS, "cat-file", "-e", `${commit}^{commit}`], { stdio: "ignore" });
+  if (found.status === 0) return null;
+  return `release ${version} is not in this checkout's history: in a clone, git fetch --depth 1 origin ${commit}`;
+}
+
+/** For the `skip` option of a test. In CI nothing is skipped, so that what cannot run fails. */
+export function skipWithoutHistory(release: Released): string | false {
+  return process.env["CI"] === "true" ? false : (missingHistory(release) ?? false);
 }
 
 /** Makes the release's package in `folder`, as `npm pack` does in a checkout of it; gives the path of the file. */
-export function packReleased(folder: string): string {
-  const missing = missingHistory();
+export function packReleased(release: Released, folder: string): string {
+  const missing = missingHistory(release);
   if (missing !== null) throw new Error(missing);
   const root = mkdtempSync(join(tmpdir(), "pointsman-released-"));
+  const env = { ...process.env, PATH: `${join(root, "node_modules/.bin")}:${process.env["PATH"]}` };
   const run = (command: string, words: readonly string[], input?: Buffer): void => {
-    execFileSync(command, words, { cwd: root, input: input ?? "", stdio: ["pipe", "ignore", "inherit"] });
+    execFileSync(command, words, { cwd: root, env, input: input ?? "", stdio: ["pipe", 2, 2] });
   };
   try {
-    const archive = ["-C", THIS, "archive", RELEASED];
+    const archive = ["-C", THIS, "archive", release.commit];
     run("tar", ["-x"], execFileSync("git", archive, { maxBuffer: 1 << 30 }));
     const ours = dependencies(THIS);
     if (dependencies(root).every((one) => ours.includes(one)))
       symlinkSync(join(THIS, "node_modules"), join(root, "node_modules"));
     else run("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund"]);
-    // Its tests are not in the package, and take longest to compile.
-    run("node_modules/.bin/tsc", ["-b", "src", "sim"]);
+    run("sh", ["-c", release.build]);
     return pack(root, folder);
   } finally {
     rmSync(root, { recursive: true, force: true });
   }
 }
 
-/** Installs the release's package. Takes some 10 s. */
-export function installReleased(): Installed {
-  return install(packReleased);
+/** The release's installed package. It is built on first use and shared by all test files: do not write to it. */
+export function installReleased(release: Released): Installed {
+  const project = join(CACHE, release.commit);
+  if (existsSync(project)) return installedIn(project);
+  mkdirSync(CACHE, { recursive: true });
+  const unfinished = mkdtempSync(`${project}-`);
+  try {
+    installInto(unfinished, packReleased(release, unfinished));
+    renameSync(unfinished, project);
+  } catch (error) {
+    // Another process may have finished first.
+    if (!existsSync(project)) throw error;
+  } finally {
+    rmSync(unfinished, { recursive: true, force: true });
+  }
+  return installedIn(project);
 }
 
 /** What a checkout is built with, each as NAME@VERSION. */

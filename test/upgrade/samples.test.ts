@@ -10,13 +10,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { agentContents, backupContents, directoryContents } from "./contents.js";
 import { THIS } from "./packages.js";
-import { RELEASED } from "./released.js";
+import { RELEASES } from "./released.js";
 
 const SAMPLES = join(THIS, "test/upgrade/samples");
 const archives = readdirSync(SAMPLES).filter((name) => name.endsWith(".tgz"));
 
 test("the newest release has samples", () => {
-  assert.ok(archives.includes(`${RELEASED.slice(0, 7)}.tgz`), "npm run upgrade:samples");
+  assert.ok(archives.includes(`${RELEASES["0.1.0"].commit.slice(0, 7)}.tgz`), "npm run upgrade:samples");
 });
 
 for (const archive of archives) {

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { cpSync, existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { after, before, test } from "node:test";
+import { before, test } from "node:test";
 import { queryDns } from "../../src/drivers/dns-client/query.js";
 import { act } from "../e2e/act.js";
 import { type Cluster, type ClusterOptions, withCluster } from "../e2e/cluster.js";
@@ -24,7 +24,7 @@ import { codes, commandLine, protocols } from "./contract.js";
 import { compareDocuments } from "./documents.js";
 import { type Installed, installThis } from "./packages.js";
 import { answersTo, everyVerb, expectAll } from "./programs.js";
-import { installReleased, skipWithoutHistory } from "./released.js";
+import { installReleased, RELEASES, skipWithoutHistory } from "./released.js";
 import {
   expectNoErrors,
   expectNothingLost,
@@ -41,13 +41,9 @@ if (existsSync("/dev/shm")) process.env["TMPDIR"] = "/dev/shm";
 let released: Installed;
 let current: Installed;
 before(() => {
-  if (skipWithoutHistory() !== false) return;
-  released = installReleased();
+  if (skipWithoutHistory(RELEASES["0.1.0"]) !== false) return;
+  released = installReleased(RELEASES["0.1.0"]);
   current = installThis();
-});
-after(() => {
-  released?.remove();
-  current?.remove();
 });
 
 /** The group that clients write to; its decisions wait for them. The others are free to move. */
@@ -94,7 +90,7 @@ const ORDERS: readonly (readonly Turn[])[] = [
 ];
 for (const order of ORDERS) {
   test(`a cluster is upgraded witness by witness under load: ${order.join(", ")}`, {
-    skip: skipWithoutHistory(),
+    skip: skipWithoutHistory(RELEASES["0.1.0"]),
     timeout: 600_000,
   }, async (t) => {
     const rolling = new Rolling({ released: released.root, this: current.root }, (line) =>
@@ -192,7 +188,7 @@ function withNames(document: Section, { lab }: TicketsNetwork): Section {
 const OF_AGENTS = [["agents"], ["status", GROUP]];
 
 test("witnesses and agents are upgraded, go back, and are upgraded again; the primary keeps its lease", {
-  skip: skipWithoutHistory() || skipTickets(),
+  skip: skipWithoutHistory(RELEASES["0.1.0"]) || skipTickets(),
   timeout: 600_000,
 }, async (t) => {
   const rolling = new Rolling({ released: released.root, this: current.root }, (line) => t.diagnostic(line));
@@ -272,7 +268,7 @@ test("witnesses and agents are upgraded, go back, and are upgraded again; the pr
 });
 
 test("every verb, flag, exit code, error code, call, message, field and module of the release is still there", {
-  skip: skipWithoutHistory(),
+  skip: skipWithoutHistory(RELEASES["0.1.0"]),
 }, async () => {
   const [before, now] = [await commandLine(released.root), await commandLine(current.root)];
   const lacking = (old: readonly string[], all: readonly string[]): string[] =>
@@ -294,7 +290,7 @@ test("every verb, flag, exit code, error code, call, message, field and module o
 });
 
 test("a witness and an agent start with every document that the release started with", {
-  skip: skipWithoutHistory(),
+  skip: skipWithoutHistory(RELEASES["0.1.0"]),
 }, async () => {
   const { taken, refused } = await compareDocuments(released.root, current.root);
   assert.ok(taken > 100, `${taken} documents were taken by the release`);
@@ -302,7 +298,7 @@ test("a witness and an agent start with every document that the release started 
 });
 
 test("scripts get from either command, asked of either build, what they got from the release", {
-  skip: skipWithoutHistory(),
+  skip: skipWithoutHistory(RELEASES["0.1.0"]),
   timeout: 600_000,
 }, async (t) => {
   const rolling = new Rolling({ released: released.root, this: current.root }, (line) => t.diagnostic(line));
@@ -330,15 +326,18 @@ test("scripts get from either command, asked of either build, what they got from
   });
 });
 
-test("the released command reads a history in which access was granted", { skip: skipWithoutHistory() }, () =>
-  withCluster(
-    { machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK }, embeddedDns: true },
-    async (cluster) => {
-      const address = ["--address", cluster.place(await cluster.leader()).admin];
-      await until("a grant", async () => (await command(["access", "grant", "ci", ...address])).exit === 0);
-      const script = join(released.root, "dist/src/cli/main.js");
-      const { stdout, stderr } = await command(["history", ...address], { script });
-      assert.match(stdout, /token ci with the role viewer is granted/, stderr);
-    },
-  ),
+test(
+  "the released command reads a history in which access was granted",
+  { skip: skipWithoutHistory(RELEASES["0.1.0"]) },
+  () =>
+    withCluster(
+      { machines: { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK }, embeddedDns: true },
+      async (cluster) => {
+        const address = ["--address", cluster.place(await cluster.leader()).admin];
+        await until("a grant", async () => (await command(["access", "grant", "ci", ...address])).exit === 0);
+        const script = join(released.root, "dist/src/cli/main.js");
+        const { stdout, stderr } = await command(["history", ...address], { script });
+        assert.match(stdout, /token ci with the role viewer is granted/, stderr);
+      },
+    ),
 );
