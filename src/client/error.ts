@@ -1,6 +1,6 @@
 /** The one error that a client throws. */
 import type { Refusal } from "../core/model/admin.js";
-import { isSafeToRetry, type RefusalCode } from "../core/model/code.js";
+import { isSafeToRetry, REFUSAL_CODES, type RefusalCode } from "../core/model/code.js";
 
 /**
  * What the caller may do next.
@@ -35,7 +35,8 @@ const MAY_BE_DECIDED: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
 ]);
 
 export function kindOfRefusal(code: RefusalCode): AdminErrorKind {
-  if (MAY_BE_DECIDED.has(code)) return "unknown";
+  // A code of a newer release does not promise that nothing was done.
+  if (MAY_BE_DECIDED.has(code) || !Object.hasOwn(REFUSAL_CODES, code)) return "unknown";
   return isSafeToRetry(code) ? "unreachable" : "refused";
 }
 

@@ -62,7 +62,7 @@ export async function takeBackup(
         parts += 1;
         await writer.part(chunk.data);
         onProgress(writer.size);
-      } else {
+      } else if (chunk.kind === "end") {
         if (chunk.parts !== parts || !digest.digest().equals(chunk.sha256))
           throw broken("parts are missing or damaged");
         isWhole = true;

@@ -5,11 +5,13 @@
  * through the loss of the leader or of the witness that is asked. A plan that was replaced by a later one
  * between two looks is judged by its own closing record in the history.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Epoch } from "../core/base/ids.js";
 import type { AuditKind, Plan } from "../core/model/state.js";
 import type { AcceptedResponse } from "../drivers/admin/wire.js";
 import { Deadline } from "../drivers/net/deadline.js";
+import { hasUnrecognized } from "../drivers/protobuf/unrecognized.js";
 import { ask, cutOff, expectKind } from "./ask.js";
 import { AdminError } from "./error.js";
 import { duration, type Settings } from "./settings.js";
@@ -107,7 +109,8 @@ async function lookAtPlan(group: string, epoch: Epoch, decidedAt: number, option
       }
       const { plan } = state;
       if (plan !== null && plan.epoch === epoch) {
-        if (plan.status === "running") return { kind: "waiting", plan, nowMs };
+        const isRunning = hasUnrecognized(plan.status) ? plan.endedAtMs === null : plan.status === "running";
+        if (isRunning) return { kind: "waiting", plan, nowMs };
         return { kind: "ended", plan, nowMs, isHeld: state.mode === "hold" };
       }
       const page = await connection.history(

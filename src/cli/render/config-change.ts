@@ -79,6 +79,8 @@ export function renderVersions({ version, source, versions, witnesses }: ConfigR
     `version ${version} is in force${who.length === 0 ? " at every witness" : `; ${who.join(", ")}`}`,
     source === "files"
       ? "it is changed in the witnesses' files"
-      : "it is changed with `pointsman config apply`",
+      : source === "cluster"
+        ? "it is changed with `pointsman config apply`"
+        : `its source is ${source}`,
   ].join("\n");
 }

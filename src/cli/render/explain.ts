@@ -41,7 +41,7 @@ export function renderExplanation(
     `${title(`Group ${group.id}`)}   ${primaryWords(report, paint)}   epoch ${group.ticket.epoch}   ${group.mode}   ${fenceWords(report, paint)}   ${paint.dim(`as of log ${explanation.asOfIndex}`)}`,
     ...warnings.map((warning) => paint.yellow(`! ${warning}`)),
     "",
-    title(isLed ? HEADING[standing.action] : "Why nothing moves"),
+    title(isLed ? (HEADING[standing.action] ?? `Why: ${standing.action}`) : "Why nothing moves"),
     isLed
       ? `  ${standingWords(report)} ${paint.dim(`[${standing.code}]`)}`
       : `  ${LEADERLESS} ${paint.dim("[no_leader]")}`,

@@ -2,11 +2,14 @@
  * What is wrong according to a status report and how bad that is, in a few words each: for the summary of
  * `pointsman status`, and for `--check`, whose reader is a pager. What to do about it is said by warnings.ts. Pure.
  */
+
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
+import { hasProblem } from "../../core/model/status-filter.js";
+import { hasUnrecognized } from "../../drivers/protobuf/unrecognized.js";
 import { listed, span } from "./format.js";
 import { obstacleWords } from "./readiness.js";
-import { clusterWarnings } from "./warnings.js";
+import { clusterWarnings, UNRECOGNIZED_WARNING } from "./warnings.js";
 
 /** `critical`: a group does not serve, or would not fail over although it should. */
 export interface Finding {
@@ -88,7 +91,13 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   if (state === "not_ready" && stopper !== undefined && (found.length === 0 || stopper.witnesses.length > 0))
     found.push(warning(`not ready for a failover: ${obstacleWords(stopper)}`));
   else if (fault !== undefined) found.push(warning(obstacleWords(fault)));
+  if (hasUnrecognized(report)) found.push(warning(UNRECOGNIZED_WARNING));
   return found;
+}
+
+/** The group has a problem, or a state that this release cannot judge. */
+export function isTroubled(report: GroupReport): boolean {
+  return hasProblem(report) || hasUnrecognized(report);
 }
 
 /** "route failed after 1 attempt [foreign_change]", without the long sentence after the code. */

@@ -12,7 +12,7 @@ import { type Cell, columns } from "./table.js";
 export function renderMembers(report: MembersReport, paint: Paint): string {
   const clean = printable(report);
   const voters = clean.members.filter(({ member }) => member.role === "voter").length;
-  const learners = clean.members.length - voters;
+  const learners = clean.members.filter(({ member }) => member.role === "learner").length;
   const leader = clean.leader === null ? paint.red("NO LEADER") : `leader ${paint.bold(clean.leader)}`;
   const counts = `${plural(voters, "voter")}${learners === 0 ? "" : `, ${plural(learners, "learner")}`}`;
   const lines = [`${leader}   ${counts}   answered by ${clean.witness}   log ${clean.lastIndex}`];
@@ -111,6 +111,7 @@ export function memberWarnings(members: readonly MemberReport[], nowMs: number):
         `${who} has lost part of its log, and does not vote until it has it back. Check its disk. If this takes long, change the leader: pointsman transfer WITNESS`,
       );
     if (member.role === "voter") return warnings;
+    if (member.role !== "learner") return [...warnings, `${who} has the role ${member.role}`];
     const age = span(nowMs - member.sinceMs);
     warnings.push(
       member.replaces === null

@@ -24,7 +24,7 @@ export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
 function resultWords({ status, startedAtMs, endedAtMs }: Move, paint: Paint): string {
   const took = span(endedAtMs - startedAtMs);
   if (status === "done") return `${paint.green("done")} in ${took}`;
-  return `${paint.red(status === "failed" ? "failed" : "rolled back")} after ${took}`;
+  return `${paint.red(status === "rolled_back" ? "rolled back" : status)} after ${took}`;
 }
 
 function stepCells(record: MoveStep, startedAtMs: number): string[] {

@@ -3,8 +3,7 @@
  * state one for all, so that a dead site fits on a screen. Pure; it takes groups in brief as well as whole ones.
  */
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
-import { hasProblem } from "../../core/model/status-filter.js";
-import { groupFindings, primaryOf } from "./findings.js";
+import { groupFindings, isTroubled, primaryOf } from "./findings.js";
 
 /** So many groups are shown one by one. */
 export const FEW_GROUPS = 10;
@@ -27,7 +26,7 @@ export interface Overview {
 
 export function overviewOf({ groups, clusterTimeMs }: StatusReport): Overview {
   const troubled = groups
-    .filter(hasProblem)
+    .filter(isTroubled)
     .map((report) => ({ report, rank: rankOf(report, clusterTimeMs) }))
     .sort((one, other) => one.rank - other.rank);
   if (troubled.length <= FEW_GROUPS)

@@ -46,7 +46,7 @@ function planStatus(plan: Plan, nowMs: number, paint: Paint, once: (text: string
   const took = span(plan.endedAtMs - plan.startedAtMs);
   const ago = span(nowMs - plan.endedAtMs);
   if (plan.status === "done") return `${paint.green("done")} in ${took}, ${ago} ago`;
-  const word = plan.status === "failed" ? "failed" : "rolled back";
+  const word = plan.status === "rolled_back" ? "rolled back" : plan.status;
   return `${paint.red(word)} after ${took}, ${ago} ago: ${once(plan.endReason ?? "no reason was kept")}`;
 }
 
@@ -64,10 +64,8 @@ export function renderStep(step: StepRecord, nowMs: number, paint: Paint): strin
       return paint.dim(`${step.step} ${step.status}`);
     case "begun":
       return paint.yellow(`${step.step}${attempt} running${took}`);
-    case "failed":
-      return paint.red(`${step.step}${attempt} failed${took}`);
-    case "unknown":
-      return paint.red(`${step.step}${attempt} unknown${took}`);
+    default:
+      return paint.red(`${step.step}${attempt} ${step.status}${took}`);
   }
 }
 

@@ -68,7 +68,7 @@ function togetherLines(shares: readonly SharePreview[], to: string, paint: Paint
     return [
       ...stepLines(share, to),
       ...(after.length === 0 ? [] : [`order: it stops before ${earlier}, and gets ${to} after ${earlier}`]),
-      `if it fails in a failover: ${onFailure === "next" ? "all go to the next site" : "all wait for a person"}`,
+      `if it fails in a failover: ${onFailure === "next" ? "all go to the next site" : onFailure === "wait" ? "all wait for a person" : onFailure}`,
       ...(refusal === null ? [] : [`${paint.red(`${group} cannot move now`)}: ${refusal.message}`]),
     ];
   };

@@ -1,5 +1,7 @@
 /** A group's readiness in words. Pure. */
+
 import type { Obstacle, Outage, Readiness } from "../../core/model/readiness.js";
+import { hasUnrecognized } from "../../drivers/protobuf/unrecognized.js";
 import type { Paint } from "../terminal.js";
 import { plural, span } from "./format.js";
 
@@ -7,6 +9,7 @@ import { plural, span } from "./format.js";
 function readinessWords({ state, to, needsApproval, outage, obstacles: [worst] }: Readiness): string {
   if (worst !== undefined)
     return `${state === "pending" ? "not ready yet" : "NOT READY"}: ${obstacleWords(worst)}`;
+  if (hasUnrecognized(state)) return `readiness: ${state}`;
   if (needsApproval || outage === null) return `ready: ${to}, after your approval`;
   return `ready: ${to} in about ${roughly(outage.serviceMs)}`;
 }
@@ -25,7 +28,10 @@ export function obstacleWords({ code, message, witnesses }: Obstacle): string {
 
 /** The answer, then each further obstacle and each warning in a line of its own. */
 export function renderReadiness(readiness: Readiness, paint: Paint): string[] {
-  const colour = readiness.state === "not_ready" ? paint.yellow : (text: string): string => text;
+  const colour =
+    readiness.state === "not_ready" || hasUnrecognized(readiness.state)
+      ? paint.yellow
+      : (text: string): string => text;
   return [
     colour(readinessWords(readiness)),
     ...readiness.obstacles.slice(1).map((one) => colour(`  also: ${obstacleWords(one)}`)),

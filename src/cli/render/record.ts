@@ -50,6 +50,9 @@ export function renderWatchMessage(
       return aside("routed", `the names of ${clean.group} point to ${clean.site}`);
     case "warning":
       return aside(paint.yellow("warning"), `${clean.message} [${clean.code}]`);
+    default:
+      clean satisfies never;
+      return aside(paint.yellow(message.kind), "an event that this command does not know");
   }
 }
 

@@ -4,7 +4,9 @@
  * First a summary, then who answers and how old that is, then what is wrong, then each group: primary, why, plan, and
  * what each witness sees. Pure: a report and colours in, text out; every age counts from the report's own cluster time.
  */
+
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
+import { hasUnrecognized } from "../../drivers/protobuf/unrecognized.js";
 import { type Paint, printable } from "../terminal.js";
 import { groupFindings, isEmpty } from "./findings.js";
 import { plural, span } from "./format.js";
@@ -142,10 +144,12 @@ export function withoutHold({ group }: GroupReport, sentence: string): string {
 export function primaryWords(report: GroupReport, paint: Paint): string {
   const { ticket } = report.group;
   if (ticket.status === "held") return `primary ${paint.bold(ticket.site ?? "(nameless)")}`;
+  if (hasUnrecognized(ticket.status)) return paint.red(`ticket ${ticket.status}`);
   return paint.red(ticket.status === "none" ? "NO PRIMARY YET" : "NO PRIMARY");
 }
 
 /** "unfenced" stands out: nothing stops the old primary from serving on. */
 export function fenceWords(report: GroupReport, paint: Paint): string {
+  if (hasUnrecognized(report.fence)) return paint.yellow(`fence ${report.fence}`);
   return report.fence === "none" ? paint.yellow("unfenced") : `fenced by ${report.fence}`;
 }

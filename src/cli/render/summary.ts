@@ -4,10 +4,9 @@
  */
 import { shortened } from "../../core/base/shortened.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
-import { hasProblem } from "../../core/model/status-filter.js";
 import { PROFILES } from "../../drivers/config/defaults.js";
 import { type Paint, printable } from "../terminal.js";
-import { findingsOf, primaryOf, successorOf } from "./findings.js";
+import { findingsOf, isTroubled, primaryOf, successorOf } from "./findings.js";
 import { plural, span } from "./format.js";
 import { FEW_GROUPS } from "./overview.js";
 import { readinessInBrief } from "./readiness.js";
@@ -28,7 +27,7 @@ export function renderSummary(report: StatusReport, paint: Paint): string[] {
   const isMany = status.groups.length > FEW_GROUPS;
   const { matching = status.groups.length, configured = matching } = status.selection ?? {};
   if (isMany || matching > status.groups.length) {
-    const troubled = status.groups.filter(hasProblem).length;
+    const troubled = status.groups.filter(isTroubled).length;
     const left = configured === matching ? "" : ` (of ${configured} in all)`;
     const counts = `${matching - troubled} fine, ${troubled} not${left}`;
     lines.push(`groups    ${isLed ? "" : "when there was a leader: "}${counts}`);

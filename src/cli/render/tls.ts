@@ -43,5 +43,5 @@ export function renderTlsCheck(check: TlsCheck, paint: Paint): string {
 function summary({ mode, certificates }: TlsReport): string {
   if (certificates.length === 0) return "no TLS";
   const untilMs = Math.min(...certificates.map(({ expiresWallMs }) => expiresWallMs));
-  return `TLS ${mode === "require" ? "required" : "preferred"}; certificates valid until ${formatDate(untilMs)}`;
+  return `TLS ${mode === "require" ? "required" : mode === "prefer" ? "preferred" : mode}; certificates valid until ${formatDate(untilMs)}`;
 }

@@ -1,7 +1,9 @@
 /**
  * What is wrong according to a status report, and what to do about it: whole cluster first, then each group. Pure.
  */
+
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
+import { hasUnrecognized } from "../../drivers/protobuf/unrecognized.js";
 import { instant, listed, span } from "./format.js";
 import { memberWarnings } from "./members.js";
 import { tlsWarnings } from "./tls.js";
@@ -10,6 +12,10 @@ import { tlsWarnings } from "./tls.js";
 const CONTACT_OLD_MS = 5_000;
 /** Committed and not yet applied: a witness that is this far behind shows the past. */
 const APPLY_LAG = 100;
+
+/** A state that this release cannot judge never counts as fine. */
+export const UNRECOGNIZED_WARNING =
+  "the witness reports a state that this command does not know: use the command of the witness's release";
 
 /** Warnings about the cluster and the answering witness. */
 export function clusterWarnings(status: StatusReport): string[] {
@@ -28,6 +34,7 @@ export function clusterWarnings(status: StatusReport): string[] {
       `${witness} last heard from the leader ${span(status.leaderContactAgeMs)} ago: this report may be old. Ask another witness (--address)`,
     );
   }
+  if (hasUnrecognized({ ...status, groups: [] })) warnings.push(UNRECOGNIZED_WARNING);
   if (raft.noVoice !== null) warnings.push(raft.noVoice);
   if (raft.recovering) {
     warnings.push(
@@ -97,6 +104,7 @@ export function refusedConfigWarning(refusal: string): string {
 export function groupWarnings(report: GroupReport): string[] {
   const { group } = report;
   const warnings: string[] = [];
+  if (hasUnrecognized(report)) warnings.push(UNRECOGNIZED_WARNING);
   if (group.mode === "hold") {
     warnings.push(
       `on hold, no automatic switch before \`pointsman resume ${group.id}\`: ${group.holdReason ?? "no reason was kept"}`,

@@ -1,12 +1,15 @@
 /**
  * Checks the caller's role (roles.ts) before a handler sees a call, and for as long as it is open.
  */
+
 import { type Metadata, ServerInterceptingCall, type ServerInterceptor } from "@grpc/grpc-js";
 import type { CallerRole } from "../../core/model/access.js";
 import type { Refusal } from "../../core/model/admin.js";
+import type { Reader } from "../protobuf/codec.js";
 import type { Caller } from "../tls/logins.js";
 import { toGrpcStatus } from "./grpc-status.js";
 import { roleFor } from "./roles.js";
+import { readerOf } from "./vocabulary.js";
 
 /** `remote`: `address:port`, or "unknown". `authorization`: that header, or empty. */
 export type CheckCaller = (remote: string, authorization: string, needed: CallerRole) => Caller | Refusal;
@@ -28,6 +31,7 @@ export function authorizing(check: CheckCaller): ServerInterceptor {
     if (needed === null) return new ServerInterceptingCall(call);
     const remote = call.getPeer();
     let authorization = "";
+    let reader: Reader | undefined;
     let isOver = false;
     let timer: NodeJS.Timeout | undefined;
     /** Null: the call has been ended. */
@@ -36,7 +40,7 @@ export function authorizing(check: CheckCaller): ServerInterceptor {
       const found = check(remote, authorization, needed);
       if (found.kind === "caller") return found;
       isOver = true;
-      call.sendStatus(toGrpcStatus(found));
+      call.sendStatus(toGrpcStatus(found, reader));
       return null;
     };
     return new ServerInterceptingCall(call, {
@@ -44,6 +48,7 @@ export function authorizing(check: CheckCaller): ServerInterceptor {
         begin({
           onReceiveMetadata: (metadata, next) => {
             authorization = String(metadata.get("authorization")[0] ?? "");
+            reader = readerOf(metadata);
             const caller = admit();
             if (caller === null) return;
             callers.set(metadata, caller);

@@ -6,6 +6,7 @@
  * lives on; only the parts under way are in memory. The end carries the digest of everything: a reader that did
  * not get it has no backup.
  */
+
 import { createHash } from "node:crypto";
 import type { ServerWritableStream } from "@grpc/grpc-js";
 import { crc32c } from "../../core/base/crc32c.js";
@@ -14,6 +15,7 @@ import { encodeState } from "../../core/model/snapshot.js";
 import type { State } from "../../core/model/state.js";
 import type { WireObject } from "../protobuf/codec.js";
 import { toGrpcStatus } from "./grpc-status.js";
+import { readerOf } from "./vocabulary.js";
 import { type BackupChunk, backupChunk } from "./wire.js";
 
 /** Serves one backup; resolves when the stream has ended, in whichever way. */
@@ -23,6 +25,7 @@ export async function serveBackup(
   source: { state(): State },
   gone: AbortSignal,
 ): Promise<void> {
+  const reader = readerOf(call.metadata);
   const confirmed = await confirm();
   const state = source.state();
   if (confirmed.kind !== "status" || state.config === null) {
@@ -35,11 +38,12 @@ export async function serveBackup(
             message: "no configuration is replicated yet: there is nothing to back up",
             leader: null,
           } as const);
-    call.emit("error", toGrpcStatus(refusal));
+    call.emit("error", toGrpcStatus(refusal, reader));
     return;
   }
   async function write(chunk: BackupChunk): Promise<void> {
-    if (call.write(backupChunk.encode(chunk))) return;
+    if (!backupChunk.isReadable(chunk, reader)) return;
+    if (call.write(backupChunk.encode(chunk, reader))) return;
     await new Promise<void>((resolve) => {
       call.once("drain", resolve);
       gone.addEventListener("abort", () => resolve(), { once: true });

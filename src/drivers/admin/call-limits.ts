@@ -190,13 +190,16 @@ class GuardedCall extends ServerInterceptingCall {
 
   refuse(): void {
     this.sendStatus(
-      toGrpcStatus({
-        kind: "refused",
-        code: "busy",
-        message:
-          "this witness has too many open calls, most of them from this client; end some and try again",
-        leader: null,
-      }),
+      toGrpcStatus(
+        {
+          kind: "refused",
+          code: "busy",
+          message:
+            "this witness has too many open calls, most of them from this client; end some and try again",
+          leader: null,
+        },
+        undefined,
+      ),
     );
   }
 

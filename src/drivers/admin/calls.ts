@@ -6,6 +6,7 @@
  * that set no deadline. A write that ends without an answer may have been decided, and the client hears
  * exactly that.
  */
+
 import {
   Metadata,
   type ServerDuplexStream,
@@ -34,7 +35,7 @@ import {
   UNARY_CALLS_MAX,
   WATCHES_MAX,
 } from "../limits/tcp-ports.js";
-import type { WireObject } from "../protobuf/codec.js";
+import type { Reader, WireObject } from "../protobuf/codec.js";
 import type { TlsEndpoint } from "../tls/certificate-policy.js";
 import { formatDate } from "../tls/verify.js";
 import { callerOf } from "./authorize.js";
@@ -57,6 +58,7 @@ import {
   watchQuery,
 } from "./requests.js";
 import { askedBy } from "./roles.js";
+import { readerOf } from "./vocabulary.js";
 import { serveWatch, type Watch } from "./watch.js";
 import { answerCodec, historyPage } from "./wire.js";
 import type { ConfigBackend } from "./wire-config.js";
@@ -135,7 +137,7 @@ export class AdminCalls {
     this.handlers = {
       Status: this.request("Status"),
       Explain: this.request("Explain"),
-      History: this.unary("History", async (wire) => this.history(wire)),
+      History: this.unary("History", async (wire, _signal, _caller, reader) => this.history(wire, reader)),
       Moves: this.request("Moves"),
       Watch: (call) => this.watch(call),
       Backup: (call) => this.backup(call),
@@ -149,7 +151,9 @@ export class AdminCalls {
       Abort: this.request("Abort"),
       TransferLeader: this.request("TransferLeader"),
       Exercise: (call) => this.exercise(call),
-      TestNotify: this.unary("TestNotify", (wire, _, caller) => this.testNotify(backend, wire, caller)),
+      TestNotify: this.unary("TestNotify", (wire, _, caller, reader) =>
+        this.testNotify(backend, wire, caller, reader),
+      ),
       Beat: this.answered<UnaryCall>("Beat", async (call) => beat(backend, call)),
       GetConfig: this.unary("GetConfig", config.get),
       TryConfig: this.answered<UploadCall>("TryConfig", config.try),
@@ -178,7 +182,7 @@ export class AdminCalls {
 
   /** A method that carries an `AdminRequest`. */
   private request(method: RequestMethod): UnaryHandler {
-    return this.unary(method, async (wire, signal, caller) => {
+    return this.unary(method, async (wire, signal, caller, reader) => {
       const read = readRequest(method, wire);
       if (isRefusal(read)) return read;
       const named = "by" in read ? { ...read, by: askedBy(caller, read.by, this.hasTls) } : read;
@@ -187,24 +191,32 @@ export class AdminCalls {
       // It leaves no record in the history.
       if (request.kind === "transfer")
         this.log.info({ by: caller }, `${caller} asks that ${request.to} lead`);
-      return encodeResponse(await answerOf(this.backend, request, signal));
+      return encodeResponse(await answerOf(this.backend, request, signal), reader);
     });
   }
 
   private unary(
     method: string,
-    work: (wire: WireObject, signal: AbortSignal, caller: string) => Promise<WireObject | Refusal>,
+    work: (
+      wire: WireObject,
+      signal: AbortSignal,
+      caller: string,
+      reader?: Reader,
+    ) => Promise<WireObject | Refusal>,
   ): UnaryHandler {
-    return this.answered<UnaryCall>(method, (call, signal, caller) => work(call.request, signal, caller));
+    return this.answered<UnaryCall>(method, (call, signal, caller, reader) =>
+      work(call.request, signal, caller, reader),
+    );
   }
 
   private answered<Call extends UnaryCall | UploadCall>(
     method: string,
-    work: (call: Call, signal: AbortSignal, caller: string) => Promise<WireObject | Refusal>,
+    work: (call: Call, signal: AbortSignal, caller: string, reader?: Reader) => Promise<WireObject | Refusal>,
   ): UnaryHandler<Call> {
     return (call, callback) => {
+      const reader = readerOf(call.metadata);
       const refusal = this.refusal(this.active >= UNARY_CALLS_MAX);
-      if (refusal !== null) return callback(toGrpcStatus(refusal));
+      if (refusal !== null) return callback(toGrpcStatus(refusal, reader));
       this.active += 1;
       const gone = new AbortController();
       const timer = setTimeout(() => gone.abort(), CALL_TIMEOUT_MS);
@@ -216,36 +228,39 @@ export class AdminCalls {
         // After a cancellation grpc-js drops what is sent; nothing is left to tell the client.
         answer();
       };
-      work(call, gone.signal, callerOf(call.metadata).name).then(
+      work(call, gone.signal, callerOf(call.metadata).name, reader).then(
         (answer) =>
-          finish(() => (isRefusal(answer) ? callback(toGrpcStatus(answer)) : callback(null, answer))),
+          finish(() => (isRefusal(answer) ? callback(toGrpcStatus(answer, reader)) : callback(null, answer))),
         (error: unknown) => finish(() => callback(this.fault(error, method))),
       );
     };
   }
 
-  private history(wire: WireObject): WireObject | Refusal {
+  private history(wire: WireObject, reader: Reader | undefined): WireObject | Refusal {
     const query = readQuery(historyQuery, wire);
-    return isRefusal(query) ? query : historyPage.encode(historyAnswer(this.backend.history(), query));
+    return isRefusal(query)
+      ? query
+      : historyPage.encode(historyAnswer(this.backend.history(), query), reader);
   }
 
   private async testNotify(
     backend: AdminBackend,
     wire: WireObject,
     caller: string,
+    reader: Reader | undefined,
   ): Promise<WireObject | Refusal> {
     const query = readQuery(notifyTestQuery, wire);
     if (isRefusal(query)) return query;
     const report = await backend.testNotify?.({ ...query, by: askedBy(caller, query.by, this.hasTls) });
     if (report === undefined) return refuse("invalid", "this witness sends no notifications");
-    return isRefusal(report) ? report : notifyTestReport.encode(report);
+    return isRefusal(report) ? report : notifyTestReport.encode(report, reader);
   }
 
   private watch(call: ServerWritableStream<WireObject, WireObject>): void {
     const query = readQuery(watchQuery, call.request);
     const refusal = this.refusal(this.watches.size >= WATCHES_MAX) ?? (isRefusal(query) ? query : null);
     if (refusal !== null || isRefusal(query)) {
-      call.emit("error", toGrpcStatus(refusal ?? STOPPING));
+      call.emit("error", toGrpcStatus(refusal ?? STOPPING, readerOf(call.metadata)));
       return;
     }
     call.sendMetadata(this.greeting);
@@ -267,7 +282,7 @@ export class AdminCalls {
   private backup(call: ServerWritableStream<WireObject, WireObject>): void {
     const refusal = this.refusal(this.active >= UNARY_CALLS_MAX);
     if (refusal !== null) {
-      call.emit("error", toGrpcStatus(refusal));
+      call.emit("error", toGrpcStatus(refusal, readerOf(call.metadata)));
       return;
     }
     this.active += 1;
@@ -283,7 +298,7 @@ export class AdminCalls {
   private exercise(call: ServerDuplexStream<WireObject, WireObject>): void {
     const refusal = this.refusal(this.exercises.size >= EXERCISES_MAX);
     if (refusal !== null) {
-      call.emit("error", toGrpcStatus(refusal));
+      call.emit("error", toGrpcStatus(refusal, readerOf(call.metadata)));
       return;
     }
     if (call.cancelled) return;
@@ -328,7 +343,7 @@ function beat(backend: AdminBackend, { request, metadata }: UnaryCall): WireObje
   if (isRefusal(query)) return query;
   const taken =
     backend.beat?.(query.name, callerOf(metadata)) ?? refuse("invalid", "this witness takes no beats");
-  return isRefusal(taken) ? taken : beatReceipt.encode(taken);
+  return isRefusal(taken) ? taken : beatReceipt.encode(taken, readerOf(metadata));
 }
 
 /** How far the caller's clock may be ahead. Unit: ms. */
@@ -395,6 +410,6 @@ function unanswered(request: AdminRequest): Refusal {
   };
 }
 
-function encodeResponse(response: AdminResponse): WireObject | Refusal {
-  return response.kind === "refused" ? response : answerCodec(response.kind).encode(response);
+function encodeResponse(response: AdminResponse, reader: Reader | undefined): WireObject | Refusal {
+  return response.kind === "refused" ? response : answerCodec(response.kind).encode(response, reader);
 }

@@ -6,6 +6,7 @@
  * without the witness's own word is the refusal `unknown_outcome`, whatever the network said. grpc-js has no
  * connect timeout of its own and would read proxy variables from the environment; both are settled here.
  */
+
 import { Client, connectivityState, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import {
   type AdminRequest,
@@ -36,6 +37,7 @@ import {
   watchQuery,
   writeRequest,
 } from "./requests.js";
+import { ADDED, VOCABULARY_KEY } from "./vocabulary.js";
 import {
   answerCodec,
   type BackupChunk,
@@ -148,6 +150,7 @@ export async function connectAdmin(
   const deadline = Deadline.in(timeoutMs);
   const tls = login === undefined || address.startsWith("unix:") ? null : new WitnessCredentials(login.trust);
   const metadata = new Metadata();
+  metadata.set(VOCABULARY_KEY, String(ADDED.length));
   if (tls !== null && login?.token !== undefined) metadata.set("authorization", `Bearer ${login.token}`);
   const failed = new AbortController();
   const { target, options } = abortableTarget(address, failed.signal);
@@ -367,7 +370,9 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
           for (const { tag, index, refused } of wire.answers)
             answers[tag] = refused
               ? refuse(refused.code, refused.message, refused.leader ?? null)
-              : { kind: "applied", index: Number(index) };
+              : index === undefined
+                ? refuse("unknown_outcome", `${address} reported an outcome that this release does not know`)
+                : { kind: "applied", index: Number(index) };
       } catch (error) {
         if (!isServiceError(error)) throw error;
         const refusal = fromGrpcStatus(error);

@@ -4,7 +4,7 @@
 import { isUtf8 } from "node:buffer";
 import { type AdminResponse, type Refusal, refuse } from "../../core/model/admin.js";
 import { DOCUMENT_BYTES_MAX } from "../limits/files.js";
-import type { WireObject } from "../protobuf/codec.js";
+import type { Reader, WireObject } from "../protobuf/codec.js";
 import { isRefusal, readQuery } from "./requests.js";
 import { askedBy } from "./roles.js";
 import { answerCodec } from "./wire.js";
@@ -21,12 +21,12 @@ import {
 
 type Answer = Promise<WireObject | Refusal>;
 
-/** Each takes the request, a signal that nobody waits any more, and the name of the caller. */
+/** Each takes the request, a signal that nobody waits any more, the name of the caller, and what it reads. */
 export interface ConfigCalls {
-  get(wire: WireObject, signal: AbortSignal): Answer;
-  try(stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string): Answer;
-  apply(stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string): Answer;
-  adopt(wire: WireObject, signal: AbortSignal, caller: string): Answer;
+  get(wire: WireObject, signal: AbortSignal, caller: string, reader?: Reader): Answer;
+  try(stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string, reader?: Reader): Answer;
+  apply(stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string, reader?: Reader): Answer;
+  adopt(wire: WireObject, signal: AbortSignal, caller: string, reader?: Reader): Answer;
 }
 
 const NO_BACKEND = refuse("not_ready", "this server keeps no configuration");
@@ -42,30 +42,30 @@ export function configCalls(
     return isRefusal(read) ? read : { ...read, by: askedBy(caller, read.by, hasTls) };
   };
   return {
-    async get(wire, signal) {
+    async get(wire, signal, _caller, reader) {
       const query = readQuery(configQuery, wire);
       const report = isRefusal(query) ? query : ((await backend?.get(query, signal)) ?? NO_BACKEND);
-      return isRefusal(report) ? report : configReport.encode(report);
+      return isRefusal(report) ? report : configReport.encode(report, reader);
     },
-    async try(stream, signal, caller) {
+    async try(stream, signal, caller, reader) {
       const proposal = await proposalOf(stream, signal, caller);
       const trial = isRefusal(proposal) ? proposal : ((await backend?.try(proposal, signal)) ?? NO_BACKEND);
-      return isRefusal(trial) ? trial : configTrial.encode(trial);
+      return isRefusal(trial) ? trial : configTrial.encode(trial, reader);
     },
-    async apply(stream, signal, caller) {
+    async apply(stream, signal, caller, reader) {
       const proposal = await proposalOf(stream, signal, caller);
-      return isRefusal(proposal) ? proposal : encoded(await backend?.apply(proposal, signal));
+      return isRefusal(proposal) ? proposal : encoded(reader, await backend?.apply(proposal, signal));
     },
-    async adopt(wire, signal, caller) {
+    async adopt(wire, signal, caller, reader) {
       const read = refusalOfCaller(caller, isOpen) ?? readQuery(configAdoption, wire);
       if (isRefusal(read)) return read;
-      return encoded(await backend?.adopt({ ...read, by: askedBy(caller, read.by, hasTls) }, signal));
+      return encoded(reader, await backend?.adopt({ ...read, by: askedBy(caller, read.by, hasTls) }, signal));
     },
   };
 }
 
-function encoded(response: AdminResponse = NO_BACKEND): WireObject | Refusal {
-  return response.kind === "refused" ? response : answerCodec(response.kind).encode(response);
+function encoded(reader: Reader | undefined, response: AdminResponse = NO_BACKEND): WireObject | Refusal {
+  return response.kind === "refused" ? response : answerCodec(response.kind).encode(response, reader);
 }
 
 /** A document names programs to run. Without TLS, whoever reaches the port could do everything else, but not this. */

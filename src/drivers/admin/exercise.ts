@@ -6,11 +6,14 @@
  * not take answers, the stream is paused and HTTP/2 holds the client back. A refusal is an answer and not the
  * end of the stream. When the stream ends, whatever still waits is told to the backend through the signal.
  */
+
 import { setMaxListeners } from "node:events";
 import { Metadata, type ServerDuplexStream, status } from "@grpc/grpc-js";
 import type { AdminResponse, ExerciseRequest, Refusal } from "../../core/model/admin.js";
-import type { WireObject } from "../protobuf/codec.js";
+import type { Reader, WireObject } from "../protobuf/codec.js";
 import { type GrpcStatus, toGrpcStatus } from "./grpc-status.js";
+import { openRefusalCode } from "./open-sets.js";
+import { readerOf } from "./vocabulary.js";
 
 /** Requests of one stream that may wait for their answer at once. */
 const OUTSTANDING_MAX = 256;
@@ -42,6 +45,7 @@ export function serveExercise(
   backend: ExerciseBackend,
   hooks: ExerciseHooks,
 ): Exercise {
+  const reader = readerOf(call.metadata);
   const gone = new AbortController();
   // Each request listens until it is answered.
   setMaxListeners(OUTSTANDING_MAX + 1, gone.signal);
@@ -71,7 +75,7 @@ export function serveExercise(
     if (ended) return;
     // The others of this turn are answered before a microtask that is added now.
     if (answers.length === 0) queueMicrotask(flush);
-    answers.push({ tag, ...outcomeOf(response) });
+    answers.push({ tag, ...outcomeOf(response, reader) });
   }
 
   function flush(): void {
@@ -133,15 +137,16 @@ export function serveExercise(
   call.once("cancelled", stop);
   call.once("close", stop);
   call.once("error", stop);
-  return { end: (refusal) => fail(toGrpcStatus(refusal)) };
+  return { end: (refusal) => fail(toGrpcStatus(refusal, reader)) };
 }
 
-function outcomeOf(response: AdminResponse): WireObject {
+function outcomeOf(response: AdminResponse, reader: Reader | undefined): WireObject {
   switch (response.kind) {
     case "accepted":
       return { index: response.index };
     case "refused": {
-      const { code, message, leader } = response;
+      const { message, leader } = response;
+      const code = openRefusalCode.encode(response.code, reader);
       return { refused: leader === null ? { code, message } : { code, message, leader } };
     }
     default:

@@ -5,10 +5,13 @@
  * programs. The rule behind the table: UNAVAILABLE promises that nothing was done, so that a client may retry blindly;
  * `unknown_outcome` must therefore never be UNAVAILABLE, nor DEADLINE_EXCEEDED, nor ABORTED, which libraries retry.
  */
+
 import { Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { witnessId } from "../../core/base/ids.js";
 import type { Refusal } from "../../core/model/admin.js";
-import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
+import type { RefusalCode } from "../../core/model/code.js";
+import type { Reader } from "../protobuf/codec.js";
+import { openRefusalCode } from "./open-sets.js";
 
 /** gRPC status of each refusal. */
 export const GRPC_STATUS: Readonly<Record<RefusalCode, status>> = {
@@ -68,22 +71,23 @@ export interface GrpcStatus {
   readonly metadata: Metadata;
 }
 
-/** The status that carries a refusal. */
-export function toGrpcStatus(refusal: Refusal): GrpcStatus {
+/** The status that carries a refusal, with the nearest code that the reader knows. */
+export function toGrpcStatus(refusal: Refusal, reader: Reader | undefined): GrpcStatus {
+  const code = openRefusalCode.encode(refusal.code, reader);
   const metadata = new Metadata();
-  metadata.set(CODE_KEY, refusal.code);
+  metadata.set(CODE_KEY, code);
   if (refusal.leader !== null) metadata.set(LEADER_KEY, refusal.leader);
-  return { code: GRPC_STATUS[refusal.code], details: refusal.message, metadata };
+  return { code: GRPC_STATUS[code], details: refusal.message, metadata };
 }
 
 /** The refusal that a status carries; null when it came from somewhere else (the network, a proxy, the library). */
 export function fromGrpcStatus(error: Pick<ServiceError, "details" | "metadata">): Refusal | null {
   const code = metadataText(error.metadata, CODE_KEY);
-  if (code === null || !Object.hasOwn(REFUSAL_CODES, code)) return null;
+  if (code === null) return null;
   const leader = metadataText(error.metadata, LEADER_KEY);
   return {
     kind: "refused",
-    code: code as RefusalCode,
+    code: openRefusalCode.decode(code),
     message: error.details,
     leader: leader === null ? null : witnessId(leader),
   };

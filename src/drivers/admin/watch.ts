@@ -7,6 +7,7 @@
  * that lets it fill is told the place from which to resume, and let go. No leak: whichever side ends the
  * stream, the subscription ends with it.
  */
+
 import { Metadata, type ServerWritableStream, status } from "@grpc/grpc-js";
 import type { Refusal } from "../../core/model/admin.js";
 import type { AuditRecord } from "../../core/model/state.js";
@@ -15,6 +16,7 @@ import type { WireObject } from "../protobuf/codec.js";
 import { type GrpcStatus, RESUME_INDEX_KEY, RESUME_SEQ_KEY, toGrpcStatus } from "./grpc-status.js";
 import { isAfter, placeOf, truncatedBefore } from "./history.js";
 import type { Place, WatchQuery } from "./requests.js";
+import { readerOf } from "./vocabulary.js";
 import { type WatchMessage, watchMessage } from "./wire.js";
 
 /** Live events that may wait for one client. */
@@ -47,6 +49,7 @@ export function serveWatch(
   source: WatchSource,
   hooks: WatchHooks,
 ): Watch {
+  const reader = readerOf(call.metadata);
   const history = source.history();
   const last = history.at(-1);
   const start: Place = query.since ?? (last === undefined ? { index: 0, seq: null } : placeOf(last));
@@ -85,7 +88,7 @@ export function serveWatch(
   }
 
   function end(refusal: Refusal): void {
-    const answer = toGrpcStatus(refusal);
+    const answer = toGrpcStatus(refusal, reader);
     answer.metadata.set(RESUME_INDEX_KEY, String(written.index));
     if (written.seq !== null) answer.metadata.set(RESUME_SEQ_KEY, String(written.seq));
     fail(answer);
@@ -95,7 +98,8 @@ export function serveWatch(
     while (!ended && !blocked) {
       const next = queue.shift();
       if (next === undefined) return;
-      blocked = !call.write(watchMessage.encode(next));
+      if (!watchMessage.isReadable(next, reader)) continue;
+      blocked = !call.write(watchMessage.encode(next, reader));
       if (next.kind === "audit") written = placeOf(next.record);
     }
   }

@@ -1,4 +1,5 @@
 /** The calls about the configuration: what they ask and answer, and how that looks in admin.proto. */
+
 import type { AdminResponse, Refusal } from "../../core/model/admin.js";
 import type { RefusalCode } from "../../core/model/code.js";
 import {
@@ -11,7 +12,6 @@ import type { SessionKey } from "../../core/model/state.js";
 import type { Difference } from "../config/difference.js";
 import {
   bytes,
-  type Codec,
   count,
   flag,
   list,
@@ -22,7 +22,7 @@ import {
   optional,
   string,
 } from "../protobuf/codec.js";
-import { refusalCode } from "../protobuf/writes.js";
+import { openEnum, openRefusalCode } from "./open-sets.js";
 import { AUTHOR_FIELDS } from "./requests.js";
 
 export interface ConfigQuery {
@@ -117,7 +117,7 @@ export interface ConfigBackend {
   adopt(adoption: ConfigAdoption, signal: AbortSignal): Promise<AdminResponse>;
 }
 
-const source: Codec<ConfigSource> = oneOf(["files", "cluster"], "CONFIG_SOURCE");
+const SOURCES = ["files", "cluster"] as const;
 
 export const configQuery = message<ConfigQuery>({
   version: nullable(count),
@@ -128,7 +128,7 @@ export const configQuery = message<ConfigQuery>({
 export const configReport = message<ConfigReport>({
   witness: string,
   version: count,
-  source,
+  source: openEnum(SOURCES, "CONFIG_SOURCE"),
   versions: list(
     message<ConfigReport["versions"][number]>({
       version: count,
@@ -157,7 +157,10 @@ export const documentPiece = message<{ readonly document: Uint8Array | undefined
   document: optional(bytes()),
 });
 
-export const configAdoption = message<ConfigAdoption>({ source, ...AUTHOR_FIELDS });
+export const configAdoption = message<ConfigAdoption>({
+  source: oneOf(SOURCES, "CONFIG_SOURCE"),
+  ...AUTHOR_FIELDS,
+});
 
 const problems = list(
   message<DocumentProblem>({
@@ -184,7 +187,7 @@ export const configTrial = message<ConfigTrial>({
       results: list(
         message<TrialItem["results"][number]>({
           witness: string,
-          outcome: oneOf(TRIAL_OUTCOMES, "TRIAL_OUTCOME"),
+          outcome: openEnum(TRIAL_OUTCOMES, "TRIAL_OUTCOME"),
           text: string,
         }),
       ),
@@ -192,5 +195,5 @@ export const configTrial = message<ConfigTrial>({
   ),
   silent: list(string),
   needsRestart: list(string),
-  refusal: nullable(message<NonNullable<ConfigTrial["refusal"]>>({ code: refusalCode, message: string })),
+  refusal: nullable(message<NonNullable<ConfigTrial["refusal"]>>({ code: openRefusalCode, message: string })),
 });

@@ -1,6 +1,7 @@
 /**
  * Members and their messages in proto/pointsman/v1/admin.proto; the other messages are in wire.ts.
  */
+
 import { logIndex, nodeId, siteId, witnessId } from "../../core/base/ids.js";
 import type { MemberProgress, MemberReport, MembersReport } from "../../core/model/admin.js";
 import type { Member } from "../../core/model/members.js";
@@ -15,9 +16,9 @@ import {
   message,
   millis,
   nullable,
-  oneOf,
   string,
 } from "../protobuf/codec.js";
+import { openEnum } from "./open-sets.js";
 
 const indexCount = counted(logIndex);
 const node = counted(nodeId);
@@ -30,7 +31,7 @@ const member: Codec<Member> = message<Member>({
   peers: list(string),
   admin: string,
   dns: nullable(string),
-  role: oneOf(["voter", "learner"], "MEMBER_ROLE"),
+  role: openEnum(["voter", "learner"], "MEMBER_ROLE"),
   disk: nullable(string),
   replaces: nullable(node),
   inDocument: flag,

@@ -28,7 +28,7 @@ const receivers = list(
 
 /** A list of ReceiverReport; an empty one is absent. */
 export const receiverReports: Codec<readonly ReceiverReport[] | undefined> = {
-  encode: (value) => receivers.encode(value ?? []),
+  encode: (value, reader) => receivers.encode(value ?? [], reader),
   decode: (wire) => {
     const reports = receivers.decode(wire);
     return reports.length === 0 ? undefined : reports;

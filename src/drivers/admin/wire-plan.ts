@@ -1,4 +1,5 @@
 /** What a switchover would do, as messages in proto/pointsman/v1/admin.proto. */
+
 import { siteId } from "../../core/base/ids.js";
 import {
   PLAN_REMEDIES,
@@ -18,11 +19,10 @@ import {
   millis,
   missingIfEmpty,
   nullable,
-  oneOf,
   optional,
   string,
 } from "../protobuf/codec.js";
-import { refusalCode } from "../protobuf/writes.js";
+import { openEnum, openRefusalCode } from "./open-sets.js";
 import { readiness } from "./wire-readiness.js";
 
 const ofOneGroup = {
@@ -30,7 +30,7 @@ const ofOneGroup = {
   from: nullable(branded(siteId, string)),
   steps: list(
     message<StepPreview>({
-      step: oneOf(STEP_ORDER, "STEP_NAME"),
+      step: openEnum(STEP_ORDER, "STEP_NAME"),
       what: string,
       deadlineMs: millis,
       longestMs: nullable(millis),
@@ -40,9 +40,9 @@ const ofOneGroup = {
   ),
   refusal: nullable(
     message<PlanRefusal>({
-      code: refusalCode,
+      code: openRefusalCode,
       message: string,
-      remedy: optional(oneOf(PLAN_REMEDIES, "PLAN_REMEDY")),
+      remedy: optional(openEnum(PLAN_REMEDIES, "PLAN_REMEDY")),
     }),
   ),
 };

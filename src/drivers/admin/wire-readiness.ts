@@ -1,4 +1,5 @@
 /** A group's readiness, as messages in proto/pointsman/v1/admin.proto. */
+
 import { siteId, witnessId } from "../../core/base/ids.js";
 import { type Obstacle, type Outage, READINESS_STATES, type Readiness } from "../../core/model/readiness.js";
 import {
@@ -10,9 +11,9 @@ import {
   message,
   millis,
   nullable,
-  oneOf,
   string,
 } from "../protobuf/codec.js";
+import { openEnum } from "./open-sets.js";
 
 const obstacles = list(
   message<Obstacle>({ code: string, message: string, witnesses: list(branded(witnessId, string)) }),
@@ -20,7 +21,7 @@ const obstacles = list(
 
 /** Readiness. */
 export const readiness: MessageCodec<Readiness> = message<Readiness>({
-  state: oneOf(READINESS_STATES, "READINESS_STATE"),
+  state: openEnum(READINESS_STATES, "READINESS_STATE"),
   to: nullable(branded(siteId, string)),
   needsApproval: flag,
   outage: nullable(

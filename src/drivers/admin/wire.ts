@@ -4,6 +4,7 @@
  * The tables are checked by the compiler against core/model, so a field that is added there and forgotten here does not
  * build; a test encodes through the real proto and compares, so one that is forgotten in the proto does not pass.
  */
+
 import { type LogIndex, siteId, type Term, type WitnessId, witnessId } from "../../core/base/ids.js";
 import type {
   AdminResponse,
@@ -48,14 +49,13 @@ import {
   millis,
   missingIfEmpty,
   nullable,
-  oneOf,
   only,
   optional,
   real,
   string,
   termCount,
-  union,
 } from "../protobuf/codec.js";
+import { openEnum, openUnion, type StreamCodec } from "./open-sets.js";
 import { accessReport, tlsReport } from "./wire-access.js";
 import { memberReport, membersReport } from "./wire-members.js";
 import { receiverReports } from "./wire-notify.js";
@@ -64,11 +64,14 @@ import { readiness } from "./wire-readiness.js";
 
 const site = branded(siteId, string);
 const witness = branded(witnessId, string);
-const stepName = oneOf(["precheck", "drain", "fence", "promote", "route", "verify", "announce"], "STEP_NAME");
-const opinion = oneOf(["up", "down", "unknown"], "OPINION");
+const stepName = openEnum(
+  ["precheck", "drain", "fence", "promote", "route", "verify", "announce"],
+  "STEP_NAME",
+);
+const opinion = openEnum(["up", "down", "unknown"], "OPINION");
 
 const evidence = message<Evidence>({
-  kind: oneOf(["ok", "definite", "ambiguous", "stall", "start"], "EVIDENCE_KIND"),
+  kind: openEnum(["ok", "definite", "ambiguous", "stall", "start"], "EVIDENCE_KIND"),
   text: string,
   count,
   falseAlarm: nullable(real()),
@@ -93,7 +96,7 @@ const witnessRecord = message<Omit<WitnessRecord, "preflights">>({
 });
 
 const ticket = message<Ticket>({
-  status: oneOf(["none", "held", "revoked"], "TICKET_STATUS"),
+  status: openEnum(["none", "held", "revoked"], "TICKET_STATUS"),
   site: nullable(site),
   epoch: epochCount,
   grantedAtMs: millis,
@@ -105,15 +108,15 @@ const ticket = message<Ticket>({
 });
 
 const stepOutcome = message<StepOutcome>({
-  kind: oneOf(["done", "failed", "unknown"], "OUTCOME_KIND"),
+  kind: openEnum(["done", "failed", "unknown"], "OUTCOME_KIND"),
   code: string,
   message: string,
   retriable: flag,
   detail: string,
-  reached: optional(oneOf(["announced", "observed"], "REACHED")),
+  reached: optional(openEnum(["announced", "observed"], "REACHED")),
 });
 
-const stepStatus = oneOf(["pending", "begun", "done", "failed", "unknown", "skipped"], "STEP_STATUS");
+const stepStatus = openEnum(["pending", "begun", "done", "failed", "unknown", "skipped"], "STEP_STATUS");
 
 const stepRecord = message<StepRecord>({
   step: stepName,
@@ -125,7 +128,7 @@ const stepRecord = message<StepRecord>({
   outcome: nullable(stepOutcome),
 });
 
-const planKind = oneOf(["initial", "failover", "failback", "switchover", "rollback"], "PLAN_KIND");
+const planKind = openEnum(["initial", "failover", "failback", "switchover", "rollback"], "PLAN_KIND");
 const personsWord = message<NonNullable<Plan["aborted"]>>({ by: string, reason: string, atMs: millis });
 
 const proposal = message<Proposal>({
@@ -149,7 +152,7 @@ const plan = message<Omit<Plan, "startedWallMs" | "leavesDownSite">>({
   reason: string,
   evidence: list(string),
   by: string,
-  status: oneOf(["running", "done", "failed", "rolled_back"], "PLAN_STATUS"),
+  status: openEnum(["running", "done", "failed", "rolled_back"], "PLAN_STATUS"),
   index: indexCount,
   startedAtMs: millis,
   endedAtMs: nullable(millis),
@@ -166,7 +169,7 @@ const move = message<Move>({
   to: site,
   by: string,
   reason: string,
-  status: oneOf(["done", "failed", "rolled_back"], "PLAN_STATUS"),
+  status: openEnum(["done", "failed", "rolled_back"], "MOVE_STATUS", "PLAN_STATUS"),
   endReason: nullable(string),
   startedAtMs: millis,
   endedAtMs: millis,
@@ -193,7 +196,7 @@ const outdatedRecords = message<Omit<OutdatedRecords, "former">>({
 const groupState = message<Omit<GroupState, "automaticAtMs" | "newChecks" | "moves" | "notReady">>({
   id: string,
   ticket,
-  mode: oneOf(["automatic", "approve", "hold"], "MODE"),
+  mode: openEnum(["automatic", "approve", "hold"], "MODE"),
   holdReason: nullable(string),
   proposal: nullable(proposal),
   routed: nullable(
@@ -230,7 +233,7 @@ const siteVerdict = message<Omit<SiteVerdict, "plannedFault">>({
 });
 
 const standing = message<PolicyStatus>({
-  action: oneOf(["stay", "switch", "plan"], "STANDING_ACTION"),
+  action: openEnum(["stay", "switch", "plan"], "STANDING_ACTION"),
   code: string,
   message: string,
   evidence: list(string),
@@ -240,7 +243,7 @@ const standing = message<PolicyStatus>({
 const groupReport = message<GroupReport>({
   group: groupState,
   sites: list(siteVerdict),
-  fence: oneOf(["none", "exec", "agent"], "FENCE"),
+  fence: openEnum(["none", "exec", "agent"], "FENCE"),
   standing,
   readiness: optional(readiness),
   together: missingIfEmpty(list(string)),
@@ -249,7 +252,7 @@ const groupReport = message<GroupReport>({
 const raftReport = message<StatusReport["raft"]>({
   term: termCount,
   leader: nullable(witness),
-  role: oneOf(["leader", "follower", "candidate", "pre-candidate"], "RAFT_ROLE"),
+  role: openEnum(["leader", "follower", "candidate", "pre-candidate"], "RAFT_ROLE"),
   commit: indexCount,
   applied: indexCount,
   lastIndex: indexCount,
@@ -320,7 +323,7 @@ const auditRecord = message<AuditRecord>({
   atMs: millis,
   wallMs: millis,
   leader: witness,
-  kind: oneOf(
+  kind: openEnum(
     [
       "config",
       "observation",
@@ -437,7 +440,7 @@ const warning = message<Omit<Extract<PublishedEvent, { kind: "warning" }>, "kind
 });
 
 /** WatchEvent. */
-export const watchMessage: MessageCodec<WatchMessage> = union<WatchMessage>("event", {
+export const watchMessage: StreamCodec<WatchMessage> = openUnion<WatchMessage>("event", "WATCH_EVENT", {
   started: watchStarted,
   audit: only("record", auditRecord),
   role: roleChanged,
@@ -483,7 +486,7 @@ const backupPart = message<Omit<BackupPart, "kind">>({ data: bytes(), crc: count
 const backupEnd = message<Omit<BackupEnd, "kind">>({ parts: count, sha256: bytes() });
 
 /** BackupChunk. */
-export const backupChunk: MessageCodec<BackupChunk> = union<BackupChunk>("chunk", {
+export const backupChunk: StreamCodec<BackupChunk> = openUnion<BackupChunk>("chunk", "BACKUP_CHUNK", {
   start: backupStart,
   part: backupPart,
   end: backupEnd,

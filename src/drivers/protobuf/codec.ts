@@ -13,9 +13,15 @@
 import { assert } from "../../core/base/assert.js";
 import { epoch, isCount, logIndex, term } from "../../core/base/ids.js";
 
+/** The client that an answer is encoded for; see admin/vocabulary.ts. */
+export interface Reader {
+  readonly vocabulary: number;
+}
+
 /** How a T is written as a field, and read. */
 export interface Codec<T> {
-  readonly encode: (value: T) => unknown;
+  /** Hands `reader` on to inner codecs. Without one, an answer is encoded for the oldest clients. */
+  readonly encode: (value: T, reader?: Reader) => unknown;
   /** Takes anything. A field that was not sent is undefined or null. */
   readonly decode: (wire: unknown) => T;
   /** The name in the proto file, where it is not the property's: names there never change. */
@@ -26,7 +32,7 @@ export interface Codec<T> {
 
 /** As `Codec`, of what is a message and not a single value. */
 export interface MessageCodec<T> extends Codec<T> {
-  readonly encode: (value: T) => WireObject;
+  readonly encode: (value: T, reader?: Reader) => WireObject;
 }
 
 /** A message as proto-loader gives it, still to be doubted. */
@@ -168,20 +174,21 @@ export function choice<T extends string>(names: Readonly<Record<T, string>>): Co
   };
 }
 
-/** Words as a proto enum: "rolled_back" is ROLLED_BACK, and with the prefix PLAN_STATUS, PLAN_STATUS_ROLLED_BACK. */
+/** "rolled_back" is ROLLED_BACK in a proto enum, and with the prefix PLAN_STATUS, PLAN_STATUS_ROLLED_BACK. */
+export function enumName(word: string, prefix?: string): string {
+  const name = word.toUpperCase().replaceAll("-", "_");
+  return prefix === undefined ? name : `${prefix}_${name}`;
+}
+
+/** Words as a proto enum, read strictly. Answers to clients use admin/open-sets.ts instead. */
 export function oneOf<const T extends string>(words: readonly T[], prefix?: string): Codec<T> {
-  const nameOf = (word: string): string => word.toUpperCase().replaceAll("-", "_");
-  return choice(
-    Object.fromEntries(
-      words.map((word) => [word, prefix === undefined ? nameOf(word) : `${prefix}_${nameOf(word)}`]),
-    ) as Record<T, string>,
-  );
+  return choice(Object.fromEntries(words.map((word) => [word, enumName(word, prefix)])) as Record<T, string>);
 }
 
 /** null is a field that is not sent. */
 export function nullable<T>(codec: Codec<T>): Codec<T | null> {
   return {
-    encode: (value) => (value === null ? undefined : codec.encode(value)),
+    encode: (value, reader) => (value === null ? undefined : codec.encode(value, reader)),
     decode: (wire) => (wire === undefined || wire === null ? null : codec.decode(wire)),
   };
 }
@@ -189,7 +196,7 @@ export function nullable<T>(codec: Codec<T>): Codec<T | null> {
 /** A property that may be missing is a field that is not sent. */
 export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
   return {
-    encode: (value) => (value === undefined ? undefined : codec.encode(value)),
+    encode: (value, reader) => (value === undefined ? undefined : codec.encode(value, reader)),
     decode: (wire) => (wire === undefined || wire === null ? undefined : codec.decode(wire)),
   };
 }
@@ -197,7 +204,7 @@ export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
 /** A property that may be missing is sent as `zero`. */
 export function zeroIfMissing<T>(zero: T, codec: Codec<T>): Codec<T | undefined> {
   return {
-    encode: (value) => codec.encode(value ?? zero),
+    encode: (value, reader) => codec.encode(value ?? zero, reader),
     decode: (wire) => {
       const value = codec.decode(wire);
       return value === zero ? undefined : value;
@@ -208,7 +215,7 @@ export function zeroIfMissing<T>(zero: T, codec: Codec<T>): Codec<T | undefined>
 /** A list of at most `max` items. */
 export function list<T>(codec: Codec<T>, max: number = Number.MAX_SAFE_INTEGER): Codec<readonly T[]> {
   return {
-    encode: (value) => value.map(codec.encode),
+    encode: (value, reader) => value.map((item) => codec.encode(item, reader)),
     decode: (wire) => {
       const items = wire ?? [];
       if (!Array.isArray(items)) throw new FieldError(`is ${show(wire)}, not a list`);
@@ -221,7 +228,7 @@ export function list<T>(codec: Codec<T>, max: number = Number.MAX_SAFE_INTEGER):
 /** A list that is missing where it would be empty. */
 export function missingIfEmpty<T>(codec: Codec<readonly T[]>): Codec<readonly T[] | undefined> {
   return {
-    encode: (value) => (value === undefined ? undefined : codec.encode(value)),
+    encode: (value, reader) => (value === undefined ? undefined : codec.encode(value, reader)),
     decode: (wire) => {
       const value = wire === undefined ? undefined : codec.decode(wire);
       return value?.length === 0 ? undefined : value;
@@ -232,11 +239,11 @@ export function missingIfEmpty<T>(codec: Codec<readonly T[]>): Codec<readonly T[
 /** A record as a list of messages that carry their key in the field `key`; the order is kept. */
 export function keyed<T>(key: string, codec: MessageCodec<T>): Codec<Readonly<Record<string, T>>> {
   const entries = list<readonly [string, T]>({
-    encode: ([name, value]) => ({ [key]: name, ...codec.encode(value) }),
+    encode: ([name, value], reader) => ({ [key]: name, ...codec.encode(value, reader) }),
     decode: (wire) => [decodeAt(key, string, wireObject(wire)[key]), codec.decode(wire)],
   });
   return {
-    encode: (value) => entries.encode(Object.entries(value)),
+    encode: (value, reader) => entries.encode(Object.entries(value), reader),
     // Makes a name such as "__proto__" a property, not a prototype.
     decode: (wire) => Object.fromEntries(entries.decode(wire)),
   };
@@ -277,7 +284,7 @@ export function message<T extends object>(table: Table<T>): MessageCodec<T> {
   const encodeFields = forEachField(
     fields,
     (name, field, codec) =>
-      `if (from.${name} !== ${codec}.zero) to.${field} = ${codec}.encode(from.${name});`,
+      `if (from.${name} !== ${codec}.zero) to.${field} = ${codec}.encode(from.${name}, reader);`,
   );
   const decodeFields = forEachField(
     fields,
@@ -285,10 +292,11 @@ export function message<T extends object>(table: Table<T>): MessageCodec<T> {
       `value = ${codec}.decode(from.${field}); if (value !== undefined) to.${name} = value;`,
   );
   return {
-    encode: (value) => {
+    encode: (value, reader) => {
       const wire: Record<string, unknown> = {};
-      encodeFields(value as WireObject, wire);
-      for (const { name, codec } of inlined) Object.assign(wire, codec.encode((value as WireObject)[name]));
+      encodeFields(value as WireObject, wire, reader);
+      for (const { name, codec } of inlined)
+        Object.assign(wire, codec.encode((value as WireObject)[name], reader));
       return wire;
     },
     decode: (wire) => {
@@ -321,11 +329,11 @@ interface Field {
 function forEachField(
   fields: readonly Field[],
   statement: (name: string, field: string, codec: string) => string,
-): (from: WireObject, to: Record<string, unknown>) => void {
+): (from: WireObject, to: Record<string, unknown>, reader?: Reader) => void {
   const lines = fields.map(({ name, field }, i) => statement(name, field, `codec${i}`));
   const build = new Function(
     ...fields.map((_, i) => `codec${i}`),
-    `return (from, to) => { let value; ${lines.join("\n")} };`,
+    `return (from, to, reader) => { let value; ${lines.join("\n")} };`,
   );
   return build(...fields.map(({ codec }) => codec));
 }
@@ -336,13 +344,13 @@ export function only<Name extends string, T>(
   codec: MessageCodec<T>,
 ): MessageCodec<{ readonly [Key in Name]: T }> {
   return {
-    encode: (value) => codec.encode(value[name]),
+    encode: (value, reader) => codec.encode(value[name], reader),
     decode: (wire) => ({ [name]: codec.decode(wire) }) as { readonly [Key in Name]: T },
   };
 }
 
 /** The members of a union, by kind. */
-type Cases<T extends { readonly kind: string }> = {
+export type Cases<T extends { readonly kind: string }> = {
   readonly [Kind in T["kind"]]: MessageCodec<Omit<Extract<T, { readonly kind: Kind }>, "kind">>;
 };
 
@@ -363,10 +371,10 @@ export function union<T extends { readonly kind: string }>(
   }
   const byField = new Map([...byKind.values()].map((one) => [one.field, one]));
   return {
-    encode: (value) => {
+    encode: (value, reader) => {
       const found = byKind.get(value.kind);
       assert(found !== undefined, () => `a ${oneof} is never ${value.kind}`);
-      return { [found.field]: found.codec.encode(value) };
+      return { [found.field]: found.codec.encode(value, reader) };
     },
     decode: (wire) => {
       const from = wireObject(wire);

@@ -27,7 +27,7 @@ export const refusalCode: Codec<RefusalCode> = choice(
 const wallMs = counted((value) => value, Date.UTC(9999, 0));
 
 /** What a token may do. */
-export const tokenRole: Codec<Token["role"]> = choice({
+const tokenRole: Codec<Token["role"]> = choice({
   viewer: "viewer",
   operator: "operator",
   heartbeat: "heartbeat",

@@ -1,0 +1,66 @@
+/** The client passes unknown values through, and the command never shows them as fine. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { renderExplanation } from "../../src/cli/render/explain.js";
+import { findingsOf } from "../../src/cli/render/findings.js";
+import { renderReadiness } from "../../src/cli/render/readiness.js";
+import { renderWatchMessage } from "../../src/cli/render/record.js";
+import { renderStatus } from "../../src/cli/render/status.js";
+import { UNRECOGNIZED_WARNING } from "../../src/cli/render/warnings.js";
+import { PLAIN } from "../../src/cli/terminal.js";
+import { openRefusalCode } from "../../src/drivers/admin/open-sets.js";
+import { type AdminMethodName, adminMethod } from "../../src/drivers/admin/proto.js";
+import { explanation, statusReport, watchMessage } from "../../src/drivers/admin/wire.js";
+import { readiness } from "../../src/drivers/admin/wire-readiness.js";
+import type { MessageCodec } from "../../src/drivers/protobuf/codec.js";
+import { EXPLANATION, STATUS } from "../drivers/admin/samples.js";
+
+/** The answer as a client decodes it, once for each enum field, with the number 99 in that field. */
+function withEachEnumUnknown<T>(name: AdminMethodName, codec: MessageCodec<T>, answer: T): T[] {
+  const { responseSerialize, responseDeserialize } = adminMethod(name);
+  const json = JSON.stringify(codec.encode(answer));
+  const fields = [...json.matchAll(/"[A-Z]+_[A-Z_]+"/g)];
+  assert.ok(fields.length > 10);
+  return fields.map(({ 0: value, index }) => {
+    const wire = JSON.parse(`${json.slice(0, index)}99${json.slice(index + value.length)}`);
+    const decoded = codec.decode(responseDeserialize(responseSerialize(wire)));
+    assert.match(JSON.stringify(decoded), /"unrecognized_99"/);
+    return decoded;
+  });
+}
+
+test("an unknown value anywhere in a status is a finding", () => {
+  assert.ok(!renderStatus(STATUS, PLAIN).includes(UNRECOGNIZED_WARNING));
+  for (const status of withEachEnumUnknown("Status", statusReport, STATUS)) {
+    assert.ok(findingsOf(status).some(({ text }) => text.includes(UNRECOGNIZED_WARNING)));
+    const text = renderStatus(status, PLAIN);
+    assert.ok(text.includes(UNRECOGNIZED_WARNING), text);
+    assert.doesNotMatch(text, /undefined|rolled back|· +·/);
+  }
+});
+
+test("an unknown value anywhere in an explanation is rendered", () => {
+  for (const answer of withEachEnumUnknown("Explain", explanation, EXPLANATION))
+    assert.doesNotMatch(renderExplanation(answer, STATUS, PLAIN), /undefined|rolled back/);
+});
+
+test("an unknown readiness is not shown as ready", () => {
+  assert.deepEqual(renderReadiness(readiness.decode({ state: 99, to: "b" }), PLAIN), [
+    "readiness: unrecognized_99",
+  ]);
+});
+
+test("an unknown event gets a line, and is not sent to older clients", () => {
+  // An empty message in field 99.
+  const event = watchMessage.decode(adminMethod("Watch").responseDeserialize(Buffer.of(0x9a, 0x06, 0)));
+  assert.equal(watchMessage.isReadable(event, undefined), false);
+  assert.match(
+    renderWatchMessage(event, { details: false, paint: PLAIN, nowWallMs: 0 }) ?? "",
+    /unrecognized/,
+  );
+  assert.deepEqual(event, { kind: "unrecognized" });
+});
+
+test("an unknown code cannot carry an escape sequence to the terminal", () => {
+  assert.equal(openRefusalCode.decode("\u001b[2J"), "unrecognized");
+});
