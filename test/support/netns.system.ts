@@ -11,7 +11,8 @@ function reached(lab: NetLab, from: number, addresses: readonly string[]): strin
     const answers = await Promise.all(${JSON.stringify(addresses)}.map((host) => new Promise((resolve) => {
       const socket = require("node:net").connect({ host, port: 9 });
       socket.on("error", (error) => resolve(error.code === "ECONNREFUSED" ? [host] : []));
-      setTimeout(() => { socket.destroy(); resolve([]); }, 700);
+      // After a stall, timers run before the answers that have arrived are read.
+      setTimeout(() => setImmediate(resolve, []), 700);
     })));
     console.log(answers.flat().join(" "));
     process.exit();`;

@@ -1,20 +1,23 @@
 /**
  * Commands: whatever a program does, the call comes back in time and leaves nothing running.
  */
+
 import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { baseEnvironment, type CommandOptions, runCommand } from "../../../src/drivers/exec/run-command.js";
 import { OUTPUT_BURST } from "../../../src/drivers/limits/host.js";
+import { until } from "../../support/until.js";
+
+const HOUR_MS = 3_600_000;
 
 function run(script: string, options: Partial<CommandOptions> = {}) {
   return runCommand({
     command: ["/bin/sh", "-c", script],
     env: baseEnvironment(),
-    timeoutMs: 10_000,
+    timeoutMs: HOUR_MS,
     ...options,
   });
 }
@@ -28,14 +31,11 @@ function isDead(pid: number): boolean {
   }
 }
 
-async function diesSoon(pid: number): Promise<boolean> {
-  for (let i = 0; i < 100 && !isDead(pid); i++) await sleep(20);
-  return isDead(pid);
+function pidIn(file: string): Promise<number> {
+  return until(`${file} holds a pid`, () => Number(readFileSync(file, "utf8")) || null);
 }
 
-describe("run-command", {
-  skip: process.platform !== "linux" && process.env["CI"] !== "true" ? "needs Linux" : false,
-}, () => {
+describe("run-command", () => {
   let dir = "";
   before(() => {
     dir = mkdtempSync(join(tmpdir(), "pointsman-exec-"));
@@ -68,39 +68,44 @@ describe("run-command", {
     const result = await runCommand({
       command: ["printf", "%s|", "$(id)", "a b", ";"],
       env: baseEnvironment(),
-      timeoutMs: 10_000,
+      timeoutMs: HOUR_MS,
     });
     assert.equal(result.output, "$(id)|a b|;|");
   });
 
   test("a program that does not exist is a spawn error, not an exit", async () => {
-    const result = await runCommand({ command: ["/nonexistent/hook"], env: {}, timeoutMs: 10_000 });
+    const result = await runCommand({ command: ["/nonexistent/hook"], env: {}, timeoutMs: HOUR_MS });
     assert.equal(result.spawnError?.code, "ENOENT");
     assert.equal(result.exitCode, null);
-    const odd = await runCommand({ command: ["a\0b"], env: {}, timeoutMs: 10_000 });
+    const odd = await runCommand({ command: ["a\0b"], env: {}, timeoutMs: HOUR_MS });
     assert.notEqual(odd.spawnError, null);
-    const empty = await runCommand({ command: [], env: {}, timeoutMs: 10_000 });
+    const empty = await runCommand({ command: [], env: {}, timeoutMs: HOUR_MS });
     assert.equal(empty.spawnError?.code, "EINVAL");
   });
 
-  test("a hook that ignores SIGTERM and forks grandchildren is killed with all of them in time", async () => {
+  test("a hook that ignores SIGTERM and forks grandchildren is killed with all of them in time", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
     const pidFile = join(dir, "grandchild");
-    const startedAt = performance.now();
-    const result = await run(
+    const pending = run(
       `trap '' TERM; (trap '' TERM; sh -c 'echo $$ > ${pidFile}; while :; do sleep 1; done') & while :; do sleep 1; done`,
       { timeoutMs: 600, graceMs: 200 },
     );
+    const grandchild = await pidIn(pidFile);
+    t.mock.timers.tick(600);
+    const result = await pending;
     assert.equal(result.timedOut, true);
     assert.equal(result.signal, "SIGKILL");
-    assert.ok(performance.now() - startedAt < 3000, "came back late");
-    assert.ok(await diesSoon(Number(readFileSync(pidFile, "utf8"))), "the grandchild lives on");
+    await until("the grandchild is dead", () => isDead(grandchild));
   });
 
-  test("a hook that heeds SIGTERM may clean up before the time ends", async () => {
-    const result = await run("trap 'echo cleaned; exit 3' TERM; while :; do sleep 0.05; done", {
-      timeoutMs: 5000,
-      graceMs: 4500,
-    });
+  test("a hook that heeds SIGTERM may clean up before the time ends", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const pidFile = join(dir, "polite");
+    const script = `trap 'echo cleaned; exit 3' TERM; echo $$ > ${pidFile}; while :; do sleep 0.05; done`;
+    const pending = run(script, { timeoutMs: 5000, graceMs: 4500 });
+    await pidIn(pidFile);
+    t.mock.timers.tick(500);
+    const result = await pending;
     assert.match(result.output, /cleaned/);
     assert.equal(result.exitCode, 3);
     assert.equal(result.timedOut, true);
@@ -108,11 +113,9 @@ describe("run-command", {
 
   test("a grandchild that holds the output open does not hold up the result", async () => {
     const pidFile = join(dir, "daemon");
-    const startedAt = performance.now();
-    const result = await run(`sleep 30 & echo $! > ${pidFile}; echo started`, { timeoutMs: 20_000 });
+    const result = await run(`sleep 1000 & echo $! > ${pidFile}; echo started`);
     assert.equal(result.exitCode, 0);
     assert.match(result.output, /started/);
-    assert.ok(performance.now() - startedAt < 5000, "waited for the grandchild");
     const pid = Number(readFileSync(pidFile, "utf8"));
     assert.equal(isDead(pid), false, "a hook's daemon was killed");
     process.kill(pid, "SIGKILL");
@@ -120,13 +123,14 @@ describe("run-command", {
 
   test("what a probe leaves running is killed when asked", async () => {
     const pidFile = join(dir, "leftover");
-    await run(`sleep 30 & echo $! > ${pidFile}`, { leftovers: "kill" });
-    assert.ok(await diesSoon(Number(readFileSync(pidFile, "utf8"))));
+    await run(`sleep 1000 & echo $! > ${pidFile}`, { leftovers: "kill" });
+    const leftover = await pidIn(pidFile);
+    await until("the leftover is dead", () => isDead(leftover));
   });
 
   test("an abort ends it, and an abort from before means that it never starts", async () => {
     const controller = new AbortController();
-    const pending = run("sleep 30", { signal: controller.signal, timeoutMs: 20_000 });
+    const pending = run("sleep 1000", { signal: controller.signal });
     setTimeout(() => controller.abort(), 100);
     const result = await pending;
     assert.equal(result.aborted, true);
@@ -147,8 +151,14 @@ describe("run-command", {
   });
 
   test("a command that never stops talking is read in bursts, and leaves this process its time", async () => {
-    const result = await run("exec yes", { timeoutMs: 2000, outputLimit: 4096 });
-    assert.equal(result.timedOut, true);
+    const pidFile = join(dir, "talker");
+    const controller = new AbortController();
+    const script = `head -c ${30 * OUTPUT_BURST.bytes} /dev/zero; echo $$ > ${pidFile}; exec yes`;
+    const pending = run(script, { signal: controller.signal, outputLimit: 4096 });
+    await pidIn(pidFile);
+    controller.abort();
+    const result = await pending;
+    assert.equal(result.aborted, true);
     assert.equal(result.output.length, 4096);
     const bursts = Math.ceil(result.durationMs / OUTPUT_BURST.pauseMs) + 1;
     // A burst ends with the piece that fills it.

@@ -1,6 +1,8 @@
 /** The helper that ExaBGP runs: whatever becomes of it or of an agent, a route does not outlive its lease. */
+
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
@@ -13,6 +15,7 @@ import { EXABGP_ORDER_BYTES_MAX } from "../../../src/drivers/limits/host.js";
 import { until } from "../../support/until.js";
 
 const HELPER = fileURLToPath(new URL("../../../src/drivers/host/exabgp-helper.js", import.meta.url));
+const FAKE_CLOCK = new URL("./fake-clock.js", import.meta.url).href;
 const LONG_MS = 600_000;
 
 let folder = "";
@@ -30,9 +33,11 @@ class Helper {
   errors = "";
   readonly ended: Promise<number | NodeJS.Signals | null>;
 
-  constructor(t: TestContext, path = join(folder, `${++count}.sock`)) {
+  constructor(t: TestContext, path = join(folder, `${++count}.sock`), flags: readonly string[] = []) {
     this.path = path;
-    this.process = spawn(process.execPath, [HELPER, path], { stdio: ["pipe", "pipe", "pipe"] });
+    this.process = spawn(process.execPath, [...flags, HELPER, path], {
+      stdio: ["pipe", "pipe", "pipe", "ipc"],
+    });
     this.process.stdout?.on("data", (text) => {
       this.told += String(text);
     });
@@ -67,6 +72,12 @@ class Helper {
       if (verb === "withdraw") routes.delete(prefix);
     }
     return [...routes];
+  }
+
+  /** Only for a helper that was started with `FAKE_CLOCK`. */
+  async advance(ms: number): Promise<void> {
+    this.process.send(ms);
+    await once(this.process, "message");
   }
 
   async hasOnly(...routes: string[]): Promise<void> {
@@ -133,34 +144,37 @@ for (const [how, end] of [
   });
 }
 
-/** A helper that announced the route for `forMs` and was killed, and the next one, which ExaBGP starts. */
-async function killedAndNext(t: TestContext, forMs: number): Promise<Helper> {
+/** Kills a helper that has announced a route for `LONG_MS`, and returns its successor, which has a fake clock. */
+async function killedAndNext(t: TestContext): Promise<Helper> {
   const first = new Helper(t);
-  (await first.agent(t)).write(order(MINE, { untilMs: hostMs() + forMs }));
+  (await first.agent(t)).write(order(MINE));
   await first.hasOnly(MINE);
   first.process.kill("SIGKILL");
   assert.equal(await first.ended, "SIGKILL");
-  const next = new Helper(t, first.path);
+  const next = new Helper(t, first.path, ["--import", FAKE_CLOCK]);
   next.told = first.told;
   return next;
 }
 
 test("what a killed helper announced is withdrawn at the lease's end by the next one", async (t) => {
-  const endMs = hostMs() + 2000;
-  const next = await killedAndNext(t, 2000);
-  // It serves on the same socket, and another agent changes nothing for this route.
-  (await next.agent(t)).write(order(OTHERS));
+  const next = await killedAndNext(t);
+  const agent = await next.agent(t);
+  await next.advance(0.9 * LONG_MS);
+  // A withdrawal that came too early would be printed before this announcement.
+  agent.write(order(OTHERS));
   await next.hasOnly(MINE, OTHERS);
+  await next.advance(0.1 * LONG_MS);
   await next.hasOnly(OTHERS);
-  assert.ok(hostMs() >= endMs - 1, "not before its end: the agent may live and serve");
 });
 
 test("what a killed helper announced stays when the agent renews it in time", async (t) => {
-  const next = await killedAndNext(t, 1500);
-  (await next.agent(t)).write(order(MINE));
+  const next = await killedAndNext(t);
+  const agent = await next.agent(t);
+  agent.write(order(MINE, { untilMs: hostMs() + 2 * LONG_MS }));
   await until("the agent is heard", () => next.told.split("announce").length === 3);
-  await new Promise((resolve) => setTimeout(resolve, 2000));
-  assert.deepEqual(next.standing, [MINE]);
+  await next.advance(LONG_MS);
+  agent.write(order(OTHERS));
+  await next.hasOnly(MINE, OTHERS);
   assert.doesNotMatch(next.told, /withdraw/);
 });
 

@@ -9,6 +9,7 @@ import { until } from "../../support/until.js";
 import { groupResources } from "./fixture.js";
 
 test("more hooks than fit into a round are all checked, and a fault of all groups is logged once", async (t) => {
+  t.mock.timers.enable({ apis: ["setInterval"] });
   const folder = mkdtempSync(join(tmpdir(), "pointsman-preflight-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   const dataDir = join(folder, "data");
@@ -33,7 +34,10 @@ test("more hooks than fit into a round are all checked, and a fault of all group
   preflight.start();
   t.after(() => preflight.stop());
   const allAre = (faults: string) =>
-    until(faults, () => groups.every(({ group }) => told.get(group) === faults));
+    until(faults, () => {
+      t.mock.timers.tick(2000);
+      return groups.every(({ group }) => told.get(group) === faults);
+    });
 
   await allAre("hands_data_unwritable true, hook_not_started false");
   mkdirSync(dataDir);

@@ -1,6 +1,7 @@
 /**
  * Programs of the host that never end, never stop talking, or say nonsense: each is named, and nothing is built on it.
  */
+
 import assert from "node:assert/strict";
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -11,7 +12,20 @@ import { Addresses } from "../../../src/drivers/host/addresses.js";
 import { BirdRoute } from "../../../src/drivers/host/bird.js";
 import { HostError } from "../../../src/drivers/host/host-error.js";
 import { NftShell } from "../../../src/drivers/host/nft-shell.js";
-import { HOST_MESSAGE_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../../src/drivers/limits/host.js";
+import {
+  HOST_MESSAGE_MAX,
+  OUTPUT_BURST,
+  TOOL_MS_MAX,
+  TOOL_OUTPUT_BYTES_MAX,
+} from "../../../src/drivers/limits/host.js";
+import { until } from "../../support/until.js";
+
+/** Runs timeouts at a tenth of their speed, and not at all while this process stalls. */
+function slowClock(t: TestContext): void {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const timer = setInterval(() => t.mock.timers.tick(OUTPUT_BURST.pauseMs), 10 * OUTPUT_BURST.pauseMs);
+  t.after(() => clearInterval(timer));
+}
 
 /** Until the test ends that shell script is found under that name. Gives the folder, which it knows as $HERE. */
 function stand(t: TestContext, tool: string, script: string): string {
@@ -50,8 +64,14 @@ const answers: readonly (readonly [string, string, RegExp])[] = [
 ];
 for (const [what, answer, expected] of answers) {
   test(`an ip that ${what} is named, and no address is taken off on its word`, async (t) => {
-    const folder = stand(t, "ip", ip(answer));
-    const error = await failure(new Addresses(ADDRESSES).start());
+    slowClock(t);
+    const folder = stand(t, "ip", ip(`: > "$HERE/started"; ${answer}`));
+    const failing = failure(new Addresses(ADDRESSES).start());
+    if (what.startsWith("never")) {
+      await until("ip runs", () => existsSync(join(folder, "started")));
+      t.mock.timers.tick(TOOL_MS_MAX);
+    }
+    const error = await failing;
     assert.equal(error.code, "hands_tool_failed");
     assert.match(error.message, expected);
     assert.equal(existsSync(join(folder, "told")), false, "a person's address may be gone");
@@ -59,12 +79,14 @@ for (const [what, answer, expected] of answers) {
 }
 
 test("with an ip that answers, what an earlier run left is taken off", async (t) => {
+  slowClock(t);
   const folder = stand(t, "ip", ip(`echo '[{"ifname":"eth0","addr_info":[]}]'`));
   await new Addresses(ADDRESSES).start();
   assert.match(readFileSync(join(folder, "told"), "utf8"), /addr del 192\.0\.2\.10\/32 dev eth0/);
 });
 
 test("an nft that never stops talking is ended, and the next one is asked", async (t) => {
+  slowClock(t);
   stand(
     t,
     "nft",
@@ -80,6 +102,7 @@ test("an nft that never stops talking is ended, and the next one is asked", asyn
 });
 
 test("a BIRD that never stops talking is told of, with its socket, in a message of bounded length", async (t) => {
+  slowClock(t);
   const folder = mkdtempSync(join(tmpdir(), "pointsman-bird-"));
   const path = join(folder, "bird.ctl");
   let text = "0001 BIRD ready.\n";

@@ -2,20 +2,36 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ProcessWatch } from "../../../src/drivers/host/contract.js";
 import { findProcess } from "../../../src/drivers/host/find-process.js";
 import { watchProcess } from "../../../src/drivers/host/watch-process.js";
 import { until } from "../../support/until.js";
 
-const skip = process.platform === "linux" ? false : "needs /proc";
 const RULE = { confirmMs: 0, isOnlyAtPrimary: false };
 
+const STEP_MS = 50;
+
+/** Advances the fake clock in steps, so that the watch can set its next timer in between. */
+async function advance(t: TestContext, ms: number): Promise<void> {
+  for (let passed = 0; passed < ms; passed += STEP_MS) {
+    t.mock.timers.tick(STEP_MS);
+    await nextTurn();
+  }
+}
+
+/** The watch may read the file at any moment, and must not find it half written. */
+function replaceFile(path: string, text: string): void {
+  writeFileSync(`${path}.new`, text, { mode: 0o755 });
+  renameSync(`${path}.new`, path);
+}
+
 function scene(t: TestContext) {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
   const directory = mkdtempSync(join(tmpdir(), "pointsman-watch-"));
   const ending = new AbortController();
   const path = process.env["PATH"];
@@ -39,47 +55,53 @@ function scene(t: TestContext) {
       return child;
     },
     tool(tool: string, prints: string, exit = 0): void {
-      writeFileSync(join(directory, `${tool}.out`), prints);
+      replaceFile(join(directory, `${tool}.out`), prints);
       const script = `#!/bin/sh\n/bin/cat "$0.out"\nexit ${exit}\n`;
-      writeFileSync(join(directory, tool), script, { mode: 0o755 });
+      replaceFile(join(directory, tool), script);
     },
     watch(kind: ProcessWatch["kind"], watched: string) {
       const told: string[] = [];
       const onFound: Parameters<typeof watchProcess>[1] = (found) =>
         void told.push(found.kind === "running" ? "runs" : found.why);
       void watchProcess({ kind, name: watched, ...RULE }, onFound, ending.signal);
-      return { told, hears: (count: number) => until(`${count} changes`, () => told.length >= count) };
+      const hears = (count: number) =>
+        until(`${count} changes`, async () => {
+          await advance(t, STEP_MS);
+          return told.length >= count;
+        });
+      return { told, hears };
     },
   };
 }
 
-test("by its pid file: it is missing, starts, is stopped, hands over to a successor, and dies", {
-  skip,
-}, async (t) => {
+test("by its pid file: it is missing, starts, is stopped, hands over to a successor, and dies", async (t) => {
   const { directory, start, watch } = scene(t);
   const file = join(directory, "service.pid");
   const { told, hears } = watch("pidFile", file);
   await hears(1);
   const [first, second] = [await start(), await start()];
-  writeFileSync(file, `${first.pid}\r\n/var/lib/postgresql\n`);
+  replaceFile(file, `${first.pid}\r\n/var/lib/postgresql\n`);
   await hears(2);
   first.kill("SIGSTOP");
-  await sleep(150);
-  writeFileSync(file, `${second.pid}\n`);
+  await advance(t, 150);
+  replaceFile(file, `${second.pid}\n`);
   first.kill("SIGKILL");
-  await sleep(150);
+  await once(first, "exit");
+  await advance(t, 150);
   second.kill("SIGKILL");
   await hears(3);
   assert.deepEqual(told, [`there is no ${file}`, "runs", `process ${second.pid} of ${file} has ended`]);
 });
 
-test("by its name: it runs while any process has that name", { skip }, async (t) => {
+test("by its name: it runs while any process has that name", async (t) => {
   const { name, start, watch } = scene(t);
   const [first, second] = [await start(), await start()];
   const { told, hears } = watch("process", name);
   await hears(1);
   first.kill("SIGKILL");
-  await sleep(300);
+  await once(first, "exit");
+  await advance(t, 300);
+  assert.equal((await findProcess({ kind: "process", name, ...RULE })).kind, "running");
   assert.deepEqual(told, ["runs"]);
   second.kill("SIGKILL");
   await hears(2);
@@ -88,7 +110,7 @@ test("by its name: it runs while any process has that name", { skip }, async (t)
   assert.deepEqual(told, ["runs", `no process is named ${name}`, "runs"]);
 });
 
-test("the end of a unit's main process is told before systemd knows of it", { skip }, async (t) => {
+test("the end of a unit's main process is told before systemd knows of it", async (t) => {
   const { start, tool, watch } = scene(t);
   const main = await start();
   tool("systemctl", `MainPID=${main.pid}\nActiveState=active\n`);
@@ -96,7 +118,7 @@ test("the end of a unit's main process is told before systemd knows of it", { sk
   await hears(1);
   main.kill("SIGKILL");
   await hears(2);
-  await sleep(300);
+  await advance(t, 300);
   tool("systemctl", "MainPID=0\nActiveState=failed\n");
   await hears(3);
   assert.deepEqual(told, [
@@ -106,7 +128,7 @@ test("the end of a unit's main process is told before systemd knows of it", { sk
   ]);
 });
 
-test("a manager that cannot be asked says nothing of the process", { skip }, async (t) => {
+test("a manager that cannot be asked says nothing of the process", async (t) => {
   const { tool } = scene(t);
   const container = async (): Promise<string> => {
     const found = await findProcess({ kind: "container", name: "web", ...RULE });
@@ -130,13 +152,14 @@ test("a manager that cannot be asked says nothing of the process", { skip }, asy
   assert.equal((await findProcess({ kind: "unit", name: "db", ...RULE })).kind, "unknown");
 });
 
-test("a container that is paused is absent, although its process lives", { skip }, async (t) => {
+test("a container that is paused is absent, although its process lives", async (t) => {
   const { start, tool, watch } = scene(t);
   const main = await start();
   tool("docker", `running ${main.pid}\n`);
   const { told, hears } = watch("container", "web");
   await hears(1);
   tool("docker", `paused ${main.pid}\n`);
+  await advance(t, 5000);
   await hears(2);
   assert.deepEqual(told, ["runs", "container web is paused"]);
 });

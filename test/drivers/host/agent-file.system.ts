@@ -2,6 +2,7 @@
  * Whatever an agent's file says, nftables takes the rules that are made of it: they are laid in one piece, and one bad
  * word would keep every group of the host from being served.
  */
+
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
@@ -10,6 +11,7 @@ import { parseAgentConfig } from "../../../src/drivers/config/agent-file.js";
 import type { GroupResources } from "../../../src/drivers/host/contract.js";
 import { GateRules } from "../../../src/drivers/host/gate-rules.js";
 import { skipWithoutNetns } from "../../support/netns.js";
+import { scaled } from "../../support/scale.js";
 
 const skip = skipWithoutNetns();
 const HEAD = "cluster: acme\nsite: a\nwitnesses: { w-a: 10.1.0.5:7400 }\ngroups:\n";
@@ -87,6 +89,7 @@ test("whatever agent check accepts can be laid", { skip }, () => {
     { requiredKeys: ["ports"] },
   );
   const groups = fc.dictionary(fc.constantFrom("shop", "files", "constructor"), group, { minKeys: 1 });
+  const numRuns = scaled(300, 100);
   let laid = 0;
   fc.assert(
     fc.property(groups, (written) => {
@@ -99,7 +102,7 @@ test("whatever agent check accepts can be laid", { skip }, () => {
         break;
       }
     }),
-    { numRuns: 300, seed: 7 },
+    { numRuns, seed: 7 },
   );
-  assert.ok(laid > 30, `only ${laid} were accepted`);
+  assert.ok(laid > numRuns / 10, `only ${laid} were accepted`);
 });

@@ -136,8 +136,8 @@ for (const [host, daemon] of [
       await until("the router knows the way", () => sendsTo() === segment.address(host));
       await agent.serve({ slot: 1, forMs: SHORT_MS, fresh: false });
       // Beside the gate the rest is prolonged too, or here: made shorter.
-      await until("the address has the new lifetime", () =>
-        /valid_lft [1-3]sec/.test(segment.run(host, "ip", ["addr", "show", "to", VIP])),
+      await until("the address has the new lifetime, or has already expired", () =>
+        /^$|valid_lft [1-3]sec/.test(segment.run(host, "ip", ["addr", "show", "to", VIP])),
       );
       agent.process.kill(signal);
       await until("the router has forgotten it", () => sendsTo() === null);
@@ -169,17 +169,26 @@ test("ExaBGP: the route goes with the lease when agent and helper are killed tog
   await until("the router has forgotten it", () => sendsTo() === null);
 });
 
-test("ExaBGP: a helper that is killed alone costs nothing", { skip }, async (t) => {
+test("ExaBGP: when the helper alone is killed, the agent controls the route through the next one", {
+  skip,
+}, async (t) => {
   const agent = await begin(t, 2);
-  await agent.serve({ forMs: 6000 });
+  await agent.serve({ forMs: LONG_MS });
   await until("the router knows the way", () => sendsTo() === segment.address(2));
   killHelper();
-  const endAt = performance.now() + 8000;
-  for (let slot: 0 | 1 = 1; performance.now() < endAt; slot = slot === 0 ? 1 : 0) {
-    await agent.serve({ slot, forMs: 6000, fresh: false });
-    assert.equal(sendsTo(), segment.address(2));
-    await new Promise((resolve) => setTimeout(resolve, 500));
-  }
+  const recorded = (): string => readFileSync(join(folder, "exabgp.sock.routes"), "utf8");
+  const old = recorded();
+  await until(
+    "the next helper has recorded a renewal",
+    async () => {
+      await agent.serve({ slot: 1, forMs: LONG_MS, fresh: false });
+      return recorded() !== old;
+    },
+    { everyMs: 300 },
+  );
+  assert.equal(sendsTo(), segment.address(2));
+  assert.equal(await agent.call("close"), null);
+  await until("the router has forgotten it", () => sendsTo() === null);
 });
 
 test("a routing daemon that does not run is told of, with its socket and what to do", { skip }, async (t) => {

@@ -148,12 +148,16 @@ test("an interface that gets another name keeps the host's addresses", { skip },
 test("an interface that the file calls by another of its names is not missing", { skip }, async (t) => {
   sh("ip link property add dev eth0 altname enp3s0");
   t.after(() => sh("ip link property del dev eth0 altname enp3s0"));
-  const agent = await begin(t, groupResources({ addresses: virtual(50, "enp3s0") }));
+  const agent = await begin(
+    t,
+    groupResources({ addresses: virtual(50, "enp3s0") }),
+    groupResources({ group: "mail", addresses: virtual(51, "eth9") }),
+  );
   await agent.serve({ forMs: LONG_MS });
-  for (let i = 0; i < 10; i++) {
-    assert.equal(await agent.call("trouble"), null);
-    await new Promise((resolve) => setTimeout(resolve, 500));
-  }
+  await until("an interface that is really missing is reported", () =>
+    agent.call("trouble", { group: "mail" }),
+  );
+  assert.equal(await agent.call("trouble"), null);
   assert.ok(addressesOf().includes("10.77.0.50/32"));
 });
 

@@ -21,7 +21,7 @@ test("after so many lines another process answers, and what was asked is kept fo
 });
 
 /** `nft -i` as some distributions build it: the library of nftables behind GNU readline in place of libedit. */
-const WITH_READLINE = `#!/usr/bin/env python3
+const WITH_READLINE = `#!/usr/bin/env -S unshare --net python3
 import ctypes
 nft, readline, libc = (ctypes.CDLL(name) for name in ("libnftables.so.1", "libreadline.so.8", None))
 nft.nft_ctx_new.restype = readline.readline.restype = ctypes.c_void_p
