@@ -3,6 +3,7 @@
  * with `fast`, and each with `confirm` and an HTTP check. Quicker numbers are accepted too, and want a machine
  * that never makes a process wait.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   type ActReport,
@@ -13,6 +14,7 @@ import {
   switchedOver,
 } from "../e2e/tickets/acts.js";
 import { type SceneOptions, TicketsScene } from "../e2e/tickets/scene.js";
+import { raisePriority } from "./priority.js";
 
 const CASES = {
   serviceKilled,
@@ -58,6 +60,7 @@ export async function benchAgents(
 ): Promise<object> {
   const result: Record<string, Record<string, object>> = {};
   for (const [name, options] of Object.entries(SETTINGS).filter(([one]) => settings.includes(one))) {
+    raisePriority();
     const scene = await TicketsScene.create(options);
     const cases: Record<string, object> = {};
     try {

@@ -5,9 +5,11 @@
  *   single   each packet between two sites is lost with that probability
  *   bursts   each of the three lines loses everything for that share of the time, by itself, for 0.2 to 2 s at a time
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { clockMs, TicketsScene } from "../e2e/tickets/scene.js";
 import type { NetLab } from "../support/netns.js";
+import { raisePriority } from "./priority.js";
 
 const BURST_MS = [200, 2000] as const;
 const LINES = [
@@ -52,6 +54,7 @@ export interface LossReport {
 }
 
 async function endure(pattern: Pattern, percent: number, minutes: number): Promise<LossReport> {
+  raisePriority();
   const scene = await TicketsScene.create({
     timings: { profile: "wan" },
     probes: { confirm: "300ms" },

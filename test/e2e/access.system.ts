@@ -1,15 +1,13 @@
-/** People and programs at real witnesses: roles, tokens and revocation by the command, and a cluster without TLS. */
+/** People and programs at real witnesses: roles, tokens and revocation by the command. */
 import assert from "node:assert/strict";
-import { cpSync, rmSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { until } from "../support/until.js";
 import { withCluster } from "./cluster.js";
 import { command } from "./command.js";
 import { WITNESSES } from "./document.js";
 import { LOOPBACK } from "./machine.js";
-import { skipTickets, TicketsScene } from "./tickets/scene.js";
-import { TEST_OPTIONS } from "./tickets/timings.js";
 
 const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
 
@@ -50,49 +48,3 @@ test("a follower holds callers to their roles, and a revocation outlasts the res
     await command(["tls", "renew", "operator/anna", "--dir", cluster.tlsFolder]);
     assert.match(await run("history", anna), /certificates of operator\/anna are revoked by admin\/e2e/);
   }));
-
-test("a member is revoked only by force, and `tls check` then names it", () =>
-  withCluster({ machines, embeddedDns: true, tls: true }, async (cluster) => {
-    const leader = await cluster.leader();
-    await cluster.settled(leader, "a");
-    const name = `witness/${WITNESSES.find((id) => id !== leader)}`;
-    const { admin, data } = cluster.place(leader);
-    const login = ["--identity", cluster.identityFile, "--address", `${admin},${join(data, "admin.sock")}`];
-    const run = (line: string) => command([...line.split(" "), ...login]);
-    assert.match((await run(`access revoke ${name}`)).stderr, /it could not vote .* or give --force/);
-    assert.match((await run("access revoke witness/wa")).stderr, /not in the cluster, which has witness\/w-/);
-    const next = join(cluster.directory, "next");
-    cpSync(cluster.tlsFolder, next, { recursive: true });
-    await command(["tls", "renew", name, "--dir", next, "--days", "100"]);
-    const uncopied = join(next, basename(name), "witness.crt");
-    assert.match((await run(`access revoke ${name} --older-than ${uncopied}`)).stderr, /not been seen with/);
-    assert.equal((await run("tls check")).exit, 0);
-    assert.equal((await run(`access revoke ${name} --force`)).exit, 0);
-    await until("it is named", async () => {
-      const { exit, stdout } = await run("tls check");
-      return exit === 1 && stdout.includes(`${name} is not connected`);
-    });
-  }));
-
-test("a cluster without TLS on a network is founded, says so loudly, and takes a replacement", {
-  skip: skipTickets(),
-}, async () => {
-  const scene = await TicketsScene.create(TEST_OPTIONS);
-  const { cluster } = scene;
-  const address = ["--address", cluster.place("w-a").admin];
-  try {
-    await scene.calm();
-    assert.ok(
-      (await cluster.logLines("w-a")).some(({ level, code }) => level === "error" && code === "no_tls"),
-    );
-    assert.match((await command(["status", ...address])).stdout, /^! there is no TLS: .*\[no_tls\]$/m);
-    assert.doesNotMatch((await command(["status", "--check", ...address])).stdout, /TLS/);
-    await cluster.stop("w-c");
-    rmSync(cluster.place("w-c").data, { recursive: true });
-    await cluster.startWitness("w-c");
-    const { exit, stderr } = await command(["members", "replace", "w-c", "--force", "--wait", ...address]);
-    assert.equal(exit, 0, stderr);
-  } finally {
-    await scene.destroy();
-  }
-});

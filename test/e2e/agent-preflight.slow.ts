@@ -25,7 +25,8 @@ import type { Machine } from "./machine.js";
 const HELPER = fileURLToPath(new URL("../../src/drivers/host/exabgp-helper.js", import.meta.url));
 const HOST = { a: 1, b: 2, c: 3, d: 4, rest: 5 } as const;
 type Site = Exclude<keyof typeof HOST, "rest">;
-const A_MINUTE = { timeoutMs: 60_000, everyMs: 0 };
+/** `reportOf` sets the pace. */
+const NO_PAUSE = { everyMs: 0 };
 
 interface Row {
   readonly group: string;
@@ -406,7 +407,7 @@ test("what a standby's host lacks is said before a failover needs it", {
           assert.deepEqual({ obstacles, warnings }, { obstacles: [], warnings: [] });
           return state === "ready" && site === to;
         },
-        A_MINUTE,
+        NO_PAUSE,
       );
 
     const play = async (group: string, standby: Site, fault: Fault): Promise<void> => {
@@ -423,7 +424,7 @@ test("what a standby's host lacks is said before a failover needs it", {
           );
           return state === (fault.isWarning ? "ready" : "not_ready");
         },
-        A_MINUTE,
+        NO_PAUSE,
       );
       fault.repair();
       await ready(group, standby);
@@ -459,7 +460,7 @@ test("what a standby's host lacks is said before a failover needs it", {
     await t.test("a failover passes over the site that could not hold the address", async () => {
       await ready("three", "b");
       lab.sh("b", "ip link set lan4-sw down");
-      await until("site c is next", async () => (await reportOf("three"))?.readiness?.to === "c", A_MINUTE);
+      await until("site c is next", async () => (await reportOf("three"))?.readiness?.to === "c", NO_PAUSE);
       const [status, plan] = await Promise.all([
         command(["status", "three", "-a", address]),
         command(["plan", "three", "--to", "b", "-a", address]),

@@ -9,9 +9,11 @@
  *   --tls         the cluster requires TLS, and strangers also begin 500 handshakes a second
  *
  * The last line is one JSON object. Exit code 1 when the leader changed, a lease was lost, a witness took 150 MB or
- * more, or a failover took longer than `pointsman config check` says.
+ * more, two hosts served at once, or a failover took longer than `pointsman config check` says.
  */
+
 import { readOptions } from "../../sim/command-line.js";
+import { raisePriority } from "../bench/priority.js";
 import { playHostile } from "./hostile/play.js";
 import { skipTickets } from "./tickets/scene.js";
 
@@ -25,6 +27,7 @@ if (!(minutes > 0) || reason !== false) {
   console.error(reason === false ? "--minutes takes a number above 0" : `cannot be played here: ${reason}`);
   process.exit(2);
 }
+raisePriority();
 const report = await playHostile(
   minutes * 60_000,
   40_000,

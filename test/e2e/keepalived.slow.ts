@@ -11,7 +11,7 @@ import { test } from "node:test";
 import { parse, stringify } from "yaml";
 import { NetLab, skipWithoutNetns } from "../support/netns.js";
 import { skipWithout } from "../support/programs.js";
-import { always, until } from "../support/until.js";
+import { until } from "../support/until.js";
 import { act } from "./act.js";
 import { COMMAND, withCluster } from "./cluster.js";
 import { command } from "./command.js";
@@ -171,7 +171,7 @@ http { access_log off; server { listen 80; location / { add_header X-Host ${host
         await cluster.kill("a-1");
         await serves("a-2");
         await until("Keepalived has given the address up", () => !hasAddress("a-1"));
-        await always("nothing is switched", 2000, async () => (await cluster.group("w-c")).lastEpoch === 1);
+        assert.equal((await cluster.group("w-c")).lastEpoch, 1);
       },
     );
     await act(t, "a switchover", async () => {

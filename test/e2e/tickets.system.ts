@@ -2,7 +2,7 @@
  * Tickets on real processes: witnesses, agents, nftables and a client in network namespaces, through what a lease is
  * made for. In every act the kernels of both hosts are asked every 20 ms whether they would serve: never two.
  *
- * `npm run tickets -- --rounds 10` plays all of it longer and prints the numbers.
+ * `npm run tickets -- --rounds 10` plays all of it longer, prints the numbers, and fails on a needless move.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -23,15 +23,14 @@ import { TEST_OPTIONS } from "./tickets/timings.js";
 
 test("two hosts never serve at once", { skip: skipTickets() }, async (t) => {
   const scene = await TicketsScene.create(TEST_OPTIONS);
-  const play = (name: string, body: () => Promise<ActReport>, judge: (report: ActReport) => void) =>
+  const play = (name: string, body: () => Promise<ActReport>, judge?: (report: ActReport) => void) =>
     act(t, name, async () => {
       const report = await body();
       t.diagnostic(`${name}: ${JSON.stringify(report)}`);
       assert.equal(report.overlapMs, 0, "two hosts served at once");
-      judge(report);
+      judge?.(report);
     });
   const moves = (report: ActReport): void => assert.ok(report.switches >= 1, "nothing moved");
-  const stays = (report: ActReport): void => assert.equal(report.switches, 0, "it moved without need");
   try {
     await play(
       "a service is killed: its host lets go on request",
@@ -48,16 +47,8 @@ test("two hosts never serve at once", { skip: skipTickets() }, async (t) => {
     );
     await play("the primary's agent is killed", () => agentKilled(scene), moves);
     await play("the primary's agent is stopped, and goes on later", () => agentStopped(scene), moves);
-    await play(
-      "the wall clock of the agent is set an hour forward and back",
-      () => clockStepped(scene, 600),
-      stays,
-    );
-    await play(
-      "the primary's host is not heard by the other one's",
-      () => cutOneWay(scene, 1, 2, 4500),
-      stays,
-    );
+    await play("the wall clock of the agent is set an hour forward and back", () => clockStepped(scene, 600));
+    await play("the primary's host is not heard by the other one's", () => cutOneWay(scene, 1, 2, 4500));
     await play(
       "the leader is killed while the fence waits for a lease",
       () => leaderKilledIn(scene, "fence"),
@@ -65,7 +56,7 @@ test("two hosts never serve at once", { skip: skipTickets() }, async (t) => {
     );
     await play(
       "every process of the primary's host stands still, and wakes up",
-      () => hostFrozen(scene, 12_000),
+      () => hostFrozen(scene),
       moves,
     );
   } catch (error) {

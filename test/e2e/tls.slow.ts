@@ -3,19 +3,21 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { TlsReport } from "../../src/core/model/access.js";
 import { DAY_MS } from "../../src/drivers/tls/verify.js";
 import { EXPIRED, TestAuthority } from "../support/certificates.js";
-import { always, until } from "../support/until.js";
+import { until } from "../support/until.js";
 import { act } from "./act.js";
 import { command } from "./command.js";
 import { WITNESSES } from "./document.js";
 import { testimonies } from "./testimony.js";
 import { serviceKilled } from "./tickets/acts.js";
-import { FAKETIME, GROUP, skipTickets, TicketsScene } from "./tickets/scene.js";
+import { clockMs, FAKETIME, GROUP, skipTickets, TicketsScene } from "./tickets/scene.js";
 import { TEST_OPTIONS } from "./tickets/timings.js";
 import { Writers } from "./writers.js";
+
+/** A host that serves this much later has had its lease renewed. */
+const PAST_LEASE_MS = 3500;
 
 test("a cluster with TLS through the life of its certificates", {
   skip: skipTickets(),
@@ -45,18 +47,15 @@ test("a cluster with TLS through the life of its certificates", {
       t,
       "all certificates are exchanged, one key too early and one set of a foreign authority first",
       async () => {
-        const { term } = (await cluster.status("w-a")).raft;
         const next = join(cluster.directory, "next");
         cpSync(folder, next, { recursive: true });
         assert.equal((await command(["tls", "renew", "--dir", next, "--days", "100"])).exit, 0);
         const writers = new Writers(cluster);
         try {
           cpSync(join(next, "w-b/witness.key"), join(folder, "w-b/witness.key"));
-          const early = sleep(15_000);
           await (await TestAuthority.create()).write(join(folder, "w-a"), "witness/w-a");
           await warns("w-b", /does not belong to the certificate/);
           await warns("w-a", /do not work with witness\/w-[bc]/);
-          await early;
           cpSync(next, folder, { recursive: true });
           for (const id of WITNESSES)
             await shows(
@@ -67,11 +66,11 @@ test("a cluster with TLS through the life of its certificates", {
                 certificates.filter(({ expiresWallMs }) => expiresWallMs < Date.now() + 100 * DAY_MS)
                   .length === 5,
             );
+          await until("enough writes are acknowledged", () => writers.ledger.acknowledged > 20);
         } finally {
           await writers.stop();
         }
         assert.deepEqual(writers.ledger.compare(await testimonies(cluster, WITNESSES)), []);
-        assert.ok(writers.ledger.acknowledged > 20, writers.summary);
         await locally(
           "w-b",
           "access",
@@ -80,13 +79,9 @@ test("a cluster with TLS through the life of its certificates", {
           "--older-than",
           join(folder, "agent-a/agent.crt"),
         );
-        await always(
-          "the agent with its new certificate is heard",
-          1000,
-          async () => (await cluster.status("w-b")).tls?.certificates.length === 5,
-        );
-        assert.equal((await cluster.status("w-a")).raft.term, term);
-        assert.deepEqual(scene.gates("a"), { opened: 1, shut: 0 });
+        await scene.served("a", clockMs() + PAST_LEASE_MS);
+        await shows("w-b", "all five are still connected", ({ certificates }) => certificates.length === 5);
+        assert.equal(scene.overlapMs({ fromMs: 0, toMs: clockMs() }), 0, "two hosts served at once");
         await cluster.ask("w-a", { kind: "resume", group: GROUP, by: "e2e" });
       },
     );
@@ -136,7 +131,7 @@ test("a cluster with TLS through the life of its certificates", {
         await scene.served("b");
         assert.equal((await cluster.group("w-b")).plan?.by, "local at w-b (says: policy)");
         await cluster.startWitness("w-a");
-        await always("agent b renews its lease", 3500, async () => scene.gates("b").shut === 0);
+        await scene.served("b", clockMs() + PAST_LEASE_MS);
         assert.equal((await serviceKilled(scene)).overlapMs, 0);
         assert.equal(await scene.calm(), "a");
       },

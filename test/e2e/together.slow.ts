@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { DrainResult } from "../../src/cli/render/drain-site.js";
 import { AdminClient } from "../../src/client/admin-client.js";
-import { always, until } from "../support/until.js";
+import { until } from "../support/until.js";
 import { act } from "./act.js";
 import { type Cluster, withCluster } from "./cluster.js";
 import { command, type Ended } from "./command.js";
@@ -200,7 +200,7 @@ test("three groups that depend on each other", async (t) => {
         (await run("status", "api")).stdout,
         /with database, web.*a lacks up of web; b lacks up of database/s,
       );
-      await always("nothing is begun", 1000, async () => journal().length === 0);
+      assert.deepEqual(journal(), []);
     });
 
     await act(t, "if one fails on the way, those after it wait until a person has resumed it", async () => {
@@ -282,7 +282,7 @@ test("drain-site and back with 20 groups, one of which cannot move", async (t) =
       assert.equal(exit, 5);
       assert.match(
         stdout,
-        /^g9 cannot move: site b is down.*\n1\/17 g1: moved to b, \d+ ms without service\n/,
+        /^g9 cannot move: site b is down.*\n1\/17 g1: moved to b, [\d.]+ m?s without service\n/,
       );
       assert.equal(stdout.match(/^ +\w+ +a +b +[\d.]+ m?s +[\d.]+ m?s +moved$/gm)?.length, 19);
       assert.match(stdout, /19 of 20 groups moved away from a\. It is under maintenance, but NOT empty/);

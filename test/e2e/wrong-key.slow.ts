@@ -79,8 +79,6 @@ test("a zone that is frozen when the site dies is moved when it thaws", options,
   });
   assert.deepEqual(digShort(bind, `www.${UPDATED}`, "A"), [ADDRESS.a]);
   bind.control("thaw", UPDATED);
-  const thawedAt = performance.now();
   await cluster.settled("w-b", "b");
-  t.diagnostic(`moved ${Math.round(performance.now() - thawedAt)} ms after the thaw`);
   assert.deepEqual(digShort(bind, `www.${UPDATED}`, "A"), [ADDRESS.b]);
 });

@@ -398,11 +398,14 @@ describe("the dashboard", { skip: skipBrowser() }, () => {
     await open("/groups/shop", `https://127.0.0.1:${relay.port}/`);
     await button("Move to b").waitFor();
     relay.isCut = true;
-    // The first age that the page shows is its own measure of how soon it noticed.
-    const bar = await page.evaluate(
-      `new Promise((resolve) => new MutationObserver(() => document.querySelector(".old") && resolve(document.querySelector(".cut").textContent)).observe(document.body, { subtree: true, childList: true }))`,
-    );
-    assert.match(String(bar), /^No data from w-c for \d s\./);
+    // The page's clocks stop 9 s after the cut, so it must notice by then, however slow the machine is.
+    await page.evaluate(`for (const clock of [performance, Date]) {
+      const now = clock.now.bind(clock), end = now() + 9000;
+      clock.now = () => (globalThis.clocksRun ? now() : Math.min(now(), end));
+    } 0`);
+    await page.locator(".old").first().waitFor();
+    await sees(/^No data from w-c for \d+ s\./);
+    await page.evaluate("globalThis.clocksRun = true");
     await headline(/^At \d\d:\d\d:\d\d: shop is served/);
     assert.equal(await button("Move to b").isDisabled(), true);
     assert.equal(

@@ -26,6 +26,8 @@ export interface HostileReport {
   /** The most memory that a witness has taken. Unit: MB. */
   readonly peakMb: number;
   readonly failovers: number;
+  /** For how long two hosts served at once. */
+  readonly overlapMs: number;
   /** What `pointsman config check` says of a service that is killed. */
   readonly boundMs: number;
   readonly longestFailoverMs: number;
@@ -109,7 +111,7 @@ function startHostile(scene: TicketsScene, tls: boolean): void {
   const machine = siteMachine(network.lab, OUTSIDE);
   const behind: Machine = {
     ...machine,
-    spawn: (command, args, options) => machine.spawn("nice", ["-n", "10", command, ...args], options),
+    spawn: (command, args, options) => machine.spawn("nice", ["-n", "19", command, ...args], options),
   };
   const host = network.lab.address(OUTSIDE);
   cluster.startProgram("services", behind, [SERVICES, host, String(SERVICE_PORT)]);
@@ -185,11 +187,13 @@ async function watchOver(
     leasesLost: closures(scene) - before.closures - failoversMs.length,
     peakMb: Math.max(...Object.values(peaksMb(scene))),
     failovers: failoversMs.length,
+    overlapMs: scene.overlapMs({ fromMs: 0, toMs: clockMs() }),
     boundMs,
     longestFailoverMs: Math.max(...failoversMs),
     longestQuietOutageMs: Math.max(...outagesMs),
   };
   const ok =
+    result.overlapMs === 0 &&
     result.leaderChanges === 0 &&
     result.leasesLost === 0 &&
     result.peakMb < MEMORY_MB &&

@@ -184,8 +184,8 @@ export function leaderKilledIn(scene: TicketsScene, step: StepName): Promise<Act
   });
 }
 
-/** Every process of the primary's host stands still for so long, and wakes up: nothing that it does then counts. */
-export function hostFrozen(scene: TicketsScene, forMs: number): Promise<ActReport> {
+/** Freezes every process of the primary's host until the other host serves, and for at least `forMs`. */
+export function hostFrozen(scene: TicketsScene, forMs = 0): Promise<ActReport> {
   return play(scene, async (at) => {
     const names = [`w-${at}`, `agent-${at}`, `service-${at}`];
     const endMs = clockMs() + forMs;

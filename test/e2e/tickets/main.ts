@@ -8,6 +8,7 @@
  */
 
 import { readOptions } from "../../../sim/command-line.js";
+import { raisePriority } from "../../bench/priority.js";
 import {
   type ActReport,
   agentKilled,
@@ -67,6 +68,7 @@ const once: readonly Played[] = [
 ];
 
 const reports = new Map<string, ActReport[]>();
+raisePriority();
 const scene = await TicketsScene.create(TEST_OPTIONS);
 try {
   for (let round = 1; round <= rounds; round++) {

@@ -4,7 +4,6 @@
  */
 import { type ChildProcess, spawnSync } from "node:child_process";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { setPriority } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
@@ -43,16 +42,8 @@ export function clockMs(): number {
 /** What has to be added to a wall clock's time for the monotonic one. Nobody sets this machine's clock. */
 export const FROM_WALL_MS = clockMs() - Date.now();
 
-/**
- * A host on which our processes go first, as the systemd units have it: a lease is a promise about time, and the other
- * tests of this machine must not decide whether it is kept.
- */
 function hostMachine(lab: NetLab, site: number, root: SceneOptions["root"] = () => null): Machine {
-  const machine = builtIn(siteMachine(lab, site), root);
-  return {
-    ...machine,
-    spawn: (command, args, options) => machine.spawn("nice", ["-n", "-15", command, ...args], options),
-  };
+  return builtIn(siteMachine(lab, site), root);
 }
 
 export interface SceneOptions {
@@ -102,12 +93,6 @@ export class TicketsScene {
   }
 
   static async create(options: SceneOptions): Promise<TicketsScene> {
-    // Whoever watches must not be the one that stands still.
-    try {
-      setPriority(-10);
-    } catch {
-      // A container may not have the right; `nice` goes on without it, too.
-    }
     const network = TicketsNetwork.create(options.others);
     try {
       const { lab } = network;
