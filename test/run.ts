@@ -5,6 +5,7 @@
  *   npm test -- --system     the `.system` files: real servers, namespaces and a few clusters
  *   npm test -- --slow       the `.slow` files
  *   npm test -- WORD...      only the files of the tier whose path contains one of the words
+ *   --except WORD            leaves out the files whose path contains the word; may be repeated
  *
  * Failures are printed in full at the end, because CI may keep only the end of a log.
  */
@@ -119,14 +120,21 @@ function summarize(reports: readonly FileReport[]): number {
 }
 
 const { values, positionals: words } = parseArgs({
-  options: { system: { type: "boolean" }, slow: { type: "boolean" } },
+  options: {
+    system: { type: "boolean" },
+    slow: { type: "boolean" },
+    except: { type: "string", multiple: true },
+  },
   allowPositionals: true,
 });
-const tiers = values.system || values.slow ? Object.keys(values) : ["test"];
+const { except = [], ...chosen } = values;
+const tiers = chosen.system || chosen.slow ? Object.keys(chosen) : ["test"];
+const matches = (file: string, any: readonly string[]): boolean =>
+  any.some((word) => `test/${file}`.includes(word));
 // Lists the sources, because `dist` keeps the output of files that were moved or deleted.
 const files = readdirSync(join(root, "../../test"), { recursive: true, encoding: "utf8" })
   .filter((file) => tiers.some((tier) => file.endsWith(`.${tier}.ts`)))
-  .filter((file) => words.length === 0 || words.some((word) => `test/${file}`.includes(word)))
+  .filter((file) => (words.length === 0 || matches(file, words)) && !matches(file, except))
   .map((file) => file.replace(/ts$/, "js"))
   .sort();
 if (files.length === 0) {
