@@ -468,9 +468,14 @@ const command = union<Command>({
   refuse: { code: oneOf(...REFUSAL_CODE_LIST), message: text },
 });
 
-/** All that the log may hold in its commands, as log-version.ts writes it. */
+/** All that a log entry may hold: each path as log-version.ts writes it, and after a field's path its type. */
+export function entryPaths(): readonly string[] {
+  return (envelope.words?.("envelope") ?? []).map((word) => word.replace("envelope.command:", ""));
+}
+
+/** The paths within commands, without their types. */
 export function commandPaths(): readonly string[] {
-  return (command.words?.("") ?? []).map((word) => word.slice(1));
+  return entryPaths().flatMap((word) => (word.startsWith("envelope.") ? [] : word.split(" ", 1)));
 }
 
 /** Null when the value is a well-formed configuration, else one line that names the first wrong field. */

@@ -9,7 +9,8 @@
  * To put something new into the log, name it in `LOG_ADDITIONS` under the version that the next release brings. The
  * leader then writes it only when the log has that version. Until then what a person asks for is refused as
  * `older_release`, and what a leader does by itself waits. Where `apply` gives what the log already held a new
- * meaning, it asks `logVersionOf(state)`. A test compares the list with all that the log may hold (command-shape.ts).
+ * meaning, it asks `logVersionOf(state)`. Every path that the log may hold (command-shape.ts) also has a line with its
+ * version in test/core/model/log-ledger.txt, and a test compares the three.
  */
 import type { Command } from "./command.js";
 import { lookup } from "./group.js";

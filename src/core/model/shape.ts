@@ -12,12 +12,21 @@ import { isCount } from "../base/ids.js";
  * inner value is put together only when it is wrong.
  */
 export type Check = ((value: unknown, path: string) => string | null) & {
-  /** The fields below `path` and the words of closed sets that it knows, as log-version.ts writes them. */
+  /** What it accepts, such as "optional list of text". A plain check goes by its function's name. */
+  readonly type?: string;
+  /**
+   * The fields below `path` and the words of closed sets that it knows, as log-version.ts writes them. A field is
+   * followed by a space and its type.
+   */
   readonly words?: (path: string) => readonly string[];
 };
 
-function withWords(check: Check, words: NonNullable<Check["words"]>): Check {
-  return Object.assign(check, { words });
+function withWords(type: string, check: Check, words: NonNullable<Check["words"]>): Check {
+  return Object.assign(check, { type, words });
+}
+
+function typeOf(check: Check): string {
+  return check.type ?? check.name;
 }
 
 function wordsOf(check: Check, path: string): readonly string[] {
@@ -66,6 +75,7 @@ export const scalar: Check = (value, path) =>
 /** One of the given words. */
 export function oneOf<T extends string>(...words: readonly T[]): Check {
   return withWords(
+    "choice",
     (value, path) =>
       (words as readonly unknown[]).includes(value) ? null : `${path} is not one of ${words.join(", ")}`,
     (path) => words.map((word) => `${path}=${word}`),
@@ -74,6 +84,7 @@ export function oneOf<T extends string>(...words: readonly T[]): Check {
 
 export function orNull(check: Check): Check {
   return withWords(
+    `nullable ${typeOf(check)}`,
     (value, path) => (value === null ? null : check(value, path)),
     (path) => wordsOf(check, path),
   );
@@ -82,6 +93,7 @@ export function orNull(check: Check): Check {
 /** The field may be absent. */
 export function optional(check: Check): Check {
   return withWords(
+    `optional ${typeOf(check)}`,
     (value, path) => (value === undefined ? null : check(value, path)),
     (path) => wordsOf(check, path),
   );
@@ -89,6 +101,7 @@ export function optional(check: Check): Check {
 
 export function list(of: Check): Check {
   return withWords(
+    `list of ${typeOf(of)}`,
     (value, path) => {
       if (!Array.isArray(value)) return `${path} is not a list`;
       for (let i = 0; i < value.length; i++) {
@@ -104,8 +117,12 @@ export function list(of: Check): Check {
 /** A list of exactly two values. */
 export function pair(of: Check): Check {
   const all = list(of);
-  return (value, path) =>
-    Array.isArray(value) && value.length === 2 ? all(value, path) : `${path} is not a pair`;
+  return withWords(
+    `pair of ${typeOf(of)}`,
+    (value, path) =>
+      Array.isArray(value) && value.length === 2 ? all(value, path) : `${path} is not a pair`,
+    (path) => wordsOf(all, path),
+  );
 }
 
 /** A list with one check for each place of `T`, and nothing behind them. */
@@ -125,6 +142,7 @@ export function tuple<T extends readonly unknown[]>(places: { readonly [K in key
 export function shape<T>(fields: { readonly [K in keyof T]-?: Check }): Check {
   const entries = Object.entries<Check>(fields).map(([key, check]) => ({ key, check }));
   return withWords(
+    "object",
     (value, path) => {
       if (!isObject(value)) return `${path} is not an object`;
       for (const { key, check } of entries) {
@@ -133,7 +151,11 @@ export function shape<T>(fields: { readonly [K in keyof T]-?: Check }): Check {
       }
       return null;
     },
-    (path) => entries.flatMap(({ key, check }) => [`${path}.${key}`, ...wordsOf(check, `${path}.${key}`)]),
+    (path) =>
+      entries.flatMap(({ key, check }) => [
+        `${path}.${key} ${typeOf(check)}`,
+        ...wordsOf(check, `${path}.${key}`),
+      ]),
   );
 }
 
@@ -150,6 +172,7 @@ export function union<U extends { readonly kind: string }>(
     ]),
   );
   return withWords(
+    "union",
     (value, path) => {
       if (!isObject(value)) return `${path} is not an object`;
       const check = typeof value["kind"] === "string" ? checks.get(value["kind"]) : undefined;

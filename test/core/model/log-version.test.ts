@@ -1,52 +1,11 @@
-/**
- * What is new in the log has a log version: the list is compared with all that commands may hold, so that nothing gets
- * into the log which a released witness would stop at, or take for something else.
- */
+/** How log versions are told from a command, raised, and applied. log-ledger.test.ts checks that none is missing. */
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { epoch, logIndex, nodeId, siteId } from "../../../src/core/base/ids.js";
 import type { Command } from "../../../src/core/model/command.js";
 import { decodeEnvelopes, encodeEnvelope } from "../../../src/core/model/command-codec.js";
-import { commandPaths } from "../../../src/core/model/command-shape.js";
-import {
-  LOG_ADDITIONS,
-  LOG_VERSION,
-  releaseWith,
-  THIS_RELEASE,
-} from "../../../src/core/model/log-version.js";
+import { LOG_VERSION, releaseWith, THIS_RELEASE } from "../../../src/core/model/log-version.js";
 import { config, decideCommand, group, LEADER, type Log, started } from "./fixture.js";
-
-/** What the first release reads: the log of a running cluster may hold all of it. */
-const FIRST_WORDS = readFileSync(
-  fileURLToPath(new URL("../../../../test/core/model/first-words.txt", import.meta.url)),
-  "utf8",
-)
-  .trimEnd()
-  .split("\n");
-
-test("no command, field or word is in the log that no log version names", () => {
-  const words = commandPaths();
-  const named = LOG_ADDITIONS.flat();
-  const isNamed = (word: string): boolean =>
-    named.some((one) => word === one || (word.startsWith(one) && /^[.:=[]/.test(word.slice(one.length))));
-  assert.deepEqual(
-    words.filter((word) => !FIRST_WORDS.includes(word) && !isNamed(word)),
-    [],
-    "new in the log: name it in NEW_WORDS (src/core/model/log-version.ts) under the version of the next release",
-  );
-  assert.deepEqual(
-    FIRST_WORDS.filter((word) => !words.includes(word)),
-    [],
-    "gone from the log, where it may still stand",
-  );
-  assert.deepEqual(
-    named.filter((word) => !words.includes(word)),
-    [],
-    "named as new, and no command can hold it",
-  );
-});
 
 test("a command needs the highest version of all that it holds", () => {
   const { versionOf, logVersion } = releaseWith([

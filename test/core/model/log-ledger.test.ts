@@ -1,0 +1,80 @@
+/**
+ * Nothing enters the log without a log version, or members of different releases would apply one entry differently.
+ *
+ * log-ledger.txt has a line for every command, field and value: `VERSION PATH`, and for a field also its type. The
+ * lines of a released version never change. To widen a field's type, add another field.
+ */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import type { Command } from "../../../src/core/model/command.js";
+import { commandPaths, entryPaths } from "../../../src/core/model/command-shape.js";
+import { LOG_ADDITIONS, THIS_RELEASE } from "../../../src/core/model/log-version.js";
+
+/** The newest released log version, and the SHA-256 of the sorted lines up to it. Only a release changes this. */
+const RELEASED = {
+  logVersion: 9,
+  sha256: "fc3246b8c74d27c64d8b2aa490f75030b53df9c39b30004cfbf38de53119b225",
+};
+
+const FILE = "test/core/model/log-ledger.txt";
+const LEDGER = readFileSync(new URL(`../../../../${FILE}`, import.meta.url), "utf8")
+  .trimEnd()
+  .split(/\r?\n/)
+  .map((line) => {
+    const [version, path = "", ...type] = line.split(" ");
+    return { line, version: Number(version), path, entry: [path, ...type].join(" ") };
+  });
+
+/** The smallest value that uses the path. */
+function valueAt(path: string): unknown {
+  if (path === "") return {};
+  if (path.startsWith("=")) return path.slice(1);
+  if (path.startsWith("[]")) return [valueAt(path.slice(2))];
+  const [, mark, name = "", rest = ""] = /^([.:])([^.:=[]+)(.*)$/.exec(path) ?? assert.fail(path);
+  return mark === ":" ? { kind: name, ...(valueAt(rest) as object) } : { [name]: valueAt(rest) };
+}
+
+test("all that the log may hold is in the ledger", () => {
+  const known = new Set(LEDGER.map(({ entry }) => entry));
+  const next = RELEASED.logVersion + 1;
+  const missing = entryPaths().flatMap((entry) => (known.has(entry) ? [] : [`${next} ${entry}`]));
+  assert.ok(
+    missing.length === 0,
+    `new in the log: list it in LOG_ADDITIONS under version ${next} or later, and add to ${FILE}:\n${missing.join("\n")}`,
+  );
+});
+
+test("all that the ledger lists can still be read", () => {
+  const readable = new Set(entryPaths());
+  assert.deepEqual(
+    LEDGER.filter(({ entry }) => !readable.has(entry)).map(({ line }) => line),
+    [],
+  );
+});
+
+test("the lines of released log versions are unchanged", () => {
+  const lines = LEDGER.filter(({ version }) => version <= RELEASED.logVersion).map(({ line }) => line);
+  assert.equal(
+    createHash("sha256").update(lines.sort().join("\n")).digest("hex"),
+    RELEASED.sha256,
+    `restore the released lines of ${FILE}; a new line needs a version above ${RELEASED.logVersion}`,
+  );
+});
+
+test("a leader holds each path back until the version in the ledger", () => {
+  const wrong = LEDGER.flatMap(({ path, version }) => {
+    const actual = THIS_RELEASE.versionOf(valueAt(`:${path}`) as Command);
+    return actual === version ? [] : [`${path}: ${version} in the ledger, ${actual} by LOG_ADDITIONS`];
+  });
+  assert.deepEqual(wrong, []);
+});
+
+test("LOG_ADDITIONS lists only paths that a command can hold", () => {
+  const paths = new Set(commandPaths());
+  assert.deepEqual(
+    LOG_ADDITIONS.flat().filter((path) => !paths.has(path)),
+    [],
+  );
+});
