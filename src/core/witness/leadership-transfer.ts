@@ -2,7 +2,8 @@
  * When a leader transfers its leadership, and to whom.
  *
  * It does so when a person asks for it, when it is stopped, when a change of the members takes it out of the voters,
- * when it stands still or its own steps fail again and again, and when another witness stands better (preference.ts).
+ * when it stands still or its own steps fail again and again, when it cannot bring a witness up to date (stranded.ts),
+ * and when another witness stands better (preference.ts).
  * All but the first two are attempts: a transfer that fails costs nothing, and the leader goes on.
  */
 import { type LogIndex, logIndex, NO_NODE, type NodeId, type WitnessId } from "../base/ids.js";
@@ -18,6 +19,7 @@ import { isUnreadable, lacksMeans, type StepName } from "../model/step.js";
 import { TRIES_OF_ONE, whoTried } from "../model/turns.js";
 import type { ProgressStatus } from "../raft/types.js";
 import type { Origin, PendingRequests } from "./pending-requests.js";
+import { StrandedWitnesses } from "./stranded.js";
 import type { WitnessContext } from "./witness-context.js";
 
 /** A leader moves the leadership to a preferred witness no sooner than so long after it was elected. */
@@ -59,6 +61,7 @@ interface RequestedTransfer {
 export class LeadershipTransfer {
   private readonly context: WitnessContext;
   private readonly requests: PendingRequests;
+  private readonly stranded: StrandedWitnesses;
   private requested: RequestedTransfer | null = null;
   private leadingSinceMonoMs: number | null = null;
   /** When this witness stood still of late. */
@@ -78,6 +81,7 @@ export class LeadershipTransfer {
   constructor(context: WitnessContext, requests: PendingRequests) {
     this.context = context;
     this.requests = requests;
+    this.stranded = new StrandedWitnesses(context.timings.viewTimeoutMs);
   }
 
   /** This witness leads from now on. */
@@ -165,6 +169,19 @@ export class LeadershipTransfer {
     if (!isLeader || this.stalls.length < STALLS_MAX) return;
     this.stalls = [];
     this.handOver();
+  }
+
+  /** `relay` has passed this leader a view that `witness` made under an older configuration. */
+  onOutdatedView(witness: WitnessId, configVersion: number, relay: WitnessId): void {
+    const { raft, state, monoMs } = this.context;
+    const progress = raft.status().progress.find(({ id }) => id === raft.nodeOf(witness));
+    if (progress === undefined || progress.active || progress.isLearner) return;
+    if (!this.stranded.onView(witness, configVersion, monoMs)) return;
+    if (this.isTransferBarred() || goingWell(state.groups).length > 0) return;
+    const successor = this.candidates().find(({ id }) => id === raft.nodeOf(relay));
+    if (successor === undefined) return;
+    this.stranded.onTransfer(witness, monoMs);
+    raft.node.transferLeader(successor.id);
   }
 
   /** Transfers the leadership to the best successor; false: there is none. */

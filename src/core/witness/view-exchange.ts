@@ -8,6 +8,7 @@
 import type { WitnessId } from "../base/ids.js";
 import type { Detector } from "../health/health.js";
 import { type ClusterConfig, findGroup } from "../model/config.js";
+import { lookup } from "../model/group.js";
 import { allWatched, watchedOf } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { ViewContent, ViewRequest } from "../model/observation.js";
@@ -15,6 +16,7 @@ import type { Preflight } from "../model/readiness.js";
 import type { HeardView } from "../policy/policy.js";
 import type { PeerMessage } from "./contract.js";
 import type { FirstLook } from "./first-look.js";
+import type { LeadershipTransfer } from "./leadership-transfer.js";
 import type { PreflightSchedule } from "./preflights.js";
 import { ViewSplitter } from "./view-parts.js";
 import type { Views } from "./views.js";
@@ -52,6 +54,7 @@ export class ViewExchange {
   private readonly views: Views;
   private readonly firstLook: Pick<FirstLook, "looksAt">;
   private readonly preflights: Pick<PreflightSchedule, "reportsOf">;
+  private readonly leadershipTransfer: Pick<LeadershipTransfer, "onOutdatedView">;
   private readonly smallView: number;
   private sentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** When a change was last sent. The clock moves only with a tick. */
@@ -74,12 +77,14 @@ export class ViewExchange {
     views: Views,
     firstLook: Pick<FirstLook, "looksAt">,
     preflights: Pick<PreflightSchedule, "reportsOf">,
+    leadershipTransfer: Pick<LeadershipTransfer, "onOutdatedView">,
   ) {
     this.context = context;
     this.detector = detector;
     this.views = views;
     this.firstLook = firstLook;
     this.preflights = preflights;
+    this.leadershipTransfer = leadershipTransfer;
     this.smallView = context.options.smallView ?? SMALL_VIEW;
   }
 
@@ -225,9 +230,13 @@ export class ViewExchange {
     const { witness, configVersion } = message.kind === "view" ? message.view : message.part;
     if (witness === self || raft.nodeOf(witness) === null) return false;
     // Such a view is never written: if it counted as heard, a leader would wait for that without end.
-    if (configVersion !== undefined && configVersion < (state.config?.version ?? 0)) return false;
-    const isNew = this.keep(message);
+    const isOutdated = configVersion !== undefined && configVersion < (state.config?.version ?? 0);
+    // Every witness is briefly behind after a change. The leader needs to hear only of one that stays behind.
+    if (isOutdated && lookup(state.witnesses, witness)?.stale !== true) return false;
     const { leader } = role;
+    if (isOutdated && leader === self && from !== witness)
+      this.leadershipTransfer.onOutdatedView(witness, configVersion, from);
+    const isNew = !isOutdated && this.keep(message);
     if (witness === from && leader !== null && leader !== self && leader !== from) this.send(leader, message);
     return isNew;
   }

@@ -119,7 +119,14 @@ export class Witness {
     this.firstLook = new FirstLook(context, this.detector);
     this.preflights = new PreflightSchedule(context, this.detector);
     this.readinessNotes = new ReadinessNotes(context);
-    this.viewExchange = new ViewExchange(context, this.detector, views, this.firstLook, this.preflights);
+    this.viewExchange = new ViewExchange(
+      context,
+      this.detector,
+      views,
+      this.firstLook,
+      this.preflights,
+      this.leadershipTransfer,
+    );
     this.notifier = new Notifier(context);
     this.storageWatch = new StorageWatch(context);
     this.requestHandler = new RequestHandler(context, {

@@ -115,4 +115,18 @@ export const CONFIG: readonly Mutant[] = [
       ),
     ],
   },
+  {
+    id: "K14",
+    what: "a witness that is cut off from the leader never gets a new configuration",
+    from: "own",
+    breaks: "S4 FaultIsActedUpon",
+    edits: [witness("stranded", "monoMs - wait.sinceMonoMs >= wait.durationMs", "false")],
+  },
+  {
+    id: "K15",
+    what: "leaders hand over without end for a witness that receives nothing",
+    from: "own",
+    breaks: "I18 Stability",
+    edits: [witness("stranded", "wait.durationMs *= BACKOFF_FACTOR;", "")],
+  },
 ];
