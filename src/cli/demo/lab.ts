@@ -36,6 +36,8 @@ export interface Service {
 
 const ENTRY = fileURLToPath(new URL("../main.js", import.meta.url));
 const SERVICE = fileURLToPath(new URL("./service.js", import.meta.url));
+/** The drain hook: takes a second, then waits until the file in its argument is gone. */
+const DRAIN = 'sleep 1; while [ -e "$0" ]; do sleep 1; done; echo drained';
 
 /** A port that is free now: the preferred one, or any. */
 async function freePort(preferred: number): Promise<number> {
@@ -102,6 +104,21 @@ export class Lab {
 
   get configFile(): string {
     return join(this.directory, "pointsman.yaml");
+  }
+
+  /** The drain hook does not finish while this file exists. */
+  get #drainLock(): string {
+    return join(this.directory, "drain.lock");
+  }
+
+  /** Keeps any switchover in its drain step until `work` has ended. */
+  async withDrainHeld<T>(work: () => Promise<T>): Promise<T> {
+    await writeFile(this.#drainLock, "");
+    try {
+      return await work();
+    } finally {
+      await rm(this.#drainLock, { force: true });
+    }
   }
 
   witness(id: string): Witness {
@@ -222,7 +239,8 @@ ${witnesses.join("\n")}
 sites: [a, b]
 # Patient elections: this machine is shared by all nine processes, and a busy one stops each of them for half a second.
 timings: { profile: fast, tick: 50ms, heartbeat: 100ms, electionMin: 1s, electionMax: 2s, viewTimeout: 3s }
-probes: { timeout: 1s }
+# A killed service refuses connections at once; the long timeout keeps a slow one from counting as down.
+probes: { interval: 250ms, timeout: 5s }
 dns:
   zones:
     shop.demo: { nameServers: [ns.shop.demo], contact: hostmaster@shop.demo, ttl: 1s, records: { ns.shop.demo: { A: 127.0.0.1 } } }
@@ -230,7 +248,8 @@ groups:
   ${GROUP}:
     sites:
 ${sites.join("\n")}
-    drain: { exec: ["${process.execPath}", "-e", "setTimeout(() => console.log('drained'), 1000)"], timeout: 5s }
+    drain: { exec: ${JSON.stringify(["/bin/sh", "-c", DRAIN, this.#drainLock])}, timeout: 5s }
+    steps: { drain: { onFailure: retry } }
     route:
       - embedded: { zone: shop.demo }
 `;

@@ -6,7 +6,8 @@
 import type { AuditRecord } from "../../core/model/state.js";
 import { type AdminConnection, connectAdmin } from "../../drivers/admin/client.js";
 
-const CONNECT_MS = 500;
+/** Maximum wait for one connection or reply. A killed witness refuses at once, so only a slow one uses it up. */
+export const REPLY_MS = 10_000;
 const RETRY_MS = 100;
 
 type Listener = (record: AuditRecord) => void;
@@ -68,7 +69,7 @@ export class Observer {
       const address = this.#addresses[next % this.#addresses.length] ?? "";
       let connection: AdminConnection | null = null;
       try {
-        connection = await connectAdmin(address, CONNECT_MS);
+        connection = await connectAdmin(address, REPLY_MS);
         await this.#watch(connection);
       } catch {
         // The next witness is asked; that one of them is down is what the demo is about.

@@ -12,7 +12,7 @@ import type { AuditRecord } from "../../core/model/state.js";
 import { connectAdmin } from "../../drivers/admin/client.js";
 import { queryDns } from "../../drivers/dns-client/query.js";
 import { ADDRESS, GROUP, type Lab, NAME } from "./lab.js";
-import type { Observer } from "./observer.js";
+import { type Observer, REPLY_MS } from "./observer.js";
 
 /** How long each part of a switch took. Unit: ms. */
 export interface Phases {
@@ -24,8 +24,8 @@ export interface Phases {
   readonly total: number;
 }
 
-/** Generous: it is the patience for a machine that does other work, not for the cluster. */
-const PATIENCE_MS = 60_000;
+/** Maximum wait for anything that the demo expects; long enough for a busy machine. */
+const PATIENCE_MS = 120_000;
 
 export type Say = (line: string) => void;
 
@@ -57,13 +57,7 @@ export async function runScript(lab: Lab, observer: Observer, say: Say): Promise
   say("4 of 5: an operator moves the group back to site a; the leader is killed in the middle of it.");
   mark = observer.records.length;
   const askedAtMs = Date.now();
-  await until("site a is stable enough for a switchover", () => switchover(lab, "a"));
-  await observer.expect("the drain step begins", PATIENCE_MS, mark, (record) =>
-    isStep(record, "drain", "step_begun"),
-  );
-  const leader = (await status(lab)).raft.leader;
-  if (leader === null) throw new Error("no leader in the middle of a switchover");
-  await lab.kill(leader);
+  const leader = await lab.withDrainHeld(() => killLeaderInSwitchover(lab, observer, mark));
   say(`  ${leader} was the leader, and is killed; the others go on.`);
   const done = await observer.expect("the next leader finishes the switchover", PATIENCE_MS, mark, isDone);
   await expectName(lab, "a", leader);
@@ -84,6 +78,19 @@ export async function runScript(lab: Lab, observer: Observer, say: Say): Promise
   });
   await expectName(lab, "a");
   return phases;
+}
+
+/** Begins a switchover to site a and kills the leader in the drain step; returns that witness. */
+async function killLeaderInSwitchover(lab: Lab, observer: Observer, mark: number): Promise<string> {
+  // If the reply that accepted it was lost, every further request is refused.
+  const isDecided = (): boolean => observer.records.slice(mark).some(({ kind }) => kind === "decision");
+  await until("site a is stable enough for a switchover", async () => isDecided() || switchover(lab, "a"));
+  await observer.expect("the drain step begins", PATIENCE_MS, mark, (record) =>
+    isStep(record, "drain", "step_begun"),
+  );
+  const leader = await until("a leader is known", async () => (await status(lab)).raft.leader ?? false);
+  await lab.kill(leader);
+  return leader;
 }
 
 function isDone(record: AuditRecord): boolean {
@@ -125,11 +132,12 @@ function inWords(phases: Phases | undefined): string {
   return `${detect === null ? "" : `detect ${detect} ms, `}agree ${agree} ms, route ${route} ms, verify ${verify} ms, total ${total} ms`;
 }
 
-/** Asks until `holds`; throws when it does not within `PATIENCE_MS`. */
-async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
+/** Asks until `look` gives something other than false; throws when it does not within `PATIENCE_MS`. */
+async function until<T>(what: string, look: () => Promise<T | false>): Promise<T> {
   const deadlineMs = Date.now() + PATIENCE_MS;
   for (;;) {
-    if (await holds().catch(() => false)) return;
+    const seen = await look().catch(() => false as const);
+    if (seen !== false) return seen;
     if (Date.now() > deadlineMs) throw new Error(`not true within ${PATIENCE_MS / 1000} s: ${what}`);
     // The processes of the demo keep us alive; once they are stopped, a wait for them must not.
     await new Promise((resolve) => setTimeout(resolve, 50).unref());
@@ -140,7 +148,7 @@ async function expectName(lab: Lab, site: string, except?: string): Promise<void
   for (const { id, dns } of lab.witnesses) {
     if (id === except) continue;
     await until(`${id} answers ${NAME} with ${ADDRESS[site]}`, async () => {
-      const answer = await queryDns(dns, NAME, "A", { timeoutMs: 500 });
+      const answer = await queryDns(dns, NAME, "A", { timeoutMs: REPLY_MS });
       const values = answer.answers.filter(({ type }) => type === "A").map(({ value }) => value);
       return values.length === 1 && values[0] === ADDRESS[site];
     });
@@ -148,7 +156,8 @@ async function expectName(lab: Lab, site: string, except?: string): Promise<void
 }
 
 async function expectPrimary(lab: Lab, site: string): Promise<void> {
-  const primary = (await status(lab)).groups[0]?.group.ticket.site;
+  const { groups } = await until("a witness answers", () => status(lab));
+  const primary = groups[0]?.group.ticket.site;
   if (primary !== site) throw new Error(`site ${primary} is primary, expected ${site}`);
 }
 
@@ -170,9 +179,9 @@ async function status(lab: Lab, id?: string): Promise<StatusReport> {
   for (const witness of lab.witnesses) {
     if (id === undefined ? !lab.isRunning(witness.id) : witness.id !== id) continue;
     try {
-      const connection = await connectAdmin(witness.admin, 1000);
+      const connection = await connectAdmin(witness.admin, REPLY_MS);
       try {
-        const answer = await connection.request({ kind: "status", linearizable: false }, 2000);
+        const answer = await connection.request({ kind: "status", linearizable: false }, REPLY_MS);
         if (answer.kind === "status") return answer.status;
         last = new Error(JSON.stringify(answer));
       } finally {
@@ -188,11 +197,11 @@ async function status(lab: Lab, id?: string): Promise<StatusReport> {
 /** Asks for a switchover; true when it was accepted. */
 async function switchover(lab: Lab, site: string): Promise<boolean> {
   const address = lab.witnesses.find(({ id }) => lab.isRunning(id))?.admin ?? "";
-  const connection = await connectAdmin(address, 1000);
+  const connection = await connectAdmin(address, REPLY_MS);
   try {
     const answer = await connection.request(
       { kind: "switchover", group: GROUP, to: siteId(site), by: "demo", reason: "part of the demo" },
-      5000,
+      REPLY_MS,
     );
     return answer.kind === "accepted";
   } finally {
