@@ -1,58 +1,10 @@
 #!/usr/bin/env node
-/**
- * The `pointsman` command; verb-table.ts has its verbs.
- *
- * Verbs throw `CliError` to end with a code of exit-codes.ts; anything else that is thrown is a bug and ends with 70.
- * With `--json` the answer on stdout is JSON in every case: a failure prints one document
- * `{"error":{"code":…,"message":…}}` there, and the sentence for people goes to stderr.
- */
-import { CommanderError } from "commander";
-import { AdminError } from "../client/error.js";
-import { TlsFileError } from "../drivers/tls/credentials.js";
-import { CliError, cliErrorOf, EXIT } from "./exit-codes.js";
-import { checkResult } from "./render/summary.js";
-import { type Cli, terminal } from "./terminal.js";
-import { loadVerbs, programWith } from "./verb-table.js";
+/** The `pointsman` program: runs its command line (run.ts) on the real terminal, then ends the process. */
+import { run } from "./run.js";
+import { terminal } from "./terminal.js";
 
 /** So long the process may take to end by itself. Unit: ms. */
 const END_PATIENCE_MS = 250;
-
-/** Runs one command line; gives the exit code. */
-async function run(cli: Cli, argv: readonly string[]): Promise<number> {
-  try {
-    await programWith(await loadVerbs(argv[0]), cli).parseAsync(argv, { from: "user" });
-    return cli.exit;
-  } catch (error) {
-    if (error instanceof CommanderError) {
-      // Commander has printed its own sentence, and help and version are no failures.
-      if (error.exitCode === 0) return EXIT.ok;
-      const message = error.message.replace(/^error: /, "");
-      if (argv.includes("--json")) cli.json({ error: { code: "usage", message, exit: EXIT.usage } });
-      // To monitoring, 2 says that the service is down.
-      const isCheck = argv[0] === "status" && argv.includes("--check");
-      return isCheck ? checkResult("unknown", message).exit : EXIT.usage;
-    }
-    const failure = failureOf(error);
-    if (argv.includes("--json")) {
-      cli.json({
-        error: { code: failure.code, message: failure.message, exit: failure.exit, ...failure.facts },
-      });
-    }
-    cli.note(`pointsman: ${failure.message} [${failure.code}]`);
-    return failure.exit;
-  }
-}
-
-function failureOf(error: unknown): CliError {
-  if (error instanceof CliError) return error;
-  if (error instanceof AdminError) return cliErrorOf(error);
-  if (error instanceof TlsFileError) return new CliError(EXIT.usage, error.code, error.message);
-  return new CliError(
-    EXIT.internal,
-    "internal",
-    error instanceof Error ? (error.stack ?? error.message) : String(error),
-  );
-}
 
 // Set to nothing is not set.
 if (process.env["POINTSMAN_ADDRESS"] === "") delete process.env["POINTSMAN_ADDRESS"];

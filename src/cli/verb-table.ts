@@ -81,7 +81,10 @@ export function programWith(verbs: readonly Verb[], cli: Cli): Command {
     )
     .version(packageVersion())
     .exitOverride()
-    .configureOutput({ writeOut: (text) => cli.out(text.replace(/\n$/, "")) })
+    .configureOutput({
+      writeOut: (text) => cli.out(text.replace(/\n$/, "")),
+      writeErr: (text) => cli.note(text.replace(/\n$/, "")),
+    })
     .configureHelp({ optionDescription })
     .showHelpAfterError("(for help: pointsman --help, or pointsman COMMAND --help)")
     .addHelpText("after", exitCodeHelp());

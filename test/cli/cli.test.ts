@@ -1,9 +1,9 @@
 /**
- * The command as a child process against a real admin server over data: exit codes, JSON, the next address, resuming.
+ * The command against a real admin server over data: exit codes, JSON, the next address, resuming.
  */
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
-import { afterEach, beforeEach, describe, it } from "node:test";
+import { afterEach, beforeEach, describe, it, type TestContext } from "node:test";
 import { epoch, logIndex, nodeId } from "../../src/core/base/ids.js";
 import type { AdminRequest, MembersReport, PlanRemedy } from "../../src/core/model/admin.js";
 import type { RefusalCode } from "../../src/core/model/code.js";
@@ -21,9 +21,10 @@ import {
   SampleBackend,
   SILENT_LOG,
   STATUS,
-  until,
 } from "../drivers/admin/samples.js";
-import { type Ended, killStarted, MAIN, run, start } from "./command.js";
+import { freePort } from "../support/ports.js";
+import { until } from "../support/until.js";
+import { call, type Ended, killStarted, MAIN, run, start } from "./command.js";
 
 const servers = new Set<AdminServer>();
 
@@ -55,14 +56,24 @@ afterEach(async () => {
   servers.clear();
 });
 
-/** A port that nobody listens on. */
-async function freePort(): Promise<number> {
-  const probe = createServer();
-  await new Promise<void>((resolve) => probe.listen(0, "127.0.0.1", resolve));
-  const bound = probe.address();
-  await new Promise((resolve) => probe.close(resolve));
-  assert.ok(bound !== null && typeof bound === "object");
-  return bound.port;
+/** Gives a function that moves the monotonic clock an hour ahead: deadlines pass, but no request is cut short. */
+function hourSkipper(t: TestContext): () => void {
+  const now = performance.now.bind(performance);
+  let skippedMs = 0;
+  t.mock.method(performance, "now", () => now() + skippedMs);
+  return () => {
+    skippedMs += 3_600_000;
+  };
+}
+
+/** Runs a command whose timeout expires only after `silent` has received the request. */
+async function runUnanswered(t: TestContext, silent: SampleBackend, args: readonly string[]): Promise<Ended> {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  silent.answer = () => {
+    setImmediate(() => t.mock.timers.tick(61_000));
+    return null;
+  };
+  return await run([...args, "--timeout", "1m"]).finally(() => t.mock.timers.reset());
 }
 
 const lines = (text: string): unknown[] =>
@@ -73,7 +84,7 @@ const lines = (text: string): unknown[] =>
 
 describe("reads", () => {
   it("prints the status as text without colours into a pipe, and whole as JSON", async () => {
-    const text = await run(["status", "-a", address]);
+    const text = await start(["status", "-a", address]).done;
     assert.equal(text.exit, 0, text.stderr);
     assert.match(text.stdout, /^primary {3}shop: lyon\n[\s\S]*^cluster acme {3}leader w2/m);
     assert.ok(!text.stdout.includes("\u001b"));
@@ -181,12 +192,10 @@ describe("exit codes", () => {
     });
   }
 
-  it("exits 3 when nobody listens, soon, and when somebody listens and says nothing", async () => {
-    const begin = Date.now();
-    const refused = await run(["status", "-a", `127.0.0.1:${await freePort()}`, "--timeout", "2m"]);
+  it("exits 3 when nobody listens, without waiting for the timeout, and when somebody listens and says nothing", async () => {
+    const refused = await run(["status", "-a", `127.0.0.1:${await freePort()}`, "--timeout", "1h"]);
     assert.equal(refused.exit, 3);
-    assert.ok(Date.now() - begin < 60_000, "a refused connection waited for the whole timeout");
-    const silent = createServer();
+    const silent = createServer((socket) => socket.on("error", () => undefined).resume());
     await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
     const bound = silent.address();
     assert.ok(bound !== null && typeof bound === "object");
@@ -197,10 +206,9 @@ describe("exit codes", () => {
     assert.match(ended.stderr, /admin_unreachable/);
   });
 
-  it("exits 4 when a write was sent and no answer came", async () => {
-    backend.answer = () => null;
-    const hold = ["hold", "shop", "--reason", "test", "-a", address, "--timeout", "3s", "--json"];
-    const ended = await run([...hold, "--patience", "0"]);
+  it("exits 4 when a write was sent and no answer came", async (t) => {
+    const hold = ["hold", "shop", "--reason", "test", "-a", address, "--json"];
+    const ended = await runUnanswered(t, backend, [...hold, "--patience", "0"]);
     assert.equal(ended.exit, 4);
     assert.equal((lines(ended.stdout)[0] as { error: { code: string } }).error.code, "unknown_outcome");
     assert.equal(backend.requests.length, 1);
@@ -246,13 +254,12 @@ describe("several addresses", () => {
     assert.match(session?.id ?? "", /^[0-9a-f]{32}$/);
   });
 
-  it("does not put a write without patience to a second witness after the first may have taken it", async () => {
+  it("does not put a write without patience to a second witness after the first may have taken it", async (t) => {
     const lost = new SampleBackend();
-    lost.answer = () => null;
     const first = await serve(lost);
     const move = ["switchover", "shop", "--to", "paris", "-a", `127.0.0.1:${first.port}`, "-a", address];
     move.push("--patience", "0");
-    const silent = await run([...move, "--timeout", "3s"]);
+    const silent = await runUnanswered(t, lost, move);
     assert.equal(silent.exit, 4, silent.stderr);
     lost.answer = () => ({
       kind: "refused",
@@ -281,7 +288,16 @@ describe("patience", () => {
       backend.requests.length < 3
         ? { kind: "refused", code: "no_leader", message: "not yet", leader: null }
         : accept(request);
-    const ended = await run(["resume", "shop", "-a", `127.0.0.1:${first.port}`, "-a", address]);
+    const ended = await run([
+      "resume",
+      "shop",
+      "-a",
+      `127.0.0.1:${first.port}`,
+      "-a",
+      address,
+      "--patience",
+      "20m",
+    ]);
     assert.equal(ended.exit, 0, ended.stderr);
     assert.match(ended.stderr, /unknown_outcome; asking again/);
     const asked = [...lost.requests, ...backend.requests];
@@ -296,15 +312,14 @@ describe("patience", () => {
     );
   });
 
-  it("exits 4 at its end when one try may have been decided, and 3 when none was", async () => {
+  it("exits 4 at its end when one try may have been decided, and 3 when none was", async (t) => {
     const told: RefusalCode[] = ["unknown_outcome"];
-    backend.answer = () => ({
-      kind: "refused",
-      code: told.shift() ?? "no_leader",
-      message: "m",
-      leader: null,
-    });
-    const args = ["resume", "shop", "-a", address, "--patience", "3s"];
+    const skipHour = hourSkipper(t);
+    backend.answer = () => {
+      if (backend.requests.length % 2 === 0) skipHour();
+      return { kind: "refused", code: told.shift() ?? "no_leader", message: "m", leader: null };
+    };
+    const args = ["resume", "shop", "-a", address, "--patience", "20m"];
     const unknown = await run(args);
     assert.equal(unknown.exit, 4, unknown.stderr);
     assert.match(unknown.stderr, /\[unknown_outcome\]\n$/);
@@ -313,7 +328,7 @@ describe("patience", () => {
     assert.equal(nothing.exit, 3, nothing.stderr);
   });
 
-  it("without a leader says so once for each witness, and ends with what they say and who is silent", async () => {
+  it("without a leader says so once for each witness, and ends with what they say and who is silent", async (t) => {
     const why = "no leader is known: 2 of the voters w-a, w-b, w-c have to run and reach each other";
     const leaderless: SampleBackend["answer"] = () => ({
       kind: "refused",
@@ -322,11 +337,15 @@ describe("patience", () => {
       leader: null,
     });
     const other = new SampleBackend();
-    other.answer = leaderless;
+    const skipHour = hourSkipper(t);
+    other.answer = (request) => {
+      if (other.requests.length === 3) skipHour();
+      return leaderless(request);
+    };
     backend.answer = leaderless;
     const second = `127.0.0.1:${(await serve(other)).port}`;
     const dead = `127.0.0.1:${await freePort()}`;
-    for (const patience of ["4s", "0"]) {
+    for (const patience of ["20m", "0"]) {
       const args = ["switchover", "shop", "--to", "lyon", "--patience", patience];
       const { exit, stderr } = await run([...args, "-a", address, "-a", second, "-a", dead]);
       assert.equal(exit, 3, stderr);
@@ -370,15 +389,15 @@ describe("watch", () => {
       "-a",
       `127.0.0.1:${second.port}`,
     ]);
-    await until("the backlog is there", () => lines(watching.stdout()).length === 2, 60_000);
+    await until("the backlog is there", () => lines(watching.stdout()).length === 2);
     backend.append(record(6, 0));
     await until("the live record is there", () => lines(watching.stdout()).length === 3);
     await server.close(0);
-    await until("it goes on", () => watching.stdout().includes("record 7.0"), 60_000);
+    await until("it goes on", () => watching.stdout().includes("record 7.0"));
     watching.child.kill("SIGINT");
     const ended = await watching.done;
     assert.equal(ended.exit, 0, ended.stderr);
-    assert.equal(other.listeners.size, 0);
+    await until("the subscription ended", () => other.listeners.size === 0);
     const messages = lines(ended.stdout) as { kind: string; record?: { index: number; seq: number } }[];
     assert.deepEqual(
       messages.flatMap((message) =>
@@ -404,7 +423,7 @@ describe("watch", () => {
   it("ends quietly when its reader goes away", async () => {
     backend.records = Array.from({ length: 2000 }, (_, at) => record(at + 1, 0));
     const watching = start(["watch", "--from", "0", "-a", address]);
-    await until("it prints", () => watching.stdout().length > 0, 60_000);
+    await until("it prints", () => watching.stdout().length > 0);
     watching.child.stdout?.destroy();
     backend.append(record(3000, 0), record(3001, 0));
     await until("it writes again", () => {
@@ -461,8 +480,8 @@ describe("switchover --wait", () => {
 
   it("tells each step once and exits 0 when the plan is done", async () => {
     planAt("running", 2);
-    const waiting = start([...ARGS, "-a", address]);
-    await until("it tells the first steps", () => waiting.stdout().includes("drain"), 60_000);
+    const waiting = call([...ARGS, "-a", address]);
+    await until("it tells the first steps", () => waiting.stdout().includes("drain"));
     planAt("done", 7);
     const ended = await waiting.done;
     assert.equal(ended.exit, 0, ended.stderr);
@@ -586,21 +605,29 @@ describe("switchover --wait", () => {
       if (request.kind !== "plan") return answer(request);
       return { kind: "plan", preview: { group: "shop", from: PARIS, to: LYON, steps: [], refusal: null } };
     };
-    const refused = await run([...ARGS, "-a", address, "--wait-timeout", "20s"]);
+    const refused = await run([...ARGS, "-a", address, "--wait-timeout", "1h"]);
     assert.equal(refused.exit, 1);
     assert.equal(refused.stderr, `pointsman: ${message} [not_eligible]\n`);
   });
 
-  it("stops waiting for the site when the time to wait is over", async () => {
+  it("stops waiting for the site when the time to wait is over", async (t) => {
     refuse("not_eligible", YOUNG, "wait", 1e9);
-    const late = await run([...ARGS, "-a", address, "--wait-timeout", "2s"]);
+    const skipHour = hourSkipper(t);
+    const waiting = call([...ARGS, "-a", address, "--wait-timeout", "50s"]);
+    await until("it waits", () => waiting.stderr().includes("not yet"));
+    skipHour();
+    const late = await waiting.done;
     assert.equal(late.exit, 1, late.stderr);
-    assert.match(late.stderr, /still so after 2\.0 s \(--wait-timeout\) \[not_eligible\]\n$/);
+    assert.match(late.stderr, /still so after 50 s \(--wait-timeout\) \[not_eligible\]\n$/);
   });
 
-  it("exits 4 when the plan has not ended in the time to wait", async () => {
+  it("exits 4 when the plan has not ended in the time to wait", async (t) => {
     planAt("running", 3);
-    const ended = await run([...ARGS, "-a", address, "--wait-timeout", "700ms"]);
+    const skipHour = hourSkipper(t);
+    const waiting = call([...ARGS, "-a", address, "--wait-timeout", "30m"]);
+    await until("it follows the plan", () => waiting.stdout().includes("drain"));
+    skipHour();
+    const ended = await waiting.done;
     assert.equal(ended.exit, 4, ended.stderr);
     assert.match(ended.stderr, /still_running/);
   });
@@ -647,7 +674,7 @@ describe("members", () => {
     assert.deepEqual(lines(json.stdout), [JSON.parse(JSON.stringify(MEMBERS_REPORT))]);
   });
 
-  it("asks the leader too when a follower answers, and takes the follower's word when the leader is out of reach", async () => {
+  it("asks the leader too when a follower answers, and takes the follower's word when the leader is out of reach", async (t) => {
     const follower = new SampleBackend();
     const other = `127.0.0.1:${(await serve(follower)).port}`;
     const at = (admin: string): MembersReport => ({
@@ -658,6 +685,10 @@ describe("members", () => {
         progress: null,
       })),
     });
+    // The leader gets only two seconds to answer, so the clocks stand still.
+    const nowMs = performance.now();
+    t.mock.method(performance, "now", () => nowMs);
+    t.mock.timers.enable({ apis: ["setTimeout", "Date"], now: Date.now() });
     follower.answer = () => ({ kind: "members", report: at(address) });
     assert.match((await run(["members", "-a", other])).stdout, /answered by w2 .*\n[\s\S]*snapshot 25 %/);
     const nobody = `127.0.0.1:${await freePort()}`;
@@ -666,6 +697,7 @@ describe("members", () => {
       (await run(["members", "-a", other])).stdout,
       /answered by w1 [\s\S]*only the leader knows how much of the log each witness has: ask w2/,
     );
+    t.mock.timers.reset();
   });
 
   it("sends every field of each change", async () => {

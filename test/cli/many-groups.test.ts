@@ -1,5 +1,5 @@
 /**
- * `status` and `history --moves` with many groups: the command as a child process against an admin server over data.
+ * `status` and `history --moves` with many groups: the command against an admin server over data.
  * An old witness is played by ignoring the filter.
  */
 import assert from "node:assert/strict";
@@ -26,7 +26,7 @@ import {
   WALL_MS,
   WITNESSES,
 } from "../drivers/admin/samples.js";
-import { killStarted, run } from "./command.js";
+import { run } from "./command.js";
 
 /** The sample group, whose site paris is down, under another name. */
 const named = (id: string): GroupReport =>
@@ -101,7 +101,6 @@ before(async () => {
 });
 
 after(async () => {
-  killStarted();
   for (const server of servers) await server.close(0);
 });
 

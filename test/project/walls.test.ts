@@ -46,15 +46,19 @@ function run(
   return { status: result.status, output: result.stdout + result.stderr };
 }
 
-function lint(file: string, text: string): ReturnType<typeof run> {
-  const path = join(copy, file);
-  mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(path, text);
-  try {
-    return run("biome", ["lint", "--error-on-warnings", file]);
-  } finally {
-    rmSync(path);
-  }
+/** Lints all files in one run; gives the errors and warnings of each. */
+function lint(planted: readonly (readonly [file: string, text: string])[]): string[] {
+  const files = planted.map(([name, text], at) => {
+    const file = name.replace(/\.ts$/, `${at}.ts`);
+    mkdirSync(dirname(join(copy, file)), { recursive: true });
+    writeFileSync(join(copy, file), text);
+    return file;
+  });
+  const { output } = run("biome", ["lint", "--reporter=github", "--max-diagnostics=none", ...files]);
+  for (const file of files) rmSync(join(copy, file));
+  const findings = output.split("\n").filter((line) => /^::(error|warning) /.test(line));
+  assert.notDeepEqual(findings, [], output);
+  return files.map((file) => findings.filter((line) => line.includes(`${file},`)).join("\n"));
 }
 
 const FORBIDDEN: readonly (readonly [string, string, string, RegExp])[] = [
@@ -144,21 +148,15 @@ const FORBIDDEN: readonly (readonly [string, string, string, RegExp])[] = [
   ],
 ];
 
-for (const [what, file, text, reason] of FORBIDDEN) {
-  test(`${what} fails the check`, () => {
-    const { status, output } = lint(file, text);
-    assert.notEqual(status, 0, output);
-    assert.match(output, reason);
-  });
-}
+const [allowed, ...forbidden] = lint([
+  ["src/core/plan/x.ts", 'import { epoch } from "../base/ids.js";\nexport const x = epoch(1);\n'],
+  ...FORBIDDEN.map(([, file, text]) => [file, text] as const),
+]);
 
-test("what is allowed passes the same check", () => {
-  const { status, output } = lint(
-    "src/core/plan/x.ts",
-    'import { epoch } from "../base/ids.js";\nexport const x = epoch(1);\n',
-  );
-  assert.equal(status, 0, output);
-});
+for (const [at, [what, , , reason]] of FORBIDDEN.entries())
+  test(`${what} fails the check`, () => assert.match(forbidden[at] ?? "", reason));
+
+test("what is allowed passes the same check", () => assert.equal(allowed, ""));
 
 test("timers, processes and consoles do not exist for the compiler in the core", () => {
   const path = join(copy, "src/core/base/x.ts");

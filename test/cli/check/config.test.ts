@@ -2,22 +2,19 @@
  * `pointsman config check --witness`: the keys that this witness will need are tried before a failover needs them.
  */
 import assert from "node:assert/strict";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type ConfigCheck, checkConfig } from "../../../src/cli/check/config.js";
 import { formatProblem } from "../../../src/drivers/config/problem.js";
+import { directory, NAME_SERVER } from "./fixture.js";
 
 const EXAMPLE = fileURLToPath(
   new URL("../../../../examples/two-sites-and-cloud-witness/pointsman.yaml", import.meta.url),
 );
 const SECRET = Buffer.from("0123456789abcdef0123456789abcdef").toString("base64");
 const KEYGEN = `key "pointsman" {\n\talgorithm hmac-sha256;\n\tsecret "${SECRET}";\n};\n`;
-
-const directory = mkdtempSync(join(tmpdir(), "pointsman-check-"));
-after(() => rmSync(directory, { recursive: true }));
 
 /** Checks the example with a key file of that content; null: there is none. */
 async function checkWith(
@@ -33,7 +30,10 @@ async function checkWith(
   }
   writeFileSync(
     document,
-    readFileSync(EXAMPLE, "utf8").replace("tls: {}", "").replaceAll("/etc/pointsman/tsig.key", keyFile),
+    readFileSync(EXAMPLE, "utf8")
+      .replace("tls: {}", "")
+      .replace("10.0.0.53:53", NAME_SERVER)
+      .replaceAll("/etc/pointsman/tsig.key", keyFile),
   );
   return checkConfig(document, { probeRtt: false, ...(witness === null ? {} : { witness }) });
 }

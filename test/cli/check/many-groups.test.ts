@@ -2,10 +2,7 @@
  * `pointsman config check` with many groups: what they add up to, how long the last one waits, and how much is printed.
  */
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { after, test } from "node:test";
+import { test } from "node:test";
 import fc from "fast-check";
 import { type ConfigCheck, checkConfig } from "../../../src/cli/check/config.js";
 import { renderConfigCheck } from "../../../src/cli/render/config.js";
@@ -15,12 +12,9 @@ import { serverLimitsOf } from "../../../src/core/model/route.js";
 import { parseConfig } from "../../../src/drivers/config/config.js";
 import { COSTS } from "../../../src/drivers/config/cost.js";
 import { queueWaits, serverQueues } from "../../../src/drivers/config/server-queues.js";
+import { scaled } from "../../support/scale.js";
+import { file, HEAD } from "./fixture.js";
 
-const directory = mkdtempSync(join(tmpdir(), "pointsman-check-"));
-after(() => rmSync(directory, { recursive: true }));
-
-const HEAD =
-  "cluster: acme\nversion: 1\nwitnesses: { w: { peer: h:1, admin: h:2 } }\nsites: [a, b]\ngroups:\n";
 const SITES =
   "{ a: { targets: { web: { tcp: a:1 } } }, b: { targets: { web: { tcp: b:1, interval: 2s } } } }";
 const ROUTE = "route: [{ webhook: 'https://api.example' }]";
@@ -32,9 +26,7 @@ function documentOf(count: number, more: (at: number) => string): string {
 }
 
 function check(text: string): Promise<ConfigCheck> {
-  const file = join(directory, "pointsman.yaml");
-  writeFileSync(file, text);
-  return checkConfig(file, { probeRtt: false });
+  return checkConfig(file("pointsman.yaml", text), { probeRtt: false });
 }
 
 const plain = new Proxy({}, { get: () => (text: string) => text }) as Paint;
@@ -86,21 +78,6 @@ test("an error that many groups have is said once, and hides no other one", asyn
     assert.deepEqual(more, []);
     assert.equal(checked.errors.length, count === 20 ? 21 : 2, "the JSON has each for as long as all fit");
   }
-});
-
-test("more targets than witnesses can report on are refused, but start with warnings", () => {
-  const targets = Array.from({ length: 256 }, (_, at) => `t${at}: { tcp: h:${at + 1} }`).join(", ");
-  const groups = Array.from({ length: 63 }, (_, at) => `  g${at}: *g\n`).join("");
-  const full = `${HEAD}  first: &g { sites: { a: { targets: { ${targets} } } } }\n${groups}`;
-  const over = `${full}  last: { sites: { a: { targets: { t: { tcp: h:1 } } } } }\n`;
-  assert.equal(parseConfig(full, "f").kind, "accepted");
-  const checked = parseConfig(over, "f");
-  assert.ok(checked.kind === "refused");
-  assert.match(checked.errors.map(({ message }) => message).join(), /^has 16385 targets.* at most 16384$/);
-  const started = parseConfig(over, "f", "start");
-  assert.ok(started.kind === "accepted");
-  const codes = started.warnings.flatMap(({ path, code }) => (path.join() === "groups" ? [code] : []));
-  assert.deepEqual(codes, ["out_of_range", "too_many_probes", "much_memory"]);
 });
 
 test("a short file that is too long to be replicated is refused, but starts", () => {
@@ -156,5 +133,5 @@ test("no group waits for longer than its bound, whenever the others come and whi
         }
     },
   );
-  fc.assert(property, { numRuns: 1000 });
+  fc.assert(property, { numRuns: scaled(1000) });
 });

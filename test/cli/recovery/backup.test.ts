@@ -1,5 +1,5 @@
 /**
- * `pointsman backup` and `restore` as child processes: whole or refused, and what is restored is what was decided.
+ * `pointsman backup` and `restore`: whole or refused, and what is restored is what was decided.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -20,29 +20,12 @@ import { type AdminServer, startAdminServer } from "../../../src/drivers/admin/s
 import { openStorage } from "../../../src/drivers/storage/storage.js";
 import { withPrimary } from "../../core/model/fixture.js";
 import { record, SampleBackend, SILENT_LOG } from "../../drivers/admin/samples.js";
+import { MAIN, run } from "../command.js";
 
-const MAIN = fileURLToPath(new URL("../../../src/cli/main.js", import.meta.url));
 const EXAMPLE = fileURLToPath(
   new URL("../../../../examples/two-sites-and-cloud-witness/pointsman.yaml", import.meta.url),
 );
-
-interface Ended {
-  readonly exit: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-async function run(args: readonly string[]): Promise<Ended> {
-  const child = spawn(process.execPath, [MAIN, ...args], { stdio: ["ignore", "pipe", "pipe"] });
-  const output = { stdout: "", stderr: "" };
-  for (const name of ["stdout", "stderr"] as const) {
-    child[name].setEncoding("utf8").on("data", (text: string) => {
-      output[name] += text;
-    });
-  }
-  const [exit] = (await once(child, "close")) as [number | null];
-  return { exit, ...output };
-}
+const TIMEOUT = ["--timeout", "5m"];
 
 describe("backup and restore", () => {
   const directory = mkdtempSync(join(tmpdir(), "pointsman-backup-"));
@@ -77,7 +60,7 @@ describe("backup and restore", () => {
   });
 
   it("writes the whole state, confirmed by a majority, and leaves nothing but the file", async () => {
-    const ended = await run(["backup", "--out", file, "-a", address, "--json"]);
+    const ended = await run(["backup", "--out", file, "-a", address, ...TIMEOUT, "--json"]);
     assert.equal(ended.exit, 0, ended.stderr);
     assert.deepEqual(backend.requests.at(-1), { kind: "status", linearizable: true, filter: { groups: [] } });
     const told = JSON.parse(ended.stdout) as { index: number; sha256: string; bytes: number };
@@ -99,7 +82,7 @@ describe("backup and restore", () => {
     const { replicated } = backend;
     backend.replicated = { ...replicated, logVersion: 1 };
     const upgraded = join(directory, "upgraded.pmbackup");
-    const ended = await run(["backup", "--out", upgraded, "-a", address]);
+    const ended = await run(["backup", "--out", upgraded, "-a", address, ...TIMEOUT]);
     assert.equal(ended.exit, 0, ended.stderr);
     backend.replicated = replicated;
     assert.equal(formatOf(upgraded), "2");
@@ -112,17 +95,17 @@ describe("backup and restore", () => {
 
   it("does not write over a file, unless it is told to", async () => {
     const first = readFileSync(file);
-    const refused = await run(["backup", "--out", file, "-a", address]);
+    const refused = await run(["backup", "--out", file, "-a", address, ...TIMEOUT]);
     assert.equal(refused.exit, 1, refused.stderr);
     assert.match(refused.stderr, /backup_exists/);
     assert.deepEqual(readFileSync(file), first);
-    const forced = await run(["backup", "--out", file, "-a", address, "--force"]);
+    const forced = await run(["backup", "--out", file, "-a", address, ...TIMEOUT, "--force"]);
     assert.equal(forced.exit, 0, forced.stderr);
   });
 
   it("says so when the disk is full, and leaves nothing behind", async () => {
     const other = join(directory, "full.pmbackup");
-    const command = [process.execPath, MAIN, "backup", "--out", other, "-a", address].map(
+    const command = [process.execPath, MAIN, "backup", "--out", other, "-a", address, ...TIMEOUT].map(
       (word) => `'${word}'`,
     );
     // No file may grow: as on a full disk.
@@ -144,7 +127,7 @@ describe("backup and restore", () => {
     const answer = backend.answer;
     backend.answer = () => ({ kind: "refused", code: "no_leader", message: "alone", leader: null });
     const other = join(directory, "other");
-    const ended = await run(["backup", "--out", other, "-a", address]);
+    const ended = await run(["backup", "--out", other, "-a", address, ...TIMEOUT]);
     backend.answer = answer;
     assert.equal(ended.exit, 3, ended.stderr);
     assert.match(ended.stderr, /no_leader/);

@@ -3,8 +3,6 @@
  * to be dropped; the old directory is kept to the byte. Real processes are in test/e2e/restore.slow.ts.
  */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,8 +16,8 @@ import { SKIPPED_INDICES } from "../../../src/core/state-machine/restore.js";
 import { openStorage } from "../../../src/drivers/storage/storage.js";
 import type { StartupState } from "../../../src/format/startup-state.js";
 import { W, withPrimary } from "../../core/model/fixture.js";
+import { type Ended, run } from "../command.js";
 
-const MAIN = fileURLToPath(new URL("../../../src/cli/main.js", import.meta.url));
 const EXAMPLE = fileURLToPath(
   new URL("../../../../examples/two-sites-and-cloud-witness/pointsman.yaml", import.meta.url),
 );
@@ -29,7 +27,7 @@ const config = join(directory, "pointsman.yaml");
 const laid = join(directory, "laid");
 const log = withPrimary();
 
-async function recover(data: string, ...flags: string[]): Promise<{ exit: number | null; stderr: string }> {
+function recover(data: string, ...flags: string[]): Promise<Ended> {
   const words = [
     "unsafe-recover",
     "--data",
@@ -41,13 +39,7 @@ async function recover(data: string, ...flags: string[]): Promise<{ exit: number
     "--cluster",
     "test",
   ];
-  const child = spawn(process.execPath, [MAIN, ...words, ...flags], { stdio: ["ignore", "ignore", "pipe"] });
-  let stderr = "";
-  child.stderr.setEncoding("utf8").on("data", (text: string) => {
-    stderr += text;
-  });
-  const [exit] = (await once(child, "close")) as [number | null];
-  return { exit, stderr };
+  return run([...words, ...flags]);
 }
 
 async function readBack(data: string): Promise<StartupState> {

@@ -315,10 +315,10 @@ describe("config check warns of", () => {
       "single_site_group",
       "nothing_moves",
       "command_cannot_start",
-      // test/cli/check/name-servers.test.ts
+      // test/cli/check/name-servers.system.ts
       "secondaries_late",
       "several_writers",
-      // test/cli/check/many-groups.test.ts
+      // test/cli/check/many-groups.slow.ts
       "too_many_probes",
       "much_memory",
       // test/cli/setup.test.ts

@@ -83,3 +83,7 @@ export function refuse(text: string): readonly ConfigProblem[] {
   assert.ok(result.kind === "refused", "the document was accepted");
   return result.errors;
 }
+
+/** The good document, followed by `count` unknown keys. */
+export const withStrayKeys = (count: number): string =>
+  GOOD + Array.from({ length: count }, (_, i) => `k${i}: 1\n`).join("");

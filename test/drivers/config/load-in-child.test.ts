@@ -73,17 +73,16 @@ for (const [what, script] of readers) {
 }
 
 const GOOD = join(EXAMPLES, "three-sites/pointsman.yaml");
-/** Works the second time that it is run. */
-const AT_LAST = (first: string): string =>
-  `if mkdir "$0.ran" 2>/dev/null; then ${first}; fi; rmdir "$0.ran"; exec '${process.execPath}' "$@"`;
+const READ = `exec '${process.execPath}' "$@"`;
 
 test("on a machine that does too much else a good document is read when it is tried with more time", async () => {
-  const loaded = await loadBy(AT_LAST("exec sleep 600"), GOOD, [200, 90_000]);
+  const loaded = await loadBy(`sleep 1; ${READ}`, GOOD, [200, 90_000]);
   assert.equal(loaded.kind, "accepted");
 });
 
 test("a reader that somebody killed is started again", async () => {
-  assert.equal((await loadBy(AT_LAST("kill -KILL $$"), GOOD)).kind, "accepted");
+  const killedOnce = `if mkdir "$0.ran" 2>/dev/null; then kill -KILL $$; fi; ${READ}`;
+  assert.equal((await loadBy(killedOnce, GOOD)).kind, "accepted");
 });
 
 const refusals = [

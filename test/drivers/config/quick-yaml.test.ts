@@ -8,6 +8,7 @@ import { readThoroughly } from "../../../src/drivers/config/document.js";
 import type { Path } from "../../../src/drivers/config/problem.js";
 import { readQuickly } from "../../../src/drivers/config/quick-yaml.js";
 import { damagedText } from "../../fuzz/damage.js";
+import { scaled } from "../../support/scale.js";
 import { GOOD } from "./fixture.js";
 
 const RUNS = 400;
@@ -51,7 +52,8 @@ function compare(text: string): boolean {
   return true;
 }
 
-function agreeOn(texts: fc.Arbitrary<string>, numRuns: number): void {
+function agreeOn(texts: fc.Arbitrary<string>, fullRuns: number): void {
+  const numRuns = scaled(fullRuns, 20);
   let read = 0;
   fc.assert(
     fc.property(texts, (text) => {

@@ -9,6 +9,7 @@ import fc from "fast-check";
 import { stringify } from "yaml";
 import { parseConfig } from "../../../src/drivers/config/config.js";
 import { formatProblem } from "../../../src/drivers/config/problem.js";
+import { scaled } from "../../support/scale.js";
 import { GOOD } from "./fixture.js";
 
 const example = readFileSync(
@@ -116,7 +117,7 @@ describe("parseConfig on any text", () => {
     fc.assert(
       fc.property(fc.constantFrom(GOOD, example), slips, (text, changes) => judge(slip(text, changes))),
       {
-        numRuns: 250,
+        numRuns: scaled(250),
       },
     );
   });
@@ -134,12 +135,12 @@ describe("parseConfig on any text", () => {
           judge(now.join("\n"));
         },
       ),
-      { numRuns: 120 },
+      { numRuns: scaled(120) },
     );
   });
 
   test("never throws on arbitrary text", () => {
-    fc.assert(fc.property(fc.string({ maxLength: 200, unit: "binary" }), judge), { numRuns: 120 });
+    fc.assert(fc.property(fc.string({ maxLength: 200, unit: "binary" }), judge), { numRuns: scaled(120) });
   });
 
   test("never throws on arbitrary values under the known keys", () => {
@@ -148,7 +149,7 @@ describe("parseConfig on any text", () => {
     const document = fc.record(Object.fromEntries(keys.map((key) => [key, value])), { requiredKeys: [] });
     fc.assert(
       fc.property(document, (content) => judge(stringify(content))),
-      { numRuns: 120 },
+      { numRuns: scaled(120) },
     );
   });
 
@@ -208,7 +209,7 @@ describe("parseConfig on any text", () => {
         at[path.at(-1) ?? ""] = value;
         judge(stringify(copy));
       }),
-      { numRuns: 250 },
+      { numRuns: scaled(250) },
     );
   });
 });

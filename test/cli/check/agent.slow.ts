@@ -5,13 +5,12 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import type { AgentCheck } from "../../../src/cli/check/agent.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
 import { until } from "../../support/until.js";
+import { MAIN } from "../command.js";
 
-const MAIN = fileURLToPath(new URL("../../../src/cli/main.js", import.meta.url));
 const skip = skipWithoutNetns();
 const NFT = skip === false ? execFileSync("sh", ["-c", "command -v nft"], { encoding: "utf8" }).trim() : "";
 const NEAR = "{ addresses: { address: 10.77.0.50/24, interface: eth0 } }";

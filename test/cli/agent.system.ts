@@ -6,12 +6,10 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { skipWithoutNetns } from "../support/netns.js";
 import { Segment } from "../support/segment.js";
 import { until } from "../support/until.js";
-
-const MAIN = fileURLToPath(new URL("../../src/cli/main.js", import.meta.url));
+import { MAIN } from "./command.js";
 
 interface Started {
   readonly child: ChildProcess;

@@ -1,0 +1,43 @@
+/** The demo with its real processes. It prefers fixed ports, so these tests share a file and run in turn. */
+import assert from "node:assert/strict";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { Lab } from "../../../src/cli/demo/lab.js";
+import { startDemo } from "./fixture.js";
+
+test("the script fails over, finishes a switchover whose leader is killed, and leaves nothing behind", async (t) => {
+  const { done, directory } = startDemo(t);
+  const { exit, stdout, stderr } = await done;
+  assert.equal(exit, 0, stdout + stderr);
+  const result = JSON.parse(stdout.trimEnd().split("\n").at(-1) ?? "") as {
+    ok: boolean;
+    switches: { act: string }[];
+  };
+  assert.equal(result.ok, true);
+  assert.deepEqual(
+    result.switches.map(({ act }) => act),
+    ["failover", "switchover, leader killed in it"],
+  );
+  const [, killed, successor] = /(w-.) was the leader.*(w-.) leads now and finished/s.exec(stdout) ?? [];
+  assert.notEqual(successor, killed, stdout);
+  assert.deepEqual(readdirSync(directory), []);
+});
+
+test("a lab that cannot start leaves neither processes nor a directory behind", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "pointsman-test-"));
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+  const { TMPDIR, NODE_OPTIONS } = process.env;
+  // Every process that it starts dies at once.
+  Object.assign(process.env, { TMPDIR: directory, NODE_OPTIONS: "--no-such-option" });
+  try {
+    await assert.rejects(Lab.start(), /did not start/);
+  } finally {
+    for (const [name, value] of Object.entries({ TMPDIR, NODE_OPTIONS })) {
+      if (value === undefined) delete process.env[name];
+      else process.env[name] = value;
+    }
+  }
+  assert.deepEqual(readdirSync(directory), []);
+});

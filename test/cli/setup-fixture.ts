@@ -1,0 +1,30 @@
+/** An empty working directory for the tests of `pointsman init` and `pointsman tls`. */
+import assert from "node:assert/strict";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext } from "node:test";
+import { run as runCommand, start } from "./command.js";
+
+export const INIT =
+  "init --cluster shop --admin anna --witnesses 10.1.0.5,2001:db8::5,cloud.example.net --services http://10.1.0.10/health,10.2.0.10:5432";
+
+/** Moves this process into an empty folder until the test ends. */
+export function folder(t: TestContext) {
+  const previous = process.cwd();
+  const cwd = mkdtempSync(join(tmpdir(), "pointsman-setup-"));
+  process.chdir(cwd);
+  t.after(() => {
+    process.chdir(previous);
+    rmSync(cwd, { recursive: true });
+  });
+  const at = (path: string): string => join(cwd, path);
+  /** A command that reads its standard input needs `input`, and is spawned. */
+  const run = async (line: string, exit = 0, input?: string): Promise<string> => {
+    const args = line.split(" ");
+    const ended = await (input === undefined ? runCommand(args) : start(args, {}, input).done);
+    assert.equal(ended.exit, exit, ended.stderr);
+    return exit === 0 ? ended.stdout : ended.stderr;
+  };
+  return { at, run, read: (path: string): string => readFileSync(at(path), "utf8") };
+}

@@ -1,0 +1,18 @@
+/** OpenSSL accepts the certificates of `pointsman init` and `pointsman tls`. */
+import { execFileSync } from "node:child_process";
+import { test } from "node:test";
+import { skipWithout } from "../support/programs.js";
+import { folder, INIT } from "./setup-fixture.js";
+
+test("every certificate passes OpenSSL's strict check", { skip: skipWithout("openssl") }, async (t) => {
+  const { at, run } = folder(t);
+  await run(`${INIT} --move 10.50.0.10/24`);
+  await run("tls issue viewer ben");
+  const verify = (...words: string[]): unknown =>
+    execFileSync("openssl", ["verify", "-x509_strict", "-CAfile", "ca.crt", ...words], {
+      cwd: at("pointsman-tls"),
+    });
+  verify("-purpose", "sslclient", "w-a/witness.crt", "agent-a/agent.crt", "admin-anna.pem", "viewer-ben.pem");
+  verify("-purpose", "sslserver", "-verify_ip", "2001:db8::5", "w-b/witness.crt");
+  verify("-purpose", "sslserver", "-verify_hostname", "cloud.example.net", "w-c/witness.crt");
+});
