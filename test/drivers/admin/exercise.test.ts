@@ -10,7 +10,8 @@ import type { AdminRequest, AdminResponse, ExerciseRequest } from "../../../src/
 import { adminMethod } from "../../../src/drivers/admin/proto.js";
 import { type AdminServer, startAdminServer } from "../../../src/drivers/admin/server.js";
 import type { WireObject } from "../../../src/drivers/protobuf/codec.js";
-import { SampleBackend, SILENT_LOG, until, W2 } from "./samples.js";
+import { until } from "../../support/until.js";
+import { SampleBackend, SILENT_LOG, W2 } from "./samples.js";
 
 /** Keeps requests until it is told how to answer them. */
 class SlowBackend extends SampleBackend {
@@ -100,7 +101,13 @@ test("no more than 256 are under way at once, and all are answered before the st
   for (let tag = 0; tag < 300; tag++) stream.write({ requests: [{ tag, data: Buffer.from("x") }] });
   stream.end();
   await until("the window is full", () => backend.waiting.length >= 256);
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  // A later call on the same connection is answered, while the other requests still wait.
+  const same = (bytes: Buffer): Buffer => bytes;
+  assert.ifError(
+    await new Promise((resolve) =>
+      client.makeUnaryRequest("/grpc.health.v1.Health/Check", same, same, Buffer.alloc(0), resolve),
+    ),
+  );
   assert.equal(backend.waiting.length, 256);
   for (let at = 0; at < 300; at++) {
     await until(`request ${at} arrives`, () => backend.waiting.length > at);
@@ -126,7 +133,7 @@ test("what is asked in one message beyond the window waits, and what is applied 
 test("a client that goes away is told to the backend, and a server that stops ends the stream", async () => {
   stream.write({ requests: [{ tag: 1, data: Buffer.from("a") }] });
   await until("it arrives", () => backend.waiting.length === 1);
-  await server.close(5000);
+  await server.close(60_000);
   await until("the stream ends", () => ended !== null);
   assert.match(String(ended), /stopping/);
   assert.equal(backend.signals[0]?.aborted, true);

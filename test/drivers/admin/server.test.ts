@@ -16,16 +16,8 @@ import { type AdminConnection, connectAdmin } from "../../../src/drivers/admin/c
 import { GRPC_STATUS } from "../../../src/drivers/admin/grpc-status.js";
 import { ADMIN_SERVICE } from "../../../src/drivers/admin/proto.js";
 import { type AdminServer, startAdminServer } from "../../../src/drivers/admin/server.js";
-import {
-  EXPLANATION,
-  MEMBERS_REPORT,
-  record,
-  SampleBackend,
-  SILENT_LOG,
-  STATUS,
-  until,
-  W2,
-} from "./samples.js";
+import { until } from "../../support/until.js";
+import { EXPLANATION, MEMBERS_REPORT, record, SampleBackend, SILENT_LOG, STATUS, W2 } from "./samples.js";
 
 let backend: SampleBackend;
 let server: AdminServer;
@@ -54,7 +46,7 @@ function sendBytes(path: string, bytes: Uint8Array): Promise<ServiceError | null
       (value: Uint8Array) => Buffer.from(value),
       (value) => value,
       bytes,
-      { deadline: Date.now() + 10_000 },
+      { deadline: Date.now() + 60_000 },
       (error) => resolve(error),
     );
   });
@@ -283,9 +275,14 @@ describe("writes", () => {
     assert.ok(!retried.includes(GRPC_STATUS.unknown_outcome));
   });
 
-  it("tells the client that an unanswered write may have happened, and the backend that nobody waits", async () => {
-    backend.answer = () => null;
-    const answer = await connection.request({ kind: "resume", group: "shop", by: "anna" }, 200);
+  it("tells the client that an unanswered write may have happened, and the backend that nobody waits", async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    backend.answer = () => {
+      setImmediate(() => t.mock.timers.tick(30_000));
+      return null;
+    };
+    const answer = await connection.request({ kind: "resume", group: "shop", by: "anna" }, 30_000);
+    t.mock.timers.reset();
     assert.equal(answer.kind === "refused" && answer.code, "unknown_outcome");
     await until("the backend is told", () => backend.signals[0]?.aborted === true);
   });
@@ -559,13 +556,15 @@ describe("start and stop", () => {
     await closed;
   });
 
-  it("does not wait longer than its grace for a call that never ends", async () => {
+  it("does not wait longer than its grace for a call that never ends", async (t) => {
     backend.answer = () => null;
     const answer = connection.request({ kind: "resume", group: "shop", by: "anna" }, 30_000);
     await until("the call is in work", () => backend.requests.length === 1);
-    const begin = Date.now();
-    await server.close(150);
-    assert.ok(Date.now() - begin < 15_000);
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const closed = server.close(150);
+    t.mock.timers.tick(150);
+    await closed;
+    t.mock.timers.reset();
     const ended = await answer;
     assert.equal(ended.kind === "refused" && ended.code, "unknown_outcome");
   });

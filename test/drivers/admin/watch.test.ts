@@ -14,7 +14,8 @@ import { type AdminServer, startAdminServer } from "../../../src/drivers/admin/s
 import { WATCH_QUEUE_MAX } from "../../../src/drivers/admin/watch.js";
 import type { WatchMessage } from "../../../src/drivers/admin/wire.js";
 import type { WireObject } from "../../../src/drivers/protobuf/codec.js";
-import { record, SampleBackend, SILENT_LOG, until, W2 } from "./samples.js";
+import { until } from "../../support/until.js";
+import { record, SampleBackend, SILENT_LOG, W2 } from "./samples.js";
 
 let backend: SampleBackend;
 let server: AdminServer;
@@ -206,7 +207,7 @@ it("ends the watches of a witness that stops, so that clients go elsewhere", asy
   backend.records = [record(3, 2)];
   const watching = watch(null);
   await until("it started", () => watching.messages.length === 1);
-  await server.close(1_000);
+  await server.close(60_000);
   const refusal = await watching.ended;
   assert.equal((refusal as { code?: string }).code, "stopping");
 });

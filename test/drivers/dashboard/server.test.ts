@@ -7,7 +7,6 @@ import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import type { Worker } from "node:worker_threads";
 import { Histogram } from "../../../src/core/base/histogram.js";
@@ -38,7 +37,7 @@ import { TestAuthority } from "../../support/certificates.js";
 import { freePort } from "../../support/ports.js";
 import { until } from "../../support/until.js";
 import { STATUS } from "../admin/samples.js";
-import { MemoryLog } from "../transport/helpers.js";
+import { MemoryLog } from "../transport/memory-log.js";
 
 const CLUSTER = { status: STATUS, config: config(), peers: [], version: "1.0.0" };
 
@@ -123,12 +122,14 @@ test("through a failover and a change of the configuration, a stream shows the p
   assert.match(await text(await ask("state?group=constructor")), /"detail":".*constructor.*shop/);
 });
 
-test("after a time without viewers, two that come together both get new data", async () => {
+test("after a time without viewers, two that come together both get new data", async (t) => {
+  let nowMs = 0;
+  t.mock.method(performance, "now", () => nowMs);
   const feed = new Feed(async () =>
     readingOf(started(), { wallMs: 0, clusterMs: 0, recordIndex: 0, release: "r" }),
   );
   await feed.round();
-  await sleep(2100);
+  nowMs += 2100;
   const rounds = await Promise.all([feed.round(), feed.round()]);
   assert.deepEqual(
     rounds.map(({ number }) => number),

@@ -9,6 +9,7 @@ import {
   MEMBERS_MAX,
   type Split,
 } from "../../../src/drivers/dashboard/thread-copy.js";
+import { scaled } from "../../support/scale.js";
 
 /** Brings a copy up to date, as if it were in another thread. */
 function follower<T extends object>(split: Split): (after: T) => { copy: T; changes: Change[] } {
@@ -39,7 +40,7 @@ test("any sequence of values is copied with its order of keys, and earlier copie
       const copies = values.map((one) => follow(one).copy);
       assert.equal(JSON.stringify(copies), JSON.stringify(values));
     }),
-    { numRuns: 2000 },
+    { numRuns: scaled(2000) },
   );
 });
 

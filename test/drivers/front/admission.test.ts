@@ -12,6 +12,7 @@ import {
   STRANGERS_A_SOURCE_MAX,
   STRANGERS_MAX,
 } from "../../../src/drivers/limits/tcp-ports.js";
+import { scaled } from "../../support/scale.js";
 
 const SWEEP_MS = 50;
 
@@ -182,6 +183,7 @@ test("whatever comes, the limits hold, and nobody is pushed out by other address
         assert.ok(port.count("waiting") <= CONNECTIONS_WAITING_MAX);
       }
     }),
+    { numRuns: scaled(100) },
   );
   const port = new Port();
   const stays = port.connect("192.0.2.1");

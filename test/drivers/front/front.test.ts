@@ -7,7 +7,9 @@ import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { Front } from "../../../src/drivers/front/front.js";
 import { refusedConnections } from "../../../src/drivers/front/refusals.js";
-import { MemoryLog, until } from "../transport/helpers.js";
+import { until } from "../../support/until.js";
+import { clock } from "../transport/clock.js";
+import { MemoryLog } from "../transport/memory-log.js";
 
 /** An HTTP server behind a front, and its port. */
 async function served(t: TestContext, strangerMs: number) {
@@ -22,7 +24,7 @@ async function served(t: TestContext, strangerMs: number) {
     strangerMs,
     remembers: false,
     log,
-    nowMs: () => performance.now(),
+    nowMs: clock.nowMs,
     serve: (socket) => void server.emit("connection", socket),
   });
   t.after(() => front.close());
@@ -49,11 +51,11 @@ test("a connection that asks for something stays, one that does not is closed an
   const silent = [dial(port), dial(port), dial(port)];
   const honest = dial(port);
   honest.socket.write("GET / HTTP/1.1\r\nhost: x\r\n\r\n");
-  await until(() => honest.text.includes("served"), "an answer");
-  await until(() => silent.every(({ isOpen }) => !isOpen), "the end of the silent ones");
+  await until("an answer", () => honest.text.includes("served"));
+  await until("the end of the silent ones", () => silent.every(({ isOpen }) => !isOpen));
   assert.ok(honest.isOpen);
   honest.socket.write("GET / HTTP/1.1\r\nhost: x\r\n\r\n");
-  await until(() => honest.text.split("served").length === 3, "a second answer");
+  await until("a second answer", () => honest.text.split("served").length === 3);
   assert.equal(refusedConnections.get("metrics"), before + 3);
   assert.equal(log.lines.length, 1);
   assert.match(
@@ -68,5 +70,5 @@ test("a port that is taken rejects with the system's word, and closing ends ever
   const client = dial(port);
   await new Promise((resolve) => client.socket.once("connect", resolve));
   await front.close();
-  await until(() => !client.isOpen, "the end of the connection");
+  await until("the end of the connection", () => !client.isOpen);
 });

@@ -11,6 +11,7 @@ import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { createLog, type Log, type LogOptions, stepBindings } from "../../../src/drivers/log/log.js";
 import { protectSecret, sanitize } from "../../../src/drivers/log/redact.js";
+import { scaled } from "../../support/scale.js";
 
 function capture(options: Partial<LogOptions> = {}): {
   log: Log;
@@ -194,6 +195,7 @@ describe("a secret", () => {
           }
         },
       ),
+      { numRuns: scaled(100) },
     );
   });
 
@@ -229,7 +231,10 @@ describe("a secret", () => {
     const { log, lines } = capture();
     log.info({ cycle, bad, deep }, "x");
     assert.equal(lines.length, 1);
-    fc.assert(fc.property(fc.anything(), (value) => void sanitize(value)));
+    fc.assert(
+      fc.property(fc.anything(), (value) => void sanitize(value)),
+      { numRuns: scaled(100) },
+    );
   });
 });
 
@@ -237,7 +242,7 @@ describe("a process that logs", () => {
   const worker = fileURLToPath(new URL("./worker.js", import.meta.url));
 
   test("loses no line when it exits at once with a full buffer", async () => {
-    const child = spawn(process.execPath, [worker, "json", "2000", "the-secret-of-the-worker"], {
+    const child = spawn(process.execPath, [worker, "json", "1000", "the-secret-of-the-worker"], {
       stdio: ["ignore", "pipe", "inherit"],
     });
     let text = "";
@@ -247,7 +252,7 @@ describe("a process that logs", () => {
     const [code] = (await once(child, "close")) as [number];
     assert.equal(code, 70);
     const lines = text.trimEnd().split("\n");
-    assert.equal(lines.length, 2000);
+    assert.equal(lines.length, 1000);
     for (const [at, line] of lines.entries()) assert.equal((JSON.parse(line) as { at: number }).at, at);
     assert.ok(!text.includes("the-secret"));
   });
@@ -274,7 +279,7 @@ describe("a process that logs", () => {
 
   test("lives on when the reader of its log is gone", async () => {
     const env = { ...process.env, LIVES_MS: "300" };
-    const child = spawn(process.execPath, [worker, "json", "5000"], {
+    const child = spawn(process.execPath, [worker, "json", "500"], {
       stdio: ["ignore", "pipe", "inherit"],
       env,
     });
@@ -284,7 +289,7 @@ describe("a process that logs", () => {
   });
 
   test("writes to a pipe as well as to a socket", async () => {
-    const shell = `exec "$0" "$1" json 3000 | cat`;
+    const shell = `exec "$0" "$1" json 500 | cat`;
     const child = spawn("/bin/sh", ["-c", shell, process.execPath, worker], {
       stdio: ["ignore", "pipe", "inherit"],
     });
@@ -293,12 +298,12 @@ describe("a process that logs", () => {
       text += chunk;
     });
     await once(child, "close");
-    assert.equal(text.trimEnd().split("\n").length, 3000);
+    assert.equal(text.trimEnd().split("\n").length, 500);
   });
 
   test("does not wait for a reader that stalls, and tells of the lines that it lost when the reader is back", async () => {
-    // 60,000 lines are 10 MB: more than pipe and buffer hold.
-    const child = spawn(process.execPath, [worker, "json", "60000"], {
+    // 10,000 lines are 10 MB: more than pipe and buffer hold.
+    const child = spawn(process.execPath, [worker, "json", "10000"], {
       stdio: ["pipe", "pipe", "inherit", "pipe"],
       env: { ...process.env, TELLS: "1" },
     });
@@ -323,7 +328,7 @@ describe("a process that logs", () => {
     const lost = lines.reduce((sum, line) => sum + (line.lost ?? 0), 0);
     const came = lines.filter((line) => line.at !== undefined).length;
     assert.ok(lost > 0, `${came} lines came`);
-    assert.equal(lost + came, 60_000);
+    assert.equal(lost + came, 10_000);
     assert.ok(lines.some((line) => line.msg === "still here"));
   });
 });

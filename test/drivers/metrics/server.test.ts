@@ -9,7 +9,8 @@ import { Histogram } from "../../../src/core/base/histogram.js";
 import { type AdminResponse, refuse, type StatusReport } from "../../../src/core/model/admin.js";
 import { type MetricsServer, startMetricsServer, Tallies } from "../../../src/drivers/metrics/server.js";
 import { metricsText } from "../../../src/drivers/metrics/text.js";
-import { STATUS, until } from "../admin/samples.js";
+import { until } from "../../support/until.js";
+import { STATUS } from "../admin/samples.js";
 
 const READY: StatusReport = {
   ...STATUS,

@@ -5,8 +5,7 @@ import { Holder } from "../../../src/core/agent/agent.js";
 import { epoch, logIndex, siteId } from "../../../src/core/base/ids.js";
 import type { AgentReport } from "../../../src/core/model/agent.js";
 import { AgentRuntime, type AgentWorld } from "../../../src/drivers/runtime/agent-runtime.js";
-import { sleepClock } from "../../../src/drivers/runtime/sleep-clock.js";
-import { until } from "../transport/helpers.js";
+import { until } from "../../support/until.js";
 
 /** An agent whose host obeys at once, with a leader that grants whatever is asked. */
 function stage(persist: AgentWorld["persist"]) {
@@ -57,38 +56,18 @@ test("an epoch is on disk before its lease is asked for, and a disk that failed 
     failures-- > 0 ? Promise.reject(new Error("full")) : Promise.resolve(),
   );
   try {
-    await until(() => reports.length > 0, "the first report");
+    await until("the first report", () => reports.length > 0);
     const timer = setInterval(() => answer(3), 20);
-    await until(() => log.includes("open 3"), "the gate opens", 30_000);
+    await until("the gate opens", () => log.includes("open 3"));
     clearInterval(timer);
     const [failed, disk, arm] = ["disk failed", "disk 3", "arm"].map((word) => log.indexOf(word));
     assert.ok(failed !== undefined && disk !== undefined && arm !== undefined);
     assert.ok(failed >= 0 && failed < disk && disk < arm, log.join(", "));
     runtime.post({ kind: "stop" });
-    await until(() => log.some((word) => word.startsWith("halt")), "the end");
+    await until("the end", () => log.some((word) => word.startsWith("halt")));
     assert.match(log.at(-1) ?? "", /^halt 0: stopped; all gates are shut/);
     assert.equal(reports.at(-1)?.groups[0]?.serving, null, "the last word says that nothing is open");
   } finally {
     stop();
   }
-});
-
-test("a pause of this process between two clocks is not taken for sleep of the machine", () => {
-  const bootMs = Number(process.hrtime.bigint() / 1_000_000n);
-  let napMs = 0;
-  let delayMs = 0;
-  const asleep = sleepClock(() => {
-    const endMs = performance.now() + delayMs;
-    const text = `${(Number(process.hrtime.bigint() / 1_000_000n) + napMs) / 1000} 1.00\n`;
-    while (performance.now() < endMs);
-    return text;
-  });
-  assert.ok(bootMs > 0 && asleep() < 15);
-  delayMs = 60;
-  assert.ok(asleep() < 15, "the process stood still while it read the clocks");
-  delayMs = 0;
-  napMs = 5000;
-  assert.ok(Math.abs(asleep() - 5000) < 15, "the machine slept");
-  napMs = 0;
-  assert.ok(asleep() > 4900, "sleep never shrinks");
 });

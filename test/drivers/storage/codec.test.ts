@@ -17,6 +17,7 @@ import { decodeEntry, encodeEntry, entryKey, hashEntry } from "../../../src/form
 import { decodeIdentity, encodeIdentity } from "../../../src/format/identity.js";
 import { decodeMark, digestOf, encodeMark, type Mark } from "../../../src/format/mark.js";
 import { readSnapshotBytes, SnapshotEncoder } from "../../../src/format/snapshot-codec.js";
+import { scaled } from "../../support/scale.js";
 import { filesIn } from "./damage.js";
 import { entries, hardState, open, privateDirectory, readBack, snapshotAt } from "./disk.js";
 
@@ -83,7 +84,7 @@ test("an entry reads back as it was, and only after its own predecessor and unde
         assert.ok("problem" in decodeEntry(key, value.subarray(0, length), previous), `length ${length}`);
       }
     }),
-    { numRuns: 40 },
+    { numRuns: scaled(40) },
   );
 });
 
@@ -101,6 +102,7 @@ test("the hash of an entry depends on every field and on its predecessor", () =>
       ].map((each) => Buffer.from(each).toString("hex"));
       assert.equal(new Set(hashes).size, hashes.length);
     }),
+    { numRuns: scaled(100) },
   );
 });
 
@@ -111,6 +113,7 @@ test("keys sort by index as numbers, not as text", () => {
       const order = Buffer.compare(entryKey(logIndex(x)), entryKey(logIndex(y)));
       assert.equal(order, Math.sign(x - y));
     }),
+    { numRuns: scaled(100) },
   );
 });
 
@@ -126,7 +129,7 @@ test("a mark reads back as it was, and no flipped bit passes", () => {
         digestOf(encodeMark({ ...mark, sequence: mark.sequence === 0 ? 1 : 0 })),
       );
     }),
-    { numRuns: 20 },
+    { numRuns: scaled(20) },
   );
 });
 
@@ -146,6 +149,7 @@ test("identity text reads back whatever the names, and what is damaged is not an
         null,
       );
     }),
+    { numRuns: scaled(100) },
   );
   for (const text of ["", "null", "3", "[]", '{"format":1}', '{"format":2}'])
     assert.equal(decodeIdentity(text), null);
@@ -187,7 +191,7 @@ test("a snapshot file reads back as it was, and no flipped bit and no cut passes
       }
       assert.equal(readSnapshotBytes(Buffer.concat([file, Uint8Array.of(0)])).kind, "damaged", "longer");
     }),
-    { numRuns: 10 },
+    { numRuns: scaled(10) },
   );
 });
 

@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout } from "node:timers/promises";
+import { until } from "../../support/until.js";
 import { CRASH_WORKER, type CrashReport } from "./crash-worker.js";
 import { readBack } from "./disk.js";
 import { assertEqualsTwin, Twin } from "./twin.js";
@@ -53,6 +54,11 @@ export async function crashRounds(
     if (round % 8 === 7) await setTimeout(100 + random() * 300);
     else {
       await opened;
+      // Even a short run on a slow machine covers both.
+      await until(
+        "an install and a compaction",
+        () => (installs > 0 && compactions > 0) || !worker.connected,
+      );
       await setTimeout(random() * 400);
     }
     assert.ok(worker.exitCode === null && worker.signalCode === null, `round ${round}: the worker failed`);

@@ -17,6 +17,7 @@ import {
   recordImages,
   restoreImage,
   type State,
+  scaledStride,
   statesOf,
 } from "./damage.js";
 import { entries, entry, hardState, open, privateDirectory, readBack } from "./disk.js";
@@ -65,11 +66,8 @@ async function sweep(
   return counts;
 }
 
-/**
- * Every byte of a file of some 4,000 bytes takes half a minute, so a run takes every 11th, and with
- * POINTSMAN_EXHAUSTIVE=1 all.
- */
-const STRIDE = process.env["POINTSMAN_EXHAUSTIVE"] === "1" ? 1 : 11;
+/** Every 11th byte at full scale; TEST_SCALE=11 takes all, which is half a minute for each file. */
+const STRIDE = 11;
 
 /** One flipped bit in every `stride`-th byte of the files that match; which bit changes from byte to byte. */
 function* flips(
@@ -79,7 +77,7 @@ function* flips(
 ): Generator<readonly [string, (directory: string) => void]> {
   for (const file of filesIn(image, pattern)) {
     const { length } = readFileSync(join(image, file));
-    for (let byte = 0; byte < length; byte += stride) {
+    for (let byte = 0; byte < length; byte += scaledStride(stride)) {
       const bit = (byte * 5 + 3) % 8;
       yield [
         `bit ${bit} of byte ${byte} in ${file}`,
@@ -93,7 +91,7 @@ function* flips(
 function* cuts(image: string, pattern: RegExp): Generator<readonly [string, (directory: string) => void]> {
   for (const file of filesIn(image, pattern)) {
     const { length } = readFileSync(join(image, file));
-    for (let size = length - 1; size >= 0; size -= size > length - 8 ? 1 : STRIDE) {
+    for (let size = length - 1; size >= 0; size -= size > length - 8 ? 1 : scaledStride(STRIDE)) {
       yield [`${file} cut to ${size} of ${length}`, (directory) => truncateSync(join(directory, file), size)];
     }
   }
@@ -125,7 +123,7 @@ test("a flipped bit anywhere in LevelDB's log is never taken for a shorter histo
   const image = await closedImage(root, "log");
   const counts = await sweep(image, join(root, "scratch"), flips(image, /^log\/.*\.log$/));
   note(t, counts);
-  assert.ok(counts.recovering > 300 && counts.refused === 0, JSON.stringify(counts));
+  assert.ok(counts.recovering > 3300 / scaledStride(STRIDE) && counts.refused === 0, JSON.stringify(counts));
 });
 
 test("a cut tail of LevelDB's log is never taken for a shorter history", async (t) => {
@@ -133,7 +131,10 @@ test("a cut tail of LevelDB's log is never taken for a shorter history", async (
   const image = await closedImage(root, "log");
   const counts = await sweep(image, join(root, "scratch"), cuts(image, /^log\/.*\.log$/));
   note(t, counts);
-  assert.ok(counts.recovering > 300 && counts.refused === 0 && counts.whole === 0, JSON.stringify(counts));
+  assert.ok(
+    counts.recovering > 3300 / scaledStride(STRIDE) && counts.refused === 0 && counts.whole === 0,
+    JSON.stringify(counts),
+  );
 });
 
 test("a flipped bit in a table never hands out a wrong value", async (t) => {
@@ -141,7 +142,7 @@ test("a flipped bit in a table never hands out a wrong value", async (t) => {
   const image = await closedImage(root, "table");
   const counts = await sweep(image, join(root, "scratch"), flips(image, /^log\/.*\.ldb$/));
   note(t, counts);
-  assert.ok(counts.recovering > 100 && counts.refused === 0, JSON.stringify(counts));
+  assert.ok(counts.recovering > 1100 / scaledStride(STRIDE) && counts.refused === 0, JSON.stringify(counts));
 });
 
 test("any file of LevelDB gone, emptied, zeroed or with a flipped bit is noticed", async (t) => {

@@ -10,6 +10,7 @@ import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } fr
 import { join } from "node:path";
 import type { Entry, HardState } from "../../../src/core/raft/types.js";
 import { StorageError } from "../../../src/format/storage-error.js";
+import { scaled } from "../../support/scale.js";
 import { entries, entry, hardState, open, readBack } from "./disk.js";
 
 /** A write of a history. */
@@ -169,4 +170,9 @@ export async function honestOutcome(
     `${what}: second start differs`,
   );
   return "recovering";
+}
+
+/** The distance between damaged bytes at the current scale. It is odd, so that all eight bits get their turn. */
+export function scaledStride(full: number): number {
+  return Math.floor((full * 100) / scaled(100)) | 1;
 }

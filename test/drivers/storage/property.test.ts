@@ -10,6 +10,7 @@ import type { Entry, HardState } from "../../../src/core/raft/types.js";
 import type { StateSnapshot } from "../../../src/core/witness/contract.js";
 import type { Storage } from "../../../src/drivers/storage/storage.js";
 import type { StartupState } from "../../../src/format/startup-state.js";
+import { scaled } from "../../support/scale.js";
 import { entries, hardState, open, privateDirectory, snapshotAt } from "./disk.js";
 
 type Step =
@@ -159,6 +160,6 @@ test("any sequence of appends, overwrites, compactions, installs and restarts eq
       await pair.reopen(directory);
       await pair.close();
     }),
-    { numRuns: 80 },
+    { numRuns: scaled(80) },
   );
 });

@@ -6,9 +6,10 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import { InvariantError } from "../../../src/core/base/assert.js";
 import type { Entry, HardState } from "../../../src/core/raft/types.js";
+import { until } from "../../support/until.js";
 import { entries, entry, hardState, open, privateDirectory, readBack } from "./disk.js";
 
 test("a new directory is fresh once, and keeps its disk id", async (t) => {
@@ -98,8 +99,7 @@ test("an idle moment after a write both slots of the mirror hold it", async (t) 
     await storage.append({ hardState: hardState(i, 1, 0), entries: [] });
     const [a, b] = slots();
     assert.notDeepEqual(a, b, "a write goes to one slot, the other stays whole");
-    for (let waits = 0; waits < 200 && !slots()[0]?.equals(slots()[1] ?? Buffer.alloc(0)); waits++)
-      await setTimeout(10);
+    await until("the mirror settles", () => slots()[0]?.equals(slots()[1] ?? Buffer.alloc(0)));
   }
   await storage.close();
 });
@@ -156,7 +156,7 @@ test("an append that is handed in while the mirror settles is finished by a clos
     await setTimeout(20);
     const append = storage.append({ hardState: null, entries: [entry(2, 1)] });
     await storage.close();
-    const outcome = await Promise.race([append.then(() => "durable"), setTimeout(1000, "never settled")]);
+    const outcome = await Promise.race([append.then(() => "durable"), setImmediate("never settled")]);
     assert.equal(outcome, "durable");
     assert.deepEqual((await readBack(directory)).entries, entries(1, 2, 1));
   }

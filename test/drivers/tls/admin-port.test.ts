@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { statSync, writeFileSync } from "node:fs";
-import { type ClientHttp2Stream, connect as connectHttp2 } from "node:http2";
+import { type ClientHttp2Session, type ClientHttp2Stream, connect as connectHttp2 } from "node:http2";
 import { get } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -22,8 +22,9 @@ import { hashToken, Logins } from "../../../src/drivers/tls/logins.js";
 import { DAY_MS } from "../../../src/drivers/tls/verify.js";
 import { frameMessage } from "../../../src/drivers/transport/grpc/frames.js";
 import { EXPIRED, TestAuthority } from "../../support/certificates.js";
+import { until } from "../../support/until.js";
 import { SampleBackend, STATUS } from "../admin/samples.js";
-import { MemoryLog, sleep } from "../transport/helpers.js";
+import { MemoryLog } from "../transport/memory-log.js";
 
 const ca = await TestAuthority.create();
 const witness = await ca.endpoint("witness/w1");
@@ -79,19 +80,25 @@ async function start(t: TestContext, endpoint: TlsEndpoint | null = witness, pat
 
   /** The `by` that reaches the core, or the refusal. */
   async function ask(login: Login | undefined, request: AdminRequest = HOLD, at = address): Promise<string> {
-    const connection = await connectAdmin(at, 10_000, undefined, login);
-    const answer = await connection.request(request, 10_000).finally(() => connection.close());
+    const connection = await connectAdmin(at, 60_000, undefined, login);
+    const answer = await connection.request(request, 60_000).finally(() => connection.close());
     return answer.kind === "refused"
       ? `${answer.code}: ${answer.message}`
       : (backend.requests.at(-1) as { by: string }).by;
   }
 
-  /** A call as any gRPC client makes it; without `trust`, without TLS. */
-  function call(method: string, { trust, token }: Partial<Login>): ClientHttp2Stream {
-    const session = connectHttp2(
-      `${trust ? "https" : "http"}://localhost:${admin.port}`,
-      trust && { secureContext: trust.context },
-    );
+  const sessions = new Map<Partial<Login>, ClientHttp2Session>();
+
+  /** A call as any gRPC client makes it, over one connection for each login; without `trust`, without TLS. */
+  function call(method: string, login: Partial<Login>): ClientHttp2Stream {
+    const { trust, token } = login;
+    const session =
+      sessions.get(login) ??
+      connectHttp2(
+        `${trust ? "https" : "http"}://localhost:${admin.port}`,
+        trust && { secureContext: trust.context },
+      ).on("error", () => {});
+    sessions.set(login, session);
     t.after(() => session.destroy());
     const headers = {
       ":method": "POST",
@@ -99,10 +106,7 @@ async function start(t: TestContext, endpoint: TlsEndpoint | null = witness, pat
       "content-type": "application/grpc",
       ...(token && { authorization: `Bearer ${token}` }),
     };
-    return session
-      .on("error", () => {})
-      .request(headers)
-      .on("error", () => {});
+    return session.request(headers).on("error", () => {});
   }
 
   async function scrape(url: string, { trust, token }: Login): Promise<string> {
@@ -263,23 +267,24 @@ test("without TLS a name stays as it was given, unless it would pass for the pol
 });
 
 test("a client that disconnects at once gains no right", async (t) => {
-  const { call, backend, logins } = await start(t);
+  const { ask, call, backend, logins } = await start(t);
   for (let i = 0; i < 20; i++) {
     const stream = call(HOLD_PATH, i % 2 === 0 ? {} : { trust: ca.client() });
     const { session } = stream;
     await new Promise<void>((resolve) => stream.end(HOLD_FRAME, resolve));
     session?.destroy();
   }
-  await sleep(100);
-  assert.ok(logins.refused.samples.length > 0, "the calls arrived");
-  assert.deepEqual(backend.requests, []);
+  await until("the calls arrive", () => logins.refused.samples.length > 0);
+  assert.match(await ask(bearer("operator")), /^token operator/);
+  assert.equal(backend.requests.length, 1, "only the later call with a login got through");
 });
 
 test("a write that began before a revocation cannot be finished after it", async (t) => {
-  const { call, backend } = await start(t);
+  const { call, backend, logins } = await start(t);
+  const check = t.mock.method(logins, "check");
   const stream = call(HOLD_PATH, await person("admin/anna"));
   await new Promise((resolve) => stream.write(HOLD_FRAME, resolve));
-  await sleep(100);
+  await until("the call is admitted", () => check.mock.calls[0]?.result?.kind === "caller");
   ca.revoke("admin/anna");
   assert.equal(await verdictOf(stream, Buffer.alloc(0)), "no_identity");
   assert.deepEqual(backend.requests, []);
@@ -287,15 +292,17 @@ test("a write that began before a revocation cannot be finished after it", async
 
 test("an open watch ends when its certificate is revoked or expires, or its token is revoked", async (t) => {
   const { address } = await start(t);
-  const brief = await ca.issue("viewer/ben", { fromWallMs: Date.now() - DAY_MS + 4000, days: 1 });
+  const brief = await ca.issue("viewer/ben", { fromWallMs: Date.now() - 0.9 * DAY_MS, days: 1 });
   const watches = [];
   for (const login of [{ trust: ca.client(brief) }, await person("viewer/anna"), bearer("viewer")]) {
-    const connection = await connectAdmin(address, 10_000, undefined, login);
+    const connection = await connectAdmin(address, 60_000, undefined, login);
     t.after(() => connection.close());
-    const watch = connection.watch({ group: null, since: null }, AbortSignal.timeout(20_000));
+    const watch = connection.watch({ group: null, since: null }, AbortSignal.timeout(90_000));
     assert.equal((await watch.next()).value?.kind, "started");
     watches.push(watch.next());
   }
+  const laterMs = Date.now() + 0.2 * DAY_MS;
+  t.mock.method(Date, "now", () => laterMs);
   ca.revoke("viewer/anna");
   ca.access = { ...ca.access, tokens: [] };
   for (const { value } of await Promise.all(watches))

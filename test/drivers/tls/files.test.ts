@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { type Parts, pathsIn } from "../../../src/drivers/tls/credentials.js";
 import { TlsFiles } from "../../../src/drivers/tls/files.js";
 import { TestAuthority } from "../../support/certificates.js";
-import { MemoryLog } from "../transport/helpers.js";
+import { MemoryLog } from "../transport/memory-log.js";
 
 const ca = await TestAuthority.create();
 const foreign = await TestAuthority.create();

@@ -1,7 +1,7 @@
 /** Who may speak on the peer port, over real TLS on loopback: witnesses and agents, on both sides of a connection. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import { beforeEach, type TestContext, test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { NO_ACCESS } from "../../../src/core/model/access.js";
@@ -10,20 +10,14 @@ import type { KeyPair } from "../../../src/drivers/tls/issue.js";
 import { TlsPins } from "../../../src/drivers/tls/pins.js";
 import { type AgentTransport, openAgentTransport } from "../../../src/drivers/transport/agent-transport.js";
 import { EXPIRED, TestAuthority } from "../../support/certificates.js";
-import {
-  freePorts,
-  type Member,
-  MemoryLog,
-  member,
-  peersOf,
-  sleep,
-  until,
-  vote,
-} from "../transport/helpers.js";
+import { until } from "../../support/until.js";
+import { clock } from "../transport/clock.js";
+import { type Member, member, NOWHERE, peersOf, vote } from "../transport/helpers.js";
+import { MemoryLog } from "../transport/memory-log.js";
+import { relayTo } from "../transport/relay.js";
 
 const ca = await TestAuthority.create();
 const foreign = await TestAuthority.create();
-const [NOWHERE = 0] = await freePorts(1);
 beforeEach(() => {
   ca.access = NO_ACCESS;
 });
@@ -35,7 +29,7 @@ async function listening(
   port = 0,
 ): Promise<Member & { readonly port: number }> {
   const agents = { siteOf: () => "a", onReport: () => {} };
-  const w2 = await member(2, [[1, `127.0.0.1:${NOWHERE}`]], { tls, agents, listen: [`127.0.0.1:${port}`] });
+  const w2 = await member(2, [[1, NOWHERE]], { tls, agents, listen: [`127.0.0.1:${port}`] });
   t.after(() => w2.transport.close());
   return { ...w2, port: w2.transport.ports[0] ?? 0 };
 }
@@ -64,6 +58,7 @@ function agent(t: TestContext, tls: TlsEndpoint, port: number, pins?: TlsPins): 
     witnesses,
     onReply: () => {},
     log: new MemoryLog(),
+    nowMs: clock.nowMs,
     tls,
     ...(pins && { pins }),
   });
@@ -74,12 +69,14 @@ function agent(t: TestContext, tls: TlsEndpoint, port: number, pins?: TlsPins): 
 async function troubled(side: Member | AgentTransport, words: RegExp): Promise<void> {
   const trouble = (): string =>
     ("transport" in side ? side.transport.stats()[0]?.lastTrouble : side.contacts()[0]?.trouble) ?? "";
-  await until(() => words.test(trouble()), String(words)).catch(() => assert.match(trouble(), words));
+  await until(String(words), () => words.test(trouble())).catch(() => assert.match(trouble(), words));
 }
 
 async function hears({ got }: Member): Promise<void> {
   const before = got.length;
-  await until(() => got.length > before, "a message arrives");
+  const fromMs = clock.nowMs();
+  await until("a message arrives", () => got.length > before);
+  assert.ok(clock.nowMs() - fromMs < 8000, "it did not wait for the periodic retry of TLS");
 }
 
 async function serve(t: TestContext, server: ReturnType<typeof createServer>, port = 0): Promise<number> {
@@ -183,7 +180,7 @@ for (const name of ["witness/w1", "witness/w2"])
     await hears(w2);
     ca.revoke(name);
     await troubled(w1, /revoked: /);
-    await until(() => w2.transport.machines().length === 0, "all connections are closed");
+    await until("all connections are closed", () => w2.transport.machines().length === 0);
     const { directory, files } = name === "witness/w1" ? one : two;
     await ca.write(directory, name, { fromWallMs: Date.now(), days: 1 });
     await files.read();
@@ -204,13 +201,13 @@ test("new files are tried at once, and if the peer refuses them the old ones go 
       .machines()
       .map(({ proof }) => (proof.kind === "verified" ? proof.identity.expiresWallMs : 0));
   await until(
-    () => seen().length === 2 && seen().every((ms) => ms === renewed?.identity.expiresWallMs),
     "both connections have the new certificate",
+    () => seen().length === 2 && seen().every((ms) => ms === renewed?.identity.expiresWallMs),
   );
 
   await foreign.write(directory, "witness/w1");
   await files.read();
-  await until(() => files.current === renewed, "the previous certificate is back");
+  await until("the previous certificate is back", () => files.current === renewed);
   assert.match(files.problem ?? "", /do not work with witness\/w2 \(wrong_certificate/);
   await w2.transport.close();
   await hears(await listening(t, await ca.endpoint("witness/w2"), w2.port));
@@ -221,23 +218,23 @@ test("after `require` an agent says nothing without TLS, also after its restart,
   const pins = await TlsPins.open(tls.directory, assert.fail);
   const { transport, port } = await listening(t, await ca.endpoint("witness/w2"));
   const first = agent(t, tls, port, pins);
-  await until(() => pins.has("w2"), "the agent is told");
+  await until("the agent is told", () => pins.has("w2"));
   await pins.saved;
   await transport.close();
 
   const forger = await listening(t, undefined, port);
   const kept = await TlsPins.open(tls.directory, assert.fail);
   await troubled(agent(t, tls, port, kept), /TLS/);
-  await sleep(1000);
+  await clock.sleep(1000);
   assert.deepEqual(forger.transport.machines(), []);
   first.close();
   await forger.transport.close();
 
   const lifting = await listening(t, await inMode("witness/w2", "prefer"), port);
-  await until(() => !kept.has("w2"), "it is lifted");
+  await until("it is lifted", () => !kept.has("w2"));
   await lifting.transport.close();
   const plain = await listening(t, undefined, port);
-  await until(() => plain.transport.machines().length > 0, "the agent connects without TLS");
+  await until("the agent connects without TLS", () => plain.transport.machines().length > 0);
   await kept.saved;
   assert.equal((await TlsPins.open(tls.directory, assert.fail)).has("w2"), false);
 });
@@ -246,17 +243,8 @@ test("with a round trip of 320 ms no dial is given up", async (t) => {
   const w2 = await listening(t, await ca.endpoint("witness/w2"));
   // A relay cannot delay TCP's own handshake, so the other two round trips take as long as all three would.
   const oneWayMs = (3 * 320) / 4;
-  const pass = (from: Socket, to: Socket): unknown =>
-    from
-      .on("error", () => {})
-      .on("data", (bytes) => setTimeout(() => to.write(bytes), oneWayMs))
-      .on("close", () => to.destroy());
-  const relay = createServer({ noDelay: true }, (near) => {
-    const far = connect({ port: w2.port, host: "127.0.0.1", noDelay: true });
-    pass(near, far);
-    pass(far, near);
-  });
-  const { transport } = await dialling(t, await ca.endpoint("witness/w1"), await serve(t, relay), 200);
-  await until(() => transport.stats()[0]?.connectionsUp === 2, "both connections are up");
+  const relay = await relayTo(t, w2.port, oneWayMs);
+  const { transport } = await dialling(t, await ca.endpoint("witness/w1"), relay.port, 200);
+  await until("both connections are up", () => transport.stats()[0]?.connectionsUp === 2);
   assert.equal(transport.stats()[0]?.dials, 2);
 });

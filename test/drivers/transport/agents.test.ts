@@ -3,7 +3,6 @@
  * costs.
  */
 import assert from "node:assert/strict";
-import { connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { epoch, logIndex, witnessId } from "../../../src/core/base/ids.js";
 import type { AgentReply, AgentReport } from "../../../src/core/model/agent.js";
@@ -18,8 +17,12 @@ import {
   encodeAgentFrame,
   encodeWitnessFrame,
 } from "../../../src/drivers/transport/wire/agent-stream.js";
-import { type Member, MemoryLog, member, sleep, until } from "./helpers.js";
+import { until } from "../../support/until.js";
+import { clock } from "./clock.js";
+import { type Member, member, NOWHERE } from "./helpers.js";
+import { MemoryLog } from "./memory-log.js";
 import { openStream } from "./raw-stream.js";
+import { relayTo } from "./relay.js";
 
 const HOMES: Readonly<Record<string, string>> = { "a-1": "a", "b-1": "b" };
 
@@ -40,7 +43,7 @@ async function witness(
     siteOf: (agent: string) => HOMES[agent] ?? null,
     onReport: (report: AgentReport) => void reports.push(report),
   };
-  const opened = await member(number, [[9, "127.0.0.1:1"]], { agents, ...more });
+  const opened = await member(number, [[9, NOWHERE]], { agents, ...more });
   t.after(() => opened.transport.close());
   return { reports, member: opened, address: `127.0.0.1:${opened.transport.ports[0]}` };
 }
@@ -69,6 +72,7 @@ function agent(
     })),
     onReply: (reply, from) => void replies.push({ reply, from }),
     log,
+    nowMs: clock.nowMs,
     ...more,
   });
   t.after(() => transport.close());
@@ -90,11 +94,11 @@ test("a report reaches every witness once, and any witness's reply comes back", 
   const [one, two] = await Promise.all([witness(t, 1), witness(t, 2)]);
   const a = agent(t, { w1: one.address, w2: two.address });
   a.transport.send(report(1));
-  await until(() => one.reports.length > 0 && two.reports.length > 0, "the report at both");
+  await until("the report at both", () => one.reports.length > 0 && two.reports.length > 0);
   assert.deepEqual(one.reports[0], report(1));
-  await until(() => a.transport.contacts().every(({ isUp }) => isUp), "both connected");
+  await until("both connected", () => a.transport.contacts().every(({ isUp }) => isUp));
   for (let seq = 2; seq <= 50; seq++) a.transport.send(report(seq));
-  await until(() => one.reports.at(-1)?.seq === 50 && two.reports.at(-1)?.seq === 50, "the newest at both");
+  await until("the newest at both", () => one.reports.at(-1)?.seq === 50 && two.reports.at(-1)?.seq === 50);
   const seqs = one.reports.map(({ seq }) => seq);
   assert.deepEqual(
     seqs,
@@ -102,7 +106,7 @@ test("a report reaches every witness once, and any witness's reply comes back", 
     "copies or old reports were handed on",
   );
   two.member.transport.reply(reply(50));
-  await until(() => a.replies.length > 0, "the reply");
+  await until("the reply", () => a.replies.length > 0);
   assert.deepEqual(a.replies[0], { reply: reply(50), from: "w2" });
 });
 
@@ -110,11 +114,11 @@ test("a reply to a former incarnation of the agent, or to another agent, is not 
   const one = await witness(t, 1);
   const a = agent(t, { w1: one.address });
   a.transport.send(report(1));
-  await until(() => one.reports.length > 0, "the report");
+  await until("the report", () => one.reports.length > 0);
   one.member.transport.reply(reply(1, { incarnation: 6 }));
   one.member.transport.reply(reply(1, { agent: "b-1" }));
   one.member.transport.reply(reply(2));
-  await until(() => a.replies.length > 0, "a reply");
+  await until("a reply", () => a.replies.length > 0);
   assert.deepEqual(new Set(a.replies.map((each) => each.reply.seq)), new Set([2]));
 });
 
@@ -128,7 +132,7 @@ for (const { name, more, reason } of [
     const a = agent(t, { w1: one.address }, more);
     a.transport.send({ ...report(1), agent: more.agent ?? "a-1" });
     const told = () => a.log.lines.find(({ level }) => level === "warn")?.message ?? "";
-    await until(() => told() !== "", "the warning");
+    await until("the warning", () => told() !== "");
     assert.match(told(), reason);
     assert.match(a.transport.contacts()[0]?.trouble ?? "", reason);
     assert.equal(one.reports.length, 0);
@@ -138,7 +142,7 @@ for (const { name, more, reason } of [
 test("a witness that is not the one it was taken for refuses the agent", async (t) => {
   const one = await witness(t, 1);
   const a = agent(t, { w2: one.address });
-  await until(() => a.log.lines.some(({ message }) => /wrong_witness/.test(message)), "the warning");
+  await until("the warning", () => a.log.lines.some(({ message }) => /wrong_witness/.test(message)));
 });
 
 test("a report that speaks for another agent than its stream ends the stream", async (t) => {
@@ -151,7 +155,7 @@ test("a report that speaks for another agent than its stream ends the stream", a
   stream.write(
     encodeAgentFrame({ sentMs: 3, body: { kind: "report", report: report(2, { agent: "b-1" }) } }),
   );
-  await until(() => end.error !== null, "the refusal");
+  await until("the refusal", () => end.error !== null);
   assert.match(end.error?.details ?? "", /^malformed: /);
   assert.deepEqual(
     one.reports.map(({ seq }) => seq),
@@ -165,89 +169,61 @@ test("bytes that are no frame end the stream, and the honest agent is served on"
   const port = one.member.transport.ports[0] ?? 0;
   const { stream, end } = openStream(t, port, {}, AGENT_STREAM_PATH);
   stream.write(Buffer.alloc(64, 0xff));
-  await until(() => end.error !== null, "the refusal");
+  await until("the refusal", () => end.error !== null);
   assert.match(end.error?.details ?? "", /^bad_hello: /);
   a.transport.send(report(1));
-  await until(() => one.reports.length > 0, "the honest report");
+  await until("the honest report", () => one.reports.length > 0);
 });
-
-/** A line between agent and witness that can fall silent without a word, as a cut network does. */
-async function line(t: TestContext, to: string): Promise<{ address: string; cut: (on: boolean) => void }> {
-  let isCut = false;
-  const sockets = new Set<Socket>();
-  const server = createServer((near) => {
-    const far = connect(Number(to.split(":")[1]), "127.0.0.1");
-    for (const [from, into] of [
-      [near, far],
-      [far, near],
-    ] as const) {
-      sockets.add(from);
-      from.on("error", () => {});
-      from.on("close", () => into.destroy());
-      from.on("data", (bytes) => {
-        if (!isCut) into.write(bytes);
-      });
-    }
-  });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  t.after(() => {
-    for (const socket of sockets) socket.destroy();
-    server.close();
-  });
-  return {
-    address: `127.0.0.1:${(server.address() as { port: number }).port}`,
-    cut: (on) => {
-      isCut = on;
-    },
-  };
-}
 
 test("after a silent cut the newest report arrives, and nothing that waited out the cut", async (t) => {
   const one = await witness(t, 1);
-  const { address, cut } = await line(t, one.address);
+  const { address, cut } = await relayTo(t, one.member.transport.ports[0] ?? 0);
   let backs = 0;
   const a = agent(t, { w1: address }, { onBack: () => void backs++ });
   let seq = 0;
   const timer = setInterval(() => a.transport.send(report(++seq)), 20);
   t.after(() => clearInterval(timer));
-  await until(() => one.reports.length > 3, "first reports");
+  await until("first reports", () => one.reports.length > 3);
   cut(true);
   // Its own word, which comes with its next look; from then on it has something to come back from.
   const isTold = (): boolean => a.log.lines.some(({ message }) => /out of reach/.test(message));
-  await until(isTold, "the agent notices", 30_000);
+  await until("the agent notices", isTold);
   assert.equal(a.transport.contacts()[0]?.isUp, false);
   const cutEnds = seq;
   const seen = one.reports.length;
   cut(false);
-  await until(() => one.reports.length > seen, "a report after the cut", 30_000);
+  await until("a report after the cut", () => one.reports.length > seen);
   assert.ok((one.reports[seen]?.seq ?? 0) >= cutEnds, "a report of during the cut was delivered");
-  await until(() => backs >= 1, "the agent is told that the witness is back", 30_000);
+  await until("the agent is told that the witness is back", () => backs >= 1);
 });
 
 test("an answer that is longer than any honest one ends the connection, not the agent", async (t) => {
   const one = await witness(t, 1);
   const a = agent(t, { w1: one.address });
   a.transport.send(report(1));
-  await until(() => one.reports.length > 0, "the report");
+  await until("the report", () => one.reports.length > 0);
   const word = { group: "x".repeat(1000), held: null, over: epoch(0), renewed: null, serve: false };
   const groups = Array.from({ length: 5000 }, () => ({ ...word, coming: null, primary: null, orders: [] }));
   assert.ok(encodeWitnessFrame({ frames: 1, heldMs: 0, reply: reply(1, { groups }) }).length > 4 * 2 ** 20);
   one.member.transport.reply(reply(1, { groups }));
-  await sleep(100);
-  a.transport.send(report(2));
-  await until(() => one.reports.at(-1)?.seq === 2, "a report over another connection");
+  await until("the end of the connection", () =>
+    a.log.lines.some(({ message }) => message.startsWith("connection ended")),
+  );
+  const timer = setInterval(() => a.transport.send(report(2)), 20);
+  t.after(() => clearInterval(timer));
+  await until("a report over another connection", () => one.reports.at(-1)?.seq === 2);
   assert.equal(a.replies.length, 0);
 });
 
 test("an agent whose machine was paused, with its clock, is heard again soon after", async (t) => {
   const one = await witness(t, 1);
   let pausedMs = 0;
-  const a = agent(t, { w1: one.address }, { nowMs: () => performance.now() - pausedMs });
+  const a = agent(t, { w1: one.address }, { nowMs: () => 10_000 + clock.nowMs() - pausedMs });
   let seq = 0;
   const timer = setInterval(() => a.transport.send(report(++seq)), 20);
   t.after(() => clearInterval(timer));
-  await until(() => one.reports.length > 3, "first reports");
+  await until("first reports", () => one.reports.length > 3);
   pausedMs = 5000;
   const before = seq;
-  await until(() => (one.reports.at(-1)?.seq ?? 0) > before, "a report after the pause", 30_000);
+  await until("a report after the pause", () => (one.reports.at(-1)?.seq ?? 0) > before);
 });

@@ -9,12 +9,14 @@ import { logIndex, NO_NODE, term, witnessId } from "../../../src/core/base/ids.j
 import { Witness } from "../../../src/core/witness/witness.js";
 import { EXIT_SOFTWARE, Runtime, type World } from "../../../src/drivers/runtime/runtime.js";
 import { twoSites } from "../../sim/two-sites.js";
-import { freePorts, heartbeat, member, until } from "./helpers.js";
+import { freePort } from "../../support/ports.js";
+import { until } from "../../support/until.js";
+import { heartbeat, member, NOWHERE } from "./helpers.js";
 import { hello, openStream } from "./raw-stream.js";
 
 test("a fault met while a peer's message is worked on ends its stream, is told, and nothing else", async (t) => {
-  const [port] = (await freePorts(1)) as [number];
-  const faulty = await member(2, [[1, "127.0.0.1:1"]], {
+  const port = await freePort();
+  const faulty = await member(2, [[1, NOWHERE]], {
     listen: [`127.0.0.1:${port}`],
     onMessage: () => {
       throw new Error("a bug in reading");
@@ -24,11 +26,11 @@ test("a fault met while a peer's message is worked on ends its stream, is told, 
   const one = openStream(t, port);
   one.write(hello());
   one.write({ kind: "message", message: heartbeat(1, 2, 7) }, 1);
-  await until(() => one.end.error !== null, "the end of the stream");
+  await until("the end of the stream", () => one.end.error !== null);
   assert.equal(one.end.error?.code, status.INTERNAL, String(one.end.error));
   const again = openStream(t, port);
   again.write(hello({ incarnation: 6 }));
-  await until(() => again.acks.length > 0, "the next stream is served");
+  await until("the next stream is served", () => again.acks.length > 0);
   const told = faulty.log.lines.find(({ level }) => level === "error");
   assert.match(told?.message ?? "", /127\.0\.0\.1.*a bug in reading/);
 });
@@ -64,8 +66,8 @@ test("a bug that a peer's message brings out in the core stops the witness, and 
   } as const;
   runtime.post(restored);
   assert.deepEqual(halts, []);
-  const [port] = (await freePorts(1)) as [number];
-  const b = await member(2, [[1, "127.0.0.1:1"]], {
+  const port = await freePort();
+  const b = await member(2, [[1, NOWHERE]], {
     listen: [`127.0.0.1:${port}`],
     onMessage: () => runtime.post(restored),
   });
@@ -73,7 +75,7 @@ test("a bug that a peer's message brings out in the core stops the witness, and 
   const one = openStream(t, port);
   one.write(hello());
   one.write({ kind: "message", message: heartbeat(1, 2, 7) }, 1);
-  await until(() => halts.length > 0, "the end of the witness");
+  await until("the end of the witness", () => halts.length > 0);
   assert.deepEqual(halts, [EXIT_SOFTWARE]);
   assert.equal(one.end.error, null);
   assert.ok(!b.log.lines.some(({ level }) => level === "error"));

@@ -7,7 +7,11 @@ import fc from "fast-check";
 import { witnessId } from "../../../src/core/base/ids.js";
 import { LatenessGauge, SeenWindow } from "../../../src/drivers/transport/freshness.js";
 import { RoundTrips } from "../../../src/drivers/transport/statistics.js";
-import { freePorts, heartbeat, member, until } from "./helpers.js";
+import { freePort } from "../../support/ports.js";
+import { scaled } from "../../support/scale.js";
+import { until } from "../../support/until.js";
+import { clock } from "./clock.js";
+import { heartbeat, member, NOWHERE } from "./helpers.js";
 
 test("each number is admitted once, in whatever order the connections bring it", () => {
   fc.assert(
@@ -19,6 +23,7 @@ test("each number is admitted once, in whatever order the connections bring it",
         seen.add(seq);
       }
     }),
+    { numRuns: scaled(100) },
   );
   const window = new SeenWindow();
   assert.ok(window.admit(10_000));
@@ -43,6 +48,7 @@ test("a backlog is late by as long as it waited, whatever the offset of the cloc
         }
       },
     ),
+    { numRuns: scaled(100) },
   );
 });
 
@@ -55,10 +61,10 @@ test("clocks that drift apart within bounds never make a fresh message late", ()
 
 test("after a witness's clock jumped by a minute its peer's messages are late only for a moment", async (t) => {
   let jumpMs = 0;
-  const [port] = (await freePorts(1)) as [number];
-  const b = await member(2, [[1, "127.0.0.1:1"]], {
+  const port = await freePort();
+  const b = await member(2, [[1, NOWHERE]], {
     listen: [`127.0.0.1:${port}`],
-    nowMs: () => performance.now() + jumpMs,
+    nowMs: () => clock.nowMs() + jumpMs,
   });
   const a = await member(1, [[2, `127.0.0.1:${port}`]]);
   const timer = setInterval(
@@ -69,14 +75,14 @@ test("after a witness's clock jumped by a minute its peer's messages are late on
     clearInterval(timer);
     await Promise.all([a.transport.close(), b.transport.close()]);
   });
-  await until(() => b.got.length > 20, "messages before");
+  await until("messages before", () => b.got.length > 20);
   jumpMs = 60_000;
   await until(
-    () => (b.transport.stats()[0]?.refusedFrom.stale ?? 0) > 0,
     "what looks a minute old is dropped, and the streams are ended to measure anew",
+    () => (b.transport.stats()[0]?.refusedFrom.stale ?? 0) > 0,
   );
   const dropped = b.got.length;
-  await until(() => b.got.length > dropped + 20, "messages after");
+  await until("messages after", () => b.got.length > dropped + 20);
 });
 
 test("the loss estimate follows the share of late acknowledgements", () => {

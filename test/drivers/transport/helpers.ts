@@ -1,28 +1,19 @@
-/** Small parts that the transport tests share: a quiet logger that remembers, messages, waiting, free ports. */
-import { createServer } from "node:net";
+/** Small parts that the transport tests share: messages, and members that run on the fake clock. */
+
 import { logIndex, NO_NODE, nodeId, term, witnessId } from "../../../src/core/base/ids.js";
 import type { Entry, Message, MessageType } from "../../../src/core/raft/types.js";
 import type { PeerAddress, PeerMessage } from "../../../src/core/witness/contract.js";
-import type { TransportLog } from "../../../src/drivers/transport/log.js";
 import {
   openTransport,
   type Transport,
   type TransportOptions,
 } from "../../../src/drivers/transport/transport.js";
+import { freePort } from "../../support/ports.js";
+import { clock } from "./clock.js";
+import { MemoryLog } from "./memory-log.js";
 
-/** Every line of a transport, in order. */
-export class MemoryLog implements TransportLog {
-  readonly lines: { level: string; fields: object; message: string }[] = [];
-  debug = this.at("debug");
-  info = this.at("info");
-  warn = this.at("warn");
-  error = this.at("error");
-  private at(level: string) {
-    return (fields: object, message: string): void => {
-      this.lines.push({ level, fields, message });
-    };
-  }
-}
+/** A reserved address at which nothing listens. */
+export const NOWHERE = `127.0.0.1:${await freePort()}`;
 
 /** A raft message between nodes with everything else at zero. */
 export function raftMessage(
@@ -110,36 +101,10 @@ export async function member(
     listen: ["127.0.0.1:0"],
     peers: peersOf(peers),
     heartbeatMs: 50,
+    nowMs: clock.nowMs,
     onMessage: (from, message, disk) => got.push({ from, message, disk }),
     log,
     ...more,
   });
   return { transport, got, log };
-}
-
-/** Waits until `condition` holds; fails with `what` after `limitMs`. */
-export async function until(condition: () => boolean, what: string, limitMs = 8000): Promise<void> {
-  const endMs = performance.now() + limitMs;
-  while (!condition()) {
-    if (performance.now() > endMs) throw new Error(`gave up waiting: ${what}`);
-    await sleep(5);
-  }
-}
-
-export function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
-/** Ports that were free a moment ago. */
-export async function freePorts(count: number): Promise<number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const server = createServer();
-      await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-      return server;
-    }),
-  );
-  const ports = servers.map((server) => (server.address() as { port: number }).port);
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
 }

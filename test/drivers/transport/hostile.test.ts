@@ -9,13 +9,16 @@ import { witnessId } from "../../../src/core/base/ids.js";
 import type { PeerMessage } from "../../../src/core/witness/contract.js";
 import { FIRST_FRAME_BYTES } from "../../../src/drivers/limits/tcp-ports.js";
 import { encodeFrame, STREAM_PATH } from "../../../src/drivers/transport/wire/frame.js";
-import { append, freePorts, heartbeat, type Member, member, sleep, until } from "./helpers.js";
+import { freePort } from "../../support/ports.js";
+import { until } from "../../support/until.js";
+import { clock } from "./clock.js";
+import { append, heartbeat, type Member, member, NOWHERE } from "./helpers.js";
 import { hello, openStream } from "./raw-stream.js";
 
 /** w2 listening, and w1 that sends it a heartbeat every 20 ms. */
 async function served(t: TestContext): Promise<{ port: number; b: Member; isServed: () => Promise<void> }> {
-  const [port] = (await freePorts(1)) as [number];
-  const b = await member(2, [[1, "127.0.0.1:1"]], { listen: [`127.0.0.1:${port}`] });
+  const port = await freePort();
+  const b = await member(2, [[1, NOWHERE]], { listen: [`127.0.0.1:${port}`] });
   const a = await member(1, [[2, `127.0.0.1:${port}`]]);
   const timer = setInterval(
     () => a.transport.send(witnessId("w2"), heartbeat(1, 2, 1), { urgent: true }),
@@ -25,10 +28,10 @@ async function served(t: TestContext): Promise<{ port: number; b: Member; isServ
     clearInterval(timer);
     await Promise.all([a.transport.close(), b.transport.close()]);
   });
-  await until(() => b.got.length > 0, "first message");
+  await until("first message", () => b.got.length > 0);
   const isServed = async (): Promise<void> => {
     const seen = b.got.length;
-    await until(() => b.got.length > seen + 5, "the honest peer is still served");
+    await until("the honest peer is still served", () => b.got.length > seen + 5);
   };
   return { port, b, isServed };
 }
@@ -44,7 +47,7 @@ async function shout(port: number, bytes: Buffer | string): Promise<void> {
   socket.resume();
   await new Promise((resolve) => socket.once("connect", resolve));
   socket.write(bytes);
-  await sleep(30);
+  await clock.sleep(30);
   socket.destroy();
 }
 
@@ -69,12 +72,12 @@ test("a message of 100 MB is refused without being read into memory", async (t) 
   const { port, isServed } = await served(t);
   const { stream, end, acks, write } = openStream(t, port);
   write(hello());
-  await until(() => acks.length > 0, "the hello's acknowledgement");
+  await until("the hello's acknowledgement", () => acks.length > 0);
   const huge = Buffer.alloc(100 * 2 ** 20, 1);
-  await sleep(50);
+  await clock.sleep(50);
   const before = process.memoryUsage().rss;
   stream.write(huge);
-  await until(() => end.error !== null, "the refusal");
+  await until("the refusal", () => end.error !== null);
   assert.equal(end.error?.code, status.RESOURCE_EXHAUSTED, String(end.error));
   assert.match(end.error?.details ?? "", /larger than max/);
   await isServed();
@@ -89,18 +92,18 @@ test("before its hello was accepted a stream is read no further than 4 KiB", asy
   const { port, b, isServed } = await served(t);
   const large = openStream(t, port);
   large.stream.write(Buffer.alloc(FIRST_FRAME_BYTES + 1));
-  await until(() => large.end.error !== null, "the refusal");
+  await until("the refusal", () => large.end.error !== null);
   assert.equal(large.end.error?.code, status.RESOURCE_EXHAUSTED, String(large.end.error));
   // The largest hello that a document allows, and then an ordinary frame.
   const name = "n".repeat(63);
   const foreign = openStream(t, port);
   foreign.write(hello({ cluster: name, from: name, to: name }));
-  await until(() => foreign.end.error !== null, "the refusal");
+  await until("the refusal", () => foreign.end.error !== null);
   assert.match(foreign.end.error?.details ?? "", /^foreign_cluster: /);
   const honest = openStream(t, port);
   honest.write(hello());
   honest.write({ kind: "message", message: append(1, 2, 7, 1_000_000) }, 1);
-  await until(() => b.got.some(({ message }) => isAppend(message)), "a large frame");
+  await until("a large frame", () => b.got.some(({ message }) => isAppend(message)));
   await isServed();
 });
 
@@ -118,7 +121,7 @@ test("a stranger that opens stream after stream on one connection is let go", as
     });
     stream.on("error", () => {});
     opened += 1;
-    await sleep(10);
+    await clock.sleep(10);
     stream.close(8);
   }
   assert.ok(opened < 20, `${opened} streams were opened`);
@@ -129,7 +132,7 @@ test("a compressed message is refused before it is unpacked: two bytes of it may
   const { port, isServed } = await served(t);
   const { stream, end } = openStream(t, port, { "grpc.default_compression_algorithm": 2 });
   stream.write(Buffer.alloc(12 * 2 ** 20, 1));
-  await until(() => end.error !== null, "the refusal", 20_000);
+  await until("the refusal", () => end.error !== null);
   assert.equal(end.error?.code, status.UNIMPLEMENTED, String(end.error));
   await isServed();
 });
@@ -138,27 +141,27 @@ test("a stream without a hello, or with one of another protocol, ends with a sta
   const { port, b, isServed } = await served(t);
   const ping = openStream(t, port);
   ping.write({ kind: "ping" });
-  await until(() => ping.end.error !== null, "the refusal");
+  await until("the refusal", () => ping.end.error !== null);
   assert.equal(ping.end.error?.code, status.INVALID_ARGUMENT);
   assert.match(ping.end.error?.details ?? "", /^bad_hello: /);
   const garbage = openStream(t, port);
   garbage.stream.write(randomBytes(300));
-  await until(() => garbage.end.error !== null, "the refusal");
+  await until("the refusal", () => garbage.end.error !== null);
   const newer = openStream(t, port);
   newer.write(hello({ protocol: 99 }));
-  await until(() => newer.end.error !== null, "the refusal");
+  await until("the refusal", () => newer.end.error !== null);
   assert.equal(newer.end.error?.code, status.FAILED_PRECONDITION);
   assert.match(newer.end.error?.details ?? "", /^newer_protocol: .*99.*upgrade/);
   const older = openStream(t, port);
   older.write(hello({ protocol: 1 }));
-  await until(() => older.end.error !== null, "the refusal");
+  await until("the refusal", () => older.end.error !== null);
   assert.match(older.end.error?.details ?? "", /^older_protocol: .*upgrade/);
   const diskless = openStream(t, port);
   // Field 6 of the hello, renamed to a field that nobody knows.
   const bytes = encodeFrame({ seq: 0, sentMs: 1, body: hello() });
   bytes[bytes.lastIndexOf(Buffer.from("3224", "hex"))] = 0x7a;
   diskless.stream.write(bytes);
-  await until(() => diskless.end.error !== null, "the refusal");
+  await until("the refusal", () => diskless.end.error !== null);
   assert.match(diskless.end.error?.details ?? "", /^bad_hello: .*disk/);
   assert.equal(b.transport.strangers().newer_protocol, 1);
   await isServed();
@@ -174,10 +177,10 @@ test("garbage after a good hello ends the stream; a value out of range costs onl
   one.write({ kind: "message", message: heartbeat(1, 2, 8) }, 3);
   const got = (commit: number) =>
     b.got.some(({ message }) => message.kind === "raft" && message.message.commit === commit);
-  await until(() => got(7) && got(8), "the messages around the bad one");
+  await until("the messages around the bad one", () => got(7) && got(8));
   assert.equal(b.transport.stats()[0]?.refusedFrom.malformed, 1);
   one.stream.write(Buffer.alloc(64, 0xff));
-  await until(() => one.end.error !== null, "the refusal");
+  await until("the refusal", () => one.end.error !== null);
   assert.match(one.end.error?.details ?? "", /^malformed: /);
   await isServed();
 });
@@ -187,33 +190,31 @@ test("one peer cannot keep more than its share of streams open", async (t) => {
   const streams = Array.from({ length: 20 }, () => openStream(t, port));
   for (const { write } of streams) write(hello());
   await until(
-    () => (b.transport.stats()[0]?.refusedFrom.too_many_streams ?? 0) >= 4,
     "refusals of the oldest",
+    () => (b.transport.stats()[0]?.refusedFrom.too_many_streams ?? 0) >= 4,
   );
   await isServed();
 });
 
 test("silent strangers are limited and do not keep peers out", async (t) => {
   const { port, isServed } = await served(t);
-  let open = 0;
+  let closed = 0;
   const sockets = Array.from({ length: 200 }, () => {
-    const socket = connect(port, "127.0.0.1", () => {
-      open += 1;
-    });
+    const socket = connect(port, "127.0.0.1");
     socket.on("error", () => {});
     socket.on("close", () => {
-      open -= 1;
+      closed += 1;
     });
     socket.resume();
     return socket;
   });
   t.after(() => sockets.forEach((socket) => void socket.destroy()));
-  await until(() => open === 200, "two hundred connected", 2000).catch(() => {});
-  await until(() => open <= 64, "the oldest strangers to be put out");
-  const [late] = (await freePorts(1)) as [number];
+  await until("the oldest strangers to be put out", () => closed >= 200 - 64);
+  assert.ok(closed < 200, "they were closed by the limit, not by their timeout");
+  const late = await freePort();
   const c = await member(1, [[2, `127.0.0.1:${port}`]], { listen: [`127.0.0.1:${late}`] });
   t.after(() => c.transport.close());
-  await until(() => c.transport.stats()[0]?.connectionsUp === 2, "a peer that comes later");
+  await until("a peer that comes later", () => c.transport.stats()[0]?.connectionsUp === 2);
   await isServed();
 });
 
@@ -237,7 +238,7 @@ test("streams that are reset in the middle of a frame leave nothing half applied
     };
     stream.write(prefixed(encodeFrame({ seq: 0, sentMs: 1, body: hello({ incarnation: 100 + i }) })));
     stream.write(prefixed(frame).subarray(0, 5 + i));
-    await sleep(20);
+    await clock.sleep(20);
     session.destroy();
   }
   await isServed();

@@ -20,6 +20,7 @@ const clockMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
 const { transport } = await member(number, peers, {
   listen,
   heartbeatMs,
+  nowMs: () => performance.now(),
   incarnation: Math.floor(Math.random() * 2 ** 53),
   onMessage: (from, message) => console.log(`got ${from} ${commitOf(message)} ${clockMs()}`),
   log: {

@@ -6,7 +6,9 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { term, witnessId } from "../../../src/core/base/ids.js";
 import { type Outgoing, PeerQueue, supersedingKey } from "../../../src/drivers/transport/queue.js";
-import { append, heartbeat, member, raftMessage, sleep } from "./helpers.js";
+import { scaled } from "../../support/scale.js";
+import { clock } from "./clock.js";
+import { append, heartbeat, member, NOWHERE, raftMessage } from "./helpers.js";
 
 const limits = { urgentMessages: 4, bulkMessages: 3, bytes: 1000, staleMs: 100 };
 const item = (seq: number, more: Partial<Outgoing> = {}): Outgoing => ({
@@ -54,6 +56,7 @@ test("whatever is pushed, the queue stays within its limits and the newest survi
         for (const one of rest.reverse()) queue.putBack(one);
       }
     }),
+    { numRuns: scaled(100) },
   );
 });
 
@@ -80,13 +83,13 @@ test("an acknowledgement never replaces a rejection, nor a bare heartbeat one th
 });
 
 test("with the peer gone, ten thousand messages leave queue and memory bounded", async (t) => {
-  const a = await member(1, [[2, "127.0.0.1:1"]], { limits: { queueBytes: 1_000_000 } });
+  const a = await member(1, [[2, NOWHERE]], { limits: { queueBytes: 1_000_000 } });
   t.after(() => a.transport.close());
   const before = process.memoryUsage().rss;
   for (let n = 1; n <= 10_000; n++) {
     a.transport.send(witnessId("w2"), append(1, 2, n, 10_000), { urgent: false });
     a.transport.send(witnessId("w2"), heartbeat(1, 2, n), { urgent: true });
-    if (n % 1000 === 0) await sleep(1);
+    if (n % 1000 === 0) await clock.sleep(1);
   }
   const [stats] = a.transport.stats();
   assert.ok(stats !== undefined);

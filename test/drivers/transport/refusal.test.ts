@@ -7,7 +7,10 @@ import { type TestContext, test } from "node:test";
 import { witnessId } from "../../../src/core/base/ids.js";
 import type { TransportError } from "../../../src/drivers/transport/errors.js";
 import type { TransportOptions } from "../../../src/drivers/transport/transport.js";
-import { freePorts, heartbeat, type Member, member, sleep, until } from "./helpers.js";
+import { freePort } from "../../support/ports.js";
+import { until } from "../../support/until.js";
+import { clock } from "./clock.js";
+import { heartbeat, type Member, member, NOWHERE } from "./helpers.js";
 
 /** w1 dials w2; both with what the test changes. */
 async function two(
@@ -15,8 +18,8 @@ async function two(
   one: Partial<TransportOptions> = {},
   other: Partial<TransportOptions> = {},
 ): Promise<[Member, Member]> {
-  const [port] = (await freePorts(1)) as [number];
-  const b = await member(2, [[1, "127.0.0.1:1"]], { listen: [`127.0.0.1:${port}`], ...other });
+  const port = await freePort();
+  const b = await member(2, [[1, NOWHERE]], { listen: [`127.0.0.1:${port}`], ...other });
   const a = await member(1, [[2, `127.0.0.1:${port}`]], one);
   t.after(() => Promise.all([a.transport.close(), b.transport.close()]));
   return [a, b];
@@ -32,9 +35,9 @@ for (const [what, reason, one, other] of [
   test(`${what} is refused, counted, and told why on both sides`, async (t) => {
     const [a, b] = await two(t, one, other);
     a.transport.send(to2, heartbeat(1, 2, 1), { urgent: true });
-    await until(() => (a.transport.stats()[0]?.refusedBy[reason] ?? 0) > 0, "the refusal");
+    await until("the refusal", () => (a.transport.stats()[0]?.refusedBy[reason] ?? 0) > 0);
     a.transport.send(to2, heartbeat(1, 2, 2), { urgent: true });
-    await sleep(reason === "foreign_cluster" ? 1500 : 200);
+    await clock.sleep(reason === "foreign_cluster" ? 1500 : 200);
     assert.equal(b.got.length, 0);
     assert.ok((b.transport.strangers()[reason] ?? 0) > 0);
     assert.ok(
@@ -53,7 +56,7 @@ for (const [what, reason, one, other] of [
 
 async function openError(options: Partial<TransportOptions>): Promise<TransportError> {
   try {
-    const opened = await member(1, [[2, "127.0.0.1:1"]], options);
+    const opened = await member(1, [[2, NOWHERE]], options);
     await opened.transport.close();
   } catch (error) {
     return error as TransportError;
@@ -80,20 +83,20 @@ test("a port in use, an address of another machine and a bad address each say wh
   const port0 = await openError({ peers: [{ witness: to2, addresses: ["127.0.0.1:0"] }] });
   assert.equal(port0.code, "TRANSPORT_ADDRESS_INVALID", "nobody can be dialled at port 0");
   const self = await openError({
-    peers: [{ witness: witnessId("w1"), addresses: ["127.0.0.1:1"] }],
+    peers: [{ witness: witnessId("w1"), addresses: [NOWHERE] }],
   });
   assert.equal(self.code, "TRANSPORT_OPTIONS_INVALID");
 });
 
 test("after a failed open nothing is left listening", async () => {
-  const [port] = (await freePorts(1)) as [number];
+  const port = await freePort();
   await openError({ listen: [`127.0.0.1:${port}`, "192.0.2.1:7000"] });
-  const again = await member(1, [[2, "127.0.0.1:1"]], { listen: [`127.0.0.1:${port}`] });
+  const again = await member(1, [[2, NOWHERE]], { listen: [`127.0.0.1:${port}`] });
   await again.transport.close();
 });
 
 test("a peer that accepts and stays silent costs no sockets, and messages flow when the real one comes", async (t) => {
-  const [port] = (await freePorts(1)) as [number];
+  const port = await freePort();
   const accepted = new Set<Socket>();
   const silent: Server = createServer((socket) => {
     accepted.add(socket);
@@ -104,7 +107,7 @@ test("a peer that accepts and stays silent costs no sockets, and messages flow w
   await new Promise<void>((resolve) => silent.listen(port, "127.0.0.1", resolve));
   const a = await member(1, [[2, `127.0.0.1:${port}`]]);
   t.after(() => a.transport.close());
-  await sleep(4000);
+  await clock.sleep(4000);
   const dials = a.transport.stats()[0]?.dials ?? 0;
   assert.ok(dials >= 5, `only ${dials} dials in 4 s`);
   assert.ok(accepted.size <= 3, `${accepted.size} sockets are open after ${dials} dials`);
@@ -112,13 +115,13 @@ test("a peer that accepts and stays silent costs no sockets, and messages flow w
   const closed = new Promise((resolve) => silent.close(resolve));
   for (const socket of accepted) socket.destroy();
   await closed;
-  const b = await member(2, [[1, "127.0.0.1:1"]], { listen: [`127.0.0.1:${port}`] });
+  const b = await member(2, [[1, NOWHERE]], { listen: [`127.0.0.1:${port}`] });
   t.after(() => b.transport.close());
-  const openedMs = performance.now();
+  const openedMs = clock.nowMs();
   const timer = setInterval(() => a.transport.send(to2, heartbeat(1, 2, 1), { urgent: true }), 50);
   t.after(() => clearInterval(timer));
-  await until(() => b.got.length > 0, "the first message");
-  const tookMs = performance.now() - openedMs;
+  await until("the first message", () => b.got.length > 0);
+  const tookMs = clock.nowMs() - openedMs;
   t.diagnostic(`first message ${Math.round(tookMs)} ms after the real server came, ${dials} dials before`);
   assert.ok(tookMs < 3000, `${tookMs} ms`);
 });

@@ -13,7 +13,10 @@ import { IncomingSnapshots } from "../../../src/drivers/transport/snapshot-in.js
 import { OutgoingSnapshot } from "../../../src/drivers/transport/snapshot-out.js";
 import { type StateChunk, StateWriter } from "../../../src/drivers/transport/state-stream.js";
 import type { OfferMessage, SnapshotStatus } from "../../../src/drivers/transport/wire/snapshot.js";
-import { diskOf, MemoryLog, sleep } from "./helpers.js";
+import { scaled } from "../../support/scale.js";
+import { until } from "../../support/until.js";
+import { diskOf } from "./helpers.js";
+import { MemoryLog } from "./memory-log.js";
 import { fingerprint, snapMessage, stateOf } from "./snapshots.js";
 
 const CHUNK_BYTES = 200;
@@ -151,7 +154,7 @@ test("whatever is doubled, reordered or lost, and however often the receiver res
       assert.equal(ends, 1);
       assert.deepEqual(handed(b.got), [fingerprint(STATE)]);
     }),
-    { numRuns: 200, examples: [[UNFAIR]] },
+    { numRuns: scaled(200), examples: [[UNFAIR]] },
   );
 });
 
@@ -210,7 +213,7 @@ test("a receiver that kept nearly all of it is not sent that part again", async 
     onEnd: () => assert.fail("it is not over"),
   });
   out.onStatus(9, 1, { incarnation: 5, transfer: 1, state: "receiving", offset });
-  while (out.progress.totalBytes === null) await sleep(1);
+  await until("the last chunk", () => out.progress.totalBytes !== null);
   assert.deepEqual(sent, [offset, offset + CHUNK_BYTES]);
 });
 
@@ -328,6 +331,7 @@ test("each flipped bit of a chunk is found, and the transfer is refused", () => 
       }
       assert.deepEqual(got, []);
     }),
+    { numRuns: scaled(100) },
   );
 });
 
@@ -414,6 +418,6 @@ test("chunks of any size put together are the state, and only the last one says 
       for (const one of chunks) chunk(1, one);
       assert.deepEqual(got[0]?.snapshot?.data, state);
     }),
-    { numRuns: 50 },
+    { numRuns: scaled(50) },
   );
 });

@@ -1,9 +1,4 @@
-/**
- * What tests of snapshots share: states of any size, the messages that carry them, and a relay that counts bytes
- * and breaks connections.
- */
-import { connect, createServer, type Socket } from "node:net";
-import type { TestContext } from "node:test";
+/** What tests of snapshots share: states of any size, and the messages that carry them. */
 import { crc32c } from "../../../src/core/base/crc32c.js";
 import { logIndex, nodeId, term, witnessId } from "../../../src/core/base/ids.js";
 import { encodeState } from "../../../src/core/model/snapshot.js";
@@ -66,59 +61,4 @@ export function fingerprint(state: State): { bytes: number; checksum: number } {
     checksum = crc32c(part, checksum);
   }
   return { bytes, checksum };
-}
-
-/** A TCP relay in front of a port. */
-export interface Relay {
-  readonly address: string;
-  /** Bytes that came from the side that dials. */
-  readonly bytes: () => number;
-  /** Resets every connection. */
-  readonly reset: () => void;
-  /** Resets every connection, and each new one until it is opened again. */
-  readonly block: (isBlocked: boolean) => void;
-}
-
-/** Opens a relay to a port of this machine; it ends with the test. */
-export async function relayTo(t: TestContext, port: number): Promise<Relay> {
-  let bytes = 0;
-  let blocked = false;
-  const sockets = new Set<Socket>();
-  const server = createServer((near) => {
-    if (blocked) {
-      near.on("error", () => {});
-      near.resetAndDestroy();
-      return;
-    }
-    const far = connect(port, "127.0.0.1");
-    near.on("data", (data: Buffer) => {
-      bytes += data.length;
-    });
-    for (const [from, to] of [
-      [near, far],
-      [far, near],
-    ] as const) {
-      sockets.add(from);
-      from.on("error", () => {});
-      from.on("close", () => {
-        sockets.delete(from);
-        to.destroy();
-      });
-      from.pipe(to);
-    }
-  });
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const reset = (): void => {
-    for (const socket of sockets) socket.resetAndDestroy();
-  };
-  t.after(() => {
-    server.close();
-    for (const socket of sockets) socket.destroy();
-  });
-  const { port: listening } = server.address() as { port: number };
-  const block = (isBlocked: boolean): void => {
-    blocked = isBlocked;
-    if (isBlocked) reset();
-  };
-  return { address: `127.0.0.1:${listening}`, bytes: () => bytes, reset, block };
 }

@@ -4,21 +4,21 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { tasks } from "../../../src/drivers/worker/tasks.js";
 import { TaskThread } from "../../../src/drivers/worker/thread.js";
 
-const BUDGET = { timeMs: 200, waitMs: 60_000 };
+const BUDGET = { timeMs: 60_000, waitMs: 60_000 };
+const SHORT = { ...BUDGET, timeMs: 200 };
 /** Takes more steps than anybody has time for. */
 const ENDLESS: [string, string] = ["(\\w+\\s?)+ready", "x".repeat(60)];
 const limits = { memoryMb: 32, idleMs: 1000 };
 
 test("a task that does not end is ended, while this thread goes on, and the next one is done", async () => {
   const thread = new TaskThread(limits);
-  let turns = 0;
-  const timer = setInterval(() => turns++, 5);
-  await assert.rejects(thread.run("matches", ENDLESS, BUDGET), { why: "late" });
-  clearInterval(timer);
-  assert.ok(turns > 5, `${turns} turns`);
+  const endless = assert.rejects(thread.run("matches", ENDLESS, SHORT), { why: "late" });
+  assert.equal(await Promise.race([endless, setImmediate("this thread")]), "this thread");
+  await endless;
   assert.equal(await thread.run("matches", ["^a+$", "aaa"], BUDGET), true);
 });
 
@@ -27,7 +27,7 @@ test("those that are likely to be slow go last, and nobody waits longer than all
   const order: string[] = [];
   const ended = (name: string) => () => void order.push(name);
   const slow = { ...BUDGET, isSlow: true };
-  const first = thread.run("matches", ENDLESS, BUDGET).catch(ended("first"));
+  const first = thread.run("matches", ENDLESS, SHORT).catch(ended("first"));
   const hasty = thread.run("matches", ["a", "a"], { timeMs: 200, waitMs: 1 }).catch((error: unknown) => {
     assert.match(String(error), /other checks used up the available time/);
     order.push("hasty");
@@ -42,7 +42,7 @@ test("those that are likely to be slow go last, and nobody waits longer than all
 test("a task that takes too much memory is ended, and the process lives", async () => {
   const thread = new TaskThread({ ...limits, memoryMb: 10 });
   const text = `[${"[],".repeat(1_000_000)}0]`;
-  await assert.rejects(thread.run("valueAt", [text, []], { ...BUDGET, timeMs: 60_000 }), { why: "memory" });
+  await assert.rejects(thread.run("valueAt", [text, []], BUDGET), { why: "memory" });
   assert.deepEqual(await thread.run("valueAt", ["[7]", [0]], BUDGET), { is: "a value", value: 7 });
 });
 
@@ -57,7 +57,7 @@ test("a thread without work keeps no process alive", () => {
   const program = `
     const { TaskThread } = await import(${JSON.stringify(file.href)});
     const thread = new TaskThread({ memoryMb: 32, idleMs: 600000 });
-    console.log(await thread.run("contains", ["b", "abc"], { timeMs: 200, waitMs: 1000 }));`;
+    console.log(await thread.run("contains", ["b", "abc"], ${JSON.stringify(BUDGET)}));`;
   const output = execFileSync(process.execPath, ["--input-type=module", "-e", program], { timeout: 60_000 });
   assert.equal(output.toString(), "true\n");
 });

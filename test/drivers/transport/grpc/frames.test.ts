@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { frameMessage, MessageReader } from "../../../../src/drivers/transport/grpc/frames.js";
+import { scaled } from "../../../support/scale.js";
 
 test("messages arrive whole and in order, however the stream is cut", () => {
   const message = fc.uint8Array({ maxLength: 40 });
@@ -26,6 +27,7 @@ test("messages arrive whole and in order, however the stream is cut", () => {
         );
       },
     ),
+    { numRuns: scaled(100) },
   );
 });
 

@@ -21,6 +21,7 @@ import {
 } from "../../../../src/drivers/transport/wire/frame.js";
 import { NODE_LIMIT, WIRE_MESSAGE_TYPES } from "../../../../src/drivers/transport/wire/raft.js";
 import type { SnapshotOffer, SnapshotStatus } from "../../../../src/drivers/transport/wire/snapshot.js";
+import { scaled } from "../../../support/scale.js";
 import { agentReply, agentReport } from "../agent-words.js";
 import { raftMessage } from "../helpers.js";
 
@@ -328,7 +329,7 @@ test("number and time of a frame are seen without decoding it, and never beyond 
       const short = peekFrame(bytes.subarray(0, cut));
       if (short !== null) assert.deepEqual(short, head);
     }),
-    { numRuns: 500 },
+    { numRuns: scaled(500) },
   );
 });
 
@@ -339,7 +340,7 @@ test("every message that can be sent arrives as it was", () => {
       assert.equal(got.kind, "ok", JSON.stringify(got));
       if (got.kind === "ok") assert.deepEqual(positiveZero(got.value), positiveZero(sent));
     }),
-    { numRuns: 500 },
+    { numRuns: scaled(500) },
   );
 });
 
@@ -360,7 +361,7 @@ test("mutated bytes never throw and never yield a number out of range, an unknow
       const got = decodeFrame(Uint8Array.from(bytes));
       if (got.kind === "ok") checkFrame(got.value);
     }),
-    { numRuns: 5000 },
+    { numRuns: scaled(5000) },
   );
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
@@ -368,7 +369,7 @@ test("mutated bytes never throw and never yield a number out of range, an unknow
       if (got.kind === "ok") checkFrame(got.value);
       decodeAck(bytes);
     }),
-    { numRuns: 2000 },
+    { numRuns: scaled(2000) },
   );
 });
 
@@ -403,7 +404,7 @@ test("of mutated messages those survive, and only those, whose new number is in 
       assert.deepEqual([got.value.seq, raftOf(got.value).term], [Number(seq), Number(newTerm)]);
       assert.deepEqual({ ...raftOf(got.value), term: sent.term }, { ...sent, type: "MsgHeartbeat" });
     }),
-    { numRuns: 1000 },
+    { numRuns: scaled(1000) },
   );
 });
 
@@ -646,6 +647,7 @@ test("no text that an operator or a probed server comes up with makes the peer r
       const bytes = encodeFrame({ seq: 1, sentMs: 1, body: { kind: "message", message: forward } });
       assert.equal(decodeFrame(bytes).kind, "ok");
     }),
+    { numRuns: scaled(100) },
   );
 });
 

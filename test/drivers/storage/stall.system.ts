@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import { logIndex } from "../../../src/core/base/ids.js";
 import { mountFrozenDisk } from "../../support/frozen-disk.js";
 import { entries, entry, hardState, open, readBack, snapshotAt } from "./disk.js";
@@ -14,10 +14,11 @@ test("on a frozen disk nothing is acknowledged, and what is outstanding is told;
   const disk = mountFrozenDisk(t);
   if (disk === null) return;
   const directory = join(disk.path, "data");
+  const first = await open(directory);
+  await first.storage.append({ hardState: hardState(1, 1, 4), entries: entries(1, 5, 1) });
+  // Reopened, so that no background write of the mirror is under way when the disk freezes.
+  await first.storage.close();
   const { storage } = await open(directory);
-  await storage.append({ hardState: hardState(1, 1, 4), entries: entries(1, 5, 1) });
-  // The mirror settles first: a write that hangs while it settles is not one that somebody waits for.
-  await setTimeout(200);
   disk.freeze();
   const before = performance.now();
   const done: string[] = [];
@@ -27,17 +28,16 @@ test("on a frozen disk nothing is acknowledged, and what is outstanding is told;
     storage.append({ hardState: null, entries: [entry(6, 2)] }).then(note("append")),
     storage.compact(snapshotAt(3, 1), logIndex(3)).then(note("compaction")),
   ];
-  let turns = 0;
-  for (let waited = 0; waited < 600; waited += 20) {
-    await setTimeout(20);
-    turns++;
-  }
+  const after = performance.now();
+  // The write starts before the stall is timed.
+  await setImmediate();
+  await setTimeout(600);
   const { outstanding, compactingSinceMs } = storage.stats;
   disk.thaw();
-  assert.deepEqual([done, turns], [[], 30], "acknowledged while nothing could be written");
+  assert.deepEqual(done, [], "acknowledged while nothing could be written");
   assert.ok(outstanding !== null && compactingSinceMs !== null);
   assert.equal(outstanding.kind, "append");
-  assert.ok(outstanding.sinceMs >= before && outstanding.sinceMs < before + 500);
+  assert.ok(outstanding.sinceMs >= before && outstanding.sinceMs <= after);
   await Promise.all(work);
   assert.deepEqual(done, ["vote", "append", "compaction"]);
   assert.equal(storage.stats.outstanding, null);

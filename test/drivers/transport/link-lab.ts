@@ -1,20 +1,20 @@
 /**
- * The transport on links that are cut and that lose packets: real processes in network namespaces.
+ * Two transports as real processes in network namespaces, for tests that cut their link or drop packets.
  *
- * What is measured is printed as diagnostics; the assertions are generous, because the machine may be busy.
- * The cuts of 8 s and 40 s run side by side in labs of their own.
+ * Durations are only printed. delivery.test.ts asserts them, on a fake clock.
  */
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
-import { describe, type TestContext, test } from "node:test";
+import type { TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import type { PeerStats } from "../../../src/drivers/transport/transport.js";
-import { NetLab, skipWithoutNetns } from "../../support/netns.js";
-import { sleep, until } from "./helpers.js";
+import { NetLab } from "../../support/netns.js";
+import { until } from "../../support/until.js";
 
 const SCRIPT = fileURLToPath(new URL("./link-node.js", import.meta.url));
-const clockMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
+export const clockMs = (): number => Number(process.hrtime.bigint() / 1_000_000n);
 
 interface Arrival {
   readonly sentMs: number;
@@ -61,10 +61,16 @@ class Node {
     return { maxMs: gaps.at(-1) ?? 0, p99Ms: gaps[Math.floor(gaps.length * 0.99)] ?? 0, count: fresh.length };
   }
 
+  /** Waits for messages that the peer sends from now on. */
+  async hearsPeer(): Promise<void> {
+    const fromMs = clockMs();
+    await until("new messages", () => this.arrivals.filter(({ sentMs }) => sentMs > fromMs).length >= 10);
+  }
+
   async askStats(): Promise<Stats> {
     this.stats = null;
     this.child.stdin?.write("stats\n");
-    await until(() => this.stats !== null, "statistics");
+    await until("statistics", () => this.stats !== null);
     return this.stats as unknown as Stats;
   }
 
@@ -76,41 +82,36 @@ class Node {
   }
 }
 
-async function pair(t: TestContext, carriers = 1): Promise<{ lab: NetLab; one: Node; two: Node }> {
+export async function pair(t: TestContext, carriers = 1): Promise<{ lab: NetLab; one: Node; two: Node }> {
   const lab = NetLab.create({ sites: 2, carriers });
   t.after(() => lab.destroy());
   const one = new Node(lab, 1, [2]);
   const two = new Node(lab, 2, [1]);
-  await until(() => one.arrivals.length > 20 && two.arrivals.length > 20, "first messages", 20_000);
+  await until("first messages", () => one.arrivals.length > 20 && two.arrivals.length > 20);
   return { lab, one, two };
 }
 
-async function cutAndHeal(t: TestContext, cutMs: number): Promise<void> {
+export async function cutAndHeal(t: TestContext, cutMs: number): Promise<void> {
   const { lab, one, two } = await pair(t);
   const before = await one.askStats();
   lab.cutBoth(1, 2);
   await sleep(cutMs);
+  await until("the cut is noticed", async () => (await one.askStats()).peers[0]?.connectionsUp === 0);
   const during = await one.askStats();
-  lab.heal();
   const healedMs = clockMs();
-  const first = (node: Node): Arrival | undefined =>
-    node.arrivals.find(({ sentMs, atMs }) => atMs > healedMs && atMs - sentMs < 500);
-  await until(
-    () => first(one) !== undefined && first(two) !== undefined,
-    "a fresh message after the heal",
-    30_000,
-  );
+  lab.heal();
+  await Promise.all([one.hearsPeer(), two.hearsPeer()]);
+  const first = (node: Node): Arrival | undefined => node.arrivals.find(({ sentMs }) => sentMs > healedMs);
   const mended = [one, two].map((node) => (first(node)?.atMs ?? 0) - healedMs);
-  await sleep(500);
+  // Already stale when the link healed, however late the receiver was scheduled.
   const old = [one, two].flatMap((node) =>
-    node.arrivals.filter(({ sentMs, atMs }) => atMs > healedMs && atMs - sentMs > 1100),
+    node.arrivals.filter(({ sentMs, atMs }) => atMs > healedMs && healedMs - sentMs > 1100),
   );
   t.diagnostic(
     `cut of ${cutMs} ms: first fresh message ${mended.join(" and ")} ms after the heal, ${old.length} stale ones; ` +
       `dials ${during.peers[0]?.dials}, open handles ${before.handles} -> ${during.handles}, ` +
       `RSS ${Math.round(before.rss / 2 ** 20)} -> ${Math.round(during.rss / 2 ** 20)} MB`,
   );
-  assert.ok(Math.max(...mended) < 3000, `mended after ${mended.join(" and ")} ms`);
   assert.equal(old.length, 0, "nothing that waited out the cut is delivered");
   assert.ok(
     (during.peers[0]?.queued.messages ?? 99) <= 2,
@@ -121,45 +122,3 @@ async function cutAndHeal(t: TestContext, cutMs: number): Promise<void> {
     `sockets of given-up dials stay open: ${before.handles} -> ${during.handles}`,
   );
 }
-
-describe("links", { concurrency: true, skip: skipWithoutNetns() }, () => {
-  test("a link that was cut for 8 s carries fresh messages soon after the heal", (t) => cutAndHeal(t, 8_000));
-
-  test("a link that was cut for 40 s carries fresh messages soon after the heal", (t) =>
-    cutAndHeal(t, 40_000));
-
-  test("a line that loses 30 % each way is never silent for long", async (t) => {
-    const { lab, one, two } = await pair(t);
-    lab.lossEverywhere(30);
-    const fromMs = clockMs();
-    await sleep(30_000);
-    const toMs = clockMs();
-    const silences = [one, two].map((node) => node.longestSilenceMs(fromMs, toMs));
-    const stats = (await one.askStats()).peers[0];
-    for (const { maxMs, p99Ms, count } of silences) {
-      t.diagnostic(
-        `30 % loss for 30 s: longest silence ${maxMs} ms, p99 ${p99Ms} ms, ${count} fresh messages`,
-      );
-    }
-    t.diagnostic(
-      `dials ${stats?.dials}, replaced ${stats?.replaced}, loss estimate ${stats?.lossEstimate.toFixed(2)}`,
-    );
-    for (const { maxMs } of silences) assert.ok(maxMs < 6000, `silent for ${maxMs} ms`);
-  });
-
-  test("with two carriers the loss of one is not even noticed", async (t) => {
-    const { lab, one, two } = await pair(t, 2);
-    await sleep(1500);
-    lab.cutBoth(1, 2, 0);
-    const fromMs = clockMs();
-    await sleep(5000);
-    const toMs = clockMs();
-    const silences = [one, two].map((node) => node.longestSilenceMs(fromMs, toMs).maxMs);
-    const up = (await one.askStats()).peers[0]?.connectionsUp;
-    t.diagnostic(
-      `one of two carriers cut: longest silence ${silences.join(" and ")} ms, ${up} connections up`,
-    );
-    assert.ok(Math.max(...silences) < 1000, `silent for ${silences.join(" and ")} ms`);
-    assert.equal(up, 2, "one on the other carrier, and the one that goes where it works");
-  });
-});

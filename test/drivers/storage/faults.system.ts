@@ -1,7 +1,7 @@
 /**
  * The disk that fails while snapshots are written and read: full, failing syncs, failing renames, failing
  * reads. Each ends in a StorageError that says what to do, nothing is acknowledged after it, nothing that was
- * is lost, and a new start on a good disk goes on. Appends alone are in world.test.ts.
+ * is lost, and a new start on a good disk goes on. Appends alone are in world.system.ts.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
