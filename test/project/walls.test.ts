@@ -84,19 +84,19 @@ const FORBIDDEN: readonly (readonly [string, string, string, RegExp])[] = [
     "the clock in the core",
     "src/core/model/x.ts",
     "export const x = (): number => Date.now();\n",
-    /time is an input/,
+    /noRestrictedGlobals.*Date/,
   ],
   [
     "a promise in the core",
     "src/core/witness/x.ts",
     "export const x = Promise.resolve(1);\n",
-    /the core is synchronous/,
+    /noRestrictedGlobals.*Promise/,
   ],
   [
     "dice in the core",
     "src/core/raft/x.ts",
     "export const x = (): number => Math.random();\n",
-    /randomness is an input/,
+    /noJsRestrictedProperties.*Math\.random/,
   ],
   [
     "policy importing plan",
