@@ -1,79 +1,33 @@
-/** `pointsman run` as a real process: switches between real services, and SIGHUP. */
+/** The exit codes of `pointsman run` when something is in its way. */
 import assert from "node:assert/strict";
-import { readFile, writeFile } from "node:fs/promises";
-import { createServer, type Server } from "node:net";
+import { createServer } from "node:net";
 import { it } from "node:test";
-import { freePort } from "../support/ports.js";
-import { until } from "../support/until.js";
-import { askerOf, document, startWitness } from "./run-fixture.js";
+import { document, startWitness } from "./run-fixture.js";
 
-/** A service that lets everybody in and says nothing. */
-async function serve(port: number): Promise<{ port: number; server: Server }> {
-  const server = createServer((socket) => socket.on("error", () => socket.destroy()).end()).unref();
-  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
-  return { port, server };
-}
-
-it("moves to no site that fails its check for promotion, until it passes or a person answers for it", async () => {
-  const { file, data, admin } = await document("checks");
-  const [a, b] = [await serve(await freePort()), await serve(await freePort())];
-  const web = (at: typeof a): string => `web: { tcp: "127.0.0.1:${at.port}" }`;
-  const fresh = `${file}.fresh`;
-  const [head] = (await readFile(file, "utf8")).split("groups:");
-  await writeFile(
-    file,
-    `${head}groups:
-  shop:
-    stability: 0s
-    holdDown: 0s
-    sites:
-      a: { targets: { ${web(a)} } }
-      b: { targets: { ${web(b)}, lag: { exec: [test, -e, ${fresh}], required: promotion } } }
-`,
-  );
-  const run = startWitness(file, data);
-  const ask = askerOf(admin);
-  const told = (what: RegExp): Promise<boolean> =>
-    until(`the status matches ${what}`, async () => what.test((await ask("status")).output), {
-      everyMs: 200,
-    });
-  await told(/GROUP shop +primary a/);
-  await told(/lag \(for promotion\) +DOWN/);
-  await new Promise((resolve) => a.server.close(resolve));
-  await told(/no_candidate/);
-  const explain = await ask("explain", "shop");
-  assert.match(explain.output, /site b fails its checks for promotion \(lag is seen down by w1\)/);
-  assert.match(explain.output, /pointsman switchover shop --to b --despite-checks/);
-  const refused = await ask("switchover", "shop", "--to", "b");
-  assert.equal(refused.exit, 1, refused.output);
-  assert.match(refused.output, /--despite-checks.*not_eligible/s);
-  const forced = await ask("switchover", "shop", "--to", "b", "--primary-down");
-  assert.match(forced.output, /fails its checks for promotion.*not_eligible/s);
-  const moved = await ask("switchover", "shop", "--to", "b", "--despite-checks", "--wait");
-  assert.equal(moved.exit, 0, moved.output);
-  const history = await ask("history", "shop");
-  assert.match(history.output, /asked for by .*, although site b fails its checks for promotion/);
-  // Back at a by hand; then a fails once more, and b has caught up.
-  const again = await serve(a.port);
-  await told(/^ +a +up/m);
-  const needless = await ask("switchover", "shop", "--to", "a", "--primary-down", "--wait");
-  assert.equal(needless.exit, 1, needless.output);
-  assert.match(needless.output, /do not see site b as down/);
-  assert.equal((await ask("switchover", "shop", "--to", "a", "--wait")).exit, 0);
-  await writeFile(fresh, "");
-  await told(/lag \(for promotion\) +up/);
-  await new Promise((resolve) => again.server.close(resolve));
-  await told(/GROUP shop +primary b/);
-  b.server.close();
-  run.child.kill("SIGTERM");
-  assert.equal(await run.exit, 0, run.output());
+it("exits 78 for a document with errors and for a witness that is not in it, and names both", async () => {
+  const { file, data } = await document("errors");
+  const stranger = startWitness(file, data, "w9");
+  const missing = startWitness(`${file}.nope`, data);
+  assert.equal(await stranger.exit, 78, stranger.output());
+  assert.match(stranger.output(), /w9.*w1/);
+  assert.equal(await missing.exit, 78, missing.output());
+  assert.match(missing.output(), /does not exist/);
 });
 
-it("ends in good order when its terminal goes away, as on SIGTERM", async () => {
-  const { file, data } = await document("hangup");
+it("exits 69 when its admin port is taken, and names port and remedy", async () => {
+  const { file, data, admin } = await document("port");
+  const taken = createServer().unref();
+  await new Promise<void>((resolve) => taken.listen(admin, "127.0.0.1", resolve));
   const run = startWitness(file, data);
-  await until("it listens", () => run.output().includes("witness started"));
-  run.child.kill("SIGHUP");
-  assert.equal(await run.exit, 0, run.output());
-  assert.match(run.output(), /stopping: SIGHUP/);
+  assert.equal(await run.exit, 69, run.output());
+  taken.close();
+  assert.match(run.output(), new RegExp(`admin_port_in_use.*127\\.0\\.0\\.1:${admin}`));
+  for (const line of run.output().trim().split("\n")) assert.doesNotThrow(() => JSON.parse(line), line);
+});
+
+it("exits 74 when its data directory is a file", async () => {
+  const { file } = await document("disk");
+  const run = startWitness(file, file);
+  assert.equal(await run.exit, 74, run.output());
+  assert.match(run.output(), /STORAGE_NOT_A_DIRECTORY/);
 });

@@ -6,7 +6,6 @@ import { chmodSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { checkConfig } from "../../src/cli/check/config.js";
 import { loadAgentConfig } from "../../src/drivers/config/agent-file.js";
-import { start } from "./command.js";
 import { folder, INIT } from "./setup-fixture.js";
 
 test("a virtual address gets agents, and only its owner can read a key", async (t) => {
@@ -69,7 +68,7 @@ test("no key is overwritten but by `renew`, which keeps the hosts and leaves peo
   assert.equal(certificate().publicKey.equals(old.publicKey), false);
 });
 
-test("`config check` judges the mode and, with --witness, the files; without them a witness does not start", async (t) => {
+test("`config check` judges the mode and, with --witness, the files", async (t) => {
   const { at, run, read } = folder(t);
   await run(`${INIT} --move www.example.com`);
   const codes = async (tls: string, witness?: string): Promise<string[]> => {
@@ -87,8 +86,6 @@ test("`config check` judges the mode and, with --witness, the files; without the
   assert.deepEqual(await codes("tls: { mode: prefer, expired: refuse }"), ["tls_prefer", "expired_refused"]);
   assert.deepEqual(await codes(own, "w-a"), []);
   assert.deepEqual(await codes(own, "w-b"), ["tls_files"]);
-  const witness = await start("run --config other.yaml --witness w-b --data data".split(" ")).done;
-  assert.equal(witness.exit, 78, witness.stderr);
   await run("tls renew witness/w-a --days 3 --host elsewhere");
   assert.deepEqual(await codes(own, "w-a"), ["certificate_expires", "certificate_hosts"]);
   chmodSync(at("pointsman-tls/w-a/witness.key"), 0o644);

@@ -95,7 +95,7 @@ describe("backup and restore", () => {
 
   it("does not write over a file, unless it is told to", async () => {
     const first = readFileSync(file);
-    const refused = await run(["backup", "--out", file, "-a", address, ...TIMEOUT]);
+    const refused = await run(["backup", "--out", file, "-a", address]);
     assert.equal(refused.exit, 1, refused.stderr);
     assert.match(refused.stderr, /backup_exists/);
     assert.deepEqual(readFileSync(file), first);

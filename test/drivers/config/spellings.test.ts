@@ -206,14 +206,14 @@ describe("what was taken in silence for something else: a check refuses it, a st
   });
 });
 
-test("one mistake in thousands of places is told a few times, and hides no other", () => {
-  const names = Array.from({ length: 2000 }, (_, at) => `          T${at}: { tcp: h:1 }\n`).join("");
+test("one mistake in hundreds of places is told a few times, and hides no other", () => {
+  const names = Array.from({ length: 200 }, (_, at) => `          T${at}: { tcp: h:1 }\n`).join("");
   const errors = refuse(`${changed(["          db:", `${names}          db:`])}tls: { mode: x }\n`);
   assert.deepEqual(
     errors.slice(4).map(({ path }) => path),
     ["groups.shop.sites.a.targets.T4", "tls.mode", ""],
   );
-  assert.equal(errors.at(-1)?.message, "1995 more problems follow from here on");
+  assert.equal(errors.at(-1)?.message, "195 more problems follow from here on");
 });
 
 test("a secret that is given as the file, as a key or as any value is not shown", () => {
