@@ -10,11 +10,11 @@
  */
 import { Agent } from "node:https";
 import { pipeline, type Readable, Transform } from "node:stream";
-import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import type { DnsRecordType } from "../../core/model/config.js";
 import { ROUTE53_BYTES_MAX } from "../limits/providers.js";
 import { oneLine } from "../log/printable.js";
+import { pause } from "../net/pause.js";
 import { trustOf } from "../net/trust.js";
 import { isTlsCode } from "../probe/classify.js";
 import { type Budget, ProviderError } from "./error.js";
@@ -223,7 +223,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
     };
     for (let status = first; status !== "INSYNC"; ) {
       if (endAt - performance.now() <= LOOK_EVERY_MS || budget.signal.aborted) throw pending("");
-      await sleep(LOOK_EVERY_MS, undefined, { signal: budget.signal }).catch(() => {});
+      await pause(LOOK_EVERY_MS, budget.signal);
       const part = { timeoutMs: endAt - performance.now(), signal: budget.signal };
       try {
         status = (await ask("GetChangeCommand", { Id: id }, changeSchema, part)).ChangeInfo.Status;
