@@ -65,7 +65,7 @@ function frame(message: Buffer): Buffer {
 export function sendRaw(host: string, port: number, message: Buffer): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const socket = createConnection({ host, port });
-    socket.setTimeout(5_000, () => socket.destroy(new Error(`no answer from ${host}:${port}`)));
+    socket.setTimeout(60_000, () => socket.destroy(new Error(`no answer from ${host}:${port}`)));
     socket.on("error", reject);
     splitMessages(socket, (answer) => {
       resolve(answer);

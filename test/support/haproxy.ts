@@ -65,6 +65,8 @@ export async function startHaproxy(options: HaproxyOptions): Promise<Haproxy> {
   const config = join(directory, "haproxy.cfg");
   const lines = [
     "global",
+    // The default follows the limit on open files, and sizes tables that take long to set up.
+    "  maxconn 2000",
     `  stats socket ${path} mode 600 level ${level}`,
     `  stats socket ipv4@${host}:${api} level ${level}`,
     ...sections,

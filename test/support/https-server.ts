@@ -1,15 +1,16 @@
 /**
  * An HTTPS server whose certificate a company's own authority has signed: itself.
  */
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
+import { type KeyPair, sign } from "../../src/drivers/tls/issue.js";
+import { DAY_MS, USAGE } from "../../src/drivers/tls/verify.js";
+import { scratchDirectory } from "./daemon.js";
 
 export interface HttpsServer {
   /** Without a path: `https://127.0.0.1:PORT`. */
@@ -18,17 +19,21 @@ export interface HttpsServer {
   readonly caFile: string;
 }
 
+/** A key and a certificate for these names and addresses that is its own authority. */
+export function selfSigned(hosts: readonly string[]): Promise<KeyPair> {
+  const contents = { commonName: "company", uris: [], hosts, usages: [USAGE.server] };
+  return sign(null, contents, { fromWallMs: Date.now() - DAY_MS, days: 3 });
+}
+
 export async function startHttpsServer(
   context: TestContext,
   listener: RequestListener,
+  hosts: readonly string[] = ["127.0.0.1"],
 ): Promise<HttpsServer> {
-  const dir = mkdtempSync(join(tmpdir(), "pointsman-https-"));
-  context.after(() => rmSync(dir, { recursive: true, force: true }));
-  const [keyFile, caFile] = [join(dir, "key.pem"), join(dir, "cert.pem")];
-  const words =
-    "req -x509 -newkey rsa:2048 -nodes -days 2 -subj /CN=company -addext subjectAltName=IP:127.0.0.1";
-  execFileSync("openssl", [...words.split(" "), "-keyout", keyFile, "-out", caFile], { stdio: "ignore" });
-  const server = createServer({ key: readFileSync(keyFile), cert: readFileSync(caFile) }, listener);
+  const caFile = join(scratchDirectory(context), "cert.pem");
+  const identity = await selfSigned(hosts);
+  writeFileSync(caFile, identity.cert);
+  const server = createServer(identity, listener);
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
   context.after(() => server.close());

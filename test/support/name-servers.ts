@@ -263,7 +263,7 @@ export async function startNameServer(
     started.on("error", (error) => {
       text += `${error.message}\n`;
     });
-    for (let trial = 0; trial < 100; trial++) {
+    for (let trial = 0; trial < 1200; trial++) {
       if (answers()) return;
       if (started.exitCode !== null) break;
       await sleep(50);
@@ -318,7 +318,7 @@ export function digShort(
 ): string[] {
   const [program = "", ...args] = [
     ...argvPrefix,
-    ..."dig +norec +tcp +tries=1 +time=3 +short".split(" "),
+    ..."dig +norec +tcp +tries=1 +time=60 +short".split(" "),
     `@${server.host}`,
     "-p",
     String(server.port),
@@ -375,7 +375,7 @@ export async function startSecondary(options: {
     await rm(dir, { recursive: true, force: true });
   };
   for (let trial = 0; !text.includes("transferred serial"); trial++) {
-    if (trial === 200) {
+    if (trial === 1200) {
       await close();
       throw new Error(`the secondary did not get the zone:\n${text}`);
     }

@@ -77,6 +77,8 @@ export async function startPowerdns(options: PowerdnsOptions = {}): Promise<Powe
     `socket-dir=${directory}`,
     "daemon=no",
     "guardian=no",
+    // Otherwise it asks the system's resolver for security advisories.
+    "security-poll-suffix=",
     "disable-syslog=yes",
     "api=yes",
     `api-key=${key}`,

@@ -3,6 +3,7 @@
  */
 import { spawn } from "node:child_process";
 import { connect } from "node:net";
+import { until } from "./until.js";
 
 export interface SilentPort {
   readonly port: number;
@@ -26,7 +27,7 @@ export async function silentPort(host = "127.0.0.1"): Promise<SilentPort> {
   });
   const fillers = Array.from({ length: 4 }, () => connect(port, host));
   for (const filler of fillers) filler.on("error", () => {});
-  await new Promise((resolve) => setTimeout(resolve, 200));
+  await until("the accept queue is full", () => fillers.filter(({ pending }) => !pending).length >= 2);
   return {
     port,
     wake: () => {

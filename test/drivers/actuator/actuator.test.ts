@@ -2,13 +2,12 @@
  * The actuator: deadlines, cancels, attempts that overtake each other, and the look ahead.
  */
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { describe, type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { StepOutcome } from "../../../src/core/model/state.js";
 import type { Announcement } from "../../../src/drivers/actuator/announce-step.js";
 import type { DnsRouteRequest } from "../../../src/drivers/actuator/dns-route.js";
@@ -16,7 +15,20 @@ import { verifyDns } from "../../../src/drivers/actuator/dns-verify.js";
 import { done, failed, join as joinParts, unknown } from "../../../src/drivers/actuator/outcome.js";
 import type { RouteDns } from "../../../src/drivers/actuator/route-step.js";
 import { SecretError } from "../../../src/drivers/config/secret.js";
-import { ANY_ROUTE, actuatorOf, configure, directoryOf, order, script } from "./fixture.js";
+import { stoppedClock } from "../../support/loop-clock.js";
+import { until } from "../../support/until.js";
+import {
+  ANY_ROUTE,
+  actuatorOf,
+  CLOSED_ADDRESS,
+  configure,
+  directoryOf,
+  order,
+  restingGroup,
+  script,
+} from "./fixture.js";
+
+const clock = stoppedClock();
 
 const noVerify = { verify: verifyDns };
 
@@ -173,16 +185,10 @@ describe("before something is touched", () => {
 
 describe("a step that runs", () => {
   const endless = (directory: string): Promise<string> =>
-    script(directory, "hook", `echo $POINTSMAN_ATTEMPT >> ${directory}/begun; sleep 1000`);
+    script(directory, "hook", `echo $POINTSMAN_ATTEMPT >> ${directory}/begun; exec sleep 1000`);
 
-  async function began(directory: string, count: number): Promise<void> {
-    for (let tries = 0; tries < 1000; tries++) {
-      const text = await readFile(join(directory, "begun"), "utf8").catch(() => "");
-      if (text.trim().split("\n").filter(Boolean).length >= count) return;
-      await sleep(10);
-    }
-    assert.fail("the hook did not begin");
-  }
+  const began = (directory: string) =>
+    until("the hook has begun", () => readFileSync(join(directory, "begun")).length > 0);
 
   async function start(context: TestContext) {
     const directory = await directoryOf(context);
@@ -193,21 +199,23 @@ describe("a step that runs", () => {
   }
 
   test("ends at its deadline, as unknown", async (context) => {
-    const { actuator, config } = await start(context);
-    const outcome = await actuator.run(order(config, "promote", { deadlineMs: 300 }));
-    assert.equal(outcome.kind, "unknown");
+    const { actuator, config, directory } = await start(context);
+    const running = actuator.run(order(config, "promote", { deadlineMs: 50_000 }));
+    await began(directory);
+    clock.jump(50_000);
+    assert.equal((await running).kind, "unknown");
   });
 
   test("ends when it is cancelled; a cancel of another attempt does not touch it", async (context) => {
     const { actuator, config, directory } = await start(context);
     const running = actuator.run(order(config, "promote", { attempt: 2 }));
-    await began(directory, 1);
+    await began(directory);
     let isEnded = false;
     void running.then(() => {
       isEnded = true;
     });
     actuator.cancel(order(config, "promote", { attempt: 1 }).key);
-    await sleep(100);
+    await clock.runFor(3000);
     assert.equal(isEnded, false);
     actuator.cancel(order(config, "promote", { attempt: 2 }).key);
     const outcome = await running;
@@ -219,7 +227,7 @@ describe("a step that runs", () => {
     const first = actuator.run(order(config, "promote"));
     const second = actuator.run(order(config, "promote"));
     assert.equal(first, second);
-    await began(directory, 1);
+    await began(directory);
     actuator.cancel(order(config, "promote").key);
     await first;
     assert.equal((await readFile(join(directory, "begun"), "utf8")).trim(), "1");
@@ -231,17 +239,19 @@ describe("a step that runs", () => {
     const hook = await script(
       directory,
       "hook",
-      `trap 'trap "" TERM; sleep 1.6; echo "end $POINTSMAN_ATTEMPT" >> ${directory}/story; exit 0' TERM
+      `trap 'trap "" TERM; until [ -e ${directory}/go ]; do sleep 0.05; done; echo "end $POINTSMAN_ATTEMPT" >> ${directory}/story; exit 0' TERM
 echo "begin $POINTSMAN_ATTEMPT" >> ${directory}/story
-echo >> ${directory}/begun$POINTSMAN_ATTEMPT
+echo >> ${directory}/begun
 [ $POINTSMAN_ATTEMPT = 2 ] && exit 0
 while :; do sleep 0.05; done`,
     );
     const config = configure(`    promote: { exec: [${hook}], timeout: 60s }\n${ANY_ROUTE}`);
     const { actuator } = actuatorOf(context, config);
     const first = actuator.run(order(config, "promote", { attempt: 1 }));
-    for (let tries = 0; tries < 1000 && !existsSync(join(directory, "begun1")); tries++) await sleep(10);
+    await began(directory);
     const second = actuator.run(order(config, "promote", { attempt: 2 }));
+    await clock.runFor(1900);
+    await writeFile(join(directory, "go"), "");
     assert.equal((await first).kind, "unknown");
     assert.equal((await second).kind, "done");
     const story = (await readFile(join(directory, "story"), "utf8")).trim().split("\n");
@@ -251,7 +261,7 @@ while :; do sleep 0.05; done`,
   test("ends when the actuator is closed, and none begins after that", async (context) => {
     const { actuator, config, directory } = await start(context);
     const running = actuator.run(order(config, "promote"));
-    await began(directory, 1);
+    await began(directory);
     await actuator.close();
     assert.equal((await running).kind, "unknown");
     const late = await actuator.run(order(config, "promote", { attempt: 2 }));
@@ -262,7 +272,7 @@ while :; do sleep 0.05; done`,
     const config = configure(ANY_ROUTE);
     const route: RouteDns = () => new Promise(() => {});
     const { actuator } = actuatorOf(context, config, { dns: { route, ...noVerify } });
-    const outcome = await actuator.run(order(config, "route", { deadlineMs: 100 }));
+    const outcome = await clock.run(actuator.run(order(config, "route", { deadlineMs: 100 })));
     assert.equal(outcome.kind, "unknown");
     assert.match(outcome.message, /did not end/);
   });
@@ -300,7 +310,7 @@ describe("the announce step", () => {
     const { port } = server.address() as AddressInfo;
     const hook = await script(directory, "hook", `cat > ${directory}/told`);
     const config = configure(
-      `    announce: [{ webhook: "http://127.0.0.1:1/x" }, { webhook: "http://127.0.0.1:${port}/y" }, { exec: [${hook}] }]\n${ANY_ROUTE}`,
+      `    announce: [{ webhook: "http://${CLOSED_ADDRESS}/x" }, { webhook: "http://127.0.0.1:${port}/y" }, { exec: [${hook}] }]\n${ANY_ROUTE}`,
     );
     const { actuator } = actuatorOf(context, config);
     const outcome = await actuator.run(order(config, "announce"));
@@ -309,7 +319,7 @@ describe("the announce step", () => {
       ["failed", "webhook_unreachable", true],
     );
     assert.match(outcome.message, /2 of 3 done/);
-    assert.match(outcome.detail, /webhook http:\/\/127\.0\.0\.1:1: failed/);
+    assert.match(outcome.detail, new RegExp(`webhook http://${CLOSED_ADDRESS}: failed`));
     await actuator.run(order(config, "announce", { attempt: 2 }));
     assert.equal(heard.length, 1, "nobody hears of it again because another receiver is down");
     const [call] = heard;
@@ -339,7 +349,28 @@ describe("the announce step", () => {
       `    announce: [{ webhook: "http://127.0.0.1:${port}/", timeout: 200ms }]\n${ANY_ROUTE}`,
     );
     const { actuator } = actuatorOf(context, config);
-    const outcome = await actuator.run(order(config, "announce"));
+    const outcome = await clock.run(actuator.run(order(config, "announce")));
     assert.deepEqual([outcome.kind, outcome.code], ["unknown", "webhook_timeout"]);
   });
+});
+
+test("a command that cannot announce a failure is logged with its output", async (context) => {
+  const directory = await directoryOf(context);
+  const ran = join(directory, "ran");
+  const lines = `echo "no mail server for $POINTSMAN_RESULT" >&2; touch ${ran}; exit 1`;
+  const command = await script(directory, "announce", lines);
+  const config = configure(`${ANY_ROUTE}\n    announce: [{ exec: [${command}], failures: true }]`);
+  const { actuator, lines: logged } = actuatorOf(context, config);
+  const { plan } = order(config, "route");
+  const told = actuator.announceFailure({
+    ...restingGroup(plan),
+    plan: { ...plan, status: "failed", endReason: "route failed" },
+  });
+  await until("the command ran", () => existsSync(ran));
+  // It would be tried four times more.
+  await actuator.close();
+  await told;
+  const [line] = logged;
+  assert.match(line?.message ?? "", /^a failed switch could not be announced: command .*announce: /);
+  assert.match(String(line?.fields["detail"]), /no mail server for failed/);
 });

@@ -9,6 +9,9 @@ import { test } from "node:test";
 import { siteId } from "../../../src/core/base/ids.js";
 import type { GroupSite, HttpProbe } from "../../../src/core/model/config.js";
 import { atNewAddress, probeAddress } from "../../../src/drivers/actuator/address-probe.js";
+import { runningClock } from "../../support/loop-clock.js";
+
+runningClock();
 
 const NAME = "shop.example.test";
 const TLS = { verify: true, caFile: null, serverName: null };

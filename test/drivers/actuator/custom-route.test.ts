@@ -11,7 +11,10 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { StepOutcome } from "../../../src/core/model/state.js";
 import { done, failed, joinIndependent, unknown } from "../../../src/drivers/actuator/outcome.js";
+import { stoppedClock } from "../../support/loop-clock.js";
 import { actuatorOf, configure, directoryOf, order, script } from "./fixture.js";
+
+stoppedClock();
 
 interface Call {
   readonly headers: IncomingHttpHeaders;

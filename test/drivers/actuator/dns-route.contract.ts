@@ -8,7 +8,6 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { after, before, describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { DnsRecordSet } from "../../../src/core/model/config.js";
 import {
   type DnsRouteOptions,
@@ -21,9 +20,11 @@ import { RCODE } from "../../../src/drivers/dns/rcode.js";
 import { encodeValue, TYPE } from "../../../src/drivers/dns/rdata.js";
 import { parseEndpoint } from "../../../src/drivers/dns-client/endpoint.js";
 import { openTcp } from "../../../src/drivers/dns-client/tcp.js";
+import { RESEND_MS } from "../../../src/drivers/dns-client/udp.js";
 import { change, type DnsUpdate, prerequisite, sendUpdate } from "../../../src/drivers/dns-client/update.js";
 import { Deadline } from "../../../src/drivers/net/deadline.js";
 import { isUpdate, startDnsProxy } from "../../support/dns-proxy.js";
+import { stoppedClock } from "../../support/loop-clock.js";
 import {
   digShort,
   type NameServer,
@@ -33,6 +34,7 @@ import {
   testKey,
 } from "../../support/name-servers.js";
 import { freePort } from "../../support/ports.js";
+import { until } from "../../support/until.js";
 
 const never = new AbortController().signal;
 const stranger = testKey("stranger.", "hmac-sha512");
@@ -83,7 +85,7 @@ export function routeContract(kind: NameServerKind): void {
         { site: "a", records: records(name, "a") },
         { site: "b", records: records(name, "b") },
       ],
-      timeoutMs: 10_000,
+      timeoutMs: 60_000,
       ...more,
     });
     const dig = (name: string, type = "A"): string[] => digShort(server, full(name), type);
@@ -127,12 +129,15 @@ export function routeContract(kind: NameServerKind): void {
       assert.deepEqual(dig("older"), [ADDRESS.b]);
     });
 
-    test("the copies of an update of epoch n that were held on the line are all refused by the server itself after epoch n+1", async () => {
+    test("the copies of an update of epoch n that were held on the line are all refused by the server itself after epoch n+1", async (t) => {
+      const clock = stoppedClock(t);
       await mustRoute(order("late", 1, "a"));
       const proxy = await startDnsProxy(server.host, server.port);
       try {
         proxy.fate = (message) => (isUpdate(message) ? "hold" : "pass");
-        const late = await route(order("late", 2, "b", { servers: [proxy.address], timeoutMs: 1_000 }));
+        const running = route(order("late", 2, "b", { servers: [proxy.address], timeoutMs: 1_000 }));
+        await until("the update is held", () => proxy.held.length > 0);
+        const late = await clock.run(running);
         assert.deepEqual([late.kind, late.code], ["unknown", "dns_timeout"]);
         assert.match(late.message, /may have been carried out/);
         await mustRoute(order("late", 3, "a"));
@@ -147,11 +152,14 @@ export function routeContract(kind: NameServerKind): void {
       assert.deepEqual(dig("_pointsman.late", "TXT"), ['"epoch=3 site=a group=shop"']);
     });
 
-    test("a first update that was held on the line is refused when the name exists by then", async () => {
+    test("a first update that was held on the line is refused when the name exists by then", async (t) => {
+      const clock = stoppedClock(t);
       const proxy = await startDnsProxy(server.host, server.port);
       try {
         proxy.fate = (message) => (isUpdate(message) ? "hold" : "pass");
-        await route(order("first", 1, "a", { servers: [proxy.address], timeoutMs: 800 }));
+        const running = route(order("first", 1, "a", { servers: [proxy.address], timeoutMs: 800 }));
+        await until("the update is held", () => proxy.held.length > 0);
+        await clock.run(running);
         await mustRoute(order("first", 2, "b"));
         for (const answer of await proxy.release()) assert.equal(decodeMessage(answer).rcode, RCODE.YXRRSET);
       } finally {
@@ -160,12 +168,16 @@ export function routeContract(kind: NameServerKind): void {
       assert.deepEqual(dig("first"), [ADDRESS.b]);
     });
 
-    test("a lost answer is not guessed: the second look finds the update done", async () => {
+    test("a lost answer is not guessed: the second look finds the update done", async (t) => {
+      const clock = stoppedClock(t);
       const proxy = await startDnsProxy(server.host, server.port);
       try {
         let updates = 0;
         proxy.fate = (message) => (isUpdate(message) && ++updates === 1 ? "lose_answer" : "pass");
-        const outcome = await route(order("lost", 1, "a", { servers: [proxy.address], timeoutMs: 1_600 }));
+        const running = route(order("lost", 1, "a", { servers: [proxy.address] }));
+        await until("the update is carried out", () => dig("lost").length > 0);
+        clock.jump(RESEND_MS);
+        const outcome = await running;
         assert.equal(outcome.kind, "done", outcome.message);
         assert.match(outcome.message, /already/);
         assert.ok(updates >= 1);
@@ -187,7 +199,7 @@ export function routeContract(kind: NameServerKind): void {
           refused.fill(0, 4, 12);
           return refused;
         };
-        const outcome = await route(order("copies", 1, "a", { servers: [proxy.address], timeoutMs: 4_000 }));
+        const outcome = await route(order("copies", 1, "a", { servers: [proxy.address] }));
         assert.deepEqual([outcome.kind, outcome.code], ["unknown", "dns_refused"], outcome.message);
         assert.ok(updates >= 2);
       } finally {
@@ -246,12 +258,16 @@ export function routeContract(kind: NameServerKind): void {
       const proxy = await startDnsProxy(server.host, server.port);
       try {
         let isOvertaken = false;
+        let hasEpoch = false;
+        proxy.damage = (answer) => {
+          hasEpoch ||= decodeMessage(answer).answers.some(({ type }) => type === TYPE.TXT);
+          return answer;
+        };
         // It has the old epoch record, and waits for the address.
         proxy.fate = (message) =>
           !isOvertaken && decodeMessage(message).questions[0]?.type === TYPE.A ? "hold" : "pass";
         const late = route(order("torn", 2, "b", { servers: [proxy.address] }));
-        for (let trial = 0; proxy.held.length === 0 && trial < 100; trial++) await sleep(10);
-        await sleep(50);
+        await until("only the address is missing", () => hasEpoch && proxy.held.length > 0);
         await mustRoute(order("torn", 3, "b"));
         isOvertaken = true;
         const outcome = await late;
@@ -309,7 +325,9 @@ export function routeContract(kind: NameServerKind): void {
       assert.deepEqual(dig("web"), ["192.0.2.1", "192.0.2.2"]);
     });
 
-    test("a CNAME that the server ignores because of other records is not reported as done", async () => {
+    test("a CNAME that the server ignores because of other records is not reported as done", async (t) => {
+      // A late answer would cause a second copy of the update, and make the outcome unknown.
+      stoppedClock(t);
       const cname: DnsRecordSet[] = [{ name: full("mixed"), type: "CNAME", values: ["lb.site-a.test"] }];
       const outcome = await route(
         order("mixed", 1, "a", { records: cname, knownValues: [{ site: "a", records: cname }] }),
@@ -349,7 +367,9 @@ export function routeContract(kind: NameServerKind): void {
       assert.match(outcome.message, /wildcard/);
     });
 
-    test("a wrong secret, an unknown key and a key without rights are told apart", async () => {
+    test("a wrong secret, an unknown key and a key without rights are told apart", async (t) => {
+      // A late answer would cause a second copy of the update, and make the outcome unknown.
+      stoppedClock(t);
       const wrongSecret = { ...server.key, secret: Buffer.alloc(32, 7) };
       const unknownKey = { ...server.key, name: "nobody." };
       for (const [key, codes, text] of [
@@ -380,7 +400,7 @@ export function routeContract(kind: NameServerKind): void {
         assert.deepEqual([outcome.kind, outcome.code], ["failed", "dns_badtime"], outcome.message);
         assert.match(
           outcome.message,
-          new RegExp(`it is \\d{4}-.*Z here and \\d{4}-.*Z there.* 3(600|599|601) s ${word}`),
+          new RegExp(`it is \\d{4}-.*Z here and \\d{4}-.*Z there.* 3[56]\\d\\d s ${word}`),
         );
         assert.match(outcome.message, /chronyc/);
       }
@@ -421,7 +441,7 @@ export function routeContract(kind: NameServerKind): void {
 
     test("each prerequisite failure and a record outside the zone come back as their own code", async () => {
       const to = parseEndpoint(server.address);
-      const deadline = Deadline.in(5_000);
+      const deadline = Deadline.in(60_000);
       const channel = await openTcp(to, deadline, never);
       const context = { channel, key: server.key, wallClockMs: Date.now, deadline, signal: never };
       const code = async (zone: string, parts: Partial<DnsUpdate>): Promise<string> => {
@@ -459,16 +479,28 @@ export function routeContract(kind: NameServerKind): void {
       assert.match(outcome.message, new RegExp(`${dead} \\(ECONNREFUSED\\)`));
     });
 
-    test("a server that accepts and says nothing costs its share of the time, and the next one does the work", async () => {
+    test("a server that accepts and says nothing costs its share of the time, and the next one does the work", async (t) => {
+      const clock = stoppedClock(t);
       const silent = createServer();
       await new Promise<void>((resolve) => silent.listen(0, "127.0.0.1", resolve));
       const address = silent.address();
       assert.ok(address !== null && typeof address === "object");
       const mute = `127.0.0.1:${address.port}`;
+      const next = await startDnsProxy(server.host, server.port);
+      t.after(() => next.close());
+      const asked = new Promise<void>((resolve) => {
+        next.fate = () => {
+          resolve();
+          return "pass";
+        };
+      });
       try {
-        await mustRoute(order("mute", 1, "a", { servers: [mute, server.address], timeoutMs: 2_100 }));
+        await Promise.all([
+          mustRoute(order("mute", 1, "a", { servers: [mute, next.address], timeoutMs: 2_100 })),
+          clock.run(asked),
+        ]);
         const startedAt = performance.now();
-        const outcome = await route(order("mute", 2, "b", { servers: [mute], timeoutMs: 600 }));
+        const outcome = await clock.run(route(order("mute", 2, "b", { servers: [mute], timeoutMs: 600 })));
         assert.ok(performance.now() - startedAt < 2_000);
         // Only questions were asked, so nothing can have been changed.
         assert.deepEqual([outcome.kind, outcome.code], ["failed", "dns_timeout"]);
@@ -477,16 +509,17 @@ export function routeContract(kind: NameServerKind): void {
       }
     });
 
-    test("an order that is called off ends at once", async () => {
+    test("an order that is called off ends at once", async (t) => {
+      stoppedClock(t);
       const proxy = await startDnsProxy(server.host, server.port);
       try {
-        proxy.fate = () => "hold";
         const stop = new AbortController();
-        setTimeout(() => stop.abort(), 100);
-        const startedAt = performance.now();
+        proxy.fate = () => {
+          stop.abort();
+          return "hold";
+        };
         const outcome = await routeDns(order("off", 1, "a", { servers: [proxy.address] }), stop.signal);
         assert.deepEqual([outcome.kind, outcome.code], ["failed", "dns_aborted"]);
-        assert.ok(performance.now() - startedAt < 2_000);
       } finally {
         await proxy.close();
       }

@@ -4,7 +4,10 @@ import { test } from "node:test";
 import { encodeEpochMark } from "../../../src/drivers/actuator/dns-epoch.js";
 import { type DnsRouteRequest, routeDns } from "../../../src/drivers/actuator/dns-route.js";
 import { encodeValue, TYPE } from "../../../src/drivers/dns/rdata.js";
+import { runningClock } from "../../support/loop-clock.js";
 import { recordOf, speaker } from "../dns-client/speaker.js";
+
+runningClock();
 
 const never = new AbortController().signal;
 const EPOCH_NAME = "_pointsman.app.example.test";

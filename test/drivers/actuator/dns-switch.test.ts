@@ -18,6 +18,7 @@ import { DnsFormatError } from "../../../src/drivers/dns/error.js";
 import type { ResourceRecord } from "../../../src/drivers/dns/message.js";
 import { CLASS, encodeValue, rdataKey, TYPE, txtRdata } from "../../../src/drivers/dns/rdata.js";
 import type { DnsUpdate } from "../../../src/drivers/dns-client/update.js";
+import { scaled } from "../../support/scale.js";
 
 const NAME = "app.example.test";
 const EPOCH_NAME = `_pointsman.${NAME}`;
@@ -112,6 +113,7 @@ test("a name wanders through addresses, other types and a CNAME, and back, witho
         assert.deepEqual(stands.sort(), wanted.sort());
       }
     }),
+    { numRuns: scaled(100) },
   );
 });
 
@@ -153,7 +155,7 @@ test("an update is refused in every state but the one that it was made from", ()
       const update = buildUpdate(one, read(seen, one));
       assert.equal(apply(found, update) !== null, show(seen) === show(found));
     }),
-    { numRuns: 1_000 },
+    { numRuns: scaled(1_000) },
   );
 });
 

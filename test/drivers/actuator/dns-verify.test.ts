@@ -1,6 +1,6 @@
 /** The verify step against our own name servers, which say what each test needs, when it needs it. */
 import assert from "node:assert/strict";
-import { createSocket } from "node:dgram";
+import { createSocket, Socket } from "node:dgram";
 import { afterEach, test } from "node:test";
 import type { DnsRecordSet } from "../../../src/core/model/config.js";
 import {
@@ -13,8 +13,11 @@ import { ZONE_QUESTION_MS } from "../../../src/drivers/limits/dns.js";
 import { answerDns } from "../../../src/drivers/name-server/answer.js";
 import { type DnsServer, startDnsServer } from "../../../src/drivers/name-server/server.js";
 import type { DnsZoneData, EmbeddedRecordSet } from "../../../src/drivers/name-server/zone.js";
+import { runningClock } from "../../support/loop-clock.js";
 import { freePort } from "../../support/ports.js";
 import { recordOf, speaker } from "../dns-client/speaker.js";
+
+runningClock();
 
 const never = new AbortController().signal;
 const servers: DnsServer[] = [];
@@ -78,7 +81,7 @@ function request(more: Partial<DnsVerifyRequest>): DnsVerifyRequest {
     resolvers: [],
     records: WANTED,
     timeoutMs: 5_000,
-    intervalMs: 30,
+    intervalMs: 200,
     ...more,
   };
 }
@@ -92,7 +95,13 @@ test("the more groups wait for a late secondary, the less often each of them ask
   });
   const waiting = request({ authoritative: [late], intervalMs: 5, timeoutMs: 60_000 });
   const startedMs = performance.now();
-  await Promise.all(Array.from({ length: groups }, () => verifyDns(waiting, AbortSignal.timeout(forMs))));
+  await Promise.all(
+    Array.from({ length: groups }, () => {
+      const stop = new AbortController();
+      setTimeout(() => stop.abort(), forMs);
+      return verifyDns(waiting, stop.signal);
+    }),
+  );
   // Together one question in each `ZONE_QUESTION_MS`, and a few of each before all of them wait.
   const most = (performance.now() - startedMs) / ZONE_QUESTION_MS + 4 * groups;
   assert.ok(questions <= most, `${questions} questions, and ${most} are allowed`);
@@ -192,12 +201,21 @@ test("all servers that NS records name are asked, found by glue", async () => {
   ]);
 });
 
-test("an address to which this host has no way is not waited for where the server has another one", async () => {
+test("an address to which this host has no way is not waited for where the server has another one", async (t) => {
+  // As on a host without IPv6.
+  const { connect } = Socket.prototype;
+  t.mock.method(
+    Socket.prototype,
+    "connect",
+    function (this: Socket, port: number, address: string, done: (error?: Error) => void) {
+      if (address === "::1") process.nextTick(done, new Error("ENETUNREACH"));
+      else Reflect.apply(connect, this, [port, address, done]);
+    },
+  );
   const port = await freePort("127.0.0.8");
   const glue: EmbeddedRecordSet[] = [
     { name: "ns1.example.test", type: "A", ttlSeconds: 60, values: ["127.0.0.8"] },
-    // Without an interface nobody can send there, as to any address of IPv6 on a host without it.
-    { name: "ns1.example.test", type: "AAAA", ttlSeconds: 60, values: ["fe80::8"] },
+    { name: "ns1.example.test", type: "AAAA", ttlSeconds: 60, values: ["::1"] },
   ];
   const primary = await start(zoneWith("192.0.2.2", glue), "127.0.0.8", port);
   const outcome = await verifyDns(request({ servers: [primary.address], nameServerPort: port }), never);

@@ -12,6 +12,7 @@ import type { GroupState, Plan, PlanKind, StepName } from "../../../src/core/mod
 import type { Actuator, ActuatorOptions, StepOrder } from "../../../src/drivers/actuator/actuator.js";
 import { createActuator } from "../../../src/drivers/actuator/actuator.js";
 import { parseConfig } from "../../../src/drivers/config/config.js";
+import { freePort } from "../../support/ports.js";
 
 /** The configuration whose group `shop` has these lines more; `changes` replace pieces of its text. */
 export function configure(
@@ -65,8 +66,11 @@ groups:
   return result.config;
 }
 
+/** A reserved address at which nothing listens. */
+export const CLOSED_ADDRESS = `127.0.0.1:${await freePort()}`;
+
 /** A route that both names lie in; for groups whose test is of something else. */
-export const ANY_ROUTE = "    route: [{ rfc2136: { zone: example.com, server: 127.0.0.1:9 } }]";
+export const ANY_ROUTE = `    route: [{ rfc2136: { zone: example.com, server: ${CLOSED_ADDRESS} } }]`;
 
 const STEPS: readonly StepName[] = ["precheck", "fence", "drain", "promote", "route", "verify", "announce"];
 
@@ -83,7 +87,7 @@ export interface OrderOptions {
 /** The order to carry out that step of a plan from a to b, epoch 7. Earlier steps are done. */
 export function order(config: ClusterConfig, step: StepName, options: OrderOptions = {}): StepOrder {
   const group = config.groups[0] as GroupConfig;
-  const { attempt = 1, kind = "failover", deadlineMs = 20_000, to = "b" } = options;
+  const { attempt = 1, kind = "failover", deadlineMs = 60_000, to = "b" } = options;
   const number = epoch(options.epoch ?? 7);
   const cursor = STEPS.indexOf(step);
   const plan: Plan = {

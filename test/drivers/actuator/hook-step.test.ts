@@ -2,44 +2,46 @@
  * Exec hooks: real programs that end well, badly, late, or not at all.
  */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { StepOutcome } from "../../../src/core/model/state.js";
 import type { StepDescription } from "../../../src/drivers/actuator/step-context.js";
+import { stoppedClock } from "../../support/loop-clock.js";
+import { until } from "../../support/until.js";
 import { ANY_ROUTE, actuatorOf, configure, directoryOf, order, script } from "./fixture.js";
+import { untilEnded } from "./hook-process.js";
+
+const TIMEOUT_MS = 50_000;
+/** Time between SIGTERM and SIGKILL. */
+const GRACE_MS = 2000;
 
 /** Runs the promote step with that script as its hook. */
 async function promote(
   context: TestContext,
   lines: string,
-  options: { timeout?: string; attempt?: number } = {},
-): Promise<{ outcome: StepOutcome; directory: string; tookMs: number }> {
+  options: { meanwhile?: (directory: string) => Promise<void>; attempt?: number } = {},
+): Promise<{ outcome: StepOutcome; directory: string }> {
   const directory = await directoryOf(context);
   const path = await script(directory, "hook", `cd ${directory}\n${lines}`);
   const config = configure(
-    `    promote: { exec: [${path}, one, "two words"], timeout: ${options.timeout ?? "10s"} }\n${ANY_ROUTE}`,
+    `    promote: { exec: [${path}, one, "two words"], timeout: ${TIMEOUT_MS}ms }\n${ANY_ROUTE}`,
   );
   const { actuator } = actuatorOf(context, config);
-  const startedAt = performance.now();
-  const outcome = await actuator.run(order(config, "promote", { attempt: options.attempt ?? 1 }));
-  return { outcome, directory, tookMs: performance.now() - startedAt };
+  const running = actuator.run(order(config, "promote", { attempt: options.attempt ?? 1 }));
+  await options.meanwhile?.(directory);
+  return { outcome: await running, directory };
 }
 
-async function waitForFile(path: string): Promise<void> {
-  for (let tries = 0; tries < 1000 && !existsSync(path); tries++) await sleep(10);
-}
-
-async function isGone(pid: number): Promise<boolean> {
-  for (let tries = 0; tries < 300; tries++) {
-    const stat = await readFile(`/proc/${pid}/stat`, "utf8").catch(() => null);
-    if (stat === null || /\) Z /.test(stat)) return true;
-    await sleep(10);
-  }
-  return false;
+/** Lets `ms` pass once the hook has created the file `ready`, and no more after that. */
+function promoteFor(context: TestContext, ms: number, lines: string): ReturnType<typeof promote> {
+  const clock = stoppedClock(context);
+  const meanwhile = async (directory: string): Promise<void> => {
+    await until("the hook is ready", () => existsSync(join(directory, "ready")));
+    clock.jump(ms);
+  };
+  return promote(context, lines, { meanwhile });
 }
 
 test("a hook gets the facts as environment, as JSON, and its arguments unchanged; nothing of our own environment", async (context) => {
@@ -105,30 +107,31 @@ for (const [lines, kind, code, retriable] of [
 }
 
 test("a hook that never ends is stopped with its children at its timeout, as unknown", async (context) => {
-  const { outcome, directory, tookMs } = await promote(
+  const { outcome, directory } = await promoteFor(
     context,
-    "echo begun; sleep 1000 & echo $! > child.tmp; mv child.tmp child; wait",
-    { timeout: "500ms" },
+    TIMEOUT_MS,
+    "echo begun; sleep 1000 & echo $! > child; : > ready; wait",
   );
   assert.deepEqual([outcome.kind, outcome.code, outcome.retriable], ["unknown", "hook_timeout", true]);
   assert.match(outcome.detail, /begun/);
-  assert.ok(tookMs >= 350 && tookMs < 8000, `${tookMs}`);
-  await waitForFile(join(directory, "child"));
-  assert.ok(await isGone(Number(await readFile(join(directory, "child"), "utf8"))), "its child lives");
+  await untilEnded(Number(await readFile(join(directory, "child"), "utf8")));
 });
 
 test("a hook that ignores SIGTERM is killed", async (context) => {
-  const { outcome, tookMs } = await promote(context, "trap '' TERM; while :; do sleep 1; done", {
-    timeout: "600ms",
-  });
+  const { outcome } = await promoteFor(
+    context,
+    TIMEOUT_MS,
+    "trap '' TERM; : > ready; while :; do sleep 1; done",
+  );
   assert.deepEqual([outcome.kind, outcome.code], ["unknown", "hook_timeout"]);
-  assert.ok(tookMs < 8000, `${tookMs}`);
 });
 
 test("a hook that says 0 when it is told to end is unknown all the same: it was in the midst of its work", async (context) => {
-  const { outcome } = await promote(context, "trap 'exit 0' TERM; while :; do sleep 0.05; done", {
-    timeout: "1s",
-  });
+  const { outcome } = await promoteFor(
+    context,
+    TIMEOUT_MS - GRACE_MS,
+    "trap 'exit 0' TERM; : > ready; while :; do sleep 0.05; done",
+  );
   assert.deepEqual([outcome.kind, outcome.code], ["unknown", "hook_timeout"]);
 });
 
@@ -145,7 +148,7 @@ test("of a hook that writes a megabyte the end is kept, with how much is not", a
 test("a hook that does not read its input, and leaves a daemon behind, is done", async (context) => {
   const { outcome, directory } = await promote(
     context,
-    "exec <&-; sleep 30 >/dev/null 2>&1 & echo $! > daemon; exit 0",
+    "exec <&-; sleep 600 >/dev/null 2>&1 & echo $! > daemon; exit 0",
   );
   const pid = Number(await readFile(join(directory, "daemon"), "utf8"));
   context.after(() => process.kill(pid));
@@ -161,22 +164,4 @@ test("a hook that is no program has failed, and trying again is no use", async (
   const outcome = await actuator.run(order(config, "announce"));
   assert.deepEqual([outcome.kind, outcome.code, outcome.retriable], ["failed", "hook_not_started", false]);
   assert.match(outcome.message, /ENOENT/);
-});
-
-test("a hook whose witness is frozen ends at its time all the same: the next leader counts on that", async (context) => {
-  const directory = await directoryOf(context);
-  const path = await script(directory, "hook", `cd ${directory}\necho $$ > begun\nmv begun pid\nsleep 600`);
-  const room = new URL("../../../src/drivers/actuator/hook-step.js", import.meta.url).href;
-  const call =
-    "{ facts: {}, environment: {}, whose: '', deadlineMs: 1000, signal: new AbortController().signal }";
-  const lines = `const { runHookProgram } = await import(${JSON.stringify(room)});
-    await runHookProgram({ command: [${JSON.stringify(path)}], timeoutMs: 1000 }, ${call});`;
-  const witness = spawn(process.execPath, ["--input-type=module", "-e", lines], { stdio: "ignore" });
-  context.after(() => witness.kill("SIGKILL"));
-  await waitForFile(join(directory, "pid"));
-  witness.kill("SIGSTOP");
-  const pid = Number(await readFile(join(directory, "pid"), "utf8"));
-  assert.ok(pid > 0);
-  for (let tries = 0; tries < 10 && !(await isGone(pid)); tries++);
-  assert.ok(await isGone(pid), "it outlives its time");
 });

@@ -7,8 +7,11 @@ import type { ClusterConfig } from "../../../src/core/model/config.js";
 import { parseConfig } from "../../../src/drivers/config/config.js";
 import { startDnsServer } from "../../../src/drivers/name-server/server.js";
 import type { DnsZoneData } from "../../../src/drivers/name-server/zone.js";
+import { runningClock } from "../../support/loop-clock.js";
 import { startRoute53 } from "../../support/route53.js";
 import { actuatorOf, order } from "./fixture.js";
+
+runningClock();
 
 const WWW = "www.example.com";
 const ZONE = "example.com";

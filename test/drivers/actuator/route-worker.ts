@@ -48,7 +48,7 @@ for (let epoch = 1; epoch <= work.steps; epoch++) {
         { site: "a", records: records("a") },
         { site: "b", records: records("b") },
       ],
-      timeoutMs: 10_000,
+      timeoutMs: 60_000,
     },
     new AbortController().signal,
   );

@@ -10,7 +10,10 @@ import { done } from "../../../src/drivers/actuator/outcome.js";
 import type { VerifyDns } from "../../../src/drivers/actuator/verify-step.js";
 import { type DnsServer, startDnsServer } from "../../../src/drivers/name-server/server.js";
 import type { DnsZoneData } from "../../../src/drivers/name-server/zone.js";
-import { actuatorOf, configure, order } from "./fixture.js";
+import { runningClock } from "../../support/loop-clock.js";
+import { actuatorOf, CLOSED_ADDRESS, configure, order } from "./fixture.js";
+
+runningClock();
 
 function zoneOf(addresses: Readonly<Record<string, string>>): DnsZoneData {
   const soa = {
@@ -120,7 +123,7 @@ describe("the verify step", { concurrency: true }, () => {
     process.on("warning", onWarning);
     context.after(() => process.off("warning", onWarning));
     const address = await server(context, NEW);
-    const resolvers = Array.from({ length: 24 }, (_, i) => `127.0.0.${i + 2}:9`);
+    const resolvers = await Promise.all(Array.from({ length: 24 }, () => silence(context)));
     await verify(context, [address], { updated: true, resolvers, timeout: "1s" });
     await new Promise((resolve) => setTimeout(resolve, 10));
     const leaks = warnings.filter(({ name }) => name === "MaxListenersExceededWarning");
@@ -143,7 +146,7 @@ describe("the verify step", { concurrency: true }, () => {
   test("a provider's key that cannot be read is named when the answers are not right", async (context) => {
     const address = await server(context, OLD);
     const config = configure(
-      `    route: [{ powerdns: { zone: example.com, url: "http://127.0.0.1:9", secretEnv: NOT_THERE } }]
+      `    route: [{ powerdns: { zone: example.com, url: "http://${CLOSED_ADDRESS}", secretEnv: NOT_THERE } }]
     verify: { servers: "${address}", timeout: 1s }`,
     );
     const outcome = await actuatorOf(context, config).actuator.run(order(config, "verify"));
@@ -153,7 +156,7 @@ describe("the verify step", { concurrency: true }, () => {
 
   test("a zone that breaks off by a bug hides nothing of the others", async (context) => {
     const config = configure(
-      `    route: [{ rfc2136: { zone: example.com, server: 127.0.0.1:9 } }, { rfc2136: { zone: gtm.example.com, server: 127.0.0.1:9 } }]`,
+      `    route: [{ rfc2136: { zone: example.com, server: ${CLOSED_ADDRESS} } }, { rfc2136: { zone: gtm.example.com, server: ${CLOSED_ADDRESS} } }]`,
     );
     const verifyOne: VerifyDns = (request) => {
       if (request.zone === "example.com") return Promise.reject(new TypeError("a bug"));

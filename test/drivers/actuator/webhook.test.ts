@@ -8,6 +8,10 @@ import { type AddressInfo, createServer as createTcpServer, type Server, type So
 import { describe, type TestContext, test } from "node:test";
 import type { StepOutcome } from "../../../src/core/model/state.js";
 import { postWebhook, showUrl } from "../../../src/drivers/actuator/webhook.js";
+import { runningClock } from "../../support/loop-clock.js";
+import { freePort } from "../../support/ports.js";
+
+runningClock();
 
 const body = { group: "shop", epoch: 7, text: "moved ä" };
 
@@ -179,12 +183,8 @@ describe("a webhook", () => {
     assert.deepEqual([outcome.kind, outcome.code], ["unknown", "webhook_broken"], outcome.message);
   });
 
-  test("that nobody listens to has failed for sure, and may be tried again", async (context) => {
-    const server = createTcpServer();
-    const port = await listen(context, server);
-    server.close();
-    await once(server, "close");
-    const outcome = await post(port);
+  test("that nobody listens to has failed for sure, and may be tried again", async () => {
+    const outcome = await post(await freePort());
     assert.deepEqual(
       [outcome.kind, outcome.code, outcome.retriable],
       ["failed", "webhook_unreachable", true],

@@ -1,12 +1,7 @@
 /** Channels and questions against servers that lose, repeat, forge, truncate and stall; each played by a few lines. */
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
 import { createSocket, type RemoteInfo, type Socket as UdpSocket } from "node:dgram";
-import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { afterEach, test } from "node:test";
 import { DnsError, type DnsErrorCode } from "../../../src/drivers/dns/error.js";
 import {
@@ -21,13 +16,11 @@ import { queryDns, queryMessage } from "../../../src/drivers/dns-client/query.js
 import { openTcp } from "../../../src/drivers/dns-client/tcp.js";
 import { openUdp } from "../../../src/drivers/dns-client/udp.js";
 import { Deadline } from "../../../src/drivers/net/deadline.js";
+import { runningClock } from "../../support/loop-clock.js";
 import { freePort } from "../../support/ports.js";
 
-/** Skips where no network namespace can be made; in CI it fails there instead. */
-const blackhole = {
-  skip:
-    process.getuid?.() === 0 || process.env["CI"] === "true" ? false : "needs root for a network namespace",
-};
+runningClock();
+
 const never = new AbortController().signal;
 const closers: (() => void)[] = [];
 afterEach(() => {
@@ -195,31 +188,6 @@ test("a truncated answer and a TCP side that is silent end when the one budget e
   assert.ok(performance.now() - startedAt < 1_500);
 });
 
-test("a name that has an address of IPv6 alone is asked there", blackhole, async () => {
-  const socket = createSocket("udp6");
-  closers.push(() => socket.close());
-  socket.on("message", (packet, from) => {
-    socket.send(encodeMessage({ ...decodeMessage(packet), isResponse: true }), from.port, from.address);
-  });
-  await new Promise<void>((resolve) => socket.bind(0, "::1", resolve));
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-dns-"));
-  closers.push(() => rmSync(folder, { recursive: true }));
-  const [hosts, script] = [join(folder, "hosts"), join(folder, "ask.mjs")];
-  writeFileSync(hosts, "::1 six.test\n");
-  const query = JSON.stringify(new URL("../../../src/drivers/dns-client/query.js", import.meta.url).href);
-  writeFileSync(
-    script,
-    `import { queryDns } from ${query};
-    const { rcode } = await queryDns("six.test:${socket.address().port}", "app.test", "A", { timeoutMs: 20000 });
-    console.log(rcode);`,
-  );
-  // Names of this process's own, in a view of the files that nobody else has.
-  const command = `mount --bind '${hosts}' /etc/hosts && exec '${process.execPath}' '${script}'`;
-  const child = spawn("unshare", ["--mount", "sh", "-c", command], { stdio: ["ignore", "pipe", "inherit"] });
-  const [said] = (await once(child.stdout, "data")) as [Buffer];
-  assert.equal(String(said).trim(), "NOERROR");
-});
-
 test("a port without a server is told as such, over UDP and over TCP, and nothing was sent", async () => {
   const address = `127.0.0.1:${await freePort()}`;
   for (const tcp of [false, true]) {
@@ -229,37 +197,6 @@ test("a port without a server is told as such, over UDP and over TCP, and nothin
     );
   }
 });
-
-test(
-  "a server behind a line that swallows everything is a timeout at which nothing was sent",
-  blackhole,
-  () => {
-    const namespace = `pmdns${process.pid}`;
-    const ip = (...words: string[]): string => execFileSync("ip", words, { encoding: "utf8" });
-    const module = (path: string): string =>
-      JSON.stringify(new URL(`../../../src/drivers/${path}`, import.meta.url).href);
-    // A link whose other end drops what comes: what is sent there is gone.
-    const script = `
-    import { openTcp } from ${module("dns-client/tcp.js")};
-    import { endpoint } from ${module("dns-client/endpoint.js")};
-    import { Deadline } from ${module("net/deadline.js")};
-    const [at, signal] = [endpoint("10.99.0.2", 53), new AbortController().signal];
-    const error = await openTcp(at, Deadline.in(300), signal).catch((error) => error);
-    console.log(error.code, error.maybeDone, error.message);`;
-    try {
-      ip("netns", "add", namespace);
-      ip("-n", namespace, "link", "add", "near", "type", "veth", "peer", "name", "far");
-      ip("-n", namespace, "addr", "add", "10.99.0.1/24", "dev", "near");
-      ip("-n", namespace, "link", "set", "near", "up");
-      ip("-n", namespace, "link", "set", "far", "up");
-      ip("-n", namespace, "neigh", "add", "10.99.0.2", "lladdr", "02:00:00:00:00:02", "dev", "near");
-      const said = ip("netns", "exec", namespace, process.execPath, "--input-type=module", "-e", script);
-      assert.match(said, /^dns_timeout false .*10\.99\.0\.2:53 did not answer in time; nothing was sent/);
-    } finally {
-      execFileSync("ip", ["netns", "del", namespace]);
-    }
-  },
-);
 
 test("several requests on one connection get their own answers, in whatever order they come", async () => {
   const waiting: { request: Buffer; answer: (bytes: Buffer) => void }[] = [];

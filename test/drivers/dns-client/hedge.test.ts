@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { DnsError } from "../../../src/drivers/dns/error.js";
 import { encodeMessage } from "../../../src/drivers/dns/message.js";
 import { TYPE } from "../../../src/drivers/dns/rdata.js";
@@ -10,7 +9,11 @@ import { endpoint } from "../../../src/drivers/dns-client/endpoint.js";
 import { openHedged } from "../../../src/drivers/dns-client/hedge.js";
 import { queryMessage } from "../../../src/drivers/dns-client/query.js";
 import { Deadline } from "../../../src/drivers/net/deadline.js";
+import { runningClock } from "../../support/loop-clock.js";
 import { freePort } from "../../support/ports.js";
+import { until } from "../../support/until.js";
+
+runningClock();
 
 const never = new AbortController().signal;
 const question = (id: number): Buffer =>
@@ -71,7 +74,7 @@ test("a line that works carries one copy over one connection", async (t) => {
 test("a deaf connection is got round by another one, and the reply says that there were copies", async (t) => {
   const to = await server(t, 2);
   const channel = openHedged(to.at, Deadline.in(10_000));
-  const { copies } = await channel.exchange(question(7), Deadline.in(10_000), never);
+  const { copies } = await channel.exchange(question(7), Deadline.in(1_000), never);
   channel.close();
   assert.ok(copies >= 3, `${copies} copies`);
 });
@@ -88,8 +91,7 @@ test("a server that never answers sees few connections, all closed at the end, a
   // The server hears of an end a moment after we made it.
   assert.ok(to.most <= 8, `${to.most} at once`);
   channel.close();
-  await sleep(100);
-  assert.equal(to.sockets.size, 0);
+  await until("all connections are closed", () => to.sockets.size === 0);
 });
 
 test("a refused connect ends what is open and what comes, and nothing was sent", async () => {

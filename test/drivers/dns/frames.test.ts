@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { Frames } from "../../../src/drivers/dns/frames.js";
+import { scaled } from "../../support/scale.js";
 
 function framed(message: Uint8Array): Buffer {
   const length = Buffer.alloc(2);
@@ -36,6 +37,7 @@ test("however the bytes are cut, the same messages come out", () => {
         sent.map((one) => Buffer.from(one)),
       );
     }),
+    { numRuns: scaled(100) },
   );
 });
 

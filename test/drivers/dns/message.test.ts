@@ -23,6 +23,8 @@ import {
   typeName,
 } from "../../../src/drivers/dns/rdata.js";
 import { MESSAGE_RECORDS_MAX } from "../../../src/drivers/limits/dns.js";
+import { cpuMsOf } from "../../support/cpu-time.js";
+import { scaled } from "../../support/scale.js";
 import { message, plainName, record, wildName, wildRecord } from "./arbitrary.js";
 
 const plainMessage = message(plainName, record(plainName));
@@ -85,7 +87,7 @@ test("the library reads in our bytes what we wrote, compression included", () =>
         sections(ours).map((list) => list.map(asOracle)),
       );
     }),
-    { numRuns: 400 },
+    { numRuns: scaled(400) },
   );
 });
 
@@ -116,7 +118,7 @@ test("we read in the library's bytes what it wrote", () => {
         theirs.map((list) => list.map((one) => fromOracle(one as OracleRecord))),
       );
     }),
-    { numRuns: 400 },
+    { numRuns: scaled(400) },
   );
 });
 
@@ -125,21 +127,22 @@ test("any message comes back as it was: every class, names of any bytes, data of
     fc.property(wildMessage, (ours) => {
       assert.deepEqual(stripped(decodeMessage(encodeMessage(ours))), ours);
     }),
-    { numRuns: 400 },
+    { numRuns: scaled(400) },
   );
 });
 
 test("bytes that are no message are refused by one kind of error, never by another and never for long", () => {
   const read = (bytes: Uint8Array): void => {
-    const startedAt = performance.now();
-    try {
-      decodeMessage(Buffer.from(bytes));
-    } catch (error) {
-      assert.ok(error instanceof DnsFormatError, String(error));
-    }
-    assert.ok(performance.now() - startedAt < 1_000);
+    const cpuMs = cpuMsOf(() => {
+      try {
+        decodeMessage(Buffer.from(bytes));
+      } catch (error) {
+        assert.ok(error instanceof DnsFormatError, String(error));
+      }
+    });
+    assert.ok(cpuMs < 1_000);
   };
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), read), { numRuns: 2_000 });
+  fc.assert(fc.property(fc.uint8Array({ maxLength: 600 }), read), { numRuns: scaled(2_000) });
   const damaged = fc
     .tuple(wildMessage, fc.nat(), fc.integer({ min: 0, max: 255 }), fc.nat())
     .map(([ours, at, value, cut]) => {
@@ -147,7 +150,7 @@ test("bytes that are no message are refused by one kind of error, never by anoth
       bytes[at % bytes.length] = value;
       return cut % 3 === 0 ? bytes.subarray(0, cut % bytes.length) : bytes;
     });
-  fc.assert(fc.property(damaged, read), { numRuns: 1_000 });
+  fc.assert(fc.property(damaged, read), { numRuns: scaled(1_000) });
 });
 
 test("a packet that is nothing but pointers to pointers is refused at the first long chain", () => {
@@ -181,10 +184,11 @@ function longNames(records: number): Buffer {
 
 test("a name that two thousand pointers lead to is read once", () => {
   const bytes = longNames(MESSAGE_RECORDS_MAX - 1);
-  const startedAt = performance.now();
-  for (let times = 0; times < 30; times++) decodeMessage(bytes);
+  const cpuMs = cpuMsOf(() => {
+    for (let times = 0; times < 30; times++) decodeMessage(bytes);
+  });
   // Read two thousand times each it takes many seconds.
-  assert.ok(performance.now() - startedAt < 1_500, `${performance.now() - startedAt} ms`);
+  assert.ok(cpuMs < 1_500, `${cpuMs} ms`);
   const { answers } = decodeMessage(bytes);
   assert.equal(answers[0]?.name, Array(127).fill("\\007").join("."));
   assert.deepEqual(answers.at(-1), answers[0]);
@@ -216,7 +220,7 @@ test("names that were read before, whole or in part, are the same as names read 
         assert.deepEqual(readName(bytes, at, known), expected);
       }
     }),
-    { numRuns: 100 },
+    { numRuns: scaled(100) },
   );
 });
 
@@ -239,7 +243,7 @@ test("whatever was read can be shown and compared", () => {
       }
       encodeMessage(read);
     }),
-    { numRuns: 2_000 },
+    { numRuns: scaled(2_000) },
   );
 });
 

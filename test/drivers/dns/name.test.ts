@@ -22,6 +22,7 @@ import {
   txtRdata,
 } from "../../../src/drivers/dns/rdata.js";
 import { parseEndpoint } from "../../../src/drivers/dns-client/endpoint.js";
+import { scaled } from "../../support/scale.js";
 import { wildName } from "./arbitrary.js";
 
 test("a name of any bytes comes back from the wire as it went", () => {
@@ -31,6 +32,7 @@ test("a name of any bytes comes back from the wire as it went", () => {
       const wire = nameToWire(name);
       assert.deepEqual(readName(wire, 0), { name, next: wire.length });
     }),
+    { numRuns: scaled(100) },
   );
 });
 
@@ -79,6 +81,7 @@ test("IPv6 text is written as RFC 5952 says and read in every legal form", () =>
       const data = Buffer.from(bytes);
       assert.deepEqual(encodeValue("AAAA", showValue(TYPE.AAAA, data)), data);
     }),
+    { numRuns: scaled(100) },
   );
 });
 

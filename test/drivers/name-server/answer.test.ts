@@ -16,6 +16,7 @@ import { CLASS, soaRdata, TYPE } from "../../../src/drivers/dns/rdata.js";
 import { readTsig, signMessage, type TsigKey } from "../../../src/drivers/dns/tsig.js";
 import { answerDns } from "../../../src/drivers/name-server/answer.js";
 import type { DnsZoneData } from "../../../src/drivers/name-server/zone.js";
+import { cpuMsOf } from "../../support/cpu-time.js";
 
 const DATA: DnsZoneData = {
   zones: [
@@ -61,10 +62,11 @@ test("a question that brings thousands of records costs no more than an honest o
   header.writeUInt16BE(1, 4);
   header.writeUInt16BE(4660, 10);
   const packet = Buffer.concat([header, name, ...Array.from({ length: 4660 }, () => record)]);
-  const startedAt = performance.now();
-  for (let times = 0; times < 20; times++) assert.equal(answer(packet, "tcp").rcode, 1);
+  const cpuMs = cpuMsOf(() => {
+    for (let times = 0; times < 20; times++) assert.equal(answer(packet, "tcp").rcode, 1);
+  });
   // Read, each takes half a second.
-  assert.ok(performance.now() - startedAt < 1_000);
+  assert.ok(cpuMs < 1_000);
 });
 
 test("what a question has no room for is a format error; a request for a transfer is still refused by name", () => {

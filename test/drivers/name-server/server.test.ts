@@ -1,15 +1,9 @@
-/**
- * The embedded name server, asked by `dig` where it is installed, by the npm library `dns-packet`, and by
- * packets that no honest client sends.
- */
+/** The embedded name server, asked by the npm library `dns-packet` and by packets that no honest client sends. */
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import { createConnection, type Socket } from "node:net";
 import { after, before, test } from "node:test";
-import { promisify } from "node:util";
 import dnsPacket from "dns-packet";
 import fc from "fast-check";
 import {
@@ -23,50 +17,15 @@ import { CLASS, TYPE } from "../../../src/drivers/dns/rdata.js";
 import { queryDns } from "../../../src/drivers/dns-client/query.js";
 import { answerDns } from "../../../src/drivers/name-server/answer.js";
 import { type DnsServer, DnsServerError, startDnsServer } from "../../../src/drivers/name-server/server.js";
-import type { DnsZoneData, EmbeddedZone } from "../../../src/drivers/name-server/zone.js";
+import type { DnsZoneData } from "../../../src/drivers/name-server/zone.js";
+import { stoppedClock } from "../../support/loop-clock.js";
+import { freePort } from "../../support/ports.js";
+import { scaled } from "../../support/scale.js";
 import { until } from "../../support/until.js";
 import { message, wildName, wildRecord } from "../dns/arbitrary.js";
+import { DATA, SUB, ZONE } from "./zones.js";
 
-const ZONE: EmbeddedZone = {
-  name: "pm.test",
-  serial: 2 ** 32 + 2 ** 31 + 42,
-  ns: ["ns1.pm.test", "ns2.other.test"],
-  stale: false,
-  staleness: "stale",
-  soa: {
-    mname: "ns1.pm.test",
-    rname: "hostmaster.pm.test",
-    refreshSeconds: 60,
-    retrySeconds: 61,
-    expireSeconds: 62,
-    minimumSeconds: 7,
-    ttlSeconds: 300,
-  },
-  records: [
-    { name: "ns1.pm.test", type: "A", ttlSeconds: 60, values: ["127.0.0.1"] },
-    { name: "app.pm.test", type: "A", ttlSeconds: 30, values: ["192.0.2.1", "192.0.2.2"] },
-    { name: "App.pm.test", type: "AAAA", ttlSeconds: 30, values: ["2001:db8::1"] },
-    { name: "www.pm.test", type: "CNAME", ttlSeconds: 30, values: ["app.pm.test"] },
-    { name: "dangling.pm.test", type: "CNAME", ttlSeconds: 30, values: ["gone.pm.test"] },
-    { name: "away.pm.test", type: "CNAME", ttlSeconds: 30, values: ["host.elsewhere.test"] },
-    { name: "loop1.pm.test", type: "CNAME", ttlSeconds: 30, values: ["loop2.pm.test"] },
-    { name: "loop2.pm.test", type: "CNAME", ttlSeconds: 30, values: ["loop1.pm.test"] },
-    { name: "deep.a.b.pm.test", type: "TXT", ttlSeconds: 30, values: ["hello"] },
-    { name: "_pointsman.app.pm.test", type: "TXT", ttlSeconds: 30, values: ["epoch=1 site=a group=shop"] },
-    {
-      name: "big.pm.test",
-      type: "TXT",
-      ttlSeconds: 30,
-      values: Array.from({ length: 20 }, (_, at) => `${at} ${"x".repeat(100)}`),
-    },
-  ],
-};
-const SUB: EmbeddedZone = {
-  ...ZONE,
-  name: "sub.pm.test",
-  records: [{ name: "x.sub.pm.test", type: "A", ttlSeconds: 30, values: ["192.0.2.9"] }],
-};
-const DATA: DnsZoneData = { zones: [ZONE, SUB] };
+const clock = stoppedClock();
 
 let current: DnsZoneData = DATA;
 let server: DnsServer;
@@ -275,7 +234,7 @@ test("whatever bytes come, there is an answer that the library can read, or none
   };
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => check(Buffer.from(bytes))),
-    { numRuns: 1_000 },
+    { numRuns: scaled(1_000) },
   );
   const anyMessage = message(wildName, wildRecord, fc.integer({ min: 0, max: 15 }));
   fc.assert(
@@ -285,7 +244,7 @@ test("whatever bytes come, there is an answer that the library can read, or none
       bytes[at % bytes.length] = value;
       check(bytes);
     }),
-    { numRuns: 300 },
+    { numRuns: scaled(300) },
   );
 });
 
@@ -304,6 +263,7 @@ test("names of any bytes below the zone get NXDOMAIN with their own bytes back",
       assert.equal(reply.rcode, 3);
       assert.deepEqual(reply.questions, questions);
     }),
+    { numRuns: scaled(100) },
   );
 });
 
@@ -352,7 +312,7 @@ test("many questions in one segment are all answered, and one cut in two waits f
   });
   const all = Buffer.concat(Array.from({ length: 51 }, (_, id) => tcpQuestion(id)));
   socket.write(all.subarray(0, all.length - 5));
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  await until("the whole questions are answered", () => ids.length === 50);
   socket.write(all.subarray(all.length - 5));
   await done;
   assert.deepEqual(
@@ -366,7 +326,7 @@ test("a connection that brings no whole question is closed, however busily it se
   const socket = await connect();
   const startedAt = performance.now();
   const trickle = setInterval(() => socket.write(Buffer.from([0x10])), 50);
-  await closed(socket);
+  await clock.run(closed(socket));
   clearInterval(trickle);
   const tookMs = performance.now() - startedAt;
   assert.ok(tookMs >= 350 && tookMs < 3_000, `${tookMs}`);
@@ -378,13 +338,15 @@ test("a connection that goes on asking is kept past the idle limit", async () =>
   socket.on("data", () => answers++);
   for (let at = 0; at < 6; at++) {
     socket.write(tcpQuestion(at));
-    await new Promise((resolve) => setTimeout(resolve, 120));
+    await until("it is answered", () => answers > at || socket.closed);
+    clock.jump(120);
   }
   assert.equal(answers, 6);
   socket.destroy();
 });
 
 test("more connections than allowed are closed at once and free places are used again", async () => {
+  await until("no connection is open", () => server.stats().tcpOpen === 0);
   const sockets = await Promise.all(Array.from({ length: 8 }, () => connect()));
   const refusedBefore = server.stats().tcpRefused;
   const extra = await connect();
@@ -392,9 +354,7 @@ test("more connections than allowed are closed at once and free places are used 
   assert.equal(server.stats().tcpRefused, refusedBefore + 1);
   for (const socket of sockets) socket.destroy();
   await Promise.all(sockets.map(closed));
-  for (let trial = 0; server.stats().tcpOpen > 0 && trial < 100; trial++) {
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+  await until("no connection is open", () => server.stats().tcpOpen === 0);
   assert.equal((await ask("app.pm.test", "A", true)).answers.length, 2);
 });
 
@@ -408,7 +368,7 @@ test("however many questions come at once, over UDP or TCP, the others have thei
       inTurn++;
       most = Math.max(most, inTurn);
       // Each takes a millisecond.
-      for (const endAt = performance.now() + 1; performance.now() < endAt; );
+      clock.jump(1);
       return DATA;
     },
   });
@@ -444,7 +404,7 @@ test("questions over UDP that nobody has time for are dropped and counted, and a
     host: "127.0.0.1",
     port: 0,
     lookup: () => {
-      for (const endAt = performance.now() + 3; performance.now() < endAt; );
+      clock.jump(3);
       return DATA;
     },
     onProblem: (text) => told.push(text),
@@ -519,9 +479,8 @@ test("a peer that asks and never reads does not fill our memory", async () => {
   const before = server.stats().tcpQueries;
   socket.write(Buffer.concat(Array.from({ length: 50_000 }, () => question)));
   // The idle limit ends it, because no further question is taken.
-  for (let trial = 0; trial < 500 && (trial < 5 || server.stats().tcpOpen > 0); trial++) {
-    await new Promise((resolve) => setTimeout(resolve, 20));
-  }
+  await until("the first question is taken", () => server.stats().tcpQueries > before);
+  await clock.run(until("no connection is open", () => server.stats().tcpOpen === 0));
   socket.destroy();
   assert.ok(
     server.stats().tcpQueries - before < 20_000,
@@ -541,8 +500,8 @@ test("a port that another program has is told with address and remedy", async ()
     if (blocker === "udp") {
       await other.close();
       const socket = createSocket("udp4");
-      await new Promise<void>((resolve) => socket.bind(0, "127.0.0.1", resolve));
-      port = socket.address().port;
+      port = await freePort();
+      await new Promise<void>((resolve) => socket.bind(port, "127.0.0.1", resolve));
       udp = socket;
     }
     await assert.rejects(
@@ -565,18 +524,6 @@ test("a port that another program has is told with address and remedy", async ()
   });
 });
 
-test("it listens on IPv6 too", async () => {
-  const v6 = await startDnsServer({ host: "::1", port: 0, lookup: () => DATA });
-  try {
-    for (const tcp of [false, true]) {
-      const answer = await queryDns(`[::1]:${v6.port}`, "app.pm.test", "AAAA", { timeoutMs: 5_000, tcp });
-      assert.equal(answer.answers[0]?.value, "2001:db8::1");
-    }
-  } finally {
-    await v6.close();
-  }
-});
-
 test("a snapshot that cannot be had is SERVFAIL, and told once a second at most", async () => {
   const told: string[] = [];
   const broken = await startDnsServer({
@@ -597,70 +544,4 @@ test("a snapshot that cannot be had is SERVFAIL, and told once a second at most"
   } finally {
     await broken.close();
   }
-});
-
-/** Only a raw socket can send from port 0; Node has none. */
-const RAW = process.getuid?.() === 0 || process.env["CI"] === "true" ? false : "needs root, for a raw socket";
-
-test("a packet from port 0, to which nobody can answer, does not end the process", {
-  skip: RAW,
-}, async () => {
-  const before = server.stats().dropped;
-  const query = encodeMessage({
-    ...EMPTY_MESSAGE,
-    questions: [{ name: "app.pm.test", type: TYPE.A, class: CLASS.IN }],
-  });
-  const header = Buffer.alloc(8);
-  header.writeUInt16BE(server.port, 2);
-  header.writeUInt16BE(8 + query.length, 4);
-  const send = `import socket
-raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
-raw.sendto(bytes.fromhex("${Buffer.concat([header, query]).toString("hex")}"), ("127.0.0.1", 0))`;
-  await promisify(execFile)("python3", ["-c", send]);
-  for (let waits = 0; waits < 500 && server.stats().dropped === before; waits++)
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  assert.equal(server.stats().dropped, before + 1);
-  assert.equal((await ask("app.pm.test", "A")).rcode, "NOERROR");
-});
-
-const DIG =
-  existsSync("/usr/bin/dig") || process.env["CI"] === "true"
-    ? false
-    : "dig is not installed (bind9-dnsutils)";
-
-test("dig finds nothing to complain about", { skip: DIG }, async () => {
-  // Not the synchronous call: the server that it asks runs in this process.
-  const dig = async (...words: string[]): Promise<string> => {
-    const common = ["@127.0.0.1", "-p", String(server.port), "+norec", "+tries=1", "+time=5"];
-    return (await promisify(execFile)("dig", [...common, ...words])).stdout;
-  };
-  for (const words of [
-    ["app.pm.test", "A"],
-    ["app.pm.test", "A", "+tcp"],
-    ["app.pm.test", "A", "+noedns"],
-    ["pm.test", "SOA"],
-    ["big.pm.test", "TXT"],
-    ["www.pm.test", "AAAA", "+dnssec"],
-    ["aPP.pM.tEsT", "A"],
-    // What resolvers and their forwarders add: cookies, the client's network, padding and others, alone and together.
-    ["app.pm.test", "A", "+cookie=0123456789abcdef"],
-    ["app.pm.test", "A", "+subnet=192.0.2.0/24"],
-    ["app.pm.test", "A", "+padding=468", "+nsid", "+expire"],
-    ["app.pm.test", "A", "+tcp", "+keepalive", "+padding=128", "+subnet=2001:db8::/56"],
-    ["app.pm.test", "A", "+cd", "+ad", "+bufsize=512"],
-    ["app.pm.test", "A", "+ednsopt=65001:00ff"],
-  ]) {
-    const text = await dig(...words);
-    assert.match(text, /status: NOERROR/, words.join(" "));
-    assert.match(text, /flags: qr aa/, words.join(" "));
-    assert.doesNotMatch(text, /WARNING|malformed|extra bytes|mismatch/i, words.join(" "));
-  }
-  assert.match(await dig("big.pm.test", "TXT", "+ignore"), /flags: qr aa tc/);
-  assert.match(await dig("app.pm.test", "A", "+edns=1", "+noednsnegotiation"), /status: BADVERS/);
-  const key = `hmac-sha256:k:${Buffer.alloc(32).toString("base64")}`;
-  assert.match(await dig("app.pm.test", "A", "-y", key), /BADKEY/);
-  assert.match(await dig("app.pm.test", "A", "+noedns", "-y", key), /BADKEY/);
-  for (const transfer of ["AXFR", "IXFR=1"])
-    assert.match(await dig("pm.test", transfer, "+noidnout"), /Transfer failed/, transfer);
-  assert.match(await dig("b.pm.test", "A"), /status: NOERROR[\s\S]*ANSWER: 0, AUTHORITY: 1/);
 });

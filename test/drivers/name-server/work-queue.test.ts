@@ -2,20 +2,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Work, WorkQueue } from "../../../src/drivers/name-server/work-queue.js";
+import { stoppedClock } from "../../support/loop-clock.js";
+
+const clock = stoppedClock();
 
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-
-function busy(ms: number): void {
-  const endAt = performance.now() + ms;
-  while (performance.now() < endAt);
-}
 
 test("a turn ends when its time is used up, and all is done in the order in which it came", async () => {
   const turns = new WorkQueue(2);
   const done: number[] = [];
   for (let id = 0; id < 9; id++) {
     turns.add(() => {
-      busy(1);
+      clock.jump(1);
       done.push(id);
       return false;
     });
@@ -37,7 +35,7 @@ test("who has much to ask waits for who has little", async () => {
   const asker = (name: string, times: number): Work => {
     let left = times;
     return () => {
-      busy(2);
+      clock.jump(2);
       done.push(name);
       return --left > 0;
     };

@@ -10,6 +10,9 @@ import {
   type Resolve,
   TARGET_NAMES,
 } from "../../../src/drivers/net/cached-lookup.js";
+import { runningClock } from "../../support/loop-clock.js";
+
+runningClock();
 
 const STALE_AT_ONCE = { ...TARGET_NAMES, freshMs: 0 };
 
@@ -93,7 +96,7 @@ test("a resolver that hangs costs a known name no probe: its addresses serve mea
   await first;
   // Nobody answers; a probe would give up after its 250 ms and call that the target's silence.
   const pending = find(cache, "a.example");
-  const late = new Promise((resolve) => setTimeout(() => resolve("waits for the resolver"), 2000).unref());
+  const late = new Promise((resolve) => setTimeout(() => resolve("waits for the resolver"), 250));
   assert.equal(await Promise.race([pending, late]), "10.0.0.1");
   resolver.answer("a.example", "10.0.0.2");
   const next = find(cache, "a.example");

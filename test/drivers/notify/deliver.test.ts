@@ -15,6 +15,7 @@ import { readNotify } from "../../../src/drivers/config/notify.js";
 import type { Finding } from "../../../src/drivers/config/problem.js";
 import { type Delivery, deliver } from "../../../src/drivers/notify/deliver.js";
 import { linesOf, type Message, messageOf } from "../../../src/drivers/notify/message.js";
+import { runningClock, stoppedClock } from "../../support/loop-clock.js";
 import { MAIL_PASSWORD, MAIL_USER, NOBODY, startMailServer } from "../../support/mail-server.js";
 
 const root = mkdtempSync(join(tmpdir(), "pointsman-notify-"));
@@ -43,7 +44,7 @@ function message(notices = [notice()], omitted: OwedMessage["omitted"] = {}): Me
 
 function send(section: object, what = message()): Promise<Delivery> {
   const findings: Finding[] = [];
-  const [receiver] = readNotify({ ops: section }, [], findings);
+  const [receiver] = readNotify({ ops: { timeout: "30s", ...section } }, [], findings);
   assert.ok(receiver !== undefined, JSON.stringify(findings));
   return deliver(receiver, what, { witness: "w-a", attempt: 2, signal: new AbortController().signal });
 }
@@ -127,6 +128,7 @@ test("a mail of which one address is refused counts as delivered, and the addres
 });
 
 test("a mail server that never ends its greeting is left at the timeout", async (t) => {
+  runningClock(t);
   const server = createTcpServer((socket) => {
     const timer = setInterval(() => socket.write("220-soon\r\n"), 20);
     socket.on("error", () => undefined).on("close", () => clearInterval(timer));
@@ -235,6 +237,7 @@ test("a long message keeps its gravest events, counts the others and fits Discor
 });
 
 test("what goes wrong with a webhook is told without its secret URL", async (t) => {
+  stoppedClock(t);
   const { url } = await web(t, 404);
   const missing = join(root, "missing");
   const cases: [string, string][] = [

@@ -3,17 +3,20 @@
  * end; beside each the answer of a sick one that looks alike.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import * as net from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { after, before, describe, test } from "node:test";
+import { after, describe, test } from "node:test";
 import * as tls from "node:tls";
 import * as zlib from "node:zlib";
 import type { HttpProbe } from "../../../src/core/model/config.js";
 import type { ProbeResult } from "../../../src/core/model/observation.js";
 import { createProber } from "../../../src/drivers/probe/probe.js";
+import { selfSigned } from "../../support/https-server.js";
+import { stoppedClock } from "../../support/loop-clock.js";
+import { scaled } from "../../support/scale.js";
+
+const secureContext = tls.createSecureContext(await selfSigned(["shop.example"]));
+
+const clock = stoppedClock();
 
 /** What the server does after its last byte; `cut`: TLS without its own end. */
 type Ending = "close" | "reset" | "stay open" | "cut";
@@ -21,21 +24,10 @@ type Ending = "close" | "reset" | "stay open" | "cut";
 const prober = createProber();
 const servers: net.Server[] = [];
 const sockets: net.Socket[] = [];
-let directory = "";
-let identity: { readonly key: Buffer; readonly cert: Buffer };
-before(() => {
-  directory = mkdtempSync(join(tmpdir(), "pointsman-answers-"));
-  const [keyFile, certFile] = [join(directory, "key.pem"), join(directory, "cert.pem")];
-  const kind = ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
-  const files = ["-keyout", keyFile, "-out", certFile, "-subj", "/CN=shop.example"];
-  execFileSync("openssl", [...kind, ...files], { stdio: "ignore" });
-  identity = { key: readFileSync(keyFile), cert: readFileSync(certFile) };
-});
 after(() => {
   prober.close();
   for (const socket of sockets) socket.destroy();
   for (const server of servers) server.close();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 /** A server that sends these bytes to whoever asks, and the head of the last request that it was sent. */
@@ -58,7 +50,7 @@ async function serve(
     });
   };
   const server = net.createServer((socket) => {
-    if (isTls) onSocket(new tls.TLSSocket(socket, { isServer: true, ...identity }), socket);
+    if (isTls) onSocket(new tls.TLSSocket(socket, { isServer: true, secureContext }), socket);
     else onSocket(socket, socket);
   });
   servers.push(server);
@@ -161,7 +153,7 @@ describe("a compressed page", () => {
   });
 
   test("that unpacks to far more than is read of a plain one is unpacked so far and no further", async () => {
-    const huge = Buffer.alloc(50 << 20, "all is well ");
+    const huge = Buffer.alloc(scaled(50) << 20, "all is well ");
     for (const [coding, body] of [
       ["gzip", zlib.gzipSync(huge, { level: 9 })],
       ["br", zlib.brotliCompressSync(huge, { params: { [zlib.constants.BROTLI_PARAM_QUALITY]: 2 } })],
@@ -211,7 +203,7 @@ describe("a whole answer counts, however its connection ends", () => {
         assert.equal((await ask(url, { expectBody: { kind: "contains", text: "ready" } })).kind, "definite");
       }
       const { url } = await serve(answer("HTTP/1.0 200 OK", "ok"), "stay open", isTls);
-      assert.equal((await ask(url, {}, 300)).kind, "ambiguous");
+      assert.equal((await clock.run(ask(url, {}, 300))).kind, "ambiguous");
     }
   });
 
@@ -226,7 +218,7 @@ describe("a whole answer counts, however its connection ends", () => {
             assert.equal(result.kind, "definite", `${ending}, ${url}: ${result.text}`);
           }
           const { url } = await serve(bytes, "stay open", isTls);
-          assert.equal((await ask(url, { expectBody }, 300)).kind, "ambiguous");
+          assert.equal((await clock.run(ask(url, { expectBody }, 300))).kind, "ambiguous");
         }
   });
 });

@@ -10,7 +10,7 @@ import { type Attempt, attempt } from "../../../src/drivers/probe/attempt.js";
 
 function run(start: (self: Attempt) => void | Promise<void>): Promise<ProbeResult> {
   const { signal } = new AbortController();
-  return attempt({ where: "10.1.0.10:80", timeoutMs: 2000, signal, stage: () => "nothing" }, start);
+  return attempt({ where: "10.1.0.10:80", timeoutMs: 60_000, signal, stage: () => "nothing" }, start);
 }
 
 const broken = (text: string) => ({ kind: "failed", text: `cannot probe 10.1.0.10:80: ${text}` });

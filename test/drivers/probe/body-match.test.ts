@@ -6,8 +6,14 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { HttpProbe } from "../../../src/core/model/config.js";
 import type { ProbeResult } from "../../../src/core/model/observation.js";
+import { JUDGE_MS } from "../../../src/drivers/limits/probes.js";
 import { withoutFirstLoop } from "../../../src/drivers/probe/pattern.js";
 import { judgeBody } from "../../../src/drivers/probe/response.js";
+import { stoppedClock } from "../../support/loop-clock.js";
+import { scaled } from "../../support/scale.js";
+import { until } from "../../support/until.js";
+
+const clock = stoppedClock();
 
 function judge(pattern: string, body: string, url = "http://10.1.0.10/"): Promise<ProbeResult> {
   const spec: HttpProbe = {
@@ -51,23 +57,23 @@ test("without its first loop a pattern is found in just the same texts", () => {
       const quick = withoutFirstLoop(pattern);
       assert.equal(new RegExp(quick, "u").test(line), new RegExp(pattern, "u").test(line), quick);
     }),
-    { numRuns: 3000, seed: 7 },
+    { numRuns: scaled(3000), seed: 7 },
   );
 });
 
 test("a pattern that takes too long on a page says nothing of that target, and costs no other its judgement", async () => {
   const pattern = "(\\w+\\s?)+ready";
   const page = "x".repeat(5000);
-  let turns = 0;
-  const timer = setInterval(() => turns++, 5);
   const neighbour = "http://10.3.0.10/";
   for (const url of [undefined, neighbour, undefined, neighbour]) {
-    const result = await judge(pattern, page, url);
+    const judging = judge(pattern, page, url);
+    // The match would never end, so this thread gets further only if another one runs it.
+    await until("the match has begun", () => clock.nextMs === JUDGE_MS);
+    clock.jump(JUDGE_MS);
+    const result = await judging;
     assert.equal(result.kind, "failed");
     assert.match(result.text, /^5000 characters from 10\.1\.0\.10:80 were not checked: the pattern "\(/);
   }
-  clearInterval(timer);
-  assert.ok(turns > 10, "this thread stood still");
   // Known by now, so it is not even tried.
   for (const url of [undefined, neighbour]) {
     const later = new Promise((resolve) => setImmediate(resolve, "later"));

@@ -1,4 +1,4 @@
-/** Several checks as one, against real ports and programs. */
+/** Several checks as one, against real ports. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
@@ -6,8 +6,11 @@ import { test } from "node:test";
 import type { SingleProbe } from "../../../src/core/model/config.js";
 import { CombinedProber } from "../../../src/drivers/probe/combined.js";
 import { createProber } from "../../../src/drivers/probe/probe.js";
+import { runningClock } from "../../support/loop-clock.js";
+import { freePort } from "../../support/ports.js";
 
 test("the result is what the checks that are sure allow", async (t) => {
+  runningClock(t);
   const server = createServer((socket) => socket.on("error", () => undefined).resume());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const prober = createProber();
@@ -19,8 +22,8 @@ test("the result is what the checks that are sure allow", async (t) => {
   const checks: Readonly<Record<string, SingleProbe>> = {
     up: listening,
     hung: { ...listening, expect: "PONG" },
-    down: { kind: "exec", command: ["/bin/sh", "-c", "exit 2"], expectExit: 0 },
-    unsure: { kind: "exec", command: ["/bin/sh", "-c", "echo UNKNOWN; exit 3"], expectExit: 0 },
+    down: { ...listening, port: await freePort() },
+    unsure: { ...listening, tls: { verify: true, caFile: "/no/such.crt", serverName: null } },
   };
   const run = (atLeast: number, written: string) => {
     const parts = written.split(" ").map((word) => {
@@ -46,7 +49,7 @@ test("the result is what the checks that are sure allow", async (t) => {
     results.map(({ kind }, at) => [cases[at]?.[0], cases[at]?.[1], kind]),
     cases,
   );
-  assert.match(results[4]?.text ?? "", /^1 of 2 checks pass, 2 needed; .* exit 2, expected 0$/);
+  assert.match(results[4]?.text ?? "", /^1 of 2 checks pass, 2 needed; .*connection refused/);
   assert.match(results[9]?.text ?? "", /^passing checks weigh 2 of 5, 3 needed; /);
 });
 

@@ -4,14 +4,17 @@ import { once } from "node:events";
 import { createServer, type OutgoingHttpHeaders } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { HttpProbe } from "../../../src/core/model/config.js";
 import { createProber } from "../../../src/drivers/probe/probe.js";
+import { stoppedClock } from "../../support/loop-clock.js";
+
+const clock = stoppedClock();
 
 async function scene(t: TestContext, answered: OutgoingHttpHeaders = {}, headers: HttpProbe["headers"] = []) {
   const sockets: Socket[] = [];
   const closed: Promise<unknown>[] = [];
   const server = createServer((_, response) => response.writeHead(200, answered).end("ok"));
+  server.keepAliveTimeout = 0;
   server.on("connection", (socket) => {
     sockets.push(socket);
     closed.push(new Promise((resolve) => socket.once("close", resolve)));
@@ -50,11 +53,11 @@ for (const how of ["end", "resetAndDestroy"] as const)
   test(`a connection that the server ends by ${how} is reported once`, async (t) => {
     const { sockets, reports, probe } = await scene(t);
     const { heard } = await probe();
-    await sleep(50);
+    await clock.runFor(200);
     assert.equal(reports.count, 0);
     sockets[0]?.[how]();
     await heard;
-    await sleep(50);
+    await clock.runFor(200);
     assert.equal(reports.count, 1);
   });
 
@@ -62,6 +65,7 @@ test("the next probe, the end of its time and the prober's end close a connectio
   const { closed, reports, probe, prober } = await scene(t);
   await probe();
   await probe(20);
+  clock.jump(20);
   await Promise.all(closed);
   await probe();
   prober.close();
@@ -77,6 +81,6 @@ for (const [who, answered, headers] of [
     const { closed, reports, probe } = await scene(t, answered, headers);
     await probe();
     await Promise.all(closed);
-    await sleep(50);
+    await clock.runFor(200);
     assert.equal(reports.count, 0);
   });

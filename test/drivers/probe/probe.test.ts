@@ -2,18 +2,26 @@
  * Probes against real sockets and programs: every ending is one of four, in time.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import * as http from "node:http";
 import * as https from "node:https";
 import * as net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { HttpProbe, ProbeSpec } from "../../../src/core/model/config.js";
 import type { ProbeResult } from "../../../src/core/model/observation.js";
 import { createProber } from "../../../src/drivers/probe/probe.js";
+import { probeTcp } from "../../../src/drivers/probe/tcp.js";
+import { scratchDirectory } from "../../support/daemon.js";
+import { selfSigned } from "../../support/https-server.js";
+import { stoppedClock } from "../../support/loop-clock.js";
+import { freePort } from "../../support/ports.js";
 import { silentPort } from "../../support/silent-port.js";
+import { until } from "../../support/until.js";
+
+const clock = stoppedClock();
 
 const prober = createProber();
 const servers: (http.Server | net.Server)[] = [];
@@ -29,14 +37,6 @@ async function listen(server: http.Server | net.Server): Promise<number> {
   servers.push(server);
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   return (server.address() as net.AddressInfo).port;
-}
-
-async function closedPort(): Promise<number> {
-  const server = net.createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as net.AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }
 
 function httpSpec(url: string, options: Partial<HttpProbe> = {}): HttpProbe {
@@ -58,7 +58,9 @@ async function expectEnd(
   text: RegExp,
   timeoutMs = 5000,
 ): Promise<ProbeResult> {
-  const result = await prober.run(spec, timeoutMs, "shop/a/web");
+  const running = prober.run(spec, timeoutMs, "shop/a/web");
+  // Only silence needs time to pass.
+  const result = await (kind === "ambiguous" ? clock.run(running) : running);
   assert.equal(result.kind, kind, `${result.kind}: ${result.text}`);
   assert.match(result.text, text);
   return result;
@@ -74,12 +76,11 @@ describe("tcp", () => {
       }),
     );
     await expectEnd({ kind: "tcp", host: "127.0.0.1", port }, "ok", /connected to 127\.0\.0\.1:/);
-    for (let i = 0; i < 100 && !sockets[0]?.closed; i++) await new Promise((r) => setTimeout(r, 10));
-    assert.equal(sockets[0]?.closed, true);
+    await until("the connection is closed", () => sockets[0]?.closed);
   });
 
   test("a closed port is definite, by address and by name", async () => {
-    const port = await closedPort();
+    const port = await freePort();
     await expectEnd(
       { kind: "tcp", host: "127.0.0.1", port },
       "definite",
@@ -112,9 +113,11 @@ describe("tcp", () => {
   });
 
   test("a name that does not exist says nothing of the target", async () => {
-    const result = await prober.run({ kind: "tcp", host: "nosuch.invalid", port: 80 }, 3000);
-    // Without any name server the resolver is silent instead: also no word from the target.
-    assert.ok(result.kind === "failed" || result.kind === "ambiguous", `${result.kind}: ${result.text}`);
+    const missing = Object.assign(new Error("no such name"), { code: "ENOTFOUND" });
+    const lookup: net.LookupFunction = (_, __, done) => process.nextTick(done, missing, []);
+    const options = { timeoutMs: 3000, signal: new AbortController().signal, lookup };
+    const result = await probeTcp({ kind: "tcp", host: "nosuch.invalid", port: 80 }, options);
+    assert.equal(result.kind, "failed", result.text);
   });
 });
 
@@ -284,7 +287,7 @@ describe("http", () => {
   });
 
   test("a closed port is definite, and a server that speaks no HTTP too", async () => {
-    await expectEnd(httpSpec(`http://127.0.0.1:${await closedPort()}/`), "definite", /connection refused/);
+    await expectEnd(httpSpec(`http://127.0.0.1:${await freePort()}/`), "definite", /connection refused/);
     const odd = await listen(
       net.createServer((socket) => {
         socket.on("error", () => {});
@@ -307,21 +310,8 @@ describe("https", () => {
   before(async () => {
     dir = mkdtempSync(join(tmpdir(), "pointsman-probe-"));
     caFile = join(dir, "cert.pem");
-    const keyFile = join(dir, "key.pem");
-    const subject = ["-subj", "/CN=shop.example", "-addext", "subjectAltName=DNS:shop.example,IP:127.0.0.1"];
-    const kind = [
-      "req",
-      "-x509",
-      "-newkey",
-      "ec",
-      "-pkeyopt",
-      "ec_paramgen_curve:P-256",
-      "-nodes",
-      "-days",
-      "2",
-    ];
-    execFileSync("openssl", [...kind, "-keyout", keyFile, "-out", caFile, ...subject], { stdio: "ignore" });
-    const options = { key: readFileSync(keyFile), cert: readFileSync(caFile) };
+    const options = await selfSigned(["shop.example", "127.0.0.1"]);
+    writeFileSync(caFile, options.cert);
     port = await listen(https.createServer(options, (_, response) => response.end("secure")));
   });
   after(() => rmSync(dir, { recursive: true, force: true }));
@@ -401,15 +391,14 @@ describe("exec", () => {
     await expectEnd(spec("printf 'red \\033[31m alert'"), "ok", /: red \[31m alert$/);
   });
 
-  test("a check that ignores SIGTERM and leaves grandchildren ends as silence in time", async () => {
-    const startedAt = performance.now();
-    await expectEnd(
-      spec("trap '' TERM; sleep 60 & while :; do sleep 1; done"),
-      "ambiguous",
-      /did not end in 400 ms/,
-      400,
-    );
-    assert.ok(performance.now() - startedAt < 3000);
+  test("a check that ignores SIGTERM and leaves grandchildren ends as silence in time", async (t) => {
+    const ready = join(scratchDirectory(t), "ready");
+    const running = prober.run(spec(`trap '' TERM; sleep 60 & : > ${ready}; while :; do sleep 1; done`), 400);
+    await until("the check is ready", () => existsSync(ready));
+    clock.jump(400);
+    const result = await running;
+    assert.equal(result.kind, "ambiguous", result.text);
+    assert.match(result.text, /did not end in 400 ms/);
   });
 });
 
@@ -420,7 +409,7 @@ test("a closed prober ends what runs and takes no more", async () => {
     own.run(httpSpec(`http://127.0.0.1:${port}/`), 60_000),
     own.run({ kind: "exec", command: ["sleep", "60"], expectExit: 0 }, 60_000),
   ];
-  await new Promise((resolve) => setTimeout(resolve, 100));
+  await clock.runFor(100);
   own.close();
   for (const result of await Promise.all(running)) assert.equal(result.kind, "failed");
   const later = await own.run({ kind: "tcp", host: "127.0.0.1", port }, 1000);
@@ -429,10 +418,11 @@ test("a closed prober ends what runs and takes no more", async () => {
 
 test("an answer that lay in the kernel while this process was busy is not taken for silence", async () => {
   const port = await listen(net.createServer((socket) => socket.on("error", () => {})));
+  // Continues in the phase of the event loop in which real timers fire.
+  await sleep(1);
   const pending = prober.run({ kind: "tcp", host: "127.0.0.1", port }, 100);
   await new Promise((resolve) => process.nextTick(resolve));
-  const untilMs = performance.now() + 300;
-  while (performance.now() < untilMs);
+  clock.jump(300);
   const result = await pending;
   assert.equal(result.kind, "ok", result.text);
 });
@@ -440,9 +430,8 @@ test("an answer that lay in the kernel while this process was busy is not taken 
 test("a silence that was noticed late is our own stall and no evidence", async () => {
   const port = await listen(net.createServer((socket) => socket.on("error", () => {})));
   const pending = prober.run(httpSpec(`http://127.0.0.1:${port}/`), 100);
-  await new Promise((resolve) => setTimeout(resolve, 20));
-  const untilMs = performance.now() + 900;
-  while (performance.now() < untilMs);
+  await clock.runFor(20);
+  clock.jump(900);
   const result = await pending;
   assert.equal(result.kind, "failed", result.text);
   assert.match(result.text, /itself stood still: its timeout of 100 ms came \d+ ms late/);

@@ -12,9 +12,13 @@ import { ProviderError } from "../../../src/drivers/provider/error.js";
 import { askHaproxy, type HaproxyView } from "../../../src/drivers/provider/haproxy.js";
 import { powerdnsZone } from "../../../src/drivers/provider/powerdns.js";
 import { readJson, readValue } from "../../../src/drivers/provider/zone-api.js";
+import { cpuMsOf } from "../../support/cpu-time.js";
+import { stoppedClock } from "../../support/loop-clock.js";
+
+stoppedClock();
 
 const budget = { timeoutMs: 60_000, signal: new AbortController().signal };
-/** Tells milliseconds from the square of the length. Unit: ms. */
+/** CPU time that tells linear from quadratic work. Unit: ms. */
 const LINEAR_MS = 5000;
 
 test("a list of wrong items is judged up to the first one", () => {
@@ -35,9 +39,10 @@ test("a list of wrong items is judged up to the first one", () => {
 });
 
 test("quotes that are never closed are read in one pass", () => {
-  const startedAt = performance.now();
-  readValue("TXT", `"${'\\"'.repeat(300_000)}`);
-  assert.ok(performance.now() - startedAt < LINEAR_MS);
+  const cpuMs = cpuMsOf(() => {
+    readValue("TXT", `"${'\\"'.repeat(300_000)}`);
+  });
+  assert.ok(cpuMs < LINEAR_MS);
   assert.deepEqual(readValue("TXT", '"a \\"b\\\\" "\\195\\169" "c"'), txtRdata('a "b\\éc'));
 });
 
@@ -69,17 +74,17 @@ test("a whole zone of 30,000 names is asked for once, and read elsewhere", async
     set("_pointsman.www.example.com.", "TXT", '"epoch=1"'),
   ]);
   const names = ["www.example.com", "_pointsman.www.example.com", "api.example.com"];
-  let turns = 0;
-  const timer = setInterval(() => turns++, 1);
+  const parse = context.mock.method(JSON, "parse");
   const { sets } = await zone.read(names, budget);
-  clearInterval(timer);
   assert.deepEqual(sets, [
     { name: names[0], type: "A", rdata: [encodeValue("A", "192.0.2.1"), encodeValue("A", "192.0.2.2")] },
     { name: names[1], type: "TXT", rdata: [txtRdata("epoch=1")] },
   ]);
-  // One more is under way when the first has no answer for a while.
-  assert.ok(asked() <= 4, `asked ${asked()} times`);
-  assert.ok(turns > 2, "this thread stood still");
+  assert.equal(asked(), 1);
+  assert.ok(
+    parse.mock.calls.every(({ arguments: [text] }) => text.length < 100_000),
+    "the zone was parsed in this thread",
+  );
 });
 
 test("a stranger's odd name is passed over, and an odd value of ours is named", async (context) => {
@@ -132,11 +137,11 @@ test("what HAProxy says is read in one pass, and its words are cut", async (cont
     ],
   );
   assert.equal(view.servers.get("old")?.ordered, "maint");
-  const startedAt = performance.now();
+  const before = process.cpuUsage();
   assert.equal((await haproxy(context, `proc.${"value=<".repeat(140_000)}\n${table}`)).mark, "");
   const wide = `# pxname,svname,${"x,".repeat(200_000)}status\n${"shop,w\n".repeat(4000)}`;
   assert.equal((await haproxy(context, wide)).servers.get("w")?.status, "");
-  assert.ok(performance.now() - startedAt < LINEAR_MS);
+  assert.ok(process.cpuUsage(before).user / 1000 < LINEAR_MS);
   const long = await haproxy(context, `# pxname,svname,status\nshop,web,${"U".repeat(500_000)}\n`);
   assert.equal(long.servers.get("web")?.status.length, 300);
   for (const endless of ["x".repeat(2_000_000), "\n".repeat(900_000)])

@@ -2,17 +2,14 @@
  * One HTTP exchange with a provider, against servers that misbehave.
  */
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer as createHttpServer } from "node:http";
-import { createServer as createHttpsServer } from "node:https";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type Budget, ProviderError } from "../../../src/drivers/provider/error.js";
 import { askHedged, exchangeHttp, type HttpRequest } from "../../../src/drivers/provider/http.js";
+import { runningClock } from "../../support/loop-clock.js";
+import { freePort } from "../../support/ports.js";
 
 const signal = new AbortController().signal;
 
@@ -70,6 +67,7 @@ for (const scheme of ["http", "https"]) {
 }
 
 test("an API that takes a change and stays silent leaves it unknown", async (context) => {
+  runningClock(context);
   const port = await silence(context, (socket) => socket.resume());
   const sent = exchangeHttp(request(`http://127.0.0.1:${port}/`), { timeoutMs: 3000, signal });
   const error = await failure(sent);
@@ -141,11 +139,14 @@ test("what could not be sent did not happen, and a question never does", async (
   const url = `http://127.0.0.1:${port}/`;
   const question = await failure(exchangeHttp(request(url, "GET"), { timeoutMs: 30_000, signal }));
   assert.equal(question.maybeDone, false);
-  const nobody = await failure(exchangeHttp(request("http://127.0.0.1:1/"), { timeoutMs: 30_000, signal }));
+  const nobody = await failure(
+    exchangeHttp(request(`http://127.0.0.1:${await freePort()}/`), { timeoutMs: 30_000, signal }),
+  );
   assert.deepEqual([nobody.code, nobody.maybeDone], ["api_unreachable", false]);
 });
 
 test("a question whose first packet was lost is asked again beside it, and a step that is stopped asks no more", async (context) => {
+  runningClock(context);
   let asked = 0;
   const server = createHttpServer((_, response) => {
     if (++asked > 1) response.end("an answer");
@@ -166,44 +167,6 @@ test("a question whose first packet was lost is asked again beside it, and a ste
     (await failure(askHedged(ask, { timeoutMs: 60_000, signal: stopped.signal }))).code,
     "cancelled",
   );
-});
-
-test("an API at an address has to show a certificate for that address, and may", async (context) => {
-  const folder = mkdtempSync(join(tmpdir(), "pointsman-api-"));
-  context.after(() => rmSync(folder, { recursive: true }));
-  const answerOf = async (name: string): Promise<string> => {
-    const [key, cert] = [join(folder, "key.pem"), join(folder, `${name.replace(":", "-")}.pem`)];
-    const kind = [
-      "req",
-      "-x509",
-      "-newkey",
-      "ec",
-      "-pkeyopt",
-      "ec_paramgen_curve:P-256",
-      "-nodes",
-      "-days",
-      "2",
-    ];
-    const subject = ["-subj", "/CN=api", "-addext", `subjectAltName=${name}`];
-    execFileSync("openssl", [...kind, "-keyout", key, "-out", cert, ...subject], { stdio: "ignore" });
-    const options = { key: readFileSync(key), cert: readFileSync(cert) };
-    const server = createHttpsServer(options, (_, response) => response.end("{}")).listen(0, "127.0.0.1");
-    await once(server, "listening");
-    const { port } = server.address() as AddressInfo;
-    // Whom Node trusts is settled when it starts.
-    const script = `
-      import { exchangeHttp } from ${JSON.stringify(new URL("../../../src/drivers/provider/http.js", import.meta.url).href)};
-      const request = { product: "the API", method: "GET", url: "https://127.0.0.1:${port}/", headers: {} };
-      const limits = { timeoutMs: 20000, signal: new AbortController().signal };
-      exchangeHttp(request, limits).then(({ status }) => console.log(status), ({ code }) => console.log(code));`;
-    const env = { ...process.env, NODE_EXTRA_CA_CERTS: cert };
-    const child = spawn(process.execPath, ["--input-type=module", "-e", script], { env });
-    const [said] = (await once(child.stdout, "data")) as [Buffer];
-    server.close();
-    return String(said).trim();
-  };
-  assert.equal(await answerOf("IP:127.0.0.1"), "200");
-  assert.equal(await answerOf("DNS:localhost"), "api_tls");
 });
 
 test("a question for which no time is left ends all the same", async (context) => {

@@ -1,23 +1,21 @@
 /**
  * What is special about Route 53: a client that may be missing, changes that take their time, sets that are not plain.
- * What it has in common with other providers is in provider-route.test.ts.
+ * What it has in common with other providers is in provider-route.contract.ts.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { encodeValue } from "../../../src/drivers/dns/rdata.js";
 import { ProviderError } from "../../../src/drivers/provider/error.js";
 import { route53Zone } from "../../../src/drivers/provider/route53.js";
 import type { ZoneApi, ZoneSet } from "../../../src/drivers/provider/zone-api.js";
+import { runningClock } from "../../support/loop-clock.js";
 import { type Route53, startRoute53 } from "../../support/route53.js";
 
-const CLIENT = fileURLToPath(new URL("../../../../node_modules/@aws-sdk/client-route-53", import.meta.url));
-const skip =
-  existsSync(CLIENT) || process.env["CI"] === "true" ? false : "npm ci brings @aws-sdk/client-route-53";
+runningClock();
+
 const NAME = "www.example.com";
 const budget = (timeoutMs = 60_000) => ({ timeoutMs, signal: new AbortController().signal });
 const address = (text: string): ZoneSet => ({ name: NAME, type: "A", rdata: [encodeValue("A", text)] });
@@ -55,9 +53,7 @@ test("without the official client the error says how to install it", async () =>
   zone.close();
 });
 
-test("a change is over when all name servers have it, and unknown when that takes too long", {
-  skip,
-}, async (context) => {
+test("a change is over when all name servers have it, and unknown when that takes too long", async (context) => {
   const { server, zone } = await scene(context);
   server.looksUntilSync = 2;
   await (await zone.read([NAME], budget())).replace([address("192.0.2.1")], 5, budget());
@@ -67,7 +63,7 @@ test("a change is over when all name servers have it, and unknown when that take
   assert.deepEqual([error.code, error.maybeDone, error.retriable], ["api_pending", true, true]);
 });
 
-test("a batch that is based on what stands no more is refused whole", { skip }, async (context) => {
+test("a batch that is based on what stands no more is refused whole", async (context) => {
   const { server, zone } = await scene(context);
   await (await zone.read([NAME], budget())).replace([address("192.0.2.1")], 5, budget());
   const reading = await zone.read([NAME], budget());
@@ -81,7 +77,7 @@ test("a batch that is based on what stands no more is refused whole", { skip }, 
   );
 });
 
-test("a weighted set is left alone", { skip }, async (context) => {
+test("a weighted set is left alone", async (context) => {
   const { server, zone } = await scene(context);
   const ResourceRecords = [{ Value: "192.0.2.1" }];
   server.put({ Name: NAME, Type: "A", TTL: 5, SetIdentifier: "one", ResourceRecords });
@@ -90,9 +86,7 @@ test("a weighted set is left alone", { skip }, async (context) => {
   assert.match(error.message, /routing policy/);
 });
 
-test("names and texts are escaped in octal, and nobody else's name ends the reading", {
-  skip,
-}, async (context) => {
+test("names and texts are escaped in octal, and nobody else's name ends the reading", async (context) => {
   const { server, zone } = await scene(context);
   const TTL = 5;
   server.put({ Name: "xf\\374bar.example.com", Type: "A", TTL, ResourceRecords: [{ Value: "192.0.2.9" }] });
@@ -104,9 +98,7 @@ test("names and texts are escaped in octal, and nobody else's name ends the read
   assert.deepEqual((await zone.read([text.name], budget())).sets, [text]);
 });
 
-test("a group of thirty names is read in one question, and pages are followed to the last name", {
-  skip,
-}, async (context) => {
+test("a group of thirty names is read in one question, and pages are followed to the last name", async (context) => {
   const { server, zone } = await scene(context);
   const ResourceRecords = [{ Value: "192.0.2.1" }];
   const names = Array.from({ length: 30 }, (_, at) => `n${at}-x.example.com`);
@@ -121,9 +113,7 @@ test("a group of thirty names is read in one question, and pages are followed to
   assert.deepEqual(sets.map(({ name }) => name).sort(), [`_pointsman.${NAME}`, NAME]);
 });
 
-test("who gives up in the queue costs nobody a turn, and nothing of it has happened", {
-  skip,
-}, async (context) => {
+test("who gives up in the queue costs nobody a turn, and nothing of it has happened", async (context) => {
   const { server, zone } = await scene(context);
   const reading = await zone.read([NAME], budget());
   const crowd = Array.from({ length: 60 }, () => failure(zone.read([NAME], budget(400))).catch(() => null));
@@ -136,9 +126,7 @@ test("who gives up in the queue costs nobody a turn, and nothing of it has happe
   assert.ok(performance.now() - startedAt < 5000, "sixty turns take fifteen seconds");
 });
 
-test("when many groups move at once, all are changed before anybody looks whether a change has arrived", {
-  skip,
-}, async (context) => {
+test("when many groups move at once, all are changed before anybody looks whether a change has arrived", async (context) => {
   const { server, zone } = await scene(context);
   server.rate = 5;
   const names = Array.from({ length: 12 }, (_, at) => `n${at}.example.com`);
@@ -153,7 +141,7 @@ test("when many groups move at once, all are changed before anybody looks whethe
   assert.ok(changed >= names.length - 1, `${changed} were changed before`);
 });
 
-test("a change that meets nobody has not been carried out", { skip }, async (context) => {
+test("a change that meets nobody has not been carried out", async (context) => {
   const { server, zone } = await scene(context);
   const reading = await zone.read([NAME], budget());
   await server.close();
@@ -161,9 +149,7 @@ test("a change that meets nobody has not been carried out", { skip }, async (con
   assert.deepEqual([error.code, error.maybeDone, error.retriable], ["api_unreachable", false, true]);
 });
 
-test("a witness in China or a government cloud asks the Route 53 of its partition", {
-  skip,
-}, async (context) => {
+test("a witness in China or a government cloud asks the Route 53 of its partition", async (context) => {
   const before = process.env["AWS_REGION"];
   context.after(() => {
     if (before === undefined) delete process.env["AWS_REGION"];
@@ -182,7 +168,7 @@ test("a witness in China or a government cloud asks the Route 53 of its partitio
   }
 });
 
-test("an answer without end is ended", { skip }, async (context) => {
+test("an answer without end is ended", async (context) => {
   let sent = 0;
   const server = createServer((_, response) => {
     const pump = (): void => {

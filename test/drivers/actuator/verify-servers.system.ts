@@ -45,7 +45,7 @@ for (const [who, withoutKey] of [
     const primary = await start(context, "bind", { key, withoutKey });
     const secondary = await start(context, "knot", { records: NEW });
     const config = configure(`    route: [{ ${routeTo(primary.address, key.name)} }]
-    verify: { servers: ["${primary.address}", "${secondary.address}"], timeout: 4s }`);
+    verify: { servers: ["${primary.address}", "${secondary.address}"], timeout: 50s }`);
     const secrets = () => Promise.resolve(key.secret);
     const { actuator } = actuatorOf(context, config, { secrets });
     for (const step of ["route", "verify"] as const) {
@@ -83,15 +83,15 @@ for (const kind of ["bind", "knot"] satisfies NameServerKind[]) {
     const resolvConf = join(directory, "resolv.conf");
     await writeFile(resolvConf, `nameserver ${resolver?.host}\n`);
     const worker = fileURLToPath(new URL("verify-worker.js", import.meta.url));
-    const verify = (kind: VerifyWork["kind"]): StepOutcome => {
-      const lines = `    route: [{ ${routeTo(primary.address, key.name)} }]\n    verify: { timeout: 6s }`;
+    const verify = (kind: VerifyWork["kind"], timeout = "6s"): StepOutcome => {
+      const lines = `    route: [{ ${routeTo(primary.address, key.name)} }]\n    verify: { timeout: ${timeout} }`;
       const work: VerifyWork = { lines, secret: key.secret.toString("base64"), kind };
       // In a mount namespace, so that the host's own file stays as it is.
       const script = 'mount --bind "$0" /etc/resolv.conf && exec "$@"';
       const argv = ["-m", "sh", "-c", script, resolvConf, process.execPath, worker, JSON.stringify(work)];
-      return JSON.parse(lab.run(1, "unshare", argv, { timeoutMs: 20_000 })) as StepOutcome;
+      return JSON.parse(lab.run(1, "unshare", argv, { timeoutMs: 120_000 })) as StepOutcome;
     };
-    const outcome = verify("switchover");
+    const outcome = verify("switchover", "50s");
     assert.equal(outcome.kind, "done", outcome.message);
     for (const { host } of [own, theirs].flatMap((one) => one ?? []))
       assert.ok(outcome.detail.includes(`authoritative ${host}:53: agreed`), outcome.detail);

@@ -26,7 +26,7 @@ test("a wrong secret, an unknown key and a wrong clock are named as what may be 
         ttlSeconds: 5,
         records,
         knownValues: [{ site: "a", records }],
-        timeoutMs: 10_000,
+        timeoutMs: 60_000,
       },
       new AbortController().signal,
       options,

@@ -1,5 +1,5 @@
 /**
- * Secondaries follow each move at once, whatever the primary is: BIND as the secondary of BIND, Knot and PowerDNS.
+ * Secondaries follow each move, whatever the primary is: BIND as the secondary of BIND, Knot and PowerDNS.
  *
  * In a namespace, because PowerDNS looks up the names of a zone's name servers wherever the system does.
  */
@@ -19,8 +19,6 @@ import { type Powerdns, skipPowerdns, startPowerdns } from "../../support/powerd
 import { actuatorOf, configure, order } from "./fixture.js";
 
 const ZONE = "example.com";
-/** On a quiet line; the primary itself has the records when the route step ends. Unit: ms. */
-const FOLLOWS_WITHIN_MS = 2000;
 
 const skip = skipWithoutNetns() || skipNameServer("bind") || skipNameServer("knot") || skipPowerdns();
 
@@ -44,18 +42,17 @@ describe("secondaries", { skip, concurrency: false }, () => {
     const secondary = await startSecondary({ ...place, zone: ZONE, port, primaryPort });
     context.after(() => secondary.close());
     const config = configure(`    route: [{ ${route} }]
-    verify: { servers: ["${address}", "${secondary.address}"], resolvers: "${address}", timeout: 8s }`);
+    verify: { servers: ["${address}", "${secondary.address}"], resolvers: "${address}", timeout: 50s }`);
     const { actuator } = actuatorOf(context, config, { secrets: () => Promise.resolve(secret) });
-    const run = (step: StepName, to: "a" | "b", epoch: number) =>
-      actuator.run(order(config, step, { to, epoch, kind: "switchover" }));
+    const run = (step: StepName, to: "a" | "b", epoch: number, deadlineMs = 60_000) =>
+      actuator.run(order(config, step, { to, epoch, deadlineMs, kind: "switchover" }));
     const move = async (to: "a" | "b", epoch: number): Promise<void> => {
       const routed = await run("route", to, epoch);
       assert.equal(routed.kind, "done", routed.message);
       const verified = await run("verify", to, epoch);
       assert.equal(verified.kind, "done", `${verified.message}\n${secondary.log()}`);
-      const tookMs = [...verified.detail.matchAll(/agreed after (\d+) ms/g)].map(([, ms]) => Number(ms));
-      assert.equal(tookMs.length, 3, verified.detail);
-      assert.ok(Math.max(...tookMs) < FOLLOWS_WITHIN_MS, verified.detail);
+      // The zone is refreshed only once an hour, so the secondary was notified.
+      assert.equal(verified.detail.match(/agreed after/g)?.length, 3, verified.detail);
     };
     return { run, move };
   };
@@ -124,7 +121,7 @@ describe("secondaries", { skip, concurrency: false }, () => {
     );
     assert.match(refused.message, /`pdnsutil set-meta example\.com SOA-EDIT-API DEFAULT`/);
     assert.equal((await run("route", "b", 7)).kind, "done", "a failover is not kept");
-    const verified = await run("verify", "b", 7);
+    const verified = await run("verify", "b", 7, 8000);
     assert.deepEqual([verified.kind, verified.code], ["failed", "serial_not_raised"], verified.message);
     (server as Powerdns | null)?.util("set-meta", ZONE, "SOA-EDIT-API", "DEFAULT");
     assert.equal((await run("precheck", "a", 8)).kind, "done");

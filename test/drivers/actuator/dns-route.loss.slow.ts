@@ -1,6 +1,6 @@
 /**
  * The route step on a line that loses 30 % of the packets each way: BIND and the step in network namespaces.
- * About 15 s: a median needs steps enough, and a bad line takes its time.
+ * Times are only reported; dns-client/hedge.test.ts checks the pace of the copies on a fake clock.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -44,25 +44,22 @@ describe("route step on a line that loses 30 % each way", {
     const { stdout } = await promisify(execFile)("ip", argv, { timeout: 240_000 });
     return JSON.parse(stdout) as RouteWorkReport;
   };
-  const check = (t: TestContext, report: RouteWorkReport): { median: number; max: number } => {
+  const check = (t: TestContext, report: RouteWorkReport): void => {
     for (const step of report.steps) assert.equal(step.kind, "done", step.message);
     assert.deepEqual(report.left, [], "a socket or a timer outlived its step");
     const sorted = report.steps.map(({ tookMs }) => tookMs).sort((a, b) => a - b);
     const median = ((sorted[STEPS / 2 - 1] ?? 0) + (sorted[STEPS / 2] ?? 0)) / 2;
     const max = sorted.at(-1) ?? 0;
     t.diagnostic(`median ${median} ms, max ${max} ms of ${sorted.join(" ")}`);
-    return { median, max };
   };
 
-  test("without loss each step is done in a few round trips", async (t) => {
-    const { median } = check(t, await play("clean"));
-    assert.ok(median < 300, `${median} ms`);
+  test("without loss each step is done", async (t) => {
+    check(t, await play("clean"));
   });
 
-  test("with loss the usual step is done within a second, and the worst within half of its budget", async (t) => {
+  test("with loss each step is done too", async (t) => {
     lab.lossEverywhere(30);
-    const { median, max } = check(t, await play("lossy"));
-    assert.ok(median < 1_500 && max < 5_000, `median ${median} ms, max ${max} ms`);
+    check(t, await play("lossy"));
   });
 
   test("so it is where a firewall lets no UDP through", async (t) => {
@@ -71,7 +68,6 @@ describe("route step on a line that loses 30 % each way", {
     const noUdp =
       "table inet wall { chain out { type filter hook output priority 0; udp dport 5353 drop; }; }";
     lab.run(1, "nft", ["-f", "-"], { input: noUdp });
-    const { median, max } = check(t, await play("wall"));
-    assert.ok(median < 2_000 && max < 6_000, `median ${median} ms, max ${max} ms`);
+    check(t, await play("wall"));
   });
 });

@@ -5,7 +5,10 @@ import assert from "node:assert/strict";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { startHttpsServer } from "../../support/https-server.js";
+import { stoppedClock } from "../../support/loop-clock.js";
 import { actuatorOf, configure, order } from "./fixture.js";
+
+stoppedClock();
 
 test("PowerDNS, a webhook that moves traffic and one that is told of it each have a caFile", async (context) => {
   /** What PowerDNS was told last, as it gives it back. */

@@ -23,7 +23,7 @@ test("checks, providers and webhooks trust the system's authorities, or those of
     const { HttpProber } = await import("${SOURCES}probe/http.js");
     const { postWebhook } = await import("${SOURCES}actuator/webhook.js");
     const { lookup } = await import("node:dns");
-    const [caFile, timeoutMs, signal] = [process.argv[1] || null, 5000, new AbortController().signal];
+    const [caFile, timeoutMs, signal] = [process.argv[1] || null, 60000, new AbortController().signal];
     const tls = { verify: true, caFile, serverName: null };
     const spec = { kind: "http", url: "${url}", method: "GET", headers: [], expectStatus: [[200, 200]], expectBody: null, tls };
     const check = await new HttpProber(lookup).run(spec, timeoutMs, signal);
