@@ -1,4 +1,4 @@
-/** Every caller of `dial` at a name whose first address is late. It takes a process for each, and the kernel's retry. */
+/** Every caller of `dial` at a name whose first address is late. Each needs a process of its own as the server. */
 import assert from "node:assert/strict";
 import dns from "node:dns";
 import { syncBuiltinESMExports } from "node:module";
