@@ -4,11 +4,12 @@
  */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
+import { scaled } from "../support/scale.js";
 import { allReaders } from "./catalogue.js";
 import { tryReader } from "./trial.js";
 
 const SEED = 1;
-const RUNS = 100;
+const RUNS = scaled(100);
 /** Larger ones take their time, and grow as these do. */
 const SIZE_MAX = 65_536;
 

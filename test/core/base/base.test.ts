@@ -7,6 +7,7 @@ import fc from "fast-check";
 import { crc32c } from "../../../src/core/base/crc32c.js";
 import { nextBelow, randomState } from "../../../src/core/base/random.js";
 import { decodeUtf8, encodeUtf8 } from "../../../src/core/base/utf8.js";
+import { scaled } from "../../support/scale.js";
 
 test("CRC-32C agrees with the vectors of RFC 3720", () => {
   assert.equal(crc32c(new Uint8Array(32)), 0x8a9136aa);
@@ -21,6 +22,7 @@ test("UTF-8 agrees with the platform's encoder in both directions", () => {
     fc.property(fc.oneof(fc.string({ unit: "binary" }), fc.string({ unit: halves })), (text) => {
       assert.deepEqual(encodeUtf8(text), new Uint8Array(new TextEncoder().encode(text)));
     }),
+    { numRuns: scaled(100) },
   );
   fc.assert(
     fc.property(fc.uint8Array(), (bytes) => {
@@ -32,7 +34,7 @@ test("UTF-8 agrees with the platform's encoder in both directions", () => {
       }
       assert.equal(decodeUtf8(bytes), expected);
     }),
-    { numRuns: 2000 },
+    { numRuns: scaled(2000) },
   );
 });
 

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { randomState } from "../../../src/core/base/random.js";
 import { PathLoss, RUN_MAX } from "../../../src/core/health/silence.js";
+import { scaled } from "../../support/scale.js";
 import { bernoulli, gilbertElliott, Host, type Line } from "./lossy-path.js";
 
 function clean(answers: number): PathLoss {
@@ -109,7 +110,7 @@ describe("a healthy target on a lossy line", () => {
       for (const [name, lineOf] of Object.entries(LINES)) {
         let alarms = 0;
         let probes = 0;
-        for (let seed = 1; seed <= 3; seed++) {
+        for (let seed = 1; seed <= scaled(3); seed++) {
           const host = new Host(targets, falseAlarm, 1);
           const line = lineOf(seed);
           for (let i = 0; i < 1000; i++) host.probe(line);
@@ -135,14 +136,14 @@ describe("a healthy target on a lossy line", () => {
     for (const targets of [1, 3])
       for (const silent of [0.3, 0.5, 0.65]) {
         let alarms = 0;
-        for (let seed = 1; seed <= 10; seed++) {
+        for (let seed = 1; seed <= scaled(10); seed++) {
           const host = new Host(targets, 1e-6);
           const line = bernoulli(randomState(seed, "line"), silent);
           for (let i = 0; i < 200; i++) host.probe(line);
           for (let i = 0; i < 3000; i++) alarms += host.probe(line);
         }
         t.diagnostic(
-          `${targets} target(s), ${silent * 100} % silent: ${alarms} false alarms in 10 times five minutes`,
+          `${targets} target(s), ${silent * 100} % silent: ${alarms} false alarms in ${scaled(10)} times five minutes`,
         );
         assert.equal(alarms, 0);
       }
@@ -153,7 +154,7 @@ describe("a healthy target on a lossy line", () => {
     for (const targets of [1, 3]) {
       for (const silent of [0.3, 0.5, 0.65, 0.8]) {
         let hit = 0;
-        const runs = 100;
+        const runs = scaled(100);
         for (let seed = 1; seed <= runs; seed++) {
           const host = new Host(targets, 1e-6);
           const line = bernoulli(randomState(seed, "line"), silent);
@@ -174,10 +175,10 @@ describe("a healthy target on a lossy line", () => {
   });
 });
 
-/** Probes until `targets` of a host that died on such a line are all down: median and worst of 20. */
+/** Probes until `targets` of a host that died on such a line are all down: median and worst over the seeds. */
 function delaysOf(targets: number, silent: number): { median: number; worst: number } {
   const delays: number[] = [];
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= scaled(20, 5); seed++) {
     const host = new Host(targets, 1e-6);
     const line = bernoulli(randomState(seed, "line"), silent);
     for (let i = 0; i < 1500; i++) host.probe(line);
@@ -191,7 +192,7 @@ function delaysOf(targets: number, silent: number): { median: number; worst: num
     delays.push(delay);
   }
   delays.sort((a, b) => a - b);
-  return { median: delays[10] ?? 0, worst: delays.at(-1) ?? 0 };
+  return { median: delays[Math.floor(delays.length / 2)] ?? 0, worst: delays.at(-1) ?? 0 };
 }
 
 test("a dead host is noticed fast on a clean line, and in bounded time on a bad one", (t) => {

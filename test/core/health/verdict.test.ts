@@ -9,6 +9,7 @@ import { judgeGroup, judgeSite, judgeTarget } from "../../../src/core/health/hea
 import type { GroupConfig } from "../../../src/core/model/config.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
 import type { State, WitnessRecord } from "../../../src/core/model/state.js";
+import { scaled } from "../../support/scale.js";
 import { configOf, targetOf } from "./fixture.js";
 
 /** `up@100` an opinion and since when; `stale`, `abstaining`, `missing` (no record) and `blind` (no such target). */
@@ -133,7 +134,7 @@ describe("verdict on a target", () => {
         const expected = said("up") >= needed ? "up" : said("down") >= needed ? "down" : "unknown";
         assert.equal(found.verdict, expected);
       }),
-      { seed: 1, numRuns: 500 },
+      { seed: 1, numRuns: scaled(500) },
     );
   });
 });

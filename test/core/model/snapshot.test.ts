@@ -8,6 +8,7 @@ import { crc32c } from "../../../src/core/base/crc32c.js";
 import { logIndex, siteId, term, witnessId } from "../../../src/core/base/ids.js";
 import { decodeState, encodeState } from "../../../src/core/model/snapshot.js";
 import { type AuditRecord, EMPTY_STATE, HISTORY_MAX, type State } from "../../../src/core/model/state.js";
+import { scaled } from "../../support/scale.js";
 import { config, LEADER, Log, withPrimary } from "./fixture.js";
 
 function record(index: number, message: string, detail: readonly string[] = []): AuditRecord {
@@ -65,6 +66,7 @@ test("a state is read back as it was written, and equal states give equal bytes"
         parts.map((bytes) => crc32c(bytes)),
       );
     }),
+    { numRuns: scaled(100) },
   );
 });
 
@@ -96,7 +98,7 @@ test("damaged bytes give an error with the number of the part, or another state,
       if ("error" in read) assert.match(read.error, /part \d+/);
       else assert.ok(read.appliedIndex >= 0);
     }),
-    { numRuns: 60 },
+    { numRuns: scaled(60) },
   );
 });
 

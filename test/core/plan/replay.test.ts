@@ -9,6 +9,7 @@ import type { GroupConfig } from "../../../src/core/model/config.js";
 import type { Opinion } from "../../../src/core/model/observation.js";
 import type { StepOutcome } from "../../../src/core/model/state.js";
 import { rollbackSteps } from "../../../src/core/plan/plan.js";
+import { coveringRuns } from "../covering-runs.js";
 import {
   A,
   B,
@@ -179,9 +180,9 @@ test("random outcomes, crashes, views and people: every plan ends loudly, in ord
         assert.equal(world.log.group.lastEpoch, 1 + world.decisions);
       },
     ),
-    { numRuns: 400, includeErrorInReport: true },
+    { ...coveringRuns(400), includeErrorInReport: true },
   );
-  // The seed is a new one each time: about 20 of the rarest end, so that none would be a change of the test itself.
+  // A full run reaches the rarest end about 20 times.
   for (const [end, count] of Object.entries(ends)) assert.ok(count > 0, `${end}: ${count}`);
 });
 

@@ -1,16 +1,18 @@
 /**
- * Random histories in which members come and go (histories-members.ts). Seeds are fixed for CI; one more is drawn each
- * time and printed. RAFT_SEED and RAFT_RUNS search elsewhere.
+ * Random histories in which members come and go (histories-members.ts). The seed is fixed; a full run outside CI draws
+ * and prints one more. RAFT_SEED and TEST_SCALE search elsewhere.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { scaled } from "../../support/scale.js";
 import { playMembers } from "./histories-members.js";
 
-const numRuns = Number(process.env["RAFT_RUNS"] ?? 40);
+const FULL_RUNS = 40;
+const numRuns = scaled(FULL_RUNS, 10);
 const drawn = Math.floor(Math.random() * 2 ** 31);
 // What CI runs is the same each time: a finding of a drawn seed is for a desk, where RAFT_SEED repeats it.
-const fixed = process.env["CI"] === "true" ? [20260731] : [20260731, drawn];
+const fixed = process.env["CI"] === "true" || numRuns < FULL_RUNS ? [20260731] : [20260731, drawn];
 const seeds = process.env["RAFT_SEED"] === undefined ? fixed : [Number(process.env["RAFT_SEED"])];
 
 const histories = fc.tuple(

@@ -1,13 +1,14 @@
 /**
- * Random histories against an all-seeing observer (histories.ts). The seed is fixed; set RAFT_SEED and RAFT_RUNS to
+ * Random histories against an all-seeing observer (histories.ts). The seed is fixed; set RAFT_SEED and TEST_SCALE to
  * search elsewhere.
  */
 import { test } from "node:test";
 import fc from "fast-check";
+import { scaled } from "../../support/scale.js";
 import { converge, play } from "./histories.js";
 
 const seed = Number(process.env["RAFT_SEED"] ?? 20260730);
-const numRuns = Number(process.env["RAFT_RUNS"] ?? 300);
+const numRuns = scaled(300);
 
 const histories = fc.tuple(
   fc.constantFrom(1, 2, 3, 3, 3, 4, 5),

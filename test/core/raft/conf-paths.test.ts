@@ -21,6 +21,8 @@ import {
   toConfState,
 } from "../../../src/core/raft/configuration.js";
 import { jointVote } from "../../../src/core/raft/quorum.js";
+import { scaled } from "../../support/scale.js";
+import { coveringRuns } from "../covering-runs.js";
 import { Cluster } from "./cluster.js";
 
 const single: fc.Arbitrary<ConfChangeSingle> = fc.record(
@@ -73,9 +75,9 @@ test("dissertation 4.3: a change through a joint configuration ends where the si
       assert.deepEqual(must(leaveJoint(joint)), oneByOne);
       compared++;
     }),
-    { numRuns: 3000 },
+    coveringRuns(3000),
   );
-  assert.ok(compared > 1500, `${compared} of 3000 compared`);
+  assert.ok(compared > scaled(1500), `${compared} of ${scaled(3000)} compared`);
 });
 
 test("every configuration that a change leads to is sound: learners apart from voters, learners of tomorrow voting today", () => {
@@ -104,7 +106,7 @@ test("every configuration that a change leads to is sound: learners apart from v
         assert.deepEqual(fromConfState(toConfState(result)), result);
       }
     }),
-    { numRuns: 3000 },
+    { numRuns: scaled(3000) },
   );
 });
 
@@ -128,7 +130,7 @@ test("dissertation 4.1, 4.3: no two sets of members can decide apart, one before
         );
       }
     }),
-    { numRuns: 5000 },
+    { numRuns: scaled(5000) },
   );
 });
 
@@ -141,7 +143,7 @@ test("dissertation 4.2.1: learners are never asked: no vote of theirs decides an
         assert.ok(!decides(result, (id) => result.learners.includes(id)));
       }
     }),
-    { numRuns: 1000 },
+    { numRuns: scaled(1000) },
   );
 });
 
@@ -164,7 +166,7 @@ test("a change keeps its meaning through its bytes, and any bytes at all are dec
       assert.deepEqual({ ...decoded, context: [...decoded.context] }, { ...cc, context: [...cc.context] });
       assert.deepEqual(changed(c, decoded), changed(c, cc));
     }),
-    { numRuns: 1000 },
+    { numRuns: scaled(1000) },
   );
   fc.assert(
     fc.property(
@@ -175,7 +177,7 @@ test("a change keeps its meaning through its bytes, and any bytes at all are dec
         if (!("error" in decoded)) changed(configurationOf([nodeId(1)], []), decoded);
       },
     ),
-    { numRuns: 3000 },
+    { numRuns: scaled(3000) },
   );
 });
 
@@ -205,6 +207,6 @@ test("a leader has progress of exactly the members of each configuration that it
         if (confState.votersOutgoing.length > 0) node.applyConfChange({ type, data: new Uint8Array() });
       }
     }),
-    { numRuns: 500 },
+    { numRuns: scaled(500) },
   );
 });

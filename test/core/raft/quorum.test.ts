@@ -12,6 +12,7 @@ import {
   majorityCommitted,
   majorityVote,
 } from "../../../src/core/raft/quorum.js";
+import { scaled } from "../../support/scale.js";
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: 9 }).map(nodeId), { maxLength: 7 });
 const acks = fc.dictionary(fc.constantFrom("1", "2", "3", "4", "5", "6", "7", "8", "9"), fc.nat(9));
@@ -50,7 +51,7 @@ test("the commit index is the largest that more than half have, in each half", (
         Math.min(dumbCommitted(incoming, plain), dumbCommitted(outgoing, plain)),
       );
     }),
-    { numRuns: 2000 },
+    { numRuns: scaled(2000) },
   );
 });
 
@@ -67,7 +68,7 @@ test("a vote is decided exactly when the silent cannot change it any more", () =
       const joint = a === b ? a : [a, b].includes("VoteLost") ? "VoteLost" : "VotePending";
       assert.equal(jointVote({ incoming, outgoing }, votes), joint);
     }),
-    { numRuns: 2000 },
+    { numRuns: scaled(2000) },
   );
 });
 
@@ -83,6 +84,6 @@ test("any two deciding sets of one configuration, joint or not, have a member in
       if (decides(one) && decides(other))
         assert.ok(jointIds({ incoming, outgoing }).some((id) => one[id - 1] && other[id - 1]));
     }),
-    { numRuns: 3000 },
+    { numRuns: scaled(3000) },
   );
 });

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nextBelow, randomState } from "../../../src/core/base/random.js";
 import type { Message } from "../../../src/core/raft/raft.js";
+import { scaled } from "../../support/scale.js";
 import { among, Cluster, text } from "./cluster.js";
 
 const LEASE = { checkQuorum: true, preVote: true, readOnlyOption: "lease-based" } as const;
@@ -173,6 +174,6 @@ function runWithDrift(seed: number): number {
 
 test("dissertation 6.4.1: nobody answers on a lease once a later leader is elected, whatever clocks drift and messages do", () => {
   let answered = 0;
-  for (let seed = 1; seed <= 25; seed++) answered += runWithDrift(seed);
-  assert.ok(answered > 1000, `only ${answered} reads were answered on a lease: this shows little`);
+  for (let seed = 1; seed <= scaled(25); seed++) answered += runWithDrift(seed);
+  assert.ok(answered > 40 * scaled(25), `only ${answered} reads were answered on a lease: this shows little`);
 });

@@ -10,6 +10,7 @@ import {
   type Message,
   message,
 } from "../../../src/core/raft/raft.js";
+import { scaled } from "../../support/scale.js";
 import { Cluster } from "./cluster.js";
 
 const TYPES: readonly Message["type"][] = [
@@ -109,7 +110,7 @@ test("no message at all makes a member throw, in any role", () => {
         }
       },
     ),
-    { seed: 5, numRuns: 1500, includeErrorInReport: true },
+    { seed: 5, numRuns: scaled(1500), includeErrorInReport: true },
   );
 });
 

@@ -3,6 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { scaled } from "../../support/scale.js";
 import { Cluster } from "./cluster.js";
 
 /** Rounds in which the disks of `stalled` write nothing; everybody ticks once a round. */
@@ -65,7 +66,7 @@ test("a leader whose disk stands still goes on leading when nobody can take over
 
 test("of members with equal logs the preferred one is elected, and without it another one is, soon", () => {
   let won = 0;
-  for (let seed = 1; seed <= 20; seed++) {
+  for (let seed = 1; seed <= scaled(20); seed++) {
     const cluster = new Cluster(3, { checkQuorum: true, preVote: true, seed });
     for (const { id, node } of cluster.hosts) {
       node.setPreferred(id === 2 ? "yes" : "no");
@@ -87,5 +88,5 @@ test("of members with equal logs the preferred one is elected, and without it an
     if (first !== 2 && second === 2) won++;
     if (first === 2) won++;
   }
-  assert.equal(won, 20);
+  assert.equal(won, scaled(20));
 });

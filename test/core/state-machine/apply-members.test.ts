@@ -9,6 +9,7 @@ import { type Member, memberByNode, memberOf, votersOf } from "../../../src/core
 import type { State } from "../../../src/core/model/state.js";
 import { configureRefusal } from "../../../src/core/state-machine/apply-config.js";
 import { confChangeOf } from "../../../src/core/state-machine/apply-members.js";
+import { coveringRuns } from "../covering-runs.js";
 import { config, group, Log, started, W } from "../model/fixture.js";
 
 const D = witnessId("w-d");
@@ -406,7 +407,7 @@ test("node ids are never used again, the document lists the voters, and no witne
       }
       assert.equal(log.state.appliedIndex, logIndex(chosen.length + 1));
     }),
-    { numRuns: 600 },
+    coveringRuns(600),
   );
   for (const [what, count] of Object.entries(reached)) assert.ok(count > 0, `${what} was never reached`);
 });

@@ -16,6 +16,8 @@ import { takenFrom } from "../../../src/core/model/group.js";
 import { EMPTY_STATE, type State, type StepName } from "../../../src/core/model/state.js";
 import { type Applied, apply } from "../../../src/core/state-machine/apply.js";
 import { applyEntry } from "../../../src/core/state-machine/apply-entry.js";
+import { scaled } from "../../support/scale.js";
+import { coveringRuns } from "../covering-runs.js";
 import {
   A,
   ALL_STEPS,
@@ -199,7 +201,7 @@ test("the commands of one entry give the same state and the same records as one 
         [joined, entry] = [state, []];
       }
     }),
-    { numRuns: RUNS },
+    { numRuns: scaled(RUNS) },
   );
 });
 
@@ -266,7 +268,7 @@ test("apply is total: no envelope makes it throw, and what it refuses changes no
         clusterTimeMs,
       });
     }),
-    { numRuns: 3_000 },
+    { numRuns: scaled(3_000) },
   );
 });
 
@@ -314,10 +316,10 @@ test("epochs and times only grow, a running plan is never replaced, and one site
         if (is.plan?.kind === "rollback" && decided) reached.rollbacks++;
       });
     }),
-    { numRuns: RUNS },
+    coveringRuns(RUNS),
   );
   // The logs must have gone where the rules are.
-  for (const [what, count] of Object.entries(reached)) assert.ok(count > 20, `${what}: ${count}`);
+  for (const [what, count] of Object.entries(reached)) assert.ok(count > scaled(20), `${what}: ${count}`);
 });
 
 test("audit records stand in log order, and each tells something", () => {
@@ -335,7 +337,7 @@ test("audit records stand in log order, and each tells something", () => {
         assert.ok(next === undefined || next.atMs >= record.atMs);
       }
     }),
-    { numRuns: RUNS / 4 },
+    { numRuns: scaled(RUNS / 4) },
   );
 });
 
@@ -357,7 +359,7 @@ test("no two audit records have the same place, also where several commands shar
         assert.ok(follows, `${record.index}.${record.seq} after ${before?.index}.${before?.seq}`);
       }
     }),
-    { numRuns: RUNS },
+    { numRuns: scaled(RUNS) },
   );
 });
 
@@ -389,6 +391,6 @@ test("equal logs give equal states to the byte, also through their encoding", ()
         "nothing in the state is lost by JSON",
       );
     }),
-    { numRuns: RUNS / 4 },
+    { numRuns: scaled(RUNS / 4) },
   );
 });

@@ -9,6 +9,8 @@ import type { Command } from "../../../src/core/model/command.js";
 import type { SessionKey, State, WriteOutcome } from "../../../src/core/model/state.js";
 import { type Applied, apply } from "../../../src/core/state-machine/apply.js";
 import { recall, SESSION_KEEP_MS, SESSIONS_MAX } from "../../../src/core/state-machine/sessions.js";
+import { scaled } from "../../support/scale.js";
+import { coveringRuns } from "../covering-runs.js";
 import { A, B, decideCommand, LEADER, started, withPrimary } from "../model/fixture.js";
 
 const ID = "session-of-a-test";
@@ -83,8 +85,9 @@ test("any copies of named writes, in any order: each is applied at most once and
       const told = state.history.filter(({ message }) => message.includes("session-of-client"));
       assert.equal(new Set(told.map(({ message }) => message)).size, told.length, "no record twice");
     }),
+    coveringRuns(100),
   );
-  for (const [what, count] of Object.entries(reached)) assert.ok(count > 20, `${what}: ${count}`);
+  for (const [what, count] of Object.entries(reached)) assert.ok(count > scaled(20), `${what}: ${count}`);
 });
 
 test("an accepted write is answered with its index, its epoch and its words, at every witness and after a restart", () => {

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { witnessId } from "../../../src/core/base/ids.js";
 import { nextBelow, randomState } from "../../../src/core/base/random.js";
 import { Bootstrap, type BootstrapMessage } from "../../../src/core/witness/bootstrap.js";
+import { scaled } from "../../support/scale.js";
 
 const NAMES = ["w-a", "w-b", "w-c"].map((id) => witnessId(id));
 const [A, B, C] = NAMES as [(typeof NAMES)[0], (typeof NAMES)[0], (typeof NAMES)[0]];
@@ -52,7 +53,7 @@ class Player {
 
 test("whatever is lost, doubled, late or emptied: a second list elects nobody while one disk that elected by the first is left", () => {
   const reached = { elected: 0, again: 0 };
-  for (let seed = 0; seed < 600; seed++) {
+  for (let seed = 0; seed < scaled(600); seed++) {
     const random = randomState(seed, "muster");
     const players = [0, 1, 2].map((at) => new Player(at));
     const mail: { readonly from: Player["name"]; readonly disk: string; readonly call: BootstrapMessage }[] =
@@ -86,7 +87,7 @@ test("whatever is lost, doubled, late or emptied: a second list elects nobody wh
       }
     }
   }
-  assert.ok(reached.elected > 100 && reached.again > 10, JSON.stringify(reached));
+  assert.ok(reached.elected > scaled(100) && reached.again > scaled(10), JSON.stringify(reached));
 });
 
 test("a cluster of one begins at once, unless its disk has a past", () => {

@@ -6,6 +6,7 @@ import { witnessId } from "../../../src/core/base/ids.js";
 import type { GroupView, Opinion, ViewPart } from "../../../src/core/model/observation.js";
 import { ViewJoiner, ViewSplitter } from "../../../src/core/witness/view-parts.js";
 import { Views } from "../../../src/core/witness/views.js";
+import { scaled } from "../../support/scale.js";
 
 const GROUPS = ["g0", "g1", "g2", "g3", "g4", "g5"];
 const EVIDENCE = { kind: "ok", text: "", count: 1, falseAlarm: null, rttMs: 1, loss: null } as const;
@@ -86,7 +87,7 @@ for (const repair of ["a request", "the repetition in turn"])
         else for (const _ of GROUPS) sender.send([], 1).forEach(deliver);
         assert.equal(heldSeq, sender.had.size);
       }),
-      { numRuns: 500 },
+      { numRuns: scaled(500) },
     );
   });
 

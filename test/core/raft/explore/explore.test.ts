@@ -5,6 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nextBelow, randomState } from "../../../../src/core/base/random.js";
+import { scaled } from "../../../support/scale.js";
 import { identity, loadForkable } from "./forkable.js";
 import { CRASH, DELIVER, HEARTBEAT, type Local, Locals, PROPOSE, TIMEOUT, WRITE } from "./locals.js";
 import { DEFAULTS, replay, run, type Settings } from "./run.js";
@@ -23,7 +24,7 @@ const WORLDS: readonly (readonly [string, Partial<Settings>])[] = [
   ["a proposal on slow disks", { from: "led", timeouts: 0, heartbeats: 1, lags: 2 }],
 ];
 
-for (const [name, settings] of WORLDS) {
+for (const [name, settings] of WORLDS.slice(0, scaled(WORLDS.length))) {
   test(`every history of ${name} keeps every invariant`, async () => {
     const result = await run({ ...DEFAULTS, ...settings }, UNLIMITED);
     assert.equal(result.finding?.broken, undefined);
@@ -42,7 +43,7 @@ const FOUND: readonly (readonly [string, Partial<Settings>, RegExp])[] = [
   ["B8", { from: "led", timeouts: 0, proposals: 2 }, /I\d+/],
 ];
 
-for (const [plant, settings, invariant] of FOUND) {
+for (const [plant, settings, invariant] of FOUND.slice(0, scaled(FOUND.length))) {
   test(`the planted bug ${plant} is found, and its history can be replayed`, async () => {
     const { finding } = await run({ ...DEFAULTS, ...settings, plant }, UNLIMITED);
     assert.match(finding?.broken ?? "nothing found", invariant);
@@ -67,7 +68,7 @@ test("a state that was looked up equals the state that was lived through", async
   const random = randomState(7, "walks");
   const KINDS = [TIMEOUT, WRITE, WRITE, DELIVER, DELIVER, DELIVER, DELIVER, PROPOSE, HEARTBEAT, CRASH];
   const busy = new Locals(raft, options);
-  for (let walk = 0; walk < 8; walk++) {
+  for (let walk = 0; walk < scaled(8, 2); walk++) {
     const fresh = new Locals(raft, options);
     const lived = [1, 2, 3].map((id) => fresh.initial(id));
     const looked = [1, 2, 3].map((id) => busy.initial(id));
