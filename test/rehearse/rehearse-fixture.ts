@@ -1,0 +1,17 @@
+/** A configuration, a scenario and a temporary folder for rehearsals. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after } from "node:test";
+import { fileURLToPath } from "node:url";
+
+export const config = fileURLToPath(new URL("../../../examples/three-sites/topology.yaml", import.meta.url));
+export const folder = mkdtempSync(join(tmpdir(), "pointsman-rehearse-"));
+after(() => rmSync(folder, { recursive: true, force: true }));
+
+export const MOVES = "at 1s isolate a\nexpect primary b within 15s\nat 20s end";
+
+export function scenario(name: string, text: string): string {
+  writeFileSync(join(folder, name), text);
+  return join(folder, name);
+}
