@@ -63,8 +63,9 @@ async function isStillCaught(
       const { found } = await control.withoutUnplanted(arena, await playSeed(path, arena, seed));
       if (found.length > 0) return true;
     }
+  // The name has no suffix, so it selects the file in every tier.
   const file = known.written?.file;
-  return file !== undefined && (await playWritten(path, filesOf(mutant), `${file}.test`)) !== null;
+  return file !== undefined && (await playWritten(path, filesOf(mutant), `${file}.`)) !== null;
 }
 
 /** Goes on from `before` in the mutant's copy at `path`. */

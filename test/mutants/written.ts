@@ -1,6 +1,6 @@
 /**
  * Runs the written tests of the core against the copy of the code with the mutant, those of the changed folder first,
- * and prints the first that fails as one line of JSON (`Failed`), or null.
+ * and prints the first that fails as one line of JSON (`Failed`), or null. It runs every tier, at full scale.
  *
  * Arguments: a word that the path of a test file must contain (empty: any), then the changed files, as the catalogue
  * names them.
@@ -17,17 +17,19 @@ export interface Failed {
   readonly name: string;
 }
 
-/** Who takes longer is left out: no file of the core takes a tenth of that on a quiet machine. */
-const FILE_MS_MAX = 120_000;
+/** A file that takes longer is left out. */
+const FILE_MS_MAX = 300_000;
+const SUFFIX = /\.(test|system|slow)\.js$/;
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const [word = "", ...changed] = process.argv.slice(2);
 const folders = changed.map((file) => dirname(file).replace("src/", ""));
 const isNear = (file: string): boolean => folders.some((folder) => file.startsWith(`${folder}/`));
+// Lists the sources, because `dist` keeps the output of files that were moved or deleted.
 const files = ["core", "sim"].flatMap((folder) =>
-  readdirSync(join(root, folder), { recursive: true, encoding: "utf8" })
-    .filter((file) => file.endsWith(".test.js"))
-    .map((file) => join(folder, file))
+  readdirSync(join(root, "../../test", folder), { recursive: true, encoding: "utf8" })
+    .map((file) => join(folder, file.replace(/\.ts$/, ".js")))
+    .filter((file) => SUFFIX.test(file))
     .filter((file) => file.includes(word)),
 );
 
@@ -37,12 +39,13 @@ async function failureOf(file: string): Promise<Failed | null> {
   const stream = run({ files: [path], timeout: FILE_MS_MAX });
   stream.on("test:fail", ({ name }) => {
     // A file that does not come to its end may only have had too little of the machine: it proves nothing.
-    if (name !== path) failed ??= { file: file.replace(".test.js", ""), name };
+    if (name !== path) failed ??= { file: file.replace(SUFFIX, ""), name };
   });
   for await (const _event of stream) if (failed !== null) break;
   return failed;
 }
 
+process.env["TEST_SCALE"] = "1";
 let found: Failed | null = null;
 for (const file of files.sort((a, b) => Number(isNear(b)) - Number(isNear(a)))) {
   found = await failureOf(file);

@@ -5,10 +5,11 @@ import { watchConfirmation } from "../../sim/checks/confirmation.js";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { leads, World } from "../../sim/world.js";
 import type { TargetConfig } from "../../src/core/model/config.js";
+import { seeds } from "./seeds.js";
 
 const TICK_MS = 50;
 const CONFIRM_MS = 300;
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
+const SEEDS = seeds(8);
 
 /** Site a serves; `web` is an HTTP check and `api` a TCP check. */
 function settled(seed: number, change: Partial<TargetConfig> = { confirmMs: CONFIRM_MS }): World {

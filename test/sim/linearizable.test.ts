@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { isLinearizable, type Operation } from "../../sim/checks/linearizable.js";
+import { scaled } from "../support/scale.js";
 
 const write = (value: number, calledMs: number, answeredMs: number): Operation<number> => {
   return { calledMs, answeredMs, kind: "write", value };
@@ -64,6 +65,6 @@ test("on small histories it says what trying every order says", () => {
     fc.property(fc.array(operation, { maxLength: 5 }), (history) => {
       assert.equal(isLinearizable(0, history), bySearch(history));
     }),
-    { numRuns: 500 },
+    { numRuns: scaled(500) },
   );
 });

@@ -4,61 +4,18 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { watchStates } from "../../sim/checks/states.js";
 import { type Process, World } from "../../sim/world.js";
 import { witnessId } from "../../src/core/base/ids.js";
-import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js";
-import type { ClusterConfig } from "../../src/core/model/config.js";
-import {
-  LOG_ADDITIONS,
-  LOG_VERSION,
-  type Release,
-  releaseWith,
-  THIS_RELEASE,
-} from "../../src/core/model/log-version.js";
+import { LOG_VERSION, THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { ask, begun, COMING, FIRST, install } from "./log-version-fixture.js";
 import { twoSites } from "./two-sites.js";
 
-const FIRST: Release = { ...THIS_RELEASE, logVersion: 0 };
-/** A release to come, in which a hold is something new, preferred leaders are, and the code of a refusal. */
-const COMING = releaseWith([...LOG_ADDITIONS, ["hold", "configure.config.leaders", "refuse.code=not_held"]]);
 /** The log versions of three witnesses that all have what this release brings, and what the coming one does. */
 const [NEWEST, NEXT] = [LOG_VERSION, LOG_VERSION + 1].map((version) => [version, version, version].join());
 const HOLD = { kind: "hold", group: "shop", by: "ann", reason: "" } as const;
 
-/** A cluster that begins with these releases. */
-function begun(seed: number, releases: readonly Release[]): World {
-  const w = new World({ seed, config: twoSites(), loss: 0.02, delayMs: [5, 15] });
-  watchStates(w);
-  for (const [at, process] of w.processes.entries()) install(w, process, releases[at] ?? THIS_RELEASE);
-  assert.ok(
-    w.runUntil(() => w.processes.every(({ witness }) => (witness?.state.members.length ?? 0) === 3), 20_000),
-  );
-  return w;
-}
-
-/** Stops the witness and starts it with that release. */
-function install(w: World, process: Process, release: Release): void {
-  w.crash(process);
-  w.run(500);
-  process.release = release;
-  w.start(process);
-}
-
 function versions(w: World): string {
   return w.processes.map(({ witness }) => witness?.state.logVersion ?? 0).join();
-}
-
-/** What the leader answers. */
-function ask(w: World, request: AdminRequest): AdminResponse {
-  const leader = w.processes.find(({ witness }) => witness?.leaderContactAgeMs(1e15) === 0);
-  assert.ok(leader !== undefined);
-  let answer: AdminResponse | null = null;
-  w.request(leader, request, (given) => {
-    answer = given;
-  });
-  w.runUntil(() => answer !== null, 5000);
-  assert.ok(answer !== null);
-  return answer;
 }
 
 function holdsUp(w: World): string[] {
@@ -113,37 +70,6 @@ test("a witness that goes back after the upgrade stops at the entry that it cann
   assert.ok(w.runUntil(() => versions(w) === NEWEST, 20_000));
 });
 
-test("an empty disk with an older release is told what to do, takes nothing, and joins with the newer one", () => {
-  const w = begun(4, []);
-  w.run(5000);
-  const c = w.process("w-c");
-  w.crash(c);
-  w.wipe(c);
-  w.run(5000);
-  const replace = { successor: null, site: null, peers: [], admin: null, dns: null, force: true, by: "ann" };
-  const answer = ask(w, { kind: "member_replace", witness: witnessId("w-c"), ...replace });
-  assert.equal(answer.kind, "accepted", JSON.stringify(answer));
-  const told: string[] = [];
-  w.watch({
-    onEffect: ({ id }, effect) => {
-      if (id === "w-c" && effect.kind === "publish" && effect.event.kind === "warning")
-        told.push(`${effect.event.code}: ${effect.event.message}`);
-    },
-  });
-  c.release = FIRST;
-  w.start(c);
-  w.run(20_000);
-  assert.match(told.join("\n"), /no_member: w-. refuses messages from .*w-c runs an older release/);
-  assert.equal(c.witness?.state.appliedIndex, 0);
-  install(w, c, THIS_RELEASE);
-  assert.ok(
-    w.runUntil(
-      () => c.witness?.state.members.some(({ node, role }) => node === 4 && role === "voter") ?? false,
-      30_000,
-    ),
-  );
-});
-
 test("what not every member can read is refused with the names of those that cannot, and taken once all can", () => {
   const w = begun(5, [COMING, COMING, THIS_RELEASE]);
   const c = w.process("w-c");
@@ -167,50 +93,6 @@ test("what not every member can read is refused with the names of those that can
   assert.ok(w.runUntil(() => versions(w) === NEXT, 20_000));
   assert.equal(ask(w, HOLD).kind, "accepted");
 });
-
-/** Two sites whose services are asked by monitoring plugins. */
-function withPlugins(): ClusterConfig {
-  const probe = { kind: "exec", command: ["/bin/check"], expectExit: 0, alsoExpectExit: [1] } as const;
-  const [group] = twoSites().groups;
-  assert.ok(group !== undefined);
-  return twoSites({
-    sites: group.sites.map((at) => ({ ...at, targets: at.targets.map((one) => ({ ...one, probe })) })),
-  });
-}
-
-const WAITING: readonly (readonly [string, ClusterConfig, Release, Release])[] = [
-  ["of a release to come", { ...twoSites(), leaders: [witnessId("w-a")] }, THIS_RELEASE, COMING],
-  ["with several exit codes of a probe", withPlugins(), FIRST, THIS_RELEASE],
-];
-for (const [what, changed, older, newer] of WAITING) {
-  test(`a document ${what} waits for whoever could not read it, and people are told for whom`, () => {
-    const document = { ...changed, version: 2 };
-    const w = begun(6, [newer, newer, older]);
-    const told: string[] = [];
-    w.watch({
-      onEffect: (_, effect) => {
-        if (effect.kind === "publish" && effect.event.kind === "warning") told.push(effect.event.message);
-      },
-    });
-    const inForce = (): boolean => w.processes.every(({ witness }) => witness?.state.config?.version === 2);
-    const [a, b, c] = w.processes as [Process, Process, Process];
-    // The last one gets the document with its release: the older one would not start with it.
-    for (const process of [a, b]) process.config = document;
-    for (const process of [a, b, c]) {
-      install(w, process, process.release);
-      w.run(5000);
-    }
-    w.runUntil(() => told.some((line) => line.includes("is not taken")), 60_000);
-    assert.match(
-      told.join("\n"),
-      /configuration .* is not used: .*an older release runs at w-c: upgrade it there/,
-    );
-    assert.equal(inForce(), false);
-    c.config = document;
-    install(w, c, newer);
-    assert.ok(w.runUntil(inForce, 20_000));
-  });
-}
 
 test("a new cluster may begin with a document that needs the newest log version", () => {
   const document = { ...twoSites(), leaders: [witnessId("w-a")] };

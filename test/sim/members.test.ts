@@ -9,6 +9,7 @@ import { type Process, World } from "../../sim/world.js";
 import { type WitnessId, witnessId } from "../../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
+import { seeds } from "./seeds.js";
 import { twoSites } from "./two-sites.js";
 
 /** A world whose witnesses cut their logs after a few entries. */
@@ -228,7 +229,7 @@ test("a leader that is removed makes room, and the rest goes on", () => {
 });
 
 test("members are replaced while witnesses crash and the log is cut, and all end with one state", () => {
-  for (let seed = 10; seed < 16; seed++) {
+  for (const seed of seeds(6, 10)) {
     const w = cutting(seed);
     w.run(2000);
     let node = 4;

@@ -7,6 +7,7 @@ import { Orders } from "../../sim/checks/orders.js";
 import { watchStates } from "../../sim/checks/states.js";
 import { type Process, World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
+import { sample } from "./seeds.js";
 import { twoSites } from "./two-sites.js";
 
 function leader(w: World): Process {
@@ -17,7 +18,7 @@ function leader(w: World): Process {
 
 test("a leader that stood still orders nothing on the strength of what lay in its socket", () => {
   let orders = 0;
-  for (let delayMs = 0; delayMs < 500; delayMs += 7) {
+  for (const delayMs of sample(Array.from({ length: 72 }, (_, i) => 7 * i))) {
     const w = new World({ seed: 20 + delayMs, config: twoSites(), loss: 0, delayMs: [5, 15] });
     watchStates(w);
     const seen = new Orders(w);

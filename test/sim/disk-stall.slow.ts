@@ -11,6 +11,7 @@ import { type Process, World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
 import type { AdminResponse, StatusReport } from "../../src/core/model/admin.js";
 import type { Message } from "../../src/core/raft/types.js";
+import { sample, seeds } from "./seeds.js";
 import { twoSites } from "./two-sites.js";
 
 const CONFIG = twoSites();
@@ -116,7 +117,7 @@ function endsWell({ w, audit }: Scene): void {
 
 test("a leader whose disk stands still hands over within two election timeouts, and its plan is finished by the next", () => {
   let tookMsMax = 0;
-  for (let delayMs = 0; delayMs < 400; delayMs += 29) {
+  for (const delayMs of sample(Array.from({ length: 14 }, (_, i) => 29 * i))) {
     const scenery = scene(100 + delayMs);
     const { w } = scenery;
     const first = leader(w);
@@ -163,7 +164,7 @@ test("a leader whose disk stands still hands over within two election timeouts, 
 });
 
 test("a follower whose disk stands still acknowledges nothing, and its vote is missing when the leader is lost", () => {
-  for (let seed = 1; seed <= 6; seed++) {
+  for (const seed of seeds(6)) {
     const scenery = scene(seed);
     const { w } = scenery;
     const first = leader(w);
@@ -205,7 +206,7 @@ test("a follower whose disk stands still acknowledges nothing, and its vote is m
 });
 
 test("all disks stand still at once and come back: nothing is decided meanwhile, and nothing is lost", () => {
-  for (let seed = 1; seed <= 10; seed++) {
+  for (const seed of seeds(10)) {
     const scenery = scene(300 + seed);
     const { w } = scenery;
     const before = Math.max(...w.processes.map((process) => statusOf(w, process).raft.commit));
@@ -234,7 +235,7 @@ test("all disks stand still at once and come back: nothing is decided meanwhile,
 });
 
 test("a stall that is shorter than an election timeout changes nothing but the time that writes take", () => {
-  for (let seed = 1; seed <= 6; seed++) {
+  for (const seed of seeds(6)) {
     const scenery = scene(500 + seed);
     const { w } = scenery;
     const first = leader(w);

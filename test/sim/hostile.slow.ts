@@ -7,6 +7,7 @@ import type { Fault } from "../../sim/faults/faults.js";
 import { drawHostilePlan } from "../../sim/random-plan.js";
 import { runSimulation, type SimResult } from "../../sim/run.js";
 import type { World } from "../../sim/world.js";
+import { seeds } from "./seeds.js";
 
 const CALM: Plan = {
   format: 1,
@@ -42,7 +43,7 @@ function siteOf(world: World, group: string): string | null | undefined {
 }
 
 test("hostile services, name servers, strangers and clients cost no election, no lease and no other group's plan", () => {
-  for (let seed = 1; seed <= 12; seed++) {
+  for (const seed of seeds(12)) {
     const { violation } = runSimulation({ plan: drawHostilePlan(seed) });
     assert.equal(violation, null, `seed ${seed}: ${violation?.what}`);
   }

@@ -8,6 +8,7 @@ import { SMALL_CLUSTER } from "../../sim/document.js";
 import type { Plan } from "../../sim/fault-plan.js";
 import type { Fault } from "../../sim/faults/faults.js";
 import { runSimulation } from "../../sim/run.js";
+import { seeds } from "./seeds.js";
 
 function planOf(seed: number, faults: readonly Fault[]): Plan {
   return {
@@ -33,7 +34,7 @@ const ask = (atMs: number, wish: "hold" | "resume"): Fault => ({
 });
 
 test("an old copy that is put back beside two sound witnesses loses nothing, and is brought up to date", () => {
-  for (let seed = 0; seed < 12; seed++) {
+  for (const seed of seeds(12, 0)) {
     const questions = Array.from({ length: 8 }, (_, i) =>
       ask(4000 + 700 * i, i % 2 === 0 ? "hold" : "resume"),
     );

@@ -8,8 +8,10 @@ import { Hosts } from "../../sim/hosts/hosts.js";
 import { World } from "../../sim/world.js";
 import type { TargetConfig } from "../../src/core/model/config.js";
 import { PROFILES } from "../../src/drivers/config/defaults.js";
+import { scaled } from "../support/scale.js";
+import { seeds } from "./seeds.js";
 
-const SEEDS = [1, 2, 3, 4, 5, 6];
+const SEEDS = seeds(6);
 
 /** Site a serves, and has one target. */
 function settled(
@@ -101,7 +103,7 @@ test("a silent service that is down is probed at its interval", () => {
 test("bursts of loss move nothing, and a service that then falls silent is still left", () => {
   const { world } = settled(1);
   beginBursts(world);
-  world.run(1_800_000);
+  world.run(scaled(1_800_000, 180_000));
   assert.equal(epochOf(world), 1);
   const ms = silentFor(world);
   assert.ok(ms > 4000 && ms < 32_000, `${ms} ms`);

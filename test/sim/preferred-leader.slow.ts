@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { watchStates } from "../../sim/checks/states.js";
 import { World } from "../../sim/world.js";
 import { witnessId } from "../../src/core/base/ids.js";
+import { seeds } from "./seeds.js";
 import { twoSites } from "./two-sites.js";
 
 function begun(seed: number): World {
@@ -22,7 +23,7 @@ function leaderOf(w: World): string | null {
 
 test("whoever is elected first, the preferred witness leads in the end", () => {
   const first = new Set<string | null>();
-  for (let seed = 1; seed <= 8; seed++) {
+  for (const seed of seeds(8)) {
     const w = begun(seed);
     assert.ok(w.runUntil(() => leaderOf(w) !== null, 10_000));
     first.add(leaderOf(w));
@@ -33,7 +34,10 @@ test("whoever is elected first, the preferred witness leads in the end", () => {
     w.run(20_000);
     assert.equal(leaderOf(w), "w-c", "and it stays");
   }
-  assert.ok(first.size > 1, "this shows something only if another one was elected first");
+  assert.ok(
+    [...first].some((id) => id !== "w-c"),
+    "this shows something only if another one was elected first",
+  );
 });
 
 test("without the preferred witness another one leads, and gives the lead back when it has returned", () => {

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { World } from "../../sim/world.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
+import { seeds } from "./seeds.js";
 import { twoSites } from "./two-sites.js";
 
 function world(seed: number, config: ClusterConfig = twoSites()): World {
@@ -26,7 +27,7 @@ function warningsOf(w: World): string[] {
 }
 
 test("two witnesses that lost their disks together begin no second cluster beside the third", () => {
-  for (let seed = 1; seed <= 5; seed++) {
+  for (const seed of seeds(5)) {
     const w = world(seed);
     assert.ok(w.runUntil(() => isDecided(w), 20_000));
     const warnings = warningsOf(w);

@@ -5,6 +5,7 @@ import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { PROCESS_CONFIRM_MS } from "../../sim/hosts/host.js";
 import { Hosts } from "../../sim/hosts/hosts.js";
 import { leads, World } from "../../sim/world.js";
+import { seeds } from "./seeds.js";
 
 const TICK_MS = 25;
 
@@ -19,7 +20,7 @@ function serving(seed: number) {
 }
 
 test("its end is reported as soon as it has lasted, without waiting for a renewal, and the group moves", () => {
-  for (const seed of [1, 2, 3, 4]) {
+  for (const seed of seeds(4)) {
     const { world, hosts, plan } = serving(seed);
     const fromMs = world.agenda.nowMs;
     let reportedMs: number | null = null;
