@@ -36,6 +36,7 @@ export class TestAuthority {
   /** What all its endpoints take for the replicated state. */
   access: Access = NO_ACCESS;
   readonly #root = mkdtempSync(join(tmpdir(), "pointsman-tls-"));
+  #impostorBase: Promise<TestEndpoint> | undefined;
 
   constructor(authority: Authority) {
     this.authority = authority;
@@ -102,18 +103,19 @@ export class TestAuthority {
   async endpoint(name: string, more: Partial<TlsEndpoint> = {}, validity = VALID): Promise<TestEndpoint> {
     const directory = mkdtempSync(join(this.#root, "machine-"));
     await this.write(directory, name, validity);
-    const files = new TlsFiles({ directory, ...machineOf(name), isOptional: false, log: SILENT });
+    const files = filesOf(directory, name);
     await files.read();
     return { mode: "require", expired: "accept", files, directory, access: () => this.access, ...more };
   }
 
   /** A machine that shows this certificate, which Pointsman itself would refuse to load. */
   async impostor(pair?: KeyPair): Promise<TlsEndpoint> {
-    const endpoint = await this.endpoint("witness/impostor", { access: () => NO_ACCESS });
+    this.#impostorBase ??= this.endpoint("witness/impostor", { access: () => NO_ACCESS });
+    const endpoint = await this.#impostorBase;
     const own = endpoint.files.current as Credentials;
     const value: Credentials = { ...own, ...this.client(pair), pem: { ...own.pem, ...pair } };
-    Object.defineProperty(endpoint.files, "current", { value });
-    return endpoint;
+    const files = filesOf(endpoint.directory, "witness/impostor");
+    return { ...endpoint, files: Object.defineProperty(files, "current", { value }) };
   }
 
   /** Of all that was issued as valid; what is issued from now on works. */
@@ -132,4 +134,8 @@ function contentsFor(name: string, domain = "test"): Contents {
 
 function machineOf(name: string): { readonly kind: "witness" | "agent"; readonly id: string } {
   return { kind: name.startsWith("agent/") ? "agent" : "witness", id: name.slice(name.indexOf("/") + 1) };
+}
+
+function filesOf(directory: string, name: string): TlsFiles {
+  return new TlsFiles({ directory, ...machineOf(name), isOptional: false, log: SILENT });
 }

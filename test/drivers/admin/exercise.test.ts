@@ -3,6 +3,7 @@
  * client that does not wait is held back, and a server that stops says so.
  */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { afterEach, beforeEach, test } from "node:test";
 import { Client, type ClientDuplexStream, credentials, type ServiceError } from "@grpc/grpc-js";
 import { logIndex } from "../../../src/core/base/ids.js";
@@ -11,6 +12,7 @@ import { adminMethod } from "../../../src/drivers/admin/proto.js";
 import { type AdminServer, startAdminServer } from "../../../src/drivers/admin/server.js";
 import type { WireObject } from "../../../src/drivers/protobuf/codec.js";
 import { until } from "../../support/until.js";
+import { closeGracefully } from "./fake-timeouts.js";
 import { SampleBackend, SILENT_LOG, W2 } from "./samples.js";
 
 /** Keeps requests until it is told how to answer them. */
@@ -130,11 +132,10 @@ test("what is asked in one message beyond the window waits, and what is applied 
   await until("all are answered", () => answers.length === 300);
 });
 
-test("a client that goes away is told to the backend, and a server that stops ends the stream", async () => {
+test("a client that goes away is told to the backend, and a server that stops ends the stream", async (t) => {
   stream.write({ requests: [{ tag: 1, data: Buffer.from("a") }] });
   await until("it arrives", () => backend.waiting.length === 1);
-  await server.close(60_000);
-  await until("the stream ends", () => ended !== null);
+  await closeGracefully(t, server, once(stream, "error"));
   assert.match(String(ended), /stopping/);
   assert.equal(backend.signals[0]?.aborted, true);
 });

@@ -437,12 +437,3 @@ export const SILENT_LOG = {
   warn: () => undefined,
   error: () => undefined,
 };
-
-/** Waits until `done()` holds; fails after `timeoutMs` with what was waited for. */
-export async function until(what: string, done: () => boolean, timeoutMs = 30_000): Promise<void> {
-  const end = Date.now() + timeoutMs;
-  while (!done()) {
-    if (Date.now() > end) throw new Error(`timed out waiting until ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-}

@@ -16,7 +16,9 @@ import { type AdminConnection, connectAdmin } from "../../../src/drivers/admin/c
 import { GRPC_STATUS } from "../../../src/drivers/admin/grpc-status.js";
 import { ADMIN_SERVICE } from "../../../src/drivers/admin/proto.js";
 import { type AdminServer, startAdminServer } from "../../../src/drivers/admin/server.js";
+import { scaled } from "../../support/scale.js";
 import { until } from "../../support/until.js";
+import { closeGracefully, fakeTimeouts } from "./fake-timeouts.js";
 import { EXPLANATION, MEMBERS_REPORT, record, SampleBackend, SILENT_LOG, STATUS, W2 } from "./samples.js";
 
 let backend: SampleBackend;
@@ -251,8 +253,8 @@ describe("writes", () => {
     assert.deepEqual(backend.requests, []);
   });
 
-  for (const code of Object.keys(REFUSAL_CODES) as RefusalCode[]) {
-    it(`carries the refusal ${code} with its code, message and leader to the client`, async () => {
+  it("carries every refusal with its code, message and leader to the client", async () => {
+    for (const code of Object.keys(REFUSAL_CODES) as RefusalCode[]) {
       const refusal = { kind: "refused", code, message: `why: ${code}, naïve`, leader: W2 } as const;
       backend.answer = () => refusal;
       assert.deepEqual(
@@ -264,11 +266,11 @@ describe("writes", () => {
         `/${ADMIN_SERVICE}/Resume`,
         Buffer.concat([field(1, "shop"), field(2, "anna")]),
       );
-      assert.equal(error?.code, GRPC_STATUS[code]);
+      assert.equal(error?.code, GRPC_STATUS[code], code);
       assert.deepEqual(error?.metadata.get("pointsman-code"), [code]);
       assert.deepEqual(error?.metadata.get("pointsman-leader"), []);
-    });
-  }
+    }
+  });
 
   it("never lets a generic client retry what may have happened", () => {
     const retried = [status.UNAVAILABLE, status.DEADLINE_EXCEEDED, status.ABORTED, status.RESOURCE_EXHAUSTED];
@@ -276,7 +278,7 @@ describe("writes", () => {
   });
 
   it("tells the client that an unanswered write may have happened, and the backend that nobody waits", async (t) => {
-    t.mock.timers.enable({ apis: ["setTimeout"] });
+    fakeTimeouts(t);
     backend.answer = () => {
       setImmediate(() => t.mock.timers.tick(30_000));
       return null;
@@ -381,15 +383,15 @@ describe("bad input", () => {
     ],
   ];
 
-  for (const [what, method, bytes, message] of GARBAGE) {
-    it(`refuses ${what} and asks the backend nothing`, async () => {
+  it("refuses each invalid request and asks the backend nothing", async () => {
+    for (const [what, method, bytes, message] of GARBAGE) {
       const error = await sendBytes(`/${ADMIN_SERVICE}/${method}`, bytes);
-      assert.equal(error?.code, status.INVALID_ARGUMENT, error?.details);
+      assert.equal(error?.code, status.INVALID_ARGUMENT, `${what}: ${error?.details}`);
       assert.deepEqual(error?.metadata.get("pointsman-code"), ["invalid"]);
       assert.match(error?.details ?? "", message);
-      assert.deepEqual(backend.requests, []);
-    });
-  }
+      assert.deepEqual(backend.requests, [], what);
+    }
+  });
 
   it("refuses bytes that are no protobuf, and serves on", async () => {
     const error = await sendBytes(`/${ADMIN_SERVICE}/Explain`, Buffer.from([0x0f]));
@@ -398,10 +400,10 @@ describe("bad input", () => {
     assert.equal(answer.kind, "explain");
   });
 
-  it("refuses a message of 100 MB without keeping it, and serves on", async () => {
+  it("refuses a huge message without keeping it, and serves on", async () => {
     const error = await sendBytes(
       `/${ADMIN_SERVICE}/Explain`,
-      field(1, Buffer.alloc(100 * 1024 * 1024, 0x67)),
+      field(1, Buffer.alloc(scaled(100, 10) * 1024 * 1024, 0x67)),
     );
     assert.equal(error?.code, status.RESOURCE_EXHAUSTED);
     assert.deepEqual(backend.requests, []);
@@ -542,7 +544,7 @@ describe("start and stop", () => {
     await assert.rejects(start("127.0.0.1:99999"), { name: "AdminServerError" });
   });
 
-  it("lets a call in work end before it closes", async () => {
+  it("lets a call in work end before it closes", async (t) => {
     let resolve: (() => void) | undefined;
     backend.request = () =>
       new Promise((done) => {
@@ -550,7 +552,7 @@ describe("start and stop", () => {
       });
     const answer = connection.request({ kind: "resume", group: "shop", by: "anna" }, 30_000);
     await until("the call is in work", () => resolve !== undefined);
-    const closed = server.close(30_000);
+    const closed = closeGracefully(t, server, answer);
     resolve?.();
     assert.equal((await answer).kind, "accepted");
     await closed;
@@ -560,7 +562,7 @@ describe("start and stop", () => {
     backend.answer = () => null;
     const answer = connection.request({ kind: "resume", group: "shop", by: "anna" }, 30_000);
     await until("the call is in work", () => backend.requests.length === 1);
-    t.mock.timers.enable({ apis: ["setTimeout"] });
+    fakeTimeouts(t);
     const closed = server.close(150);
     t.mock.timers.tick(150);
     await closed;

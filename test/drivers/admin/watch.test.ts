@@ -15,6 +15,7 @@ import { WATCH_QUEUE_MAX } from "../../../src/drivers/admin/watch.js";
 import type { WatchMessage } from "../../../src/drivers/admin/wire.js";
 import type { WireObject } from "../../../src/drivers/protobuf/codec.js";
 import { until } from "../../support/until.js";
+import { closeGracefully } from "./fake-timeouts.js";
 import { record, SampleBackend, SILENT_LOG, W2 } from "./samples.js";
 
 let backend: SampleBackend;
@@ -203,12 +204,11 @@ it("lets a slow client go with the place to resume from, and a resume loses noth
   resumed.stop();
 });
 
-it("ends the watches of a witness that stops, so that clients go elsewhere", async () => {
+it("ends the watches of a witness that stops, so that clients go elsewhere", async (t) => {
   backend.records = [record(3, 2)];
   const watching = watch(null);
   await until("it started", () => watching.messages.length === 1);
-  await server.close(60_000);
-  const refusal = await watching.ended;
+  const refusal = await closeGracefully(t, server, watching.ended);
   assert.equal((refusal as { code?: string }).code, "stopping");
 });
 

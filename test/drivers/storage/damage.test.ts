@@ -8,6 +8,7 @@ import assert from "node:assert/strict";
 import { cpSync, readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { scaled } from "../../support/scale.js";
 import {
   filesIn,
   flipBit,
@@ -244,6 +245,8 @@ test("every mix of a log and a mirror of different times: one write apart is a c
   const scratch = join(root, "scratch");
   for (const [log, logImage] of images.entries()) {
     for (const [mirror, mirrorImage] of images.entries()) {
+      // The outcome changes where the two are close; a full run takes every pair.
+      if (Math.abs(log - mirror) > scaled(images.length, 2)) continue;
       restoreImage(logImage, scratch);
       for (const slot of ["mirror.a", "mirror.b"]) cpSync(join(mirrorImage, slot), join(scratch, slot));
       const what = `log after ${log} writes, mirror after ${mirror}`;
@@ -272,7 +275,7 @@ test("a mirror write torn at any length by a crash is no loss", async (t) => {
   for (const writes of [5, 6]) {
     const before = imageAt(images, writes - 1);
     const after = imageAt(images, writes);
-    for (let length = 0; length <= 256; length += 16) {
+    for (let length = 0; length <= 256; length += Math.ceil(256 / scaled(16, 4))) {
       restoreImage(after, scratch);
       for (const slot of ["mirror.a", "mirror.b"]) {
         const torn = readFileSync(join(before, slot));

@@ -22,6 +22,7 @@ import { hashToken, Logins } from "../../../src/drivers/tls/logins.js";
 import { DAY_MS } from "../../../src/drivers/tls/verify.js";
 import { frameMessage } from "../../../src/drivers/transport/grpc/frames.js";
 import { EXPIRED, TestAuthority } from "../../support/certificates.js";
+import { scaled } from "../../support/scale.js";
 import { until } from "../../support/until.js";
 import { SampleBackend, STATUS } from "../admin/samples.js";
 import { MemoryLog } from "../transport/memory-log.js";
@@ -54,8 +55,8 @@ beforeEach(() => {
 const person = async (name: string): Promise<Login> => ({ trust: ca.client(await ca.issue(name)) });
 const bearer = (name: string): Login => ({ trust: ca.client(), token: `pm_${name}` });
 
-/** Both ports of a witness. */
-async function start(t: TestContext, endpoint: TlsEndpoint | null = witness, path = SOCKET) {
+/** Both ports of a witness, and its local socket if `path` is given. */
+async function start(t: TestContext, endpoint: TlsEndpoint | null = witness, path?: string) {
   const log = new MemoryLog();
   const logins = new Logins(endpoint, log);
   const backend = new SampleBackend();
@@ -65,7 +66,7 @@ async function start(t: TestContext, endpoint: TlsEndpoint | null = witness, pat
     log,
     version: "0",
     logins,
-    local: { path, name: "local at w1" },
+    ...(path !== undefined && { local: { path, name: "local at w1" } }),
   });
   const lateness = new Histogram([1]);
   const metrics = await startMetricsServer({
@@ -223,15 +224,12 @@ test("every call of the proto file is tried with every role", async (t) => {
 
 test("a token for beats may do nothing else, and works after its expiry unless that is refused", async (t) => {
   const { call, scrape } = await start(t);
+  const jobs = bearer("jobs");
   for (const [name, { path }] of Object.entries(adminService()))
-    assert.equal(
-      await verdictOf(call(path, bearer("jobs"))),
-      name === "Beat" ? "let in" : "not_allowed",
-      name,
-    );
-  assert.match(await scrape("/metrics", bearer("jobs")), /^403 /);
-  const strict = await start(t, { ...witness, expired: "refuse" }, `${SOCKET}2`);
-  assert.equal(await verdictOf(strict.call(adminMethod("Beat").path, bearer("jobs"))), "no_identity");
+    assert.equal(await verdictOf(call(path, jobs)), name === "Beat" ? "let in" : "not_allowed", name);
+  assert.match(await scrape("/metrics", jobs), /^403 /);
+  const strict = await start(t, { ...witness, expired: "refuse" });
+  assert.equal(await verdictOf(strict.call(adminMethod("Beat").path, jobs)), "no_identity");
 });
 
 test("a token is refused when it is unknown or expired, and when it comes without TLS", async (t) => {
@@ -242,7 +240,7 @@ test("a token is refused when it is unknown or expired, and when it comes withou
 });
 
 test("the witness writes who asked, and nobody passes for the policy", async (t) => {
-  const { ask, logins } = await start(t, { ...witness, mode: "prefer" });
+  const { ask, logins } = await start(t, { ...witness, mode: "prefer" }, SOCKET);
   assert.equal(await ask(await person("operator/anna")), "operator/anna (says: policy)");
   assert.equal(await ask(await person("operator/policy")), "operator/policy");
   assert.equal(await ask(bearer("operator")), "token operator (says: policy)");
@@ -268,7 +266,7 @@ test("without TLS a name stays as it was given, unless it would pass for the pol
 
 test("a client that disconnects at once gains no right", async (t) => {
   const { ask, call, backend, logins } = await start(t);
-  for (let i = 0; i < 20; i++) {
+  for (let i = 0; i < scaled(20, 4); i++) {
     const stream = call(HOLD_PATH, i % 2 === 0 ? {} : { trust: ca.client() });
     const { session } = stream;
     await new Promise<void>((resolve) => stream.end(HOLD_FRAME, resolve));
@@ -343,7 +341,7 @@ test("a revocation that reaches into the future is refused, as it could not be t
 
 test("the local socket is its owner's alone, replaces what a killed witness left, and may fail", async (t) => {
   writeFileSync(SOCKET, "");
-  await start(t);
+  await start(t, witness, SOCKET);
   assert.deepEqual([statSync(SOCKET).isSocket(), statSync(SOCKET).mode & 0o077], [true, 0]);
   const { log, ask } = await start(t, witness, join(witness.directory, "x".repeat(100)));
   assert.ok(log.lines.some(({ message }) => /no local socket .* longer than 107/.test(message)));

@@ -18,6 +18,10 @@ import { relayTo } from "../transport/relay.js";
 
 const ca = await TestAuthority.create();
 const foreign = await TestAuthority.create();
+// Shared by the tests that leave the files alone, because signing is slow.
+const W1 = await ca.endpoint("witness/w1");
+const W2 = await ca.endpoint("witness/w2");
+const AGENT = await ca.endpoint("agent/a");
 beforeEach(() => {
   ca.access = NO_ACCESS;
 });
@@ -105,7 +109,7 @@ for (const [name, others] of [
   for (const [what, pair, words] of rows)
     test(`${name} is refused with a certificate ${what}, and hears why`, async (t) => {
       if (what === "that is revoked") ca.revoke(name);
-      const w2 = await listening(t, await ca.endpoint("witness/w2"));
+      const w2 = await listening(t, W2);
       const tls = await ca.impostor(pair);
       await troubled(name === "agent/a" ? agent(t, tls, w2.port) : await dialling(t, tls, w2.port), words);
       assert.deepEqual([w2.got, w2.transport.machines()], [[], []]);
@@ -129,19 +133,19 @@ for (const [what, pair, words] of servers)
           bytes += length;
         });
     const port = await serve(t, createTlsServer({ ...pair, ALPNProtocols: ["h2"] }, count));
-    await troubled(await dialling(t, await ca.endpoint("witness/w1", { mode: "prefer" }), port), words);
-    await troubled(agent(t, await ca.endpoint("agent/a"), port), words);
+    await troubled(await dialling(t, { ...W1, mode: "prefer" }, port), words);
+    await troubled(agent(t, AGENT, port), words);
     assert.equal(bytes, 0);
   });
 
 const MODES = ["off", "prefer", "require"] as const;
-const inMode = async (name: string, mode: (typeof MODES)[number]): Promise<TlsEndpoint | undefined> =>
-  mode === "off" ? undefined : ca.endpoint(name, { mode });
+const inMode = (endpoint: TlsEndpoint, mode: (typeof MODES)[number]): TlsEndpoint | undefined =>
+  mode === "off" ? undefined : { ...endpoint, mode };
 for (const from of MODES)
   for (const to of MODES)
     test(`a witness in mode ${from} dials one in mode ${to}`, async (t) => {
-      const w2 = await listening(t, await inMode("witness/w2", to));
-      const w1 = await dialling(t, await inMode("witness/w1", from), w2.port);
+      const w2 = await listening(t, inMode(W2, to));
+      const w1 = await dialling(t, inMode(W1, from), w2.port);
       const isPlain = from === "off" || to === "off";
       if (isPlain && (from === "require" || to === "require")) {
         await troubled(w1, from === "off" ? /tls_required: / : /TLS/);
@@ -153,10 +157,10 @@ for (const from of MODES)
 
 test("a witness that had no TLS and requires it after a restart is reached at once", async (t) => {
   const before = await listening(t, undefined);
-  await dialling(t, await inMode("witness/w1", "prefer"), before.port);
+  await dialling(t, inMode(W1, "prefer"), before.port);
   await hears(before);
   await before.transport.close();
-  await hears(await listening(t, await ca.endpoint("witness/w2"), before.port));
+  await hears(await listening(t, W2, before.port));
 });
 
 test("machines whose certificates and authority have expired meet, unless that is forbidden", async (t) => {
@@ -190,7 +194,7 @@ for (const name of ["witness/w1", "witness/w2"])
 test("new files are tried at once, and if the peer refuses them the old ones go on working", async (t) => {
   const tls = await ca.endpoint("witness/w1");
   const { files, directory } = tls;
-  const w2 = await listening(t, await ca.endpoint("witness/w2"));
+  const w2 = await listening(t, W2);
   await dialling(t, tls, w2.port);
   await hears(w2);
   await ca.write(directory, "witness/w1", { fromWallMs: Date.now(), days: 5 });
@@ -210,13 +214,13 @@ test("new files are tried at once, and if the peer refuses them the old ones go 
   await until("the previous certificate is back", () => files.current === renewed);
   assert.match(files.problem ?? "", /do not work with witness\/w2 \(wrong_certificate/);
   await w2.transport.close();
-  await hears(await listening(t, await ca.endpoint("witness/w2"), w2.port));
+  await hears(await listening(t, W2, w2.port));
 });
 
 test("after `require` an agent says nothing without TLS, also after its restart, until `prefer` lifts that", async (t) => {
   const tls = await ca.endpoint("agent/a", { mode: "prefer" });
   const pins = await TlsPins.open(tls.directory, assert.fail);
-  const { transport, port } = await listening(t, await ca.endpoint("witness/w2"));
+  const { transport, port } = await listening(t, W2);
   const first = agent(t, tls, port, pins);
   await until("the agent is told", () => pins.has("w2"));
   await pins.saved;
@@ -230,7 +234,7 @@ test("after `require` an agent says nothing without TLS, also after its restart,
   first.close();
   await forger.transport.close();
 
-  const lifting = await listening(t, await inMode("witness/w2", "prefer"), port);
+  const lifting = await listening(t, inMode(W2, "prefer"), port);
   await until("it is lifted", () => !kept.has("w2"));
   await lifting.transport.close();
   const plain = await listening(t, undefined, port);
@@ -240,7 +244,7 @@ test("after `require` an agent says nothing without TLS, also after its restart,
 });
 
 test("with a round trip of 320 ms no dial is given up", async (t) => {
-  const w2 = await listening(t, await ca.endpoint("witness/w2"));
+  const w2 = await listening(t, W2);
   // A relay cannot delay TCP's own handshake, so the other two round trips take as long as all three would.
   const oneWayMs = (3 * 320) / 4;
   const relay = await relayTo(t, w2.port, oneWayMs);

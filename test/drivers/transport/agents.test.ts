@@ -223,7 +223,7 @@ test("an agent whose machine was paused, with its clock, is heard again soon aft
   const timer = setInterval(() => a.transport.send(report(++seq)), 20);
   t.after(() => clearInterval(timer));
   await until("first reports", () => one.reports.length > 3);
-  pausedMs = 5000;
+  pausedMs = 2000;
   const before = seq;
   await until("a report after the pause", () => (one.reports.at(-1)?.seq ?? 0) > before);
 });

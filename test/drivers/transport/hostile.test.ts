@@ -7,7 +7,11 @@ import { type TestContext, test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { witnessId } from "../../../src/core/base/ids.js";
 import type { PeerMessage } from "../../../src/core/witness/contract.js";
-import { FIRST_FRAME_BYTES } from "../../../src/drivers/limits/tcp-ports.js";
+import {
+  FIRST_FRAME_BYTES,
+  RESERVED_PLACES,
+  STRANGERS_A_SOURCE_MAX,
+} from "../../../src/drivers/limits/tcp-ports.js";
 import { encodeFrame, STREAM_PATH } from "../../../src/drivers/transport/wire/frame.js";
 import { freePort } from "../../support/ports.js";
 import { until } from "../../support/until.js";
@@ -198,8 +202,10 @@ test("one peer cannot keep more than its share of streams open", async (t) => {
 
 test("silent strangers are limited and do not keep peers out", async (t) => {
   const { port, isServed } = await served(t);
+  const excess = 30;
+  const fromMs = clock.nowMs();
   let closed = 0;
-  const sockets = Array.from({ length: 200 }, () => {
+  const sockets = Array.from({ length: RESERVED_PLACES + STRANGERS_A_SOURCE_MAX + excess }, () => {
     const socket = connect(port, "127.0.0.1");
     socket.on("error", () => {});
     socket.on("close", () => {
@@ -209,8 +215,8 @@ test("silent strangers are limited and do not keep peers out", async (t) => {
     return socket;
   });
   t.after(() => sockets.forEach((socket) => void socket.destroy()));
-  await until("the oldest strangers to be put out", () => closed >= 200 - 64);
-  assert.ok(closed < 200, "they were closed by the limit, not by their timeout");
+  await until("the oldest strangers to be put out", () => closed >= excess);
+  assert.ok(clock.nowMs() - fromMs < 5000, "they were closed by the limit, not by their timeout");
   const late = await freePort();
   const c = await member(1, [[2, `127.0.0.1:${port}`]], { listen: [`127.0.0.1:${late}`] });
   t.after(() => c.transport.close());

@@ -20,6 +20,9 @@ import { fingerprint, snap, snapMessage, stateIn, stateOf } from "./snapshots.js
 const W2 = witnessId("w2");
 /** Polls often enough to catch a transfer halfway: only eight chunks move in a round trip. */
 const OFTEN = { everyMs: 1 };
+/** Chunks shrink with the states, so that a transfer takes the same number of round trips at any scale. */
+const bytes = (full: number): number => scaled(full, full / 10);
+const FRAME_BYTES = bytes(64_000) + 1024;
 
 interface Pair {
   readonly a: Member;
@@ -44,6 +47,7 @@ async function pair(
   const again: Partial<TransportOptions> = {
     listen: [`127.0.0.1:${ports[0]}`],
     onSnapshotSent: (to, index, ok) => told.push({ to, index, ok }),
+    limits: { frameBytes: FRAME_BYTES },
     ...one,
   };
   const b = await member(2, [[1, `127.0.0.1:${ports[0]}`]], { listen: [`127.0.0.1:${ports[1]}`], ...other });
@@ -61,7 +65,7 @@ const confirmed = ({ transport }: Member): number => transport.snapshots()[0]?.c
 test("a large state arrives whole and once, and heartbeats pass between its chunks", async (t) => {
   const { a, b, told } = await pair(t);
   // 50 MB at full scale.
-  const state = stateOf(7, scaled(2000, 400), 25_000);
+  const state = stateOf(7, scaled(2000, 400), bytes(25_000));
   const size = fingerprint(state).bytes;
   let beat = 0;
   const during: number[] = [];
@@ -90,7 +94,7 @@ test("a large state arrives whole and once, and heartbeats pass between its chun
 
 test("connections that are reset again and again do not make it begin anew", async (t) => {
   const { a, b, relay, told } = await pair(t);
-  const state = stateOf(7, 400, 20_000);
+  const state = stateOf(7, 400, bytes(20_000));
   const size = fingerprint(state).bytes;
   send(a, state);
   let reached = 0;
@@ -109,7 +113,7 @@ test("connections that are reset again and again do not make it begin anew", asy
 
 test("a snapshot that was given up is taken up where it stood when it is sent again", async (t) => {
   const { a, b, relay, told } = await pair(t, { snapshotPatienceMs: 700 });
-  const state = stateOf(7, 200, 20_000);
+  const state = stateOf(7, 200, bytes(20_000));
   const size = fingerprint(state).bytes;
   send(a, state);
   await until("half of it", () => confirmed(a) > size / 2, OFTEN);
@@ -133,9 +137,9 @@ test("a snapshot that was given up is taken up where it stood when it is sent ag
 
 test("a receiver that restarts in the middle gets all of it in its new incarnation", async (t) => {
   const { a, b, ports, told } = await pair(t);
-  const state = stateOf(7, 200, 20_000);
+  const state = stateOf(7, 200, bytes(20_000));
   send(a, state);
-  await until("a part", () => confirmed(a) > 1_000_000, OFTEN);
+  await until("a part", () => confirmed(a) > bytes(1_000_000), OFTEN);
   await b.transport.close();
   const again = await member(2, [[1, `127.0.0.1:${ports[0]}`]], {
     listen: [`127.0.0.1:${ports[1]}`],
@@ -150,9 +154,9 @@ test("a receiver that restarts in the middle gets all of it in its new incarnati
 
 test("a sender that restarts in the middle begins anew, and only its new incarnation's snapshot arrives", async (t) => {
   const { a, b, relay, told, again } = await pair(t);
-  const state = stateOf(7, 200, 20_000);
+  const state = stateOf(7, 200, bytes(20_000));
   send(a, state);
-  await until("a part", () => confirmed(a) > 1_000_000, OFTEN);
+  await until("a part", () => confirmed(a) > bytes(1_000_000), OFTEN);
   await a.transport.close();
   assert.equal(told.length, 0, "a transport that closes reports nothing");
   const next = await member(1, [[2, relay.address]], { ...again, incarnation: 1002 });
@@ -167,9 +171,9 @@ test("a sender that restarts in the middle begins anew, and only its new incarna
 
 test("a newer snapshot takes the place of the one under way; an older one, or the same again, does not", async (t) => {
   const { a, b, told } = await pair(t);
-  send(a, stateOf(7, 200, 20_000));
-  await until("a part", () => confirmed(a) > 1_000_000, OFTEN);
-  const newer = stateOf(9, 100, 20_000);
+  send(a, stateOf(7, 200, bytes(20_000)));
+  await until("a part", () => confirmed(a) > bytes(1_000_000), OFTEN);
+  const newer = stateOf(9, 100, bytes(20_000));
   send(a, newer);
   send(a, newer);
   send(a, stateOf(8, 10, 10));
@@ -245,7 +249,7 @@ test("a hostile client that speaks the protocol gets no snapshot in, and the hon
   const numbered = encodeFrame({ seq: 0, sentMs: 1, body: { kind: "chunk", chunk } });
   hostile.stream.write(Buffer.concat([numbered, Buffer.from("0801", "hex")]));
   await until("a chunk with a number", () => (b.transport.stats()[0]?.refusedFrom.malformed ?? 0) > 0);
-  const state = stateOf(7, 50, 20_000);
+  const state = stateOf(7, 50, bytes(20_000));
   send(a, state, 9);
   await until("the honest snapshot", () => told.length > 0);
   assert.deepEqual(told, [{ to: "w2", index: 7, ok: true }]);
@@ -257,7 +261,7 @@ test("large appends and a snapshot take turns on one connection", async (t) => {
   // Appends wait for their turn, and must not expire meanwhile.
   const limits = { staleMs: 120_000 };
   const { a, b, told } = await pair(t, { limits }, { limits });
-  send(a, stateOf(7, 200, 20_000));
+  send(a, stateOf(7, scaled(200, 60), 20_000));
   const bulk = (number: number): void => {
     const one = { ...snapMessage(stateOf(1, 0, 0)), type: "MsgApp" as const, snapshot: null };
     const entries = [
@@ -274,7 +278,7 @@ test("large appends and a snapshot take turns on one connection", async (t) => {
       { urgent: false },
     );
   };
-  const numbers = Array.from({ length: 12 }, (_, i) => i + 1);
+  const numbers = Array.from({ length: scaled(12, 4) }, (_, i) => i + 1);
   for (const number of numbers) {
     bulk(number);
     await clock.sleep(20);
@@ -295,7 +299,7 @@ test("large appends and a snapshot take turns on one connection", async (t) => {
 
 test("a snapshot that is abandoned on its way stays away, and the next one arrives", async (t) => {
   const { a, b, told } = await pair(t);
-  send(a, stateOf(7, 400, 25_000));
+  send(a, stateOf(7, 400, bytes(25_000)));
   await until("the first part of it", () => confirmed(a) > 0, OFTEN);
   a.transport.abandonSnapshots();
   assert.deepEqual(a.transport.snapshots(), []);
