@@ -237,10 +237,10 @@ version: 1
 witnesses:
 ${witnesses.join("\n")}
 sites: [a, b]
-# Patient elections: this machine is shared by all nine processes, and a busy one stops each of them for half a second.
-timings: { profile: fast, tick: 50ms, heartbeat: 100ms, electionMin: 1s, electionMax: 2s, viewTimeout: 3s }
+# Patient elections: this machine is shared by all nine processes, and a busy one stops each of them for a second.
+timings: { profile: fast, tick: 100ms, heartbeat: 300ms, electionMin: 2s, electionMax: 3s, viewInterval: 1s, viewTimeout: 10s }
 # A killed service refuses connections at once; the long timeout keeps a slow one from counting as down.
-probes: { interval: 250ms, timeout: 5s }
+probes: { interval: 1s, confirm: 300ms, timeout: 5s }
 dns:
   zones:
     shop.demo: { nameServers: [ns.shop.demo], contact: hostmaster@shop.demo, ttl: 1s, records: { ns.shop.demo: { A: 127.0.0.1 } } }

@@ -8,7 +8,7 @@ import { type AdminConnection, connectAdmin } from "../../drivers/admin/client.j
 
 /** Maximum wait for one connection or reply. A killed witness refuses at once, so only a slow one uses it up. */
 export const REPLY_MS = 10_000;
-const RETRY_MS = 100;
+const RETRY_MS = 500;
 
 type Listener = (record: AuditRecord) => void;
 

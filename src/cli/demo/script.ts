@@ -26,6 +26,7 @@ export interface Phases {
 
 /** Maximum wait for anything that the demo expects; long enough for a busy machine. */
 const PATIENCE_MS = 120_000;
+const LOOK_EVERY_MS = 500;
 
 export type Say = (line: string) => void;
 
@@ -140,7 +141,7 @@ async function until<T>(what: string, look: () => Promise<T | false>): Promise<T
     if (seen !== false) return seen;
     if (Date.now() > deadlineMs) throw new Error(`not true within ${PATIENCE_MS / 1000} s: ${what}`);
     // The processes of the demo keep us alive; once they are stopped, a wait for them must not.
-    await new Promise((resolve) => setTimeout(resolve, 50).unref());
+    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS).unref());
   }
 }
 
