@@ -34,7 +34,8 @@ const called = new Set<AbortController>();
 
 /** Spawns the program with `input` on its stdin; `killStarted` ends it, whatever becomes of the test. */
 export function start(args: readonly string[], env: Record<string, string> = {}, input = ""): Running {
-  const child = spawn(process.execPath, [MAIN, ...args], { env: { ...process.env, ...env } });
+  // In a short-lived process the optimizing compiler costs more CPU than it saves.
+  const child = spawn(process.execPath, ["--no-opt", MAIN, ...args], { env: { ...process.env, ...env } });
   // It may end without reading its input.
   child.stdin.on("error", () => undefined).end(input);
   started.add(child);
