@@ -39,6 +39,12 @@ test("an unknown value anywhere in a status is a finding", () => {
   }
 });
 
+test("a user's text that looks like an unknown value is no finding", () => {
+  const json = JSON.stringify(STATUS).replace(/"(by|reason|text)":"[^"\\]*"/g, '"$1":"unrecognized_1"');
+  assert.match(json, /"reason":"unrecognized_1"/);
+  assert.ok(!findingsOf(JSON.parse(json)).some(({ text }) => text.includes(UNRECOGNIZED_WARNING)));
+});
+
 test("an unknown value anywhere in an explanation is rendered", () => {
   for (const answer of withEachEnumUnknown("Explain", explanation, EXPLANATION))
     assert.doesNotMatch(renderExplanation(answer, STATUS, PLAIN), /undefined|rolled back/);
