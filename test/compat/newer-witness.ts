@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { refuse } from "../../src/core/model/admin.js";
 import { startAdminServer } from "../../src/drivers/admin/server.js";
+import type { ConfigBackend } from "../../src/drivers/admin/wire-config.js";
 import { EXPLANATION, record, SampleBackend, SILENT_LOG, STATUS, WALL_MS } from "../drivers/admin/samples.js";
 
 export const NEW_RECORD = {
@@ -14,8 +15,8 @@ export const NEW_RECORD = {
 };
 
 /** Serves a port and a local socket until the test ends. */
-export async function startNewerWitness(t: TestContext) {
-  const backend = new SampleBackend();
+export async function startNewerWitness(t: TestContext, config?: ConfigBackend) {
+  const backend = Object.assign(new SampleBackend(), config && { config });
   backend.records = [NEW_RECORD];
   const tokens = [{ name: "ci", role: "future_role" as never, expiresWallMs: WALL_MS }];
   backend.answer = ({ kind }) => {

@@ -15,17 +15,32 @@ import { readOrEnd } from "./read-text.js";
 /**
  * The document of that version (null: the one in force) with its own number, and with the witnesses of today: those
  * change by `pointsman members`, and no document can bring former ones back.
+ *
+ * Settings of a newer release prevent updating the witnesses. With `warn`, they then stay as written; without it, this
+ * throws, because applying such a document could restore a witness's former addresses.
  */
 export async function fetchDocument(
   client: AdminClient,
   version: number | null,
+  warn?: (text: string) => void,
 ): Promise<{ readonly document: string; readonly report: ConfigReport }> {
   const report = await client.getConfig({ version, withDocument: true });
   const wanted = version ?? report.version;
   if (report.document === null)
     throw new CliError(EXIT.refused, "unknown_version", whyNotKept(report, wanted));
-  const { witnesses } = settingsOf(report);
-  const written = configOf(report.document, `version ${wanted}`).witnesses;
+  let witnesses: ClusterConfig["witnesses"] = [];
+  let written = witnesses;
+  try {
+    [witnesses, written] = [
+      settingsOf(report).witnesses,
+      configOf(report.document, `version ${wanted}`).witnesses,
+    ];
+  } catch (error) {
+    if (warn === undefined || !(error instanceof CliError)) throw error;
+    warn(
+      "this command cannot read all of the cluster's settings, so `witnesses` is shown as it was written and may be out of date",
+    );
+  }
   const places = (all: typeof witnesses): unknown => all.map(({ id, peers }) => [id, peers]);
   const areOthers = !isSame(places(written), places(witnesses));
   const numbered = withVersionLine(report.document, wanted);

@@ -17,7 +17,7 @@ export function registerConfigShow(config: Command, cli: Cli): void {
   withClientOptions(show).action(async (version: number | undefined, options: ClientOptions) => {
     const { fetchDocument } = await import("../config/documents.js");
     const { document, report } = await withClient(options, cli.note, (client) =>
-      fetchDocument(client, version ?? null),
+      fetchDocument(client, version ?? null, cli.note),
     );
     if (options.json) cli.json({ version: version ?? report.version, source: report.source, document });
     else cli.out(document.replace(/\n$/, ""));
