@@ -42,8 +42,8 @@ export async function takeBackup(
   let start: BackupStart | null = null;
   let parts = 0;
   let isWhole = false;
+  const chunks = connection.backup(silenceMs);
   try {
-    const chunks = connection.backup(silenceMs);
     for (;;) {
       const next = await chunks.next();
       if (next.done === true) {
@@ -75,6 +75,8 @@ export async function takeBackup(
     writer = null;
     return { file: out, cluster, witness, index, term, wallMs, bytes: size, sha256 };
   } finally {
+    // After an error, the stream and its timer would keep the caller's process alive.
+    await chunks.return(null);
     await writer?.abandon();
   }
 }

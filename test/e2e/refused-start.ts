@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { type TestContext } from "node:test";
+import type { TestContext } from "node:test";
 import { Cluster, COMMAND } from "./cluster.js";
 import { LOOPBACK } from "./machine.js";
 

@@ -9,7 +9,7 @@ import { shrink } from "../../sim/shrink.js";
 import { jointCommitted } from "../../src/core/raft/quorum.js";
 import { Tracker } from "../../src/core/raft/tracker.js";
 import type { Input } from "../../src/core/witness/contract.js";
-import { Witness } from "../../src/core/witness/witness.js";
+import type { Witness } from "../../src/core/witness/witness.js";
 import { withBug } from "./run-fixture.js";
 
 test("a plan that fails shrinks to what is needed for it", () => {

@@ -11,6 +11,7 @@ import { test } from "node:test";
 import type { Command } from "../../../src/core/model/command.js";
 import { commandPaths, entryPaths } from "../../../src/core/model/command-shape.js";
 import { LOG_ADDITIONS, THIS_RELEASE } from "../../../src/core/model/log-version.js";
+import * as shapes from "../../../src/core/model/shape.js";
 
 /** The newest released log version, and the SHA-256 of the sorted lines up to it. Only a release changes this. */
 const RELEASED = {
@@ -69,6 +70,28 @@ test("a leader holds each path back until the version in the ledger", () => {
     return actual === version ? [] : [`${path}: ${version} in the ledger, ${actual} by LOG_ADDITIONS`];
   });
   assert.deepEqual(wrong, []);
+});
+
+test("the ledger's types accept what they accepted when they were released", () => {
+  const values = [undefined, null, true, -1.5, -1, 0, 0.5, 1, "", "a", "a/b", "__proto__", [], {}];
+  const accepted = {
+    text: ["", "a", "a/b", "__proto__"],
+    name: ["a"],
+    count: [0, 1],
+    integer: [-1, 0, 1],
+    positive: [1],
+    finite: [-1.5, -1, 0, 0.5, 1],
+    amount: [0, 0.5, 1],
+    flag: [true],
+    scalar: values.slice(1, -2),
+  };
+  const checks: Record<keyof typeof accepted, shapes.Check> = shapes;
+  for (const type of Object.keys(accepted) as (keyof typeof accepted)[])
+    assert.deepEqual(
+      values.filter((value) => checks[type](value, "") === null),
+      accepted[type],
+      type,
+    );
 });
 
 test("LOG_ADDITIONS lists only paths that a command can hold", () => {

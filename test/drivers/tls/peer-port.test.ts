@@ -1,7 +1,7 @@
 /** Who may speak on the peer port, over real TLS on loopback: witnesses and agents, on both sides of a connection. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { type AddressInfo, createServer, type Socket } from "node:net";
+import type { AddressInfo, createServer, Socket } from "node:net";
 import { beforeEach, type TestContext, test } from "node:test";
 import { createServer as createTlsServer } from "node:tls";
 import { NO_ACCESS } from "../../../src/core/model/access.js";
