@@ -4,14 +4,10 @@ import { test } from "node:test";
 import { SMALL_CLUSTER } from "../../sim/document.js";
 import type { Plan } from "../../sim/fault-plan.js";
 import type { Fault, ReleaseMove } from "../../sim/faults/faults.js";
-import { drawPlan } from "../../sim/random-plan.js";
-import { isFirstRelease, useReleased } from "../../sim/releases.js";
+import { isFirstRelease } from "../../sim/releases.js";
 import { runSimulation } from "../../sim/run.js";
 import { LOG_VERSION } from "../../src/core/model/log-version.js";
-import { installReleased, RELEASES, skipWithoutHistory } from "../upgrade/released.js";
-
-/** Runs that begin with the first release. */
-const RUNS = 8;
+import { playDrawn } from "./mixed-releases.js";
 
 /** How many witnesses run the first release at the end, and which version each log has. */
 function play(moves: readonly ReleaseMove[], more: readonly Fault[] = []): readonly [number, string] {
@@ -43,18 +39,7 @@ function play(moves: readonly ReleaseMove[], more: readonly Fault[] = []): reado
   return seen();
 }
 
-function playDrawn(runs: number): void {
-  let left = runs;
-  for (let seed = 1; left > 0; seed++) {
-    const plan = drawPlan(seed);
-    if (plan.firstRelease !== true) continue;
-    left--;
-    const { violation } = runSimulation({ plan });
-    assert.equal(violation, null, `seed ${seed}: ${violation?.what}`);
-  }
-}
-
-test("clusters of two releases keep every promise under all faults", () => playDrawn(RUNS));
+test("clusters of two releases keep every promise under all faults", playDrawn);
 
 test("the log gets a new version when the last witness has the new release, and none while one may go back", () => {
   assert.deepEqual(play(["on"]), [0, [LOG_VERSION, LOG_VERSION, LOG_VERSION].join()]);
@@ -65,13 +50,4 @@ test("a witness that is down while the others are upgraded comes back with the f
   const crash: Fault = { atMs: 1500, forMs: 10_000, kind: "crash", witness: "w-c" };
   const rest = Array.from({ length: 20 }, () => "wait" as const);
   assert.deepEqual(play(["on", "on", ...rest], [crash]), [1, "0,0,0"]);
-});
-
-// Last: from then on this process has the first release itself.
-test("so do clusters in which the first release itself runs beside this one", {
-  skip: skipWithoutHistory(RELEASES["0.1.0"]),
-}, async () => {
-  const released = installReleased(RELEASES["0.1.0"]);
-  await useReleased(released.root);
-  playDrawn(RUNS);
 });

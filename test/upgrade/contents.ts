@@ -1,4 +1,5 @@
 /** What a build reads out of files that an earlier one wrote, as plain data that can be compared and stored. */
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { readBackup } from "../../src/client/backup-file.js";
@@ -6,6 +7,7 @@ import { THIS_RELEASE } from "../../src/core/model/log-version.js";
 import type * as replicas from "../../src/core/witness/replica.js";
 import type * as epochFiles from "../../src/drivers/storage/epoch-file.js";
 import type * as storages from "../../src/drivers/storage/storage.js";
+import type * as pinFiles from "../../src/drivers/tls/pins.js";
 import { moduleOf } from "./contract.js";
 
 /** A value as it comes back from JSON, bytes in base64. */
@@ -50,7 +52,7 @@ export async function directoryContents(root: string, directory: string): Promis
 }
 
 /** A backup: its header and the state in it. */
-export async function backupContents(root: string, file: string): Promise<unknown> {
+async function backupContents(root: string, file: string): Promise<unknown> {
   const backup = await moduleOf<{ readonly readBackup: typeof readBackup }>(
     root,
     "cli/recovery/backup-file.js",
@@ -59,7 +61,7 @@ export async function backupContents(root: string, file: string): Promise<unknow
 }
 
 /** What an agent keeps on its disk. */
-export async function agentContents(root: string, directory: string): Promise<unknown> {
+async function agentContents(root: string, directory: string): Promise<unknown> {
   const { EpochFile } = await moduleOf<typeof epochFiles>(root, "drivers/storage/epoch-file.js");
   const owner = JSON.parse(readFileSync(join(directory, "epochs.json"), "utf8")) as {
     readonly cluster: string;
@@ -68,3 +70,20 @@ export async function agentContents(root: string, directory: string): Promise<un
   const { memory, notice } = await EpochFile.open(directory, { cluster: owner.cluster, agent: owner.agent });
   return plain({ memory, notice });
 }
+
+/** The witnesses that an agent reaches only over TLS. */
+async function pinnedWitnesses(root: string, directory: string): Promise<unknown> {
+  const { TlsPins } = await moduleOf<typeof pinFiles>(root, "drivers/tls/pins.js");
+  const pins = await TlsPins.open(directory, assert.fail);
+  return ["w-a", "w-b", "w-c"].filter((witness) => pins.has(witness));
+}
+
+/** For each key of a sample's `contents.json`: its path in the archive, and how it is read. */
+export const SAMPLE_PARTS = {
+  witness: { path: "witness", read: directoryContents },
+  compacted: { path: "compacted", read: directoryContents },
+  restored: { path: "restored", read: directoryContents },
+  backup: { path: "state.pmbackup", read: backupContents },
+  agent: { path: "agent", read: agentContents },
+  pins: { path: "agent", read: pinnedWitnesses },
+} as const;

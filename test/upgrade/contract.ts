@@ -3,6 +3,7 @@
  * earlier one, and adds its own.
  */
 import { readdirSync, readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { loadSync } from "@grpc/proto-loader";
@@ -10,6 +11,14 @@ import type { Command } from "commander";
 import type { EXIT } from "../../src/cli/exit-codes.js";
 import type { buildProgram } from "../../src/cli/program.js";
 import type { terminal } from "../../src/cli/terminal.js";
+import type { JsonSchema } from "../../src/drivers/config/json-form.js";
+import type * as schemas from "../../src/drivers/config/json-schema.js";
+
+/** The lines of `before` that are not in `now`. */
+export function lacking(before: readonly string[], now: readonly string[]): string[] {
+  const present = new Set(now);
+  return before.filter((line) => !present.has(line));
+}
 
 /** A module of a built checkout, such as `cli/program.js`. */
 export function moduleOf<T>(root: string, path: string): Promise<T> {
@@ -103,6 +112,48 @@ export function protocols(root: string): string[] {
 export function codes(root: string): string[] {
   const page = readFileSync(join(root, "docs/errors.md"), "utf8");
   return [...page.matchAll(/^\| `([^`]+)` \|/gm)].map((match) => match[1] ?? "");
+}
+
+/** The keys of the cluster's and the agent's file, with their choices and defaults. Since 0.2.0. */
+export async function configKeys(root: string): Promise<string[]> {
+  const { configJsonSchema, agentJsonSchema } = await moduleOf<typeof schemas>(
+    root,
+    "drivers/config/json-schema.js",
+  );
+  const lines = new Set<string>();
+  for (const [file, whole] of Object.entries({ cluster: configJsonSchema(), agent: agentJsonSchema() })) {
+    const definitions = whole["definitions"] as Record<string, JsonSchema>;
+    const walk = (part: unknown, path: string): void => {
+      if (typeof part !== "object") return;
+      const schema = part as JsonSchema;
+      lines.add(path);
+      for (const choice of schema.enum ?? [schema.const])
+        if (choice !== undefined) lines.add(`${path}: ${choice}`);
+      if (schema.default !== undefined) lines.add(`${path}: ${JSON.stringify(schema.default)} by default`);
+      if (schema.$ref !== undefined) walk(definitions[schema.$ref.replace("#/definitions/", "")], path);
+      for (const form of schema.anyOf ?? []) walk(form, path);
+      for (const [key, value] of Object.entries(schema.properties ?? {})) walk(value, `${path}.${key}`);
+      walk(schema.additionalProperties, `${path}.NAME`);
+      walk(schema.items, `${path}[]`);
+    };
+    walk(whole, file);
+  }
+  return [...lines];
+}
+
+/** The names of the values, methods and types that an entry point such as `pointsman/sim` exports. Since 0.2.0. */
+export async function exportsOf(root: string, entry: string): Promise<string[]> {
+  const file = createRequire(join(root, "package.json")).resolve(entry);
+  const values = (await import(pathToFileURL(file).href)) as Record<string, { readonly prototype?: object }>;
+  const lists =
+    readFileSync(file.replace(/js$/, "d.ts"), "utf8").match(/(?<=^export (type )?\{)[^}]*\}/gm) ?? [];
+  return [
+    ...Object.entries(values).flatMap(([name, value]) => [
+      `${typeof value} ${name}`,
+      ...Object.getOwnPropertyNames(value.prototype ?? {}).map((method) => `${name}.${method}`),
+    ]),
+    ...lists.flatMap((list) => list.match(/\w+(?=\s*[,}])/g) ?? []).map((name) => `declaration ${name}`),
+  ];
 }
 
 /** The places of a JSON document (`groups[].group.mode`), each with the kinds of value that it has there. */

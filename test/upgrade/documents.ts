@@ -8,7 +8,7 @@ import type * as agentFiles from "../../src/drivers/config/agent-file.js";
 import type * as clusterFiles from "../../src/drivers/config/config.js";
 import { moduleOf } from "./contract.js";
 import { THIS } from "./packages.js";
-import { RELEASES } from "./released.js";
+import { installReleased, type Released } from "./released.js";
 
 /** What operators may write in the place of a value, by mistake or on purpose. */
 const OTHER_VALUES: readonly unknown[] = [
@@ -30,10 +30,8 @@ const OTHER_VALUES: readonly unknown[] = [
 
 type Node = Record<string, unknown>;
 
-/**
- * The document with one value left out, or replaced by `each` of the others: in turn, so that all of them have theirs.
- */
-function* changesOf(document: unknown, each: number): Generator<string> {
+/** The document with one value left out, or replaced by the next of `OTHER_VALUES`. */
+function* changesOf(document: unknown, changeEvery: number): Generator<string> {
   const places: { readonly holder: Node; readonly key: string }[] = [];
   const walk = (value: unknown): void => {
     if (typeof value !== "object" || value === null) return;
@@ -44,12 +42,10 @@ function* changesOf(document: unknown, each: number): Generator<string> {
   };
   walk(document);
   let turn = 0;
-  for (const { holder, key } of places) {
+  for (const { holder, key } of places.filter((_, i) => i % changeEvery === 0)) {
     const before = holder[key];
-    for (let i = 0; i < each; i++) {
-      holder[key] = OTHER_VALUES[turn++ % OTHER_VALUES.length];
-      yield stringify(document);
-    }
+    holder[key] = OTHER_VALUES[turn++ % OTHER_VALUES.length];
+    yield stringify(document);
     if (!Array.isArray(holder)) {
       delete holder[key];
       yield stringify(document);
@@ -64,27 +60,30 @@ export interface Judged {
   readonly refused: readonly string[];
 }
 
-/** Judges the release's examples, and changes of them, as the builds in `before` and `now` would at a start. */
-export async function compareDocuments(before: string, now: string, changes = 1): Promise<Judged> {
+/**
+ * Judges the release's examples, and changes of them, as it and the build in `now` would at a start. One value in
+ * `changeEvery` is changed.
+ */
+export async function compareDocuments(release: Released, now: string, changeEvery: number): Promise<Judged> {
   const judges = await Promise.all(
-    [before, now].map(async (root) => {
+    [installReleased(release).root, now].map(async (root) => {
       const { parseConfig } = await moduleOf<typeof clusterFiles>(root, "drivers/config/config.js");
       const { parseAgentConfig } = await moduleOf<typeof agentFiles>(root, "drivers/config/agent-file.js");
       return { cluster: parseConfig, agent: parseAgentConfig };
     }),
   );
-  // The release's package has no examples.
+  // The first release's package has no examples.
   const git = (...words: string[]): string =>
     execFileSync("git", ["-C", THIS, ...words], { encoding: "utf8" });
-  const files = git("ls-tree", "-r", "--name-only", RELEASES["0.1.0"].commit, "examples")
+  const files = git("ls-tree", "-r", "--name-only", release.commit, "examples")
     .split("\n")
-    .filter((name) => name.endsWith(".yaml"));
+    .filter((name) => /\/(pointsman|agent-.*)\.yaml$/.test(name));
   let taken = 0;
   const refused: string[] = [];
   for (const file of files) {
-    const text = git("show", `${RELEASES["0.1.0"].commit}:${file}`);
+    const text = git("show", `${release.commit}:${file}`);
     const kind = file.includes("agent-") ? "agent" : "cluster";
-    for (const each of [text, ...changesOf(parse(text), changes)]) {
+    for (const each of [text, ...changesOf(parse(text), changeEvery)]) {
       const [old, current] = judges.map((judge) => judge[kind](each, file, "start"));
       if (old?.kind !== "accepted") continue;
       taken += 1;

@@ -1,87 +1,123 @@
 /**
- * `npm run upgrade:samples`: makes `samples/COMMIT.tgz` from the released build (released.ts), once for
- * each release. Three of its witnesses switch a group over, hold another one, and stop; its own command takes a backup
- * and restores it. Beside the files lies what the release itself reads out of them (`contents.json`).
+ * `npm run upgrade:samples`: makes the latest release's archive in `samples/`, once for each release. Needs root.
+ * The release's own witnesses, agents, command and library write the files; samples/README.md lists them.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parse, stringify } from "yaml";
-import { epoch } from "../../src/core/base/ids.js";
-import type * as epochFiles from "../../src/drivers/storage/epoch-file.js";
-import { withCluster } from "../e2e/cluster.js";
+import { parse, parseDocument, stringify } from "yaml";
+import type { AdminClient } from "../../src/index.js";
+import type { Cluster } from "../e2e/cluster.js";
 import { command } from "../e2e/command.js";
-import { GROUP, ZONE } from "../e2e/document.js";
-import { builtIn, LOOPBACK } from "../e2e/machine.js";
-import { agentContents, backupContents, directoryContents } from "./contents.js";
-import { moduleOf } from "./contract.js";
-import { THIS } from "./packages.js";
-import { installReleased, RELEASES } from "./released.js";
+import { GROUP, NAME, type Section } from "../e2e/document.js";
+import type { TicketsScene } from "../e2e/tickets/scene.js";
+import { until } from "../support/until.js";
+import { withAgents } from "./agents-scene.js";
+import { SAMPLE_PARTS } from "./contents.js";
+import { changePriority, clientOf, switchOver } from "./library.js";
+import { commandIn, THIS } from "./packages.js";
+import { LATEST, samplesOf } from "./released.js";
+import { expectSameStates, keepDataInMemory, Rolling } from "./rolling.js";
 
-const released = installReleased(RELEASES["0.1.0"]);
+const archive = samplesOf(LATEST);
+assert.ok(
+  !existsSync(archive),
+  `${archive} exists, and must stay as it is: add the new release to released.ts`,
+);
+const rolling = new Rolling(LATEST, THIS, console.log);
+const root = rolling.roots.released;
+keepDataInMemory();
 const directory = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
 const copy = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
 const at = (name: string): string => join(directory, name);
-const machine = builtIn(LOOPBACK, () => released.root);
-const group = { route: [{ embedded: ZONE }], stability: "300ms", holdDown: "0s" };
-const options = {
-  machines: { "w-a": machine, "w-b": machine, "w-c": machine },
-  serviceMachines: { a: LOOPBACK, b: LOOPBACK },
-  embeddedDns: true,
-  groups: { [GROUP]: group, files: group },
-  names: { files: `files.${ZONE}` },
-};
 
-async function run(...words: readonly string[]): Promise<void> {
-  const { exit, stderr } = await command(words, { script: join(released.root, "dist/src/cli/main.js") });
+function withFeatures(document: Section): Section {
+  const features = parse(readFileSync(join(THIS, "test/upgrade/samples/features.yaml"), "utf8")) as Section;
+  const witnesses = document["witnesses"] as Record<string, Section>;
+  return {
+    ...document,
+    ...features,
+    witnesses: { ...witnesses, "w-a": { ...witnesses["w-a"], dashboard: "127.0.0.1:7403" } },
+    groups: { ...(document["groups"] as Section), ...(features["groups"] as Section) },
+  };
+}
+
+/** Puts many kinds of command into the log. */
+async function operate(scene: TicketsScene, client: AdminClient): Promise<void> {
+  const { cluster } = scene;
+  for (const group of ["images", "partner"]) await cluster.settled("w-a", "a", group);
+  await client.adoptConfig();
+  const document = parseDocument(readFileSync(cluster.configFile, "utf8"));
+  document.setIn(["groups", "files", "sites", "a", "records", NAME, "A"], "192.0.2.11");
+  await client.applyConfig({ document: String(document), despiteTrial: true });
+  for (const role of ["viewer", "operator", "heartbeat"] as const)
+    await client.grantAccess({ name: `a-${role}`, role, expiresWallMs: Date.UTC(2999, 0) });
+  for (const name of ["a-viewer", "operator/anna"]) await client.revokeAccess({ name });
+  for (const group of ["database", "broken"]) await switchOver(client, group, "b");
+  // One group fails over; another is on hold, and is then switched away from the dead site.
+  await client.hold({ group: "files", reason: "a sample" });
+  await cluster.kill("service-a");
+  await cluster.settled("w-a", "b");
+  await switchOver(client, "files", "b");
+  scene.startService("a");
+  await scene.calm();
+  await client.setMaintenance({ site: "a", active: true, reason: "a sample" });
+}
+
+/** Stops w-c when it has caught up, and copies its data directory. */
+async function storeWitness(cluster: Cluster, name: string): Promise<void> {
+  await expectSameStates(cluster);
+  await cluster.stop("w-c");
+  cpSync(cluster.place("w-c").data, at(name), { recursive: true });
+}
+
+/** Fills the log until the witnesses compact it, and starts w-c again. */
+async function forceSnapshot(cluster: Cluster): Promise<void> {
+  const hasSnapshot = (id: string): boolean =>
+    readdirSync(join(cluster.place(id).data, "snapshots")).length > 0;
+  const client = await clientOf(root, cluster);
+  const filler = Array.from({ length: 20 }, () => new Uint8Array(4096));
+  while (!hasSnapshot("w-a")) await client.exercise(filler);
+  await cluster.startWitness("w-c");
+  await until("w-c has a snapshot", () => hasSnapshot("w-c"));
+}
+
+async function restore(cluster: Cluster): Promise<void> {
+  const document = parse(readFileSync(cluster.configFile, "utf8")) as object;
+  const anew = join(cluster.directory, "anew.yaml");
+  writeFileSync(anew, stringify({ ...document, cluster: "e2e-anew", version: 10 }));
+  const words = ["--from", at("state.pmbackup"), "--config", anew, "--witness", "w-a"];
+  const { exit, stderr } = await command(["restore", ...words, "--data", at("restored")], {
+    script: commandIn(root),
+  });
   assert.equal(exit, 0, stderr);
 }
 
 try {
-  await withCluster(options, async (cluster) => {
-    const leader = await cluster.leader();
-    await cluster.settled(leader, "a");
-    await cluster.calm(leader);
-    await cluster.switchover(leader, "b", "a sample");
-    await cluster.settled(leader, "b");
-    const { admin } = cluster.place(leader);
-    await run("hold", "files", "--reason", "a sample", "--by", "anna", "-a", admin);
-    await run("backup", "--out", at("state.pmbackup"), "-a", admin);
-    for (const { id, data } of cluster.witnesses) {
-      await cluster.stop(id);
-      if (id === leader) cpSync(data, at("witness"), { recursive: true });
-    }
-    const document = parse(readFileSync(cluster.configFile, "utf8")) as object;
-    const anew = join(cluster.directory, "anew.yaml");
-    writeFileSync(anew, stringify({ ...document, cluster: "e2e-anew", version: 2 }));
-    const words = [
-      "--from",
-      at("state.pmbackup"),
-      "--config",
-      anew,
-      "--witness",
-      "w-a",
-      "--data",
-      at("restored"),
-    ];
-    await run("restore", ...words);
+  const options = { tls: true, document: withFeatures, environment: { SAMPLE_SECRET: "not-a-secret" } };
+  await withAgents(rolling, options, async (scene) => {
+    const { cluster } = scene;
+    const client = await clientOf(root, cluster);
+    await operate(scene, client);
+    await storeWitness(cluster, "witness");
+    await forceSnapshot(cluster);
+    await client.setMaintenance({ site: "a", active: false });
+    await changePriority(client);
+    await switchOver(client, GROUP, "a");
+    await client.backup({ out: at("state.pmbackup") });
+    await storeWitness(cluster, "compacted");
+    await cluster.stop("agent-b");
+    cpSync(join(cluster.directory, "agent-b"), at("agent"), { recursive: true });
+    await restore(cluster);
   });
-  mkdirSync(at("agent"));
-  const { EpochFile } = await moduleOf<typeof epochFiles>(released.root, "drivers/storage/epoch-file.js");
-  const { file } = await EpochFile.open(at("agent"), { cluster: "e2e", agent: "a" });
-  await file.write({ [GROUP]: { seen: epoch(7), own: epoch(6) }, files: { seen: epoch(2), own: epoch(0) } });
   // Each is read from a copy: reading may write.
   cpSync(directory, copy, { recursive: true });
-  const contents = {
-    witness: await directoryContents(released.root, join(copy, "witness")),
-    restored: await directoryContents(released.root, join(copy, "restored")),
-    agent: await agentContents(released.root, join(copy, "agent")),
-    backup: await backupContents(released.root, join(copy, "state.pmbackup")),
-  };
+  const contents: Record<string, unknown> = {};
+  for (const [part, { path, read }] of Object.entries(SAMPLE_PARTS))
+    contents[part] = await read(root, join(copy, path));
   writeFileSync(at("contents.json"), JSON.stringify(contents));
-  const archive = join(THIS, "test/upgrade/samples", `${RELEASES["0.1.0"].commit.slice(0, 7)}.tgz`);
   execFileSync("tar", ["--owner=0", "--group=0", "-czf", archive, "-C", directory, "."]);
   console.log(archive);
 } finally {

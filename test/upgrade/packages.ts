@@ -32,16 +32,25 @@ export function installInto(project: string, packed: string): void {
   npm(project, ["install", "--prefer-offline", "--ignore-scripts", "--no-audit", "--no-fund", packed]);
 }
 
+/** The `pointsman` command of the package or built checkout in `root`. */
+export function commandIn(root: string): string {
+  return join(root, "dist/src/cli/main.js");
+}
+
 export function installedIn(project: string): Installed {
   return { project, root: join(project, "node_modules/pointsman") };
 }
 
-/** Installs the package of this checkout into a temporary project, which is removed when this process exits. */
+let current: Installed | undefined;
+
+/** Installs the package of this checkout, once, into a temporary project, which is removed when this process exits. */
 export function installThis(): Installed {
+  if (current !== undefined) return current;
   const project = mkdtempSync(join(TEMPORARY, "pointsman-package-"));
   process.once("exit", () => rmSync(project, { recursive: true, force: true }));
   installInto(project, pack(THIS, project));
-  return installedIn(project);
+  current = installedIn(project);
+  return current;
 }
 
 function npm(cwd: string, words: readonly string[]): string {

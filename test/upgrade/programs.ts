@@ -2,15 +2,17 @@
  * Scripts around the `pointsman` command: what each verb answers with `--json`, of either build, asked of either build.
  */
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Cluster } from "../e2e/cluster.js";
 import { command } from "../e2e/command.js";
 import { GROUP, type SiteName } from "../e2e/document.js";
 import { until } from "../support/until.js";
 import { missed, type Places, placesOf } from "./contract.js";
+import { commandIn } from "./packages.js";
 
 /** What a script sees of one call. */
-interface Answer {
+export interface Answer {
   readonly exit: number | null;
   /** Of a refusal; else null. */
   readonly code: string | null;
@@ -40,14 +42,15 @@ export async function answersTo(
   cluster: Cluster,
   calls: readonly (readonly string[])[],
 ): Promise<Answers> {
-  const script = join(root, "dist/src/cli/main.js");
+  const script = commandIn(root);
   // The leader first: it alone knows how far the others are.
   const leader = cluster.place(await cluster.leader()).admin;
   const addresses = [leader, ...cluster.adminAddresses].flatMap((address) => ["-a", address]);
+  const login = existsSync(cluster.identityFile) ? ["--identity", cluster.identityFile] : [];
   const answers = new Map<string, Answer>();
   for (const words of calls) {
     const isEndless = words[0] === "watch";
-    const { exit, stdout, stderr } = await command([...words, "--json", ...addresses], {
+    const { exit, stdout, stderr } = await command([...words, "--json", ...addresses, ...login], {
       script,
       ...(isEndless ? { enough: (text) => text.split("\n").length > 10 } : {}),
     });
@@ -65,7 +68,7 @@ export async function answersTo(
   return answers;
 }
 
-/** The answers to every verb that asks witnesses. The group ends at the other site. */
+/** The answers to every verb of 0.1.0 that asks witnesses. The group ends at the other site. */
 export async function everyVerb(root: string, cluster: Cluster): Promise<Answers> {
   const { ticket } = await cluster.group(await cluster.leader());
   const to: SiteName = ticket.site === "a" ? "b" : "a";
@@ -81,15 +84,32 @@ export async function everyVerb(root: string, cluster: Cluster): Promise<Answers
     ["hold", GROUP, "--reason", "a script"],
     ["resume", GROUP],
   ]);
+  const moved = await switchoverAnswer(root, cluster, to);
+  const leader = await cluster.leader();
+  const handed = await answersTo(root, cluster, [["transfer", leader === "w-a" ? "w-b" : "w-a"]]);
+  return new Map([...reads, writes, moved, handed].flatMap((answers) => [...answers]));
+}
+
+/** A selection for the gate, where each start of the command counts. Needs 0.2.0. The group ends at site b. */
+export async function mainVerbs(root: string, cluster: Cluster): Promise<Answers> {
+  const reads = await Promise.all([
+    answersTo(root, cluster, [["status"], ["history", GROUP, "--details"], ["members"]]),
+    answersTo(root, cluster, [
+      ["access", "list"],
+      ["config", "history"],
+      ["approve", GROUP],
+    ]),
+  ]);
+  return new Map([...reads, await switchoverAnswer(root, cluster, "b")].flatMap((answers) => [...answers]));
+}
+
+function switchoverAnswer(root: string, cluster: Cluster, to: SiteName): Promise<Answers> {
   // A site has to be up for a while first.
-  const moved = await until(`${GROUP} moves to ${to}`, async () => {
+  return until(`${GROUP} moves to ${to}`, async () => {
     const words = ["switchover", GROUP, "--to", to, "--reason", "a script", "--wait"];
     const answers = await answersTo(root, cluster, [words]);
     return answers.get(`switchover ${GROUP}`)?.exit === 0 ? answers : null;
   });
-  const leader = await cluster.leader();
-  const handed = await answersTo(root, cluster, [["transfer", leader === "w-a" ? "w-b" : "w-a"]]);
-  return new Map([...reads, writes, moved, handed].flatMap((answers) => [...answers]));
 }
 
 /** Whoever was written for `before` can go on with `now`: the same outcomes, and every field that there was. */
@@ -97,7 +117,7 @@ export function expectAll(before: Answers, now: Answers, what: string): void {
   for (const [call, { exit, code, places }] of before) {
     const found = now.get(call);
     assert.ok(found !== undefined);
-    assert.deepEqual([found.exit, found.code], [exit, code], `${what}: pointsman ${call}`);
-    assert.deepEqual(missed(places, found.places), [], `${what}: pointsman ${call} --json`);
+    assert.deepEqual([found.exit, found.code], [exit, code], `${what}: ${call}`);
+    assert.deepEqual(missed(places, found.places), [], `${what}: fields of ${call}`);
   }
 }

@@ -37,6 +37,11 @@ export const RELEASES = {
 /** The release that the gate upgrades from. */
 export const LATEST: Released = RELEASES["0.2.0"];
 
+/** The archive of files that the release wrote. */
+export function samplesOf({ commit }: Released): string {
+  return join(THIS, "test/upgrade/samples", `${commit.slice(0, 7)}.tgz`);
+}
+
 /** Holds one installation for each commit. `npm ci` empties it. */
 const CACHE = join(THIS, "node_modules/.cache/pointsman-releases");
 

@@ -3,32 +3,55 @@
  * operator upgrades them; and what must hold meanwhile.
  */
 import assert from "node:assert/strict";
+import { existsSync, readFileSync } from "node:fs";
 import type { MembersReport } from "../../src/core/model/admin.js";
 import { LOG_VERSION } from "../../src/core/model/log-version.js";
 import { decodeState } from "../../src/core/model/snapshot.js";
 import type { State } from "../../src/core/model/state.js";
+import { queryDns } from "../../src/drivers/dns-client/query.js";
 import type { Cluster } from "../e2e/cluster.js";
-import { WITNESSES } from "../e2e/document.js";
+import { ADDRESS, NAME, type SiteName, WITNESSES } from "../e2e/document.js";
 import { testimonies } from "../e2e/testimony.js";
 import type { Writers } from "../e2e/writers.js";
 import { until } from "../support/until.js";
+import { commandIn } from "./packages.js";
+import { installReleased, type Released } from "./released.js";
 
 export type Build = "released" | "this";
 /** What a witness is when its turn comes. */
 export type Turn = "leader" | "follower";
 
+/** The group that clients write to; its decisions wait for them. The others are free to move. */
+export const WRITTEN = "notes";
+
+/** Waits until every witness's own name server gives the address of the site. */
+export async function named(servers: readonly string[], site: SiteName): Promise<void> {
+  for (const server of servers)
+    await until(`${server} gives the address of site ${site}`, async () => {
+      const { answers } = await queryDns(server, NAME, "A", { timeoutMs: 1000 });
+      return answers.length === 1 && answers[0]?.value === ADDRESS[site];
+    });
+}
+
+/** Puts this process's temporary directories into memory, so that other users of the disk do not slow a cluster. */
+export function keepDataInMemory(): void {
+  if (existsSync("/dev/shm")) process.env["TMPDIR"] = "/dev/shm";
+}
+
 /** Which build each witness of a cluster runs. */
 export class Rolling {
   /** What is started from now on. */
   build: Build = "released";
-  private readonly roots: Readonly<Record<Build, string>>;
+  readonly release: Released;
+  readonly roots: Readonly<Record<Build, string>>;
   readonly builds = new Map<string, Build>(WITNESSES.map((id) => [id, "released"]));
 
   private readonly tell: (line: string) => void;
 
-  /** `roots`: where each is installed. `tell` hears how long each restart took. */
-  constructor(roots: Readonly<Record<Build, string>>, tell: (line: string) => void) {
-    this.roots = roots;
+  /** `current`: the root of this build. `tell` hears how long each restart took. */
+  constructor(release: Released, current: string, tell: (line: string) => void) {
+    this.release = release;
+    this.roots = { released: installReleased(release).root, this: current };
     this.tell = tell;
   }
 
@@ -40,6 +63,7 @@ export class Rolling {
    * is left that is, the lead is handed over first. Resolves when all follow one leader and have what it has.
    */
   async change(cluster: Cluster, to: Build, turns: readonly Turn[]): Promise<void> {
+    await untilLogVersion(cluster, this.release.logVersion);
     for (const turn of turns) {
       const left = WITNESSES.filter((id) => this.builds.get(id) !== to);
       const leader = await cluster.leader();
@@ -57,6 +81,7 @@ export class Rolling {
 
   /** Restarts one witness on that build; resolves when it has caught up. */
   async restart(cluster: Cluster, id: string, to: Build): Promise<void> {
+    this.expectBuild(cluster, id, this.builds.get(id) ?? "released");
     assert.deepEqual(await cluster.stop(id), { code: 0, signal: null });
     // What it misses it has to catch up with.
     await cluster.leader(WITNESSES.filter((other) => other !== id));
@@ -66,6 +91,13 @@ export class Rolling {
     const leader = await cluster.leader(WITNESSES);
     const { raft } = await until(`${leader} answers`, () => cluster.status(leader));
     await until(`${id} has caught up`, async () => (await cluster.status(id)).raft.applied >= raft.commit);
+    this.expectBuild(cluster, id, to);
+  }
+
+  /** Asks the kernel what a witness or an agent runs, because both builds may report the same versions. */
+  expectBuild(cluster: Cluster, id: string, build: Build): void {
+    const words = readFileSync(`/proc/${cluster.pid(id)}/cmdline`, "utf8").split("\0");
+    assert.ok(words.includes(commandIn(this.roots[build])), `${id} runs ${words.join(" ")}`);
   }
 
   /**
@@ -75,23 +107,26 @@ export class Rolling {
   private async expectLogVersion(cluster: Cluster): Promise<void> {
     const old = WITNESSES.filter((id) => this.builds.get(id) === "released");
     if (old.length === WITNESSES.length) return;
-    if (old.length === 0) {
-      await until(`the log has version ${LOG_VERSION} everywhere`, async () => {
-        const reports = await Promise.all(WITNESSES.map((id) => membersOf(cluster, id)));
-        return reports.every(({ logVersion }) => logVersion === LOG_VERSION);
-      });
-      return;
-    }
+    if (old.length === 0) return untilLogVersion(cluster, LOG_VERSION);
+    const { logVersion } = this.release;
     for (const id of WITNESSES)
-      assert.equal((await until(`${id} answers`, () => membersOf(cluster, id))).logVersion, 0, id);
-    await until(`the leader names ${old.join(", ")} as older`, async () => {
+      assert.equal((await until(`${id} answers`, () => membersOf(cluster, id))).logVersion, logVersion, id);
+    const holding = logVersion < LOG_VERSION ? old : [];
+    await until(`the leader names ${holding.join(", ") || "nobody"} as older`, async () => {
       const leader = await cluster.leader();
       if (old.includes(leader)) return true;
       const { members } = await membersOf(cluster, leader);
-      const named = members.filter(({ progress }) => progress?.holdsUpgrade === "older_release");
-      return named.map(({ member }) => member.witness).join() === old.join();
+      const older = members.filter(({ progress }) => progress?.holdsUpgrade === "older_release");
+      return older.map(({ member }) => member.witness).join() === holding.join();
     });
   }
+}
+
+async function untilLogVersion(cluster: Cluster, version: number): Promise<void> {
+  await until(`the log has version ${version} everywhere`, async () => {
+    const reports = await Promise.all(WITNESSES.map((id) => membersOf(cluster, id)));
+    return reports.every(({ logVersion }) => logVersion === version);
+  });
 }
 
 async function membersOf(cluster: Cluster, id: string): Promise<MembersReport> {

@@ -3,34 +3,44 @@
  * epochs.
  */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { agentContents, backupContents, directoryContents } from "./contents.js";
+import { gunzipSync } from "node:zlib";
+import { SAMPLE_PARTS } from "./contents.js";
 import { THIS } from "./packages.js";
-import { RELEASES } from "./released.js";
+import { RELEASES, samplesOf } from "./released.js";
 
-const SAMPLES = join(THIS, "test/upgrade/samples");
-const archives = readdirSync(SAMPLES).filter((name) => name.endsWith(".tgz"));
+const TAR_BLOCK = 512;
 
-test("the newest release has samples", () => {
-  assert.ok(archives.includes(`${RELEASES["0.1.0"].commit.slice(0, 7)}.tgz`), "npm run upgrade:samples");
-});
+/** Unpacks a .tgz of directories and files with short names. `npm test` cannot rely on the tar program. */
+function unpack(archive: string, directory: string): void {
+  let rest = gunzipSync(readFileSync(archive));
+  const field = (from: number, to: number): string => rest.toString("utf8", from, to).split("\0")[0] ?? "";
+  for (let name = field(0, 100); name !== ""; name = field(0, 100)) {
+    const size = Number.parseInt(field(124, 136), 8);
+    if (name.endsWith("/")) mkdirSync(join(directory, name), { recursive: true });
+    else writeFileSync(join(directory, name), rest.subarray(TAR_BLOCK, TAR_BLOCK + size));
+    rest = rest.subarray(TAR_BLOCK * (1 + Math.ceil(size / TAR_BLOCK)));
+  }
+}
 
-for (const archive of archives) {
-  test(`what ${archive} holds opens whole`, async (t) => {
+for (const release of Object.values(RELEASES)) {
+  test(`the files that ${release.version} wrote open whole`, async (t) => {
+    assert.ok(existsSync(samplesOf(release)), "the release has no samples: npm run upgrade:samples");
     const directory = mkdtempSync(join(tmpdir(), "pointsman-samples-"));
     t.after(() => rmSync(directory, { recursive: true, force: true }));
-    execFileSync("tar", ["-xzf", join(SAMPLES, archive), "-C", directory]);
-    const at = (name: string): string => join(directory, name);
-    const contents = JSON.parse(readFileSync(at("contents.json"), "utf8")) as Record<string, unknown>;
-    assert.deepEqual(await directoryContents(THIS, at("witness")), contents["witness"]);
-    assert.deepEqual(await directoryContents(THIS, at("restored")), contents["restored"]);
-    assert.deepEqual(await agentContents(THIS, at("agent")), contents["agent"]);
-    assert.deepEqual(await backupContents(THIS, at("state.pmbackup")), contents["backup"]);
-    // And once more, after this build has had them in hand.
-    assert.deepEqual(await directoryContents(THIS, at("witness")), contents["witness"]);
+    unpack(samplesOf(release), directory);
+    const contents = Object.entries(
+      JSON.parse(readFileSync(join(directory, "contents.json"), "utf8")) as object,
+    );
+    assert.ok(contents.length >= 4);
+    for (const [part, expected] of contents) {
+      const { path, read } = SAMPLE_PARTS[part as keyof typeof SAMPLE_PARTS];
+      assert.deepEqual(await read(THIS, join(directory, path)), expected);
+      // Opening may rewrite files.
+      assert.deepEqual(await read(THIS, join(directory, path)), expected);
+    }
   });
 }

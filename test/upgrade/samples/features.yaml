@@ -1,0 +1,111 @@
+# What make-samples.ts adds to its cluster's configuration, so that the log uses as many features as possible.
+# The witnesses run in network namespaces, in which nothing listens at these addresses.
+notify:
+  script: { exec: [/bin/true] }
+  tickets:
+    {
+      webhook: { url: "http://127.0.0.1:1/in", secretEnv: SAMPLE_SECRET },
+      groups: [shop],
+      events: [switch_done],
+    }
+dns:
+  zones:
+    example.test:
+      nameServers: [ns.example.test]
+      contact: hostmaster@example.test
+      records:
+        ns.example.test: { A: 192.0.2.53 }
+        "*.static.example.test": { A: 192.0.2.80 }
+groups:
+  # These three move together.
+  database:
+    sites: &up
+      a:
+        {
+          targets:
+            { up: &pass { exec: { command: [/bin/true], expectExit: [0, 1] }, interval: 3s, timeout: 2s } },
+        }
+      b: { targets: { up: *pass } }
+    fence: &hook { exec: [/bin/true], rehearse: [/bin/true] }
+    drain: *hook
+    promote: *hook
+    route: [{ exec: { command: [/bin/true], rehearse: [/bin/true], concurrency: 2 } }]
+    announce: [{ exec: [/bin/true], rehearse: [/bin/true], failures: true }]
+  api:
+    after: database
+    sites:
+      a: { targets: { up: *pass }, records: { "*.api.example.test": { A: 192.0.2.1, AAAA: "2001:db8::1" } } }
+      b: { targets: { up: *pass }, records: { "*.api.example.test": { A: 198.51.100.1 } } }
+    route: [{ embedded: example.test }]
+  images: { with: api, sites: *up }
+  # A switchover of these two fails, and is rolled back.
+  broken:
+    sites: *up
+    drain: { exec: [/bin/false] }
+    retry: { limit: 1 }
+  partner: { with: broken, sites: *up }
+  # This one never gets a primary.
+  catalogue:
+    priority: 5
+    adoptRecords: true
+    fence: agent
+    budget: { switches: 5, within: 1h }
+    failback: { automatic: 10m, within: Sat 02:00-05:00 Europe/Paris }
+    sites:
+      a:
+        agents: { any: [a-1, a-2] }
+        targets:
+          redis:
+            {
+              tcp: &redis { address: 127.0.0.1:1, send: PING, expect: PONG, tls: true },
+              interval: 5s,
+              confirm: 300ms,
+            }
+          grpc: { grpc: 127.0.0.1:1, interval: 5s, weight: 5 }
+          dns: { dns: { server: 127.0.0.1:1, name: example.test }, interval: 5s }
+          ping: { icmp: 127.0.0.1, interval: 5s }
+          errors:
+            { prometheus: { url: "http://127.0.0.1:1", query: errors, above: 0.05, for: 1m }, interval: 10s }
+          alert: { alertmanager: { url: "http://127.0.0.1:1", alert: DiskFailing }, interval: 10s }
+          jobs: { heartbeat: { name: jobs-a, every: 1m } }
+          writable: { tcp: 127.0.0.1:2, interval: 5s, passesAt: primary }
+        records:
+          { www.one.test: &a { A: 192.0.2.1 }, www.two.test: *a, www.three.test: *a, www.four.test: *a }
+      b:
+        agents: b-1
+        targets:
+          web: { any: [{ tcp: 127.0.0.1:3 }, { http: "http://127.0.0.1:4/" }], interval: 5s }
+          writable: { tcp: 127.0.0.1:5, interval: 5s, passesAt: primary }
+        records:
+          { www.one.test: &b { A: 198.51.100.1 }, www.two.test: *b, www.three.test: *b, www.four.test: *b }
+    route:
+      - rfc2136: { zone: one.test, server: 127.0.0.1:1, concurrency: 2 }
+      - powerdns:
+          {
+            zone: two.test,
+            url: "https://127.0.0.1:2",
+            secretEnv: SAMPLE_SECRET,
+            caFile: &ca /proc/self/cwd/ca.crt,
+            concurrency: 2,
+          }
+      - cloudflare:
+          {
+            zone: three.test,
+            zoneId: 023e105f4ecef8ad9ca31a8372d0c353,
+            url: "https://127.0.0.1:3",
+            secretEnv: SAMPLE_SECRET,
+            concurrency: 2,
+          }
+      - route53:
+          {
+            zone: four.test,
+            hostedZoneId: Z0123456789,
+            url: "https://127.0.0.1:4",
+            key: { id: SAMPLEKEYID000000000, secretEnv: SAMPLE_SECRET },
+            concurrency: 2,
+          }
+      - haproxy: { socket: 127.0.0.1:5, backend: catalogue, servers: { a: a1, b: b1 }, concurrency: 2 }
+      - webhook: { url: "https://127.0.0.1:6/move", caFile: *ca, concurrency: 2 }
+      - balancer: { agents: lb-1 }
+    verify: { probe: { tcp: *redis } }
+    announce: [{ webhook: "https://127.0.0.1:6/moved", caFile: *ca, failures: true }]
