@@ -60,14 +60,14 @@ export function testContract(release: Released, root: () => string, changeEvery 
     assert.deepEqual(refused, []);
   });
 
-  // The first release had no metrics, no JSON Schema and no library.
-  if (isFirst) return;
-
   test(`every metric of ${version} is still there`, options, () => {
     const names = metricNames(installReleased(release).root);
-    assert.ok(names.length > 40, `${names.length} metrics were read`);
+    assert.ok(names.length > 30, `${names.length} metrics were read`);
     assert.deepEqual(lacking(names, metricNames(root())), []);
   });
+
+  // The first release had neither a JSON Schema nor a library.
+  if (isFirst) return;
 
   test(`every configuration key and choice of ${version} is still there`, options, async () => {
     const keys = await configKeys(installReleased(release).root);

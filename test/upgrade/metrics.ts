@@ -14,9 +14,9 @@ export const METRICS_PORT = 7402;
 
 /** The names of a build's metrics. They are read from its code, because a scrape omits metrics without samples. */
 export function metricNames(root: string): string[] {
-  const folder = join(root, "dist/src/drivers/metrics");
-  return readdirSync(folder)
-    .filter((file) => file.endsWith(".js"))
+  const folder = join(root, "dist/src/drivers");
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((file) => /metrics.*\.js$/.test(file))
     .flatMap(
       (file) =>
         readFileSync(join(folder, file), "utf8").match(
