@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 /** The `pointsman` program: runs its command line (run.ts) on the real terminal, then ends the process. */
-import { run } from "./run.js";
+import { run } from "./command-line.js";
 import { terminal } from "./terminal.js";
 
 /** So long the process may take to end by itself. Unit: ms. */
