@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** The `pointsman` program: runs its command line (run.ts) on the real terminal, then ends the process. */
+/** The `pointsman` program: runs its command line (command-line.ts) on the real terminal, then ends the process. */
 import { run } from "./command-line.js";
 import { terminal } from "./terminal.js";
 

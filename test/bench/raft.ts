@@ -10,11 +10,11 @@
  *   --bytes N     size of a value (default 100)
  *   --clients N,N numbers of clients, in that order (default 64,1: the many warm the code for the one)
  *   --tls         the witnesses require TLS
- *   --ours        without etcd: for profiling (whether a change costs something is told by bench-cost.ts)
+ *   --ours        without etcd: for profiling (whether a change costs something is told by cost.ts)
  *
  * Three witnesses (profile `wan`, two sites of three services that they probe) and three members of Debian's
  * etcd-server run as processes on loopback, with their data below the temporary directory; client processes
- * drive the leader of each (bench-client.ts). Ours is the call Exercise: every answer has been through the
+ * drive the leader of each (client.ts). Ours is the call Exercise: every answer has been through the
  * Raft log, synced on a majority, and applied. POINTSMAN_BENCH_PROFILE names a directory for CPU profiles of
  * the witnesses, POINTSMAN_BENCH_NODE options of node for them. The last line is one JSON object; of each figure it
  * gives the median of the rounds.
