@@ -16,7 +16,7 @@
  * touches: over it the test asks every site whatever it cut, and plays servers for the sites at
  * `managementHost`. Its addresses are from 198.18.0.0/15 (RFC 2544, for tests of networks), chosen by pid.
  */
-import { type ChildProcess, execFileSync, type SpawnOptions, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, type SpawnOptions, spawn, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 
 const PREFIX = "pml";
@@ -256,11 +256,11 @@ export class NetLab {
     this.apply();
   }
 
-  private managementHosts(site: number): { outside: string; inside: string } {
+  private managementHosts(site: number): { network: string; outside: string; inside: string } {
     if (this.managementBlock === null) throw new Error("this lab has no management links");
     const base = (198 << 24) + (18 << 16) + 4 * (this.managementBlock + site - 1);
     const text = (value: number): string => [24, 16, 8, 0].map((shift) => (value >>> shift) & 0xff).join(".");
-    return { outside: text(base + 1), inside: text(base + 2) };
+    return { network: text(base), outside: text(base + 1), inside: text(base + 2) };
   }
 
   /** The outer end is deleted with its peer, that is with the namespace. */
@@ -268,6 +268,10 @@ export class NetLab {
     const inside = this.namespace(site);
     const outer = `${this.name}s${site}`;
     const hosts = this.managementHosts(site);
+    // A client that retries after the lab is gone must not follow the machine's default route.
+    const guard = ["unreachable", `${hosts.network}/30`, "metric", "1000"];
+    ip(["route", "replace", ...guard]);
+    GUARD_ROUTES.push(guard);
     ip(["link", "add", outer, "type", "veth", "peer", "name", "mgmt", "netns", inside]);
     ip(["addr", "add", `${hosts.outside}/30`, "dev", outer]);
     ip(["link", "set", outer, "up"]);
@@ -317,8 +321,10 @@ export class NetLab {
 }
 
 const LABS = new Set<NetLab>();
+const GUARD_ROUTES: string[][] = [];
 const destroyAll = (): void => {
   for (const lab of LABS) lab.destroy();
+  for (const route of GUARD_ROUTES.splice(0)) spawnSync("ip", ["route", "del", ...route]);
 };
 process.once("exit", destroyAll);
 for (const [signal, code] of [
