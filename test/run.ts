@@ -15,6 +15,7 @@ import { join } from "node:path";
 import { run } from "node:test";
 import { fileURLToPath } from "node:url";
 import { inspect, parseArgs } from "node:util";
+import { withSourceLines } from "./support/source-lines.js";
 
 /** Of what a file prints, so much of its end stands beside its failures. Unit: characters. */
 const OUTPUT_MAX = 8000;
@@ -80,7 +81,7 @@ function tell({ file, passed, skipped, failures, output, seconds }: FileReport):
   const verdict = failures.length === 0 ? "ok  " : "FAIL";
   const left = skipped.length === 0 ? "" : `, ${skipped.length} skipped`;
   console.log(`${verdict} ${seconds.toFixed(1).padStart(6)} s  ${file} (${passed} passed${left})`);
-  if (failures.length > 0 && output !== "") console.log(output.trimEnd());
+  if (failures.length > 0 && output !== "") console.log(withSourceLines(output.trimEnd()));
 }
 
 /** Runs the files, so many at a time. */
@@ -110,7 +111,8 @@ function summarize(reports: readonly FileReport[]): number {
   for (const { file, skipped } of reports)
     for (const what of skipped) console.log(`skipped: ${file}: ${what}`);
   for (const { file, failures } of reports) {
-    for (const { name, error } of failures) console.log(`\nFAILED ${file}: ${name}\n${error}`);
+    for (const { name, error } of failures)
+      console.log(`\nFAILED ${file}: ${name}\n${withSourceLines(error)}`);
   }
   const failed = count(({ failures }) => failures.length);
   console.log(
@@ -144,8 +146,6 @@ if (files.length === 0) {
   process.exit(2);
 }
 process.env["UV_THREADPOOL_SIZE"] ??= "16";
-// The runner hands its own flags on to the files.
-process.execArgv.push("--enable-source-maps");
 /** A cluster of real processes needs the machine to itself to keep its leader and its leases. */
 const isCluster = (file: string): boolean => /^(e2e|upgrade)\/.*\.(system|slow)\.js$/.test(file);
 const reports = [

@@ -220,22 +220,26 @@ export class TicketsScene {
 
   /** Waits until everything runs, nothing is under way, and either host could take over; gives who is primary. */
   async calm(): Promise<HostName> {
-    const at = await until("everything is at rest", async () => {
-      const reports = await Promise.all(this.cluster.witnesses.map(({ id }) => this.cluster.status(id)));
-      const leader = reports.find(({ raft }) => raft.role === "leader");
-      if (leader === undefined || reports.some(({ raft }) => raft.leader !== leader.witness)) return null;
-      const report = leader.groups.find(({ group }) => group.id === GROUP);
-      if (report === undefined) return null;
-      const { ticket, plan, lastSwitchAtMs } = report.group;
-      const isLong = (sinceMs: number | null): boolean =>
-        sinceMs === null || leader.clusterTimeMs - sinceMs > 1_200;
-      const isReady =
-        ticket.status === "held" &&
-        plan?.status !== "running" &&
-        isLong(lastSwitchAtMs) &&
-        report.sites.every(({ verdict, sinceMs }) => verdict === "up" && isLong(sinceMs));
-      return isReady ? (ticket.site as string as HostName) : null;
-    });
+    const at = await until(
+      "everything is at rest",
+      async () => {
+        const reports = await Promise.all(this.cluster.witnesses.map(({ id }) => this.cluster.status(id)));
+        const leader = reports.find(({ raft }) => raft.role === "leader");
+        if (leader === undefined || reports.some(({ raft }) => raft.leader !== leader.witness)) return null;
+        const report = leader.groups.find(({ group }) => group.id === GROUP);
+        if (report === undefined) return null;
+        const { ticket, plan, lastSwitchAtMs } = report.group;
+        const isLong = (sinceMs: number | null): boolean =>
+          sinceMs === null || leader.clusterTimeMs - sinceMs > 1_200;
+        const isReady =
+          ticket.status === "held" &&
+          plan?.status !== "running" &&
+          isLong(lastSwitchAtMs) &&
+          report.sites.every(({ verdict, sinceMs }) => verdict === "up" && isLong(sinceMs));
+        return isReady ? (ticket.site as string as HostName) : null;
+      },
+      { everyMs: 250 },
+    );
     await this.served(at);
     return at;
   }
