@@ -61,6 +61,7 @@ for (const release of Object.values(RELEASES))
       await act(t, "from plain to required TLS and back: no write and no lease is lost", () =>
         changeOverAndBack(scene, rolling, WRITTEN),
       );
-      await expectNoErrors(cluster);
+      // Since 0.2.0, founding a cluster without TLS is logged as an error; upgrading one is not.
+      await expectNoErrors(cluster, release === RELEASES["0.1.0"] ? [] : ["no_tls"]);
     });
   });

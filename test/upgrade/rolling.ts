@@ -187,11 +187,15 @@ export async function expectNothingLost(cluster: Cluster, writers: Writers): Pro
   await expectSameStates(cluster);
 }
 
-/** Nobody logged an error. Whether a busy machine lets a disk write in time is not what is tested. */
-export async function expectNoErrors(cluster: Cluster): Promise<void> {
+/** Each witness logged exactly the errors with the `expected` codes, apart from disk stalls on a busy machine. */
+export async function expectNoErrors(cluster: Cluster, expected: readonly string[] = []): Promise<void> {
   for (const id of WITNESSES) {
     const errors = (await cluster.logLines(id)).filter(({ level }) => level === "error" || level === "fatal");
     const told = errors.filter(({ code }) => code !== "disk_stalled");
-    assert.deepEqual(told, [], `${id} logged errors`);
+    assert.deepEqual(
+      told.map(({ code }) => code),
+      expected,
+      `${id} logged ${JSON.stringify(told)}`,
+    );
   }
 }

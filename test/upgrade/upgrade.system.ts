@@ -71,7 +71,9 @@ test(`a cluster of ${LATEST.version} with agents and TLS is upgraded, and its ol
       const now = await useClients(old, scene, upgraded, () => upgradeAgent(scene, rolling, "a"));
       expectAll(answers, now, "new cluster");
     });
-    await act(t, "metrics keep their types and labels", async () => expectMetrics(metrics, await scrape(cluster)));
+    await act(t, "metrics keep their types and labels", async () =>
+      expectMetrics(metrics, await scrape(cluster)),
+    );
     await act(t, "a token keeps its role, and a revoked one stays revoked", async () => {
       const viewer = await clientOf(old, cluster, kept.token);
       assert.equal((await viewer.status()).cluster, "e2e");
