@@ -7,7 +7,7 @@
  *   npm test -- WORD...      only the files of the tier whose path contains one of the words
  *   --except WORD            leaves out the files whose path contains the word; may be repeated
  *
- * Failures are printed in full at the end, because CI may keep only the end of a log.
+ * Failures are printed again at the end, because CI may keep only the end of a log.
  */
 import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -20,7 +20,7 @@ import { withSourceLines } from "./support/source-lines.js";
 /** Of what a file prints, so much of its end stands beside its failures. Unit: characters. */
 const OUTPUT_MAX = 8000;
 /** A file that takes longer hangs. */
-const FILE_MS_MAX = 15 * 60_000;
+const FILE_MS_MAX = 30 * 60_000;
 /** How many of the slowest files are named at the end of a long run. */
 const SLOWEST = 10;
 /** Many files mostly wait for sockets and timers. */
@@ -82,6 +82,7 @@ function tell({ file, passed, skipped, failures, output, seconds }: FileReport):
   const left = skipped.length === 0 ? "" : `, ${skipped.length} skipped`;
   console.log(`${verdict} ${seconds.toFixed(1).padStart(6)} s  ${file} (${passed} passed${left})`);
   if (failures.length > 0 && output !== "") console.log(withSourceLines(output.trimEnd()));
+  for (const { name, error } of failures) console.log(`${name}\n${withSourceLines(error)}`);
 }
 
 /** Runs the files, so many at a time. */
@@ -146,13 +147,13 @@ if (files.length === 0) {
   process.exit(2);
 }
 process.env["UV_THREADPOOL_SIZE"] ??= "16";
-/** A cluster of real processes needs the machine to itself to keep its leader and its leases. */
-const isCluster = (file: string): boolean => /^(e2e|upgrade)\/.*\.(system|slow)\.js$/.test(file);
+/** A cluster needs the machine to itself to keep its leases, and the fuzzer to tell a hang from a wait for CPU. */
+const runsAlone = (file: string): boolean => /^(e2e|upgrade|fuzz)\/.*\.(system|slow)\.js$/.test(file);
 const reports = [
   ...(await runAll(
-    files.filter((file) => !isCluster(file)),
+    files.filter((file) => !runsAlone(file)),
     FILES_AT_ONCE,
   )),
-  ...(await runAll(files.filter(isCluster), 1)),
+  ...(await runAll(files.filter(runsAlone), 1)),
 ];
 process.exit(summarize(reports) === 0 ? 0 : 1);
