@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { readIdentityFile } from "../../src/drivers/tls/credentials.js";
 import type { Cluster } from "../e2e/cluster.js";
