@@ -59,9 +59,12 @@ export async function ipShow<T, R>(lines: readonly string[], read: (shown: reado
   const args = ["-force", "-json", "-batch", "-"];
   const { output, outputCut } = await runTool("ip", args, `${lines.join("\n")}\n`);
   if (outputCut) throw toolFailed("ip", args, `printed more than ${TOOL_OUTPUT_BYTES_MAX} bytes`);
+  // One list for each command. Complaints, such as a missing interface, are on lines of their own.
+  const lists = output.split("\n").filter((line) => line.startsWith("["));
+  // Parsing a flood of small lists would delay the renewal of leases.
+  if (lists.length > lines.length)
+    throw toolFailed("ip", args, `printed ${lists.length} lists, but was asked for ${lines.length}`);
   try {
-    // One list a line; what `ip` complains of, such as an interface that is not there, stands in lines of its own.
-    const lists = output.split("\n").filter((line) => line.startsWith("["));
     return read(lists.flatMap((line) => JSON.parse(line) as T[]));
   } catch (error) {
     throw toolFailed("ip", args, `printed what cannot be read (${String(error)})`, error);

@@ -60,6 +60,7 @@ const answers: readonly (readonly [string, string, RegExp])[] = [
   ["says too much", `head -c ${2 * TOOL_OUTPUT_BYTES_MAX} /dev/zero`, /^ip printed more than \d+ bytes/],
   ["breaks off", `echo '[{"ifname"'`, /^ip printed what cannot be read/],
   ["says what it never said", `echo '[{"addr_info":5}]'`, /^ip printed what cannot be read/],
+  ["floods with lists", "yes '[]' | head -n 1000", /^ip printed 1000 lists, but was asked for 1:/],
   ["has lists of nothing", "echo '[null]'", /^ip printed what cannot be read/],
 ];
 for (const [what, answer, expected] of answers) {
