@@ -6,7 +6,7 @@ import { documentOf, SMALL_CLUSTER } from "./document.js";
 import { runSimulation } from "./run.js";
 import { World } from "./world.js";
 
-/** The profile `wan` of the documents (drivers/config/defaults.ts). */
+/** The profile `wan` of the documents (schema/defaults.ts). */
 const WAN = {
   profile: "wan",
   tickMs: 100,

@@ -1,269 +1,35 @@
 /**
- * The last step of a build: whoever imports a module of `dist` by the path that it had in an earlier release gets
- * it from where it is now. A line goes only with its module.
+ * The last step of a build: writes a forwarding module at each path under `dist` that a release had and that has moved.
+ *
+ * former-paths.tsv has a former and a present path on each line, relative to `dist/src` and without an extension.
+ * A module that was split has several lines. Only paths of 0.2.0 and earlier are listed.
  */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
-/** By former path, the present one, or several of a module that was split; relative to `dist/src` and without `.js`. */
-const PRESENT: Readonly<Record<string, string | readonly string[]>> = {
-  "cli/abort": "cli/verbs/abort",
-  "cli/accepted": "cli/request/write",
-  "cli/agent": "cli/verbs/agent",
-  "cli/agent-check": "cli/check/agent",
-  "cli/agent-fence": "cli/verbs/agent",
-  "cli/agents": "cli/verbs/agents",
-  "cli/approve": "cli/verbs/approve",
-  "cli/ask": "cli/request/ask",
-  "cli/ask-patiently": "client/retry-write",
-  "cli/backup": "cli/verbs/backup",
-  "cli/backup-file": "client/backup-file",
-  "cli/client-options": "cli/request/options",
-  "cli/clock-rate": "cli/check/clock-rate",
-  "cli/config-check": "cli/verbs/config-check",
-  "cli/demo": "cli/verbs/demo",
-  "cli/demo/play": "cli/demo/script",
-  "cli/explain": "cli/verbs/explain",
-  "cli/follow-plan": "cli/follow/plan",
-  "cli/history": "cli/verbs/history",
-  "cli/hold": "cli/verbs/hold",
-  "cli/members": "cli/verbs/members",
-  "cli/members-wait": "cli/follow/member",
-  "cli/plan": "cli/verbs/plan",
-  "cli/probe-rtt": "cli/check/round-trip",
-  "cli/recovery/backup-file": "client/backup-file",
-  "cli/recovery/take-backup": "client/take-backup",
-  "cli/request/ask-patiently": "client/retry-write",
-  "cli/request/failures": "client/failures",
-  "cli/request/login": "client/login",
-  "cli/request/reach": "client/connect",
-  "cli/recovery-codes": "cli/recovery/recovery-codes",
-  "cli/render-agent-check": "cli/render/agent-check",
-  "cli/render-agents": "cli/render/agents",
-  "cli/render-config": "cli/render/config",
-  "cli/render-explain": "cli/render/explain",
-  "cli/render-matrix": "cli/render/matrix",
-  "cli/render-members": "cli/render/members",
-  "cli/render-plan": "cli/render/plan",
-  "cli/render-record": "cli/render/record",
-  "cli/render-rehearsal": "cli/render/rehearsal",
-  "cli/render-status": "cli/render/status",
-  "cli/render-table": "cli/render/table",
-  "cli/render-warnings": "cli/render/warnings",
-  "cli/render-words": "cli/render/format",
-  "cli/restore": "cli/verbs/restore",
-  "cli/restored-directory": "cli/recovery/new-directory",
-  "cli/run": "cli/verbs/run",
-  "cli/sim": "cli/verbs/sim",
-  "cli/status": "cli/verbs/status",
-  "cli/switchover": "cli/verbs/switchover",
-  "cli/transfer": "cli/verbs/transfer",
-  "cli/unsafe-recover": "cli/verbs/unsafe-recover",
-  "cli/watch": "cli/verbs/watch",
-  "core/model/abort": "core/state-machine/abort",
-  "core/model/apply": "core/state-machine/apply",
-  "core/model/apply-config": "core/state-machine/apply-config",
-  "core/model/apply-group": "core/state-machine/apply-group",
-  "core/model/apply-lease": "core/state-machine/apply-lease",
-  "core/model/apply-members": "core/state-machine/apply-members",
-  "core/model/apply-plan": "core/state-machine/apply-plan",
-  "core/model/apply-proposal": "core/state-machine/apply-proposal",
-  "core/model/apply-upgrade": "core/state-machine/apply-upgrade",
-  "core/model/apply-view": "core/state-machine/apply-view",
-  "core/model/change": "core/state-machine/change",
-  "core/model/judge-members": "core/state-machine/judge-members",
-  "core/model/restored": "core/state-machine/restore",
-  "core/model/sessions": "core/state-machine/sessions",
-  "core/raft/config": "core/raft/settings",
-  "core/raft/read-only": "core/raft/read-index-queue",
-  "core/witness/agent-words": "core/witness/agent-reply",
-  "core/health/words": "core/health/evidence-text",
-  "core/policy/words": "core/policy/evidence-text",
-  "core/witness/desk": "core/witness/request-handler",
-  "core/witness/fold": "core/witness/replay-log",
-  "core/witness/founding": "core/witness/bootstrap-driver",
-  "core/witness/ground": "core/witness/witness-context",
-  "core/witness/join": "core/witness/merge-messages",
-  "core/witness/muster": "core/witness/bootstrap",
-  "core/witness/paces": "core/witness/peer-pace",
-  "core/witness/requests": "core/witness/pending-requests",
-  "core/witness/succession": "core/witness/leadership-transfer",
-  "drivers/clock/beat": "drivers/runtime/aligned-timers",
-  "drivers/hands/addresses": "drivers/host/addresses",
-  "drivers/hands/announcer": "drivers/host/announcer",
-  "drivers/hands/bird": "drivers/host/bird",
-  "drivers/hands/contract": "drivers/host/contract",
-  "drivers/hands/exabgp": "drivers/host/exabgp",
-  "drivers/hands/exabgp-helper": "drivers/host/exabgp-helper",
-  "drivers/hands/exabgp-order": "drivers/host/exabgp-order",
-  "drivers/hands/gate": "drivers/host/gate",
-  "drivers/hands/gate-features": "drivers/host/gate-features",
-  "drivers/hands/gate-rules": "drivers/host/gate-rules",
-  "drivers/hands/group-work": "drivers/host/hosted-group",
-  "drivers/hands/hands": "drivers/host/host",
-  "drivers/hands/hands-error": "drivers/host/host-error",
-  "drivers/hands/hooks": "drivers/host/hooks",
-  "drivers/hands/kernel-clock": "drivers/host/kernel-clock",
-  "drivers/hands/neighbours": "drivers/host/neighbours",
-  "drivers/hands/nft-address": "drivers/host/nft-address",
-  "drivers/hands/nft-shell": "drivers/host/nft-shell",
-  "drivers/hands/port-rules": "drivers/host/port-rules",
-  "drivers/hands/route": "drivers/host/route",
-  "drivers/hands/tools": "drivers/host/tools",
-  "drivers/hands/watchdog": "drivers/host/watchdog",
-  "drivers/notify/webhook": "drivers/actuator/webhook",
-  "drivers/probe/bounded-bytes": "drivers/net/bounded-bytes",
-  "drivers/probe/name-cache": "drivers/net/cached-lookup",
-  "drivers/dns/channel": "drivers/dns-client/channel",
-  "drivers/dns/exchange": "drivers/dns-client/exchange",
-  "drivers/dns/hedge": "drivers/dns-client/hedge",
-  "drivers/dns/query": "drivers/dns-client/query",
-  "drivers/dns/tcp": "drivers/dns-client/tcp",
-  "drivers/dns/udp": "drivers/dns-client/udp",
-  "drivers/dns/update": "drivers/dns-client/update",
-  "drivers/actuator/pause": "drivers/net/pause",
-  "drivers/readiness/memory": "drivers/readiness/result-cache",
-  "drivers/actuator/keeper": "drivers/actuator/reconcile-routes",
-  "drivers/actuator/own-route": "drivers/actuator/custom-route",
-  "drivers/actuator/route-memory": "drivers/actuator/completed-routes",
-  "drivers/actuator/dns-each": "drivers/actuator/map-in-batches",
-  "drivers/metrics/pace": "drivers/metrics/throttle",
-  "drivers/name-server/rates": "drivers/name-server/rate-limit",
-  "drivers/runtime/beat": "drivers/runtime/aligned-timers",
-  "drivers/admin/guard": "drivers/admin/call-limits",
-  "drivers/probe/judge": "drivers/probe/body-match",
-  "cli/config/read": "cli/config/read-text",
-  "process/engine": "process/v8-settings",
-  "process/look-ahead": "process/switchover-preflight",
-  "drivers/storage/group-writer": "drivers/storage/batch-writer",
-  "drivers/name-server/turns": "drivers/name-server/work-queue",
-  "drivers/limits/names": "drivers/limits/dns",
-  "drivers/limits/services": "drivers/limits/probes",
-  "drivers/limits/products": "drivers/limits/providers",
-  "drivers/limits/strangers": "drivers/limits/tcp-ports",
-  "drivers/limits/documents": "drivers/limits/files",
-  "drivers/server/admin": "drivers/admin/server",
-  "drivers/server/admin-address": "drivers/net/host-port",
-  "drivers/server/admin-backup": "drivers/admin/backup",
-  "drivers/server/admin-calls": "drivers/admin/calls",
-  "drivers/server/admin-client": "drivers/admin/client",
-  "drivers/server/admin-codec": "drivers/protobuf/codec",
-  "drivers/server/admin-error": "drivers/admin/error",
-  "drivers/server/admin-exercise": "drivers/admin/exercise",
-  "drivers/server/admin-guard": "drivers/admin/call-limits",
-  "drivers/server/admin-history": "drivers/admin/history",
-  "drivers/server/admin-proto": "drivers/admin/proto",
-  "drivers/server/admin-requests": "drivers/admin/requests",
-  "drivers/server/admin-watch": "drivers/admin/watch",
-  "drivers/server/admin-wire": "drivers/admin/wire",
-  "drivers/server/admin-wire-members": "drivers/admin/wire-members",
-  "drivers/server/admin-wire-plan": "drivers/admin/wire-plan",
-  "drivers/server/dns-answer": "drivers/name-server/answer",
-  "drivers/server/dns-connections": "drivers/name-server/connections",
-  "drivers/server/dns-rates": "drivers/name-server/rate-limit",
-  "drivers/server/dns-server": "drivers/name-server/server",
-  "drivers/server/dns-turns": "drivers/name-server/work-queue",
-  "drivers/server/dns-zone": "drivers/name-server/zone",
-  "drivers/server/grpc-status": "drivers/admin/grpc-status",
-  "drivers/server/metrics": "drivers/metrics/server",
-  "drivers/server/metrics-pace": "drivers/metrics/throttle",
-  "drivers/server/metrics-text": "drivers/metrics/text",
-  "drivers/server/metrics-witness": "drivers/metrics/witness",
-  "drivers/server/zone-data": "drivers/name-server/zone-data",
-  "drivers/transport/connection": "drivers/transport/grpc/connection",
-  "drivers/transport/fields": "drivers/protobuf/codec",
-  "drivers/transport/grpc-frames": "drivers/transport/grpc/frames",
-  "drivers/transport/grpc-server": "drivers/transport/grpc/server",
-  "drivers/transport/host-lookup": "drivers/net/cached-lookup",
-  "drivers/transport/lines": "drivers/transport/connection-pool",
-  "drivers/transport/wire": "drivers/transport/wire/frame",
-  "drivers/transport/wire-agent": "drivers/transport/wire/agent",
-  "drivers/transport/wire-agent-stream": "drivers/transport/wire/agent-stream",
-  "drivers/transport/wire-members": "drivers/protobuf/writes",
-  "drivers/transport/wire-model": "drivers/transport/wire/forward",
-  "drivers/transport/wire-raft": "drivers/transport/wire/raft",
-  "drivers/transport/wire-snapshot": "drivers/transport/wire/snapshot",
-  "drivers/transport/wire-steady": "drivers/transport/wire/frame",
-  "drivers/transport/wire-types": "drivers/transport/wire/types",
-  "drivers/config/apart": "drivers/config/load-in-child",
-  "drivers/config/profile": "drivers/config/defaults",
-  "drivers/config/leaf": "drivers/config/values",
-  "drivers/config/bound": "drivers/config/failover-bound",
-  "drivers/config/text": "drivers/config/read-file",
-  "drivers/config/check-steps": "drivers/config/step-check",
-  "drivers/transport/flood": "drivers/transport/field-count",
-  "drivers/dashboard/server": "drivers/dashboard/start-thread",
-  "drivers/dashboard/answer": "drivers/dashboard/headline",
-  "drivers/dashboard/copy": "drivers/dashboard/thread-copy",
-  "format/restored": "format/startup-state",
-  "../sim/checks/deaf": "../sim/checks/unheard-leaders",
-  "../sim/checks/leases": "../sim/checks/one-primary",
-  "../sim/checks/names": "../sim/checks/name-server",
-  "../sim/checks/promises": "../sim/checks/durability",
-  "../sim/checks/silence": "../sim/checks/stale-views",
-  "../sim/checks/time": "../sim/checks/cluster-time",
-  "../sim/checks/told": "../sim/checks/answers",
-  "../sim/checks/wire": "../sim/checks/raft-messages",
-  "../sim/draw": "../sim/random-plan",
-  "../sim/ending": "../sim/liveness",
-  "../sim/faults/people": "../sim/faults/clients",
-  "../sim/island": "../sim/batch",
-  "../sim/marks": "../sim/coverage",
-  "../sim/offspring": "../sim/plan-variants",
-  "../sim/people": "../sim/clients",
-  "../sim/play": "../sim/fault-player",
-  "../sim/rehearsal/stage": "../sim/rehearsal/scenario-player",
-  "../sim/sealed": "../sim/sandbox",
-  "../sim/world/errands": "../sim/world/step-execution",
-  "../sim/plan": "../sim/fault-plan",
-  "../sim/plan-check": "../sim/fault-plan-check",
-  "../sim/faults/lines": "../sim/faults/network",
-  "core/raft/lease": "core/raft/read-lease",
-  "core/health/neighbours": "core/health/same-host-targets",
-  "core/health/host-run": "core/health/host-silence",
-  "drivers/tls/endpoint": "drivers/tls/certificate-policy",
-  "drivers/admin/described": "drivers/admin/reflection",
-  "drivers/storage/mirror": "drivers/storage/mark-files",
-  "drivers/host/place": "drivers/host/address-commands",
-  "drivers/config/sum-up": "drivers/config/merge-warnings",
-  "process/config/kept": "process/config/stored",
-  "drivers/config/kept-text": "drivers/config/stored-text",
-  "client/ask-patiently": "client/retry-write",
-  "client/reach": "client/connect",
-  "cli/is-there": "cli/path-exists",
-  "drivers/transport/slot": "drivers/transport/connection-slot",
-};
+const dist = fileURLToPath(new URL(".", import.meta.url));
+const sources = join(dist, "../../src");
+const hasSource = (path: string): boolean =>
+  [".ts", ".tsx"].some((end) => existsSync(join(sources, path + end)));
 
-/** By former path, what its module has besides: exported names that have changed. */
-const RENAMED: Readonly<Record<string, string>> = {
-  "drivers/hands/hands-error":
-    'export { HostError as HandsError, HOST_CODES as HANDS_CODES } from "../host/host-error.js";',
-  "drivers/hands/nft-address": 'export { ipv6Hex } from "../../core/base/ipv6.js";',
-  "drivers/readiness/memory": 'export { ResultCache as Memory } from "./result-cache.js";',
-  "drivers/storage/group-writer": 'export { BatchWriter as GroupWriter } from "./batch-writer.js";',
-  "core/health/neighbours": 'export { SameHostTargets as Neighbours } from "./same-host-targets.js";',
-  "core/health/host-run": 'export { HostSilence as HostRun } from "./host-silence.js";',
-  "process/look-ahead":
-    'export { switchoverPreflightOf as lookAheadOf, answerAfterPreflight as answerWithLook } from "./switchover-preflight.js";',
-  "drivers/probe/name-cache": `import { CachedLookup, TARGET_NAMES } from "../net/cached-lookup.js";
-function NameCache() { return new CachedLookup(TARGET_NAMES).lookup; }
-export { NameCache };`,
-};
+const forwards = new Map<string, string[]>();
+for (const line of readFileSync(join(sources, "former-paths.tsv"), "utf8").trimEnd().split(/\r?\n/)) {
+  const [former = "", present = ""] = line.split("\t");
+  if (hasSource(former)) throw new Error(`src/${former}.ts is at a path in former-paths.tsv: rename it`);
+  if (!hasSource(present)) throw new Error(`former-paths.tsv leads to ${present}, which is gone: correct it`);
+  forwards.set(former, [...(forwards.get(former) ?? []), present]);
+}
 
-const root = fileURLToPath(new URL(".", import.meta.url));
-for (const [former, present] of Object.entries(PRESENT)) {
-  const file = join(root, `${former}.js`);
-  const lines = [present].flat().map((module) => {
-    const target = relative(dirname(file), join(root, `${module}.js`));
-    return `export * from "${target.startsWith(".") ? target : `./${target}`}";\n`;
-  });
+for (const [former, present] of forwards) {
+  const file = join(dist, former);
+  const text = present
+    .map((path) => `export * from "./${relative(dirname(file), join(dist, path))}.js";\n`)
+    .join("");
+  const isProgram = present.some((path) => readFileSync(join(dist, `${path}.js`), "utf8").startsWith("#!"));
   mkdirSync(dirname(file), { recursive: true });
-  const more = RENAMED[former] ?? "";
-  writeFileSync(file, `${lines.join("")}${more}\n`);
-  // A declaration may only pass names on.
-  writeFileSync(
-    join(root, `${former}.d.ts`),
-    `${lines.join("")}${more.startsWith("export {") ? more : ""}\n`,
-  );
+  writeFileSync(`${file}.js`, isProgram ? `#!/usr/bin/env node\n${text}` : text, {
+    mode: isProgram ? 0o755 : 0o644,
+  });
+  writeFileSync(`${file}.d.ts`, text);
 }

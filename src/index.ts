@@ -2,6 +2,7 @@
 // biome-ignore lint/performance/noBarrelFile: the entry point of the package
 export { AdminClient, type HistoryOptions, type RequestOf } from "./client/admin-client.js";
 export type { BeatResult } from "./client/beat.js";
+export type { ExerciseAnswer } from "./client/connection.js";
 export { AdminError, type AdminErrorKind } from "./client/error.js";
 export type { AdminClientOptions } from "./client/settings.js";
 export type { BackupOptions, Taken as Backup } from "./client/take-backup.js";
@@ -19,10 +20,9 @@ export type {
 } from "./core/model/admin.js";
 export type { RefusalCode } from "./core/model/code.js";
 export type { AuditRecord, GroupState, Plan } from "./core/model/state.js";
-export type { ExerciseAnswer } from "./drivers/admin/client.js";
 export type {
   AcceptedResponse as Accepted,
   HistoryPage,
   WatchMessage as WatchEvent,
-} from "./drivers/admin/wire.js";
-export type { ConfigReport, ConfigTrial } from "./drivers/admin/wire-config.js";
+} from "./protocol/admin/wire.js";
+export type { ConfigReport, ConfigTrial } from "./protocol/admin/wire-config.js";

@@ -7,10 +7,10 @@
  */
 import { CommanderError } from "commander";
 import { AdminError } from "../client/error.js";
-import { TlsFileError } from "../drivers/tls/credentials.js";
+import { TlsFileError } from "../io/tls/credentials.js";
+import { checkResult } from "../text/summary.js";
+import type { Cli } from "../text/terminal.js";
 import { CliError, cliErrorOf, EXIT } from "./exit-codes.js";
-import { checkResult } from "./render/summary.js";
-import type { Cli } from "./terminal.js";
 import { loadVerbs, programWith } from "./verb-table.js";
 
 /** Runs one command line; gives the exit code. */

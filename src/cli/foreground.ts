@@ -2,7 +2,7 @@
  * What `run` and `agent` share, which stay in the foreground: the options of their log.
  */
 import { type Command, Option } from "commander";
-import { LOG_FORMATS, LOG_LEVELS, type LogFormat, type LogLevel } from "../drivers/log/levels.js";
+import { LOG_FORMATS, LOG_LEVELS, type LogFormat, type LogLevel } from "../io/log/levels.js";
 
 /** How much is logged, and in which form. */
 export interface LogOptions {

@@ -4,8 +4,8 @@ import { CliError, EXIT } from "./exit-codes.js";
 
 /** Throws `CliError` with everything that is wrong with the file. */
 export async function loadConfigOrEnd(file: string): Promise<ClusterConfig> {
-  const { loadConfig } = await import("../drivers/config/config.js");
-  const { formatProblem } = await import("../drivers/config/problem.js");
+  const { loadConfig } = await import("../config/config.js");
+  const { formatProblem } = await import("../schema/problem.js");
   const loaded = await loadConfig(file, "start");
   if (loaded.kind === "accepted") return loaded.config;
   const problems = loaded.errors.map(formatProblem).join("\n");

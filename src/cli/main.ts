@@ -1,7 +1,7 @@
 #!/usr/bin/env node
+import { terminal } from "../text/terminal.js";
 /** The `pointsman` program: runs its command line (command-line.ts) on the real terminal, then ends the process. */
 import { run } from "./command-line.js";
-import { terminal } from "./terminal.js";
 
 /** So long the process may take to end by itself. Unit: ms. */
 const END_PATIENCE_MS = 250;

@@ -4,9 +4,9 @@
  */
 import { userInfo } from "node:os";
 import { Command, Help, type Option } from "commander";
+import type { Cli } from "../text/terminal.js";
 import { packageVersion } from "../version.js";
 import { exitCodeHelp } from "./exit-codes.js";
-import type { Cli } from "./terminal.js";
 
 export interface Verb {
   /** Its section in the help. */

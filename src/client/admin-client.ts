@@ -20,7 +20,8 @@ import type {
   WriteRequest,
 } from "../core/model/admin.js";
 import type { NotifyTestReport } from "../core/model/notify.js";
-import type { AdminConnection, ExerciseAnswer } from "../drivers/admin/client.js";
+import { CALL_TIMEOUT_MS } from "../io/limits/tcp-ports.js";
+import type { Deadline } from "../io/net/deadline.js";
 import {
   beatQuery,
   historyQuery,
@@ -32,8 +33,8 @@ import {
   readRequest,
   watchQuery,
   writeRequest,
-} from "../drivers/admin/requests.js";
-import type { AcceptedResponse, HistoryPage, WatchMessage } from "../drivers/admin/wire.js";
+} from "../protocol/admin/requests.js";
+import type { AcceptedResponse, HistoryPage, WatchMessage } from "../protocol/admin/wire.js";
 import {
   type ConfigAdoption,
   type ConfigProposal,
@@ -43,12 +44,11 @@ import {
   configAdoption,
   configProposal,
   configQuery,
-} from "../drivers/admin/wire-config.js";
-import { CALL_TIMEOUT_MS } from "../drivers/limits/tcp-ports.js";
-import type { Deadline } from "../drivers/net/deadline.js";
-import type { MessageCodec } from "../drivers/protobuf/codec.js";
+} from "../protocol/admin/wire-config.js";
+import type { MessageCodec } from "../protocol/protobuf/codec.js";
 import { type Answered, type AnswerOf, ask, expectKind } from "./ask.js";
 import { type BeatResult, sendBeat } from "./beat.js";
+import type { AdminConnection, ExerciseAnswer } from "./connection.js";
 import { AdminError, errorOfRefusal } from "./error.js";
 import { askPatiently, newSession, repeatPatiently } from "./retry-write.js";
 import { type AdminClientOptions, type Settings, settingsOf } from "./settings.js";
@@ -284,7 +284,7 @@ export class AdminClient {
   ): Promise<AcceptedResponse & { readonly token: string }> {
     if ("session" in fieldsOf("grantAccess", request))
       throw new AdminError("usage", "usage", "grantAccess takes no session: each call makes a new token");
-    const { hashToken } = await import("../drivers/tls/logins.js");
+    const { hashToken } = await import("../io/tls/logins.js");
     // Made here, so that a repeated request grants the same token.
     const token = `pm_${randomBytes(32).toString("base64url")}`;
     const defaults: Omit<Token, "name"> = {

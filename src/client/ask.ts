@@ -7,10 +7,10 @@
  */
 import type { AdminResponse, Refusal } from "../core/model/admin.js";
 import { isSafeToRetry } from "../core/model/code.js";
-import type { AdminClientError, AdminConnection } from "../drivers/admin/client.js";
-import { isRefusal } from "../drivers/admin/requests.js";
-import { Deadline } from "../drivers/net/deadline.js";
+import { Deadline } from "../io/net/deadline.js";
+import { isRefusal } from "../protocol/admin/requests.js";
 import { Reach } from "./connect.js";
+import type { AdminClientError, AdminConnection } from "./connection.js";
 import { errorOfRefusal } from "./error.js";
 import { Failures } from "./failures.js";
 import type { Settings } from "./settings.js";
@@ -31,7 +31,7 @@ export async function ask<T extends object>(
   note: (text: string) => void,
   work: (connection: AdminConnection, deadline: Deadline) => Promise<T | Refusal>,
 ): Promise<Answered<T>> {
-  const { AdminClientError } = await import("../drivers/admin/client.js");
+  const { AdminClientError } = await import("./connection.js");
   const deadline = Deadline.in(options.timeout);
   const failures = new Failures(options.address);
   const reach = new Reach(options.address, deadline, options);

@@ -1,7 +1,7 @@
 /** Sends a beat to every address, not only to the first: that witness may be lost before it has passed the beat on. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { isRefusal } from "../drivers/admin/requests.js";
-import { Deadline } from "../drivers/net/deadline.js";
+import { Deadline } from "../io/net/deadline.js";
+import { isRefusal } from "../protocol/admin/requests.js";
 import { connectAny } from "./connect.js";
 import { errorOfRefusal } from "./error.js";
 import { Failures } from "./failures.js";
@@ -17,7 +17,7 @@ const OTHERS_MS = 300;
 
 /** Throws `AdminError` when no witness took it. */
 export async function sendBeat(settings: Settings, name: string): Promise<BeatResult> {
-  const { AdminClientError } = await import("../drivers/admin/client.js");
+  const { AdminClientError } = await import("./connection.js");
   const deadline = Deadline.in(settings.timeout);
   const failures = new Failures(settings.address);
   const witnesses = new Set<string>();

@@ -6,8 +6,8 @@
  * Only connections are made side by side. What is asked, and of how many, is up to the caller.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AdminClientError, AdminConnection } from "../drivers/admin/client.js";
-import { Deadline } from "../drivers/net/deadline.js";
+import { Deadline } from "../io/net/deadline.js";
+import type { AdminClientError, AdminConnection } from "./connection.js";
 import type { LoginSettings } from "./settings.js";
 
 /** So long an address is tried alone. Unit: ms. */
@@ -78,7 +78,7 @@ export class Reach {
   }
 
   async #connect(address: string, attempt: object): Promise<Reached & { readonly attempt: object }> {
-    const { AdminClientError } = await import("../drivers/admin/client.js");
+    const { AdminClientError } = await import("./connection.js");
     const { connectWith } = await import("./login.js");
     const { signal } = this.#closed;
     try {

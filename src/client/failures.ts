@@ -4,9 +4,10 @@
  * The word of a witness says more than the silence of another: "no leader is known" is why nothing happened, and who
  * was silent stands behind it.
  */
-import type { AdminClientError } from "../drivers/admin/client.js";
+
+import { listed } from "../text/words.js";
+import type { AdminClientError } from "./connection.js";
 import { AdminError } from "./error.js";
-import { listed } from "./words.js";
 
 export class Failures {
   readonly #addresses: readonly string[];

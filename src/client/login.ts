@@ -3,13 +3,13 @@
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { AdminClientError, type AdminConnection, connectAdmin } from "../drivers/admin/client.js";
-import type { Login } from "../drivers/admin/client-tls.js";
-import type { Deadline } from "../drivers/net/deadline.js";
-import { splitHostPort } from "../drivers/net/host-port.js";
-import { parseTrust, readIdentityFile, readTlsFile, TlsFileError } from "../drivers/tls/credentials.js";
-import type { Identity } from "../drivers/tls/verify.js";
-import { expiryWarning, isLoopback } from "../drivers/tls/warnings.js";
+import type { Deadline } from "../io/net/deadline.js";
+import { splitHostPort } from "../io/net/host-port.js";
+import { parseTrust, readIdentityFile, readTlsFile, TlsFileError } from "../io/tls/credentials.js";
+import type { Identity } from "../io/tls/verify.js";
+import { expiryWarning, isLoopback } from "../io/tls/warnings.js";
+import { AdminClientError, type AdminConnection, connectAdmin } from "./connection.js";
+import type { Login } from "./connection-tls.js";
 import { AdminError } from "./error.js";
 import type { LoginSettings } from "./settings.js";
 

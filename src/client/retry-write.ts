@@ -13,15 +13,15 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminResponse, Refusal, WriteRequest } from "../core/model/admin.js";
 import type { SessionKey } from "../core/model/state.js";
-import type { AdminConnection } from "../drivers/admin/client.js";
-import { isRefusal } from "../drivers/admin/requests.js";
-import { Deadline } from "../drivers/net/deadline.js";
+import { Deadline } from "../io/net/deadline.js";
+import { isRefusal } from "../protocol/admin/requests.js";
+import { span } from "../text/words.js";
 import type { Answered } from "./ask.js";
 import { Reach } from "./connect.js";
+import type { AdminConnection } from "./connection.js";
 import { type AdminError, errorOfRefusal } from "./error.js";
 import { Failures } from "./failures.js";
 import type { Settings } from "./settings.js";
-import { span } from "./words.js";
 
 /** Between two rounds over all addresses. Unit: ms. */
 const PAUSE_MIN_MS = 200;
@@ -55,7 +55,7 @@ export async function repeatPatiently<T extends object>(
   send: (connection: AdminConnection, timeoutMs: number) => Promise<T | Refusal>,
 ): Promise<Answered<T>> {
   const { address: addresses, patience, timeout } = options;
-  const { AdminClientError } = await import("../drivers/admin/client.js");
+  const { AdminClientError } = await import("./connection.js");
   const deadline = Deadline.in(patience);
   const failures = new Failures(addresses);
   const reported = new Set<string>();

@@ -1,7 +1,7 @@
 /** Whom a client asks, as whom, and for how long: what its caller says, else the environment, else the defaults. */
 import { accessSync, constants } from "node:fs";
 import { userInfo } from "node:os";
-import { splitHostPort } from "../drivers/net/host-port.js";
+import { splitHostPort } from "../io/net/host-port.js";
 import { AdminError } from "./error.js";
 
 export interface AdminClientOptions {

@@ -4,9 +4,9 @@
 import { createHash } from "node:crypto";
 import { crc32c } from "../core/base/crc32c.js";
 import type { Refusal } from "../core/model/admin.js";
-import type { AdminConnection } from "../drivers/admin/client.js";
-import type { BackupStart } from "../drivers/admin/wire.js";
+import type { BackupStart } from "../protocol/admin/wire.js";
 import { type BackupHeader, BackupWriter } from "./backup-file.js";
+import type { AdminConnection } from "./connection.js";
 import { AdminError } from "./error.js";
 
 export interface BackupOptions {

@@ -9,13 +9,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Epoch } from "../core/base/ids.js";
 import type { AuditKind, Plan } from "../core/model/state.js";
-import type { AcceptedResponse } from "../drivers/admin/wire.js";
-import { Deadline } from "../drivers/net/deadline.js";
-import { hasUnrecognized } from "../drivers/protobuf/unrecognized.js";
+import { Deadline } from "../io/net/deadline.js";
+import type { AcceptedResponse } from "../protocol/admin/wire.js";
+import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
+import { span } from "../text/words.js";
 import { ask, cutOff, expectKind } from "./ask.js";
 import { AdminError } from "./error.js";
 import { duration, type Settings } from "./settings.js";
-import { span } from "./words.js";
 
 export interface WaitOptions {
   /** After this time the wait ends with the error `still_running`; the switch goes on. Default: 300 000. */

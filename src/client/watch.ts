@@ -6,11 +6,11 @@
  * lost or given twice; the role of a witness, its warnings and `routed` are about the moment and are not repeated.
  */
 import { isSafeToRetry } from "../core/model/code.js";
-import type { AdminConnection } from "../drivers/admin/client.js";
-import type { Place, WatchQuery } from "../drivers/admin/requests.js";
-import type { WatchMessage } from "../drivers/admin/wire.js";
-import { pause } from "../drivers/net/pause.js";
+import { pause } from "../io/net/pause.js";
+import type { Place, WatchQuery } from "../protocol/admin/requests.js";
+import type { WatchMessage } from "../protocol/admin/wire.js";
 import { connectAny } from "./connect.js";
+import type { AdminConnection } from "./connection.js";
 import { AdminError, errorOfRefusal } from "./error.js";
 import type { Settings } from "./settings.js";
 
@@ -38,7 +38,7 @@ export async function* watchEvents(
   { group, since }: WatchQuery,
   stop: AbortSignal = new AbortController().signal,
 ): AsyncGenerator<WatchMessage, void, undefined> {
-  const { AdminClientError } = await import("../drivers/admin/client.js");
+  const { AdminClientError } = await import("./connection.js");
   let place = since;
   let everStarted = false;
   let failures = 0;

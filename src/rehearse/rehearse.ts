@@ -8,14 +8,15 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { rehearsalPage } from "../../sim/page/page.js";
 import { rehearse as play, type Rehearsal } from "../../sim/rehearsal/rehearsal.js";
 import { type Line, parseScenario, ScenarioError } from "../../sim/rehearsal/scenario.js";
-import { rehearsalJson, renderRehearsal, renderSweep } from "../cli/render/rehearsal.js";
-import { type Paint, PLAIN } from "../cli/terminal.js";
+import { loadConfig, parseConfig } from "../config/config.js";
+import { readUpTo } from "../config/read-file.js";
 import type { ClusterConfig } from "../core/model/config.js";
-import { loadConfig, parseConfig } from "../drivers/config/config.js";
-import { formatProblem, withoutSecrets } from "../drivers/config/problem.js";
-import { readUpTo } from "../drivers/config/read-file.js";
-import { SCENARIO_BYTES_MAX } from "../drivers/limits/files.js";
-import { printableLine } from "../drivers/log/printable.js";
+import { SCENARIO_BYTES_MAX } from "../io/limits/files.js";
+import { printableLine } from "../io/log/printable.js";
+import { withoutSecrets } from "../io/secrets/detect.js";
+import { formatProblem } from "../schema/problem.js";
+import { type Paint, PLAIN } from "../text/terminal.js";
+import { rehearsalJson, renderRehearsal, renderSweep } from "./report.js";
 
 /** Give one of `config` and `configText`, and one of `scenario` and `scenarioText`. */
 export interface RehearseOptions {

@@ -23,7 +23,7 @@ import { stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { readOptions } from "../../sim/command-line.js";
 import type { ConfigCheck } from "../../src/cli/check/config.js";
-import { DASHBOARD_STREAMS_MAX } from "../../src/drivers/limits/dashboard.js";
+import { DASHBOARD_STREAMS_MAX } from "../../src/io/limits/dashboard.js";
 import { command } from "../e2e/command.js";
 import type { SiteName } from "../e2e/document.js";
 import { skipHaproxy } from "../support/haproxy.js";

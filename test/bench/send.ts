@@ -13,7 +13,7 @@ import { connect } from "node:http2";
 import { fileURLToPath } from "node:url";
 import type { MethodDefinition } from "@grpc/grpc-js";
 import { loadSync } from "@grpc/proto-loader";
-import { adminMethod } from "../../src/drivers/admin/proto.js";
+import { adminMethod } from "../../src/protocol/admin/proto.js";
 
 /** What a client process is asked to do. */
 export interface LoadOrder {

@@ -8,7 +8,9 @@ import { epoch, logIndex, nodeId } from "../../src/core/base/ids.js";
 import type { AdminRequest, MembersReport, PlanRemedy } from "../../src/core/model/admin.js";
 import type { RefusalCode } from "../../src/core/model/code.js";
 import type { Plan } from "../../src/core/model/state.js";
-import { type AdminServer, startAdminServer } from "../../src/drivers/admin/server.js";
+import { type AdminServer, startAdminServer } from "../../src/witness/admin/server.js";
+import { freePort } from "../support/ports.js";
+import { until } from "../support/until.js";
 import {
   EXPLANATION,
   GROUP,
@@ -21,9 +23,7 @@ import {
   SampleBackend,
   SILENT_LOG,
   STATUS,
-} from "../drivers/admin/samples.js";
-import { freePort } from "../support/ports.js";
-import { until } from "../support/until.js";
+} from "../witness/admin/samples.js";
 import { call, type Ended, killStarted, MAIN, run, start } from "./command.js";
 
 const servers = new Set<AdminServer>();

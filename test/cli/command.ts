@@ -5,7 +5,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { run as runCommand } from "../../src/cli/command-line.js";
-import { type Cli, PLAIN } from "../../src/cli/terminal.js";
+import { type Cli, PLAIN } from "../../src/text/terminal.js";
 
 // Whoever runs the tests may have the address and the login of a real cluster in the environment.
 for (const name of ["ADDRESS", "TOKEN_FILE", "CA_FILE"]) delete process.env[`POINTSMAN_${name}`];

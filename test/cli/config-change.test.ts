@@ -4,7 +4,7 @@ import { test } from "node:test";
 import colors from "picocolors";
 import { settingsOf } from "../../src/cli/config/documents.js";
 import { renderTrial } from "../../src/cli/render/config-change.js";
-import { accept, GOOD } from "../drivers/config/fixture.js";
+import { accept, GOOD } from "../config/fixture.js";
 
 test("the settings that a witness sends are checked", () => {
   const { config } = accept(GOOD);

@@ -4,17 +4,17 @@
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { findingsOf } from "../../src/cli/render/findings.js";
-import { overviewOf } from "../../src/cli/render/overview.js";
-import { renderOverview } from "../../src/cli/render/status.js";
-import { checkStatus } from "../../src/cli/render/summary.js";
-import { PLAIN } from "../../src/cli/terminal.js";
+import { connectAdmin } from "../../src/client/connection.js";
 import { epoch } from "../../src/core/base/ids.js";
 import type { GroupReport, StatusFilter, StatusReport } from "../../src/core/model/admin.js";
 import type { Move } from "../../src/core/model/move.js";
 import { ensureFiltered, hasProblem, matchesGlob } from "../../src/core/model/status-filter.js";
-import { connectAdmin } from "../../src/drivers/admin/client.js";
-import { type AdminServer, startAdminServer } from "../../src/drivers/admin/server.js";
+import { findingsOf } from "../../src/text/findings.js";
+import { overviewOf } from "../../src/text/overview.js";
+import { renderOverview } from "../../src/text/status.js";
+import { checkStatus } from "../../src/text/summary.js";
+import { PLAIN } from "../../src/text/terminal.js";
+import { type AdminServer, startAdminServer } from "../../src/witness/admin/server.js";
 import {
   GROUP,
   LYON,
@@ -25,7 +25,7 @@ import {
   STATUS,
   WALL_MS,
   WITNESSES,
-} from "../drivers/admin/samples.js";
+} from "../witness/admin/samples.js";
 import { run } from "./command.js";
 
 /** The sample group, whose site paris is down, under another name. */

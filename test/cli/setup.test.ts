@@ -5,7 +5,7 @@ import { X509Certificate } from "node:crypto";
 import { chmodSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { checkConfig } from "../../src/cli/check/config.js";
-import { loadAgentConfig } from "../../src/drivers/config/agent-file.js";
+import { loadAgentConfig } from "../../src/config/agent-file.js";
 import { folder, INIT } from "./setup-fixture.js";
 
 test("a virtual address gets agents, and only its owner can read a key", async (t) => {

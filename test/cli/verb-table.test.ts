@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildProgram } from "../../src/cli/program.js";
-import { terminal } from "../../src/cli/terminal.js";
 import { loadVerbs, programWith } from "../../src/cli/verb-table.js";
+import { terminal } from "../../src/text/terminal.js";
 
 const cli = terminal();
 const whole = buildProgram(cli);

@@ -4,11 +4,11 @@ import { execFile } from "node:child_process";
 import { after, before, beforeEach, test } from "node:test";
 import { promisify } from "node:util";
 import { refuse } from "../../src/core/model/admin.js";
-import { type AdminServer, startAdminServer } from "../../src/drivers/admin/server.js";
 import { AdminClient, AdminError } from "../../src/index.js";
-import { SampleBackend, SILENT_LOG, STATUS } from "../drivers/admin/samples.js";
+import { type AdminServer, startAdminServer } from "../../src/witness/admin/server.js";
 import { silentPort } from "../support/silent-port.js";
 import { until } from "../support/until.js";
+import { SampleBackend, SILENT_LOG, STATUS } from "../witness/admin/samples.js";
 
 const [first, second] = [new SampleBackend(), new SampleBackend()];
 const usual = first.answer;

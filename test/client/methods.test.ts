@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { adminService } from "../../src/drivers/admin/proto.js";
 import { AdminClient } from "../../src/index.js";
+import { adminService } from "../../src/protocol/admin/proto.js";
 
 const wanted = Object.keys(adminService()).map((rpc) => rpc.replace(/^./, (first) => first.toLowerCase()));
 

@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { Server, ServerCredentials, type ServerWritableStream } from "@grpc/grpc-js";
+import { connectAdmin } from "../../src/client/connection.js";
 import { takeBackup } from "../../src/client/take-backup.js";
 import { crc32c } from "../../src/core/base/crc32c.js";
 import { logIndex, term, witnessId } from "../../src/core/base/ids.js";
-import { connectAdmin } from "../../src/drivers/admin/client.js";
-import { adminService } from "../../src/drivers/admin/proto.js";
-import { type BackupChunk, backupChunk } from "../../src/drivers/admin/wire.js";
+import { adminService } from "../../src/protocol/admin/proto.js";
+import { type BackupChunk, backupChunk } from "../../src/protocol/admin/wire.js";
 import { until } from "../support/until.js";
 
 /** Longer than the test, so that only the client can have ended a stream. */

@@ -1,10 +1,10 @@
 /** A configuration with a newer release's settings can be shown, but not rolled back to. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { withVersionLine } from "../../src/config/stored-text.js";
 import { refuse } from "../../src/core/model/admin.js";
-import { withVersionLine } from "../../src/drivers/config/stored-text.js";
 import { run } from "../cli/command.js";
-import { accept, GOOD } from "../drivers/config/fixture.js";
+import { accept, GOOD } from "../config/fixture.js";
 import { startNewerWitness } from "./newer-witness.js";
 
 const { config } = accept(GOOD);

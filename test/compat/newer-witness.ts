@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { refuse } from "../../src/core/model/admin.js";
-import { startAdminServer } from "../../src/drivers/admin/server.js";
-import type { ConfigBackend } from "../../src/drivers/admin/wire-config.js";
-import { EXPLANATION, record, SampleBackend, SILENT_LOG, STATUS, WALL_MS } from "../drivers/admin/samples.js";
+import type { ConfigBackend } from "../../src/protocol/admin/wire-config.js";
+import { startAdminServer } from "../../src/witness/admin/server.js";
+import { EXPLANATION, record, SampleBackend, SILENT_LOG, STATUS, WALL_MS } from "../witness/admin/samples.js";
 
 export const NEW_RECORD = {
   ...record(5, 0),

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { Client, credentials, type ServiceError } from "@grpc/grpc-js";
-import { type AdminMethodName, adminMethod } from "../../src/drivers/admin/proto.js";
-import { configAdoption } from "../../src/drivers/admin/wire-config.js";
-import type { WireObject } from "../../src/drivers/protobuf/codec.js";
 import { AdminClient } from "../../src/index.js";
+import { type AdminMethodName, adminMethod } from "../../src/protocol/admin/proto.js";
+import { configAdoption } from "../../src/protocol/admin/wire-config.js";
+import type { WireObject } from "../../src/protocol/protobuf/codec.js";
 import { startNewerWitness } from "./newer-witness.js";
 
 /** The first `count` messages of a call without metadata as JSON, or the code of its refusal. */

@@ -2,18 +2,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { renderExplanation } from "../../src/cli/render/explain.js";
-import { findingsOf } from "../../src/cli/render/findings.js";
-import { renderReadiness } from "../../src/cli/render/readiness.js";
-import { renderWatchMessage } from "../../src/cli/render/record.js";
-import { renderStatus } from "../../src/cli/render/status.js";
-import { UNRECOGNIZED_WARNING } from "../../src/cli/render/warnings.js";
-import { PLAIN } from "../../src/cli/terminal.js";
-import { openRefusalCode } from "../../src/drivers/admin/open-sets.js";
-import { type AdminMethodName, adminMethod } from "../../src/drivers/admin/proto.js";
-import { explanation, statusReport, watchMessage } from "../../src/drivers/admin/wire.js";
-import { readiness } from "../../src/drivers/admin/wire-readiness.js";
-import type { MessageCodec } from "../../src/drivers/protobuf/codec.js";
-import { EXPLANATION, STATUS } from "../drivers/admin/samples.js";
+import { openRefusalCode } from "../../src/protocol/admin/open-sets.js";
+import { type AdminMethodName, adminMethod } from "../../src/protocol/admin/proto.js";
+import { explanation, statusReport, watchMessage } from "../../src/protocol/admin/wire.js";
+import { readiness } from "../../src/protocol/admin/wire-readiness.js";
+import type { MessageCodec } from "../../src/protocol/protobuf/codec.js";
+import { findingsOf } from "../../src/text/findings.js";
+import { renderReadiness } from "../../src/text/readiness.js";
+import { renderWatchMessage } from "../../src/text/record.js";
+import { renderStatus } from "../../src/text/status.js";
+import { PLAIN } from "../../src/text/terminal.js";
+import { UNRECOGNIZED_WARNING } from "../../src/text/warnings.js";
+import { EXPLANATION, STATUS } from "../witness/admin/samples.js";
 
 /** The answer as a client decodes it, once for each enum field, with the number 99 in that field. */
 function withEachEnumUnknown<T>(name: AdminMethodName, codec: MessageCodec<T>, answer: T): T[] {

@@ -8,17 +8,17 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
-import "../../src/drivers/admin/client.js";
-import { FIRST_VALUES } from "../../src/drivers/admin/first-values.js";
-import { OPEN_SETS } from "../../src/drivers/admin/open-sets.js";
+import "../../src/client/connection.js";
+import { FIRST_VALUES } from "../../src/protocol/admin/first-values.js";
+import { OPEN_SETS } from "../../src/protocol/admin/open-sets.js";
 import {
   ADDED,
   type AddedValue,
   nearestValue,
   readerOf,
   VOCABULARY_KEY,
-} from "../../src/drivers/admin/vocabulary.js";
-import { enumName } from "../../src/drivers/protobuf/codec.js";
+} from "../../src/protocol/admin/vocabulary.js";
+import { enumName } from "../../src/protocol/protobuf/codec.js";
 import { RELEASES } from "../upgrade/released.js";
 
 const ROOT = new URL("../../../", import.meta.url);
@@ -43,7 +43,7 @@ test("every new value names its nearest earlier value", () => {
     for (const value of values)
       assert.ok(
         known.has(value),
-        `append { set: "${set}", value: "${value}", nearest: … } to ADDED in src/drivers/admin/vocabulary.ts`,
+        `append { set: "${set}", value: "${value}", nearest: … } to ADDED in src/protocol/admin/vocabulary.ts`,
       );
   }
 });
@@ -90,11 +90,11 @@ test("the codecs cover every enum value and oneof case of admin.proto", () => {
 });
 
 test("no answer uses a strict codec", () => {
-  const strict = readdirSync(new URL("src/drivers/admin", ROOT))
+  const strict = readdirSync(new URL("src/protocol/admin", ROOT))
     .filter((file) => file !== "requests.ts" && file !== "open-sets.ts")
     .flatMap(
       (file) =>
-        read(`src/drivers/admin/${file}`).match(/\b(oneOf|choice|union)[(<][^)]*|\brefusalCode\b/g) ?? [],
+        read(`src/protocol/admin/${file}`).match(/\b(oneOf|choice|union)[(<][^)]*|\brefusalCode\b/g) ?? [],
     );
   // The request of AdoptConfig.
   assert.deepEqual(strict, ['oneOf(SOURCES, "CONFIG_SOURCE"']);

@@ -17,10 +17,10 @@ import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
 import { loadConfigOrEnd } from "../../src/cli/load-config.js";
 import { createFolder } from "../../src/cli/setup/tls-folder.js";
+import { type AdminConnection, connectAdmin } from "../../src/client/connection.js";
 import type { AdminRequest, AdminResponse, StatusReport } from "../../src/core/model/admin.js";
 import type { AuditRecord, GroupState } from "../../src/core/model/state.js";
-import { type AdminConnection, connectAdmin } from "../../src/drivers/admin/client.js";
-import { readIdentityFile } from "../../src/drivers/tls/credentials.js";
+import { readIdentityFile } from "../../src/io/tls/credentials.js";
 import { until } from "../support/until.js";
 import {
   GROUP,

@@ -15,7 +15,7 @@ import { type SpawnSyncReturns, spawnSync } from "node:child_process";
 import { createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 import type { StatusReport } from "../../src/core/model/admin.js";
-import { queryDns } from "../../src/drivers/dns-client/query.js";
+import { queryDns } from "../../src/io/dns-client/query.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const PROJECT = `pointsman-check-${process.pid}`;

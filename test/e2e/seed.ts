@@ -3,11 +3,11 @@
  * before it. The state is made by `apply` from the cluster's own document, and filled with audit records.
  */
 import { strict as assert } from "node:assert";
+import { loadConfig } from "../../src/config/config.js";
 import { logIndex, NO_NODE, nodeId, type Term, term, witnessId } from "../../src/core/base/ids.js";
 import { type AuditRecord, EMPTY_STATE, type State } from "../../src/core/model/state.js";
 import { apply } from "../../src/core/state-machine/apply.js";
-import { loadConfig } from "../../src/drivers/config/config.js";
-import { openStorage } from "../../src/drivers/storage/storage.js";
+import { openStorage } from "../../src/witness/storage/storage.js";
 import type { Cluster } from "./cluster.js";
 import { WITNESSES } from "./document.js";
 

@@ -5,7 +5,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { queryDns } from "../../src/drivers/dns-client/query.js";
+import { queryDns } from "../../src/io/dns-client/query.js";
 import {
   digShort,
   type NameServer,

@@ -8,10 +8,10 @@
  * things happen also depends on the machine.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { connectAdmin } from "../../src/client/connection.js";
 import { nextBelow, type RandomState, randomState } from "../../src/core/base/random.js";
 import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js";
-import { connectAdmin } from "../../src/drivers/admin/client.js";
-import { queryDns } from "../../src/drivers/dns-client/query.js";
+import { queryDns } from "../../src/io/dns-client/query.js";
 import { until } from "../support/until.js";
 import { Cluster } from "./cluster.js";
 import { ADDRESS, SITES, type SiteName, WITNESSES, ZONE } from "./document.js";

@@ -4,7 +4,7 @@ import { cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { TlsReport } from "../../src/core/model/access.js";
-import { DAY_MS } from "../../src/drivers/tls/verify.js";
+import { DAY_MS } from "../../src/io/tls/verify.js";
 import { EXPIRED, TestAuthority } from "../support/certificates.js";
 import { until } from "../support/until.js";
 import { act } from "./act.js";

@@ -1,25 +1,25 @@
 /** What people and programs send to the admin port, and what a witness, or whoever answers in its stead, sends back. */
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { type AdminMethodName, adminMethod } from "../../src/drivers/admin/proto.js";
+import { type AdminMethodName, adminMethod } from "../../src/protocol/admin/proto.js";
 import {
   historyQuery,
   type RequestMethod,
   readQuery,
   readRequest,
   watchQuery,
-} from "../../src/drivers/admin/requests.js";
+} from "../../src/protocol/admin/requests.js";
 import {
   backupChunk,
   explanation,
   historyPage,
   statusReport,
   watchMessage,
-} from "../../src/drivers/admin/wire.js";
-import { membersReport } from "../../src/drivers/admin/wire-members.js";
-import type { Codec, WireObject } from "../../src/drivers/protobuf/codec.js";
-import { FieldError } from "../../src/drivers/protobuf/codec.js";
-import { EXPLANATION, MEMBERS_REPORT, record, STATUS } from "../drivers/admin/samples.js";
+} from "../../src/protocol/admin/wire.js";
+import { membersReport } from "../../src/protocol/admin/wire-members.js";
+import type { Codec, WireObject } from "../../src/protocol/protobuf/codec.js";
+import { FieldError } from "../../src/protocol/protobuf/codec.js";
+import { EXPLANATION, MEMBERS_REPORT, record, STATUS } from "../witness/admin/samples.js";
 import { anyBytes, anyText, run } from "./damage.js";
 import { reader } from "./reader.js";
 

@@ -2,26 +2,19 @@
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import fc from "fast-check";
-import { routeDns } from "../../src/drivers/actuator/dns-route.js";
-import { verifyDns } from "../../src/drivers/actuator/dns-verify.js";
-import { DnsError, DnsFormatError } from "../../src/drivers/dns/error.js";
-import { type DnsMessage, decodeMessage, encodeMessage, OPCODE } from "../../src/drivers/dns/message.js";
-import { canonicalName, nameToWire, normalName, readName } from "../../src/drivers/dns/name.js";
-import {
-  encodeValue,
-  type RecordType,
-  rdataKey,
-  showValue,
-  TYPE,
-  txtRdata,
-} from "../../src/drivers/dns/rdata.js";
-import { signMessage, type TsigKey, verifyAnswer } from "../../src/drivers/dns/tsig.js";
-import { endpoint, parseEndpoint } from "../../src/drivers/dns-client/endpoint.js";
-import { change, sendUpdate } from "../../src/drivers/dns-client/update.js";
-import { answerDns } from "../../src/drivers/name-server/answer.js";
-import type { DnsZoneData } from "../../src/drivers/name-server/zone.js";
-import { Deadline } from "../../src/drivers/net/deadline.js";
-import { message, plainName, wildName, wildRecord } from "../drivers/dns/arbitrary.js";
+import { DnsError, DnsFormatError } from "../../src/io/dns/error.js";
+import { type DnsMessage, decodeMessage, encodeMessage, OPCODE } from "../../src/io/dns/message.js";
+import { canonicalName, nameToWire, normalName, readName } from "../../src/io/dns/name.js";
+import { encodeValue, type RecordType, rdataKey, showValue, TYPE, txtRdata } from "../../src/io/dns/rdata.js";
+import { signMessage, type TsigKey, verifyAnswer } from "../../src/io/dns/tsig.js";
+import { endpoint, parseEndpoint } from "../../src/io/dns-client/endpoint.js";
+import { change, sendUpdate } from "../../src/io/dns-client/update.js";
+import { Deadline } from "../../src/io/net/deadline.js";
+import { routeDns } from "../../src/kinds/routes/rfc2136/update.js";
+import { verifyDns } from "../../src/kinds/routes/zone/verify.js";
+import { answerDns } from "../../src/witness/name-server/answer.js";
+import type { DnsZoneData } from "../../src/witness/name-server/zone.js";
+import { message, plainName, wildName, wildRecord } from "../io/dns/arbitrary.js";
 import { anyBytes, anyText, type Change, damage, run, someChanges } from "./damage.js";
 import { reader, thrown } from "./reader.js";
 

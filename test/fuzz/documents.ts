@@ -13,6 +13,7 @@ import type { z } from "zod";
 import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { parsePlan } from "../../sim/fault-plan.js";
 import { parseScenario, ScenarioError } from "../../sim/rehearsal/scenario.js";
+import { GateRules } from "../../src/agent/host/gate-rules.js";
 import {
   parseAddresses,
   parseDuration,
@@ -20,12 +21,18 @@ import {
   parsePlace,
   parseText,
 } from "../../src/cli/request/options.js";
-import { printable } from "../../src/cli/terminal.js";
+import { parseAgentConfig } from "../../src/config/agent-file.js";
+import { parseConfig } from "../../src/config/config.js";
 import { ipv6Hex } from "../../src/core/base/ipv6.js";
-import { parseAgentConfig } from "../../src/drivers/config/agent-file.js";
-import { parseConfig } from "../../src/drivers/config/config.js";
-import { formatProblem } from "../../src/drivers/config/problem.js";
-import { resolveSecret, SecretError } from "../../src/drivers/config/secret.js";
+import { DOCUMENT_BYTES_MAX } from "../../src/io/limits/files.js";
+import { createLog, type Log } from "../../src/io/log/log.js";
+import { protectedSecrets, protectSecret, sanitize, scrubLine } from "../../src/io/log/redact.js";
+import { metricsText } from "../../src/io/metrics-text.js";
+import { formatHostPort, readHostPort } from "../../src/io/net/host-port.js";
+import { resolveSecret, SecretError } from "../../src/io/secrets/secret.js";
+import { parseJsonPath } from "../../src/kinds/checks/http/json-path.js";
+import { parseAddress } from "../../src/protocol/transport/address.js";
+import { formatProblem } from "../../src/schema/problem.js";
 import {
   clockDrift,
   contactName,
@@ -36,16 +43,9 @@ import {
   httpUrl,
   id,
   probability,
-} from "../../src/drivers/config/values.js";
-import { GateRules } from "../../src/drivers/host/gate-rules.js";
-import { DOCUMENT_BYTES_MAX } from "../../src/drivers/limits/files.js";
-import { createLog, type Log } from "../../src/drivers/log/log.js";
-import { protectedSecrets, protectSecret, sanitize, scrubLine } from "../../src/drivers/log/redact.js";
-import { metricsText } from "../../src/drivers/metrics/text.js";
-import { formatHostPort, readHostPort } from "../../src/drivers/net/host-port.js";
-import { parseJsonPath } from "../../src/drivers/probe/json-path.js";
-import { parseAddress } from "../../src/drivers/transport/address.js";
-import { GOOD } from "../drivers/config/fixture.js";
+} from "../../src/schema/values.js";
+import { printable } from "../../src/text/terminal.js";
+import { GOOD } from "../config/fixture.js";
 import { anyText, damagedText, nested, run } from "./damage.js";
 import { reader, thrown } from "./reader.js";
 

@@ -5,14 +5,14 @@ import { chmodSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
+import { Addresses } from "../../src/agent/host/addresses.js";
+import { BirdRoute } from "../../src/agent/host/bird.js";
+import { gateFeatures } from "../../src/agent/host/gate-features.js";
+import { HostError } from "../../src/agent/host/host-error.js";
+import { NftShell } from "../../src/agent/host/nft-shell.js";
+import { hostMs } from "../../src/agent/host/route.js";
 import { chronySlewPpm, timesyncdSlewPpm } from "../../src/cli/check/clock-rate.js";
-import { Addresses } from "../../src/drivers/host/addresses.js";
-import { BirdRoute } from "../../src/drivers/host/bird.js";
-import { gateFeatures } from "../../src/drivers/host/gate-features.js";
-import { HostError } from "../../src/drivers/host/host-error.js";
-import { NftShell } from "../../src/drivers/host/nft-shell.js";
-import { hostMs } from "../../src/drivers/host/route.js";
-import { BIRD_ANSWER_MAX, NFT_ANSWER_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../src/drivers/limits/host.js";
+import { BIRD_ANSWER_MAX, NFT_ANSWER_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../src/io/limits/host.js";
 import { anyText, damagedJson, nested, run } from "./damage.js";
 import { reader, thrown } from "./reader.js";
 
@@ -87,7 +87,7 @@ async function tellBird(answer: string): Promise<void> {
   await new BirdRoute("bird.ctl", "vip").withdraw();
 }
 
-const HELPER = fileURLToPath(new URL("../../src/drivers/host/exabgp-helper.js", import.meta.url));
+const HELPER = fileURLToPath(new URL("../../src/agent/host/exabgp-helper.js", import.meta.url));
 const PREFIX = "192.0.2.0/24";
 const order = (prefix: string, untilMs: number | null) =>
   JSON.stringify({ prefix, nextHop: "self", epoch: 4, untilMs });

@@ -5,16 +5,16 @@ import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { World } from "../../sim/world.js";
 import { witnessId } from "../../src/core/base/ids.js";
 import type { State } from "../../src/core/model/state.js";
-import { frameMessage, MessageReader } from "../../src/drivers/transport/grpc/frames.js";
-import { IncomingSnapshots } from "../../src/drivers/transport/snapshot-in.js";
-import { StateWriter } from "../../src/drivers/transport/state-stream.js";
+import { frameMessage, MessageReader } from "../../src/io/net/grpc-frames.js";
+import { IncomingSnapshots } from "../../src/protocol/transport/snapshot-in.js";
+import { StateWriter } from "../../src/protocol/transport/state-stream.js";
 import {
   type AgentFrame,
   decodeAgentFrame,
   decodeWitnessFrame,
   encodeAgentFrame,
   encodeWitnessFrame,
-} from "../../src/drivers/transport/wire/agent-stream.js";
+} from "../../src/protocol/transport/wire/agent-stream.js";
 import {
   decodeAck,
   decodeFrame,
@@ -23,10 +23,10 @@ import {
   type Frame,
   type FrameBody,
   peekFrame,
-} from "../../src/drivers/transport/wire/frame.js";
-import { offerMessage } from "../../src/drivers/transport/wire/snapshot.js";
-import { agentReply, agentReport } from "../drivers/transport/agent-words.js";
-import { fingerprint, snapMessage, stateOf } from "../drivers/transport/snapshots.js";
+} from "../../src/protocol/transport/wire/frame.js";
+import { offerMessage } from "../../src/protocol/transport/wire/snapshot.js";
+import { agentReply, agentReport } from "../protocol/transport/agent-words.js";
+import { fingerprint, snapMessage, stateOf } from "../protocol/transport/snapshots.js";
 import { anyBytes, damagedBytes, run } from "./damage.js";
 import { reader } from "./reader.js";
 import { oneRecorded } from "./recorded.js";

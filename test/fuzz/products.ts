@@ -4,21 +4,21 @@
 import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import fc from "fast-check";
-import { formatEpochMark, parseEpochMark, readEpochMark } from "../../src/drivers/actuator/dns-epoch.js";
-import { DnsFormatError } from "../../src/drivers/dns/error.js";
-import { txtRdata } from "../../src/drivers/dns/rdata.js";
-import { HAPROXY_BYTES_MAX, LIST_BYTES_MAX } from "../../src/drivers/limits/providers.js";
-import { cloudflareZone } from "../../src/drivers/provider/cloudflare.js";
-import { ProviderError } from "../../src/drivers/provider/error.js";
-import { askHaproxy } from "../../src/drivers/provider/haproxy.js";
-import { powerdnsZone } from "../../src/drivers/provider/powerdns.js";
-import { route53Zone } from "../../src/drivers/provider/route53.js";
+import { DnsFormatError } from "../../src/io/dns/error.js";
+import { txtRdata } from "../../src/io/dns/rdata.js";
+import { ProviderError } from "../../src/io/http/error.js";
+import { HAPROXY_BYTES_MAX, LIST_BYTES_MAX } from "../../src/io/limits/providers.js";
+import { cloudflareZone } from "../../src/kinds/routes/cloudflare/api.js";
+import { askHaproxy } from "../../src/kinds/routes/haproxy/api.js";
+import { powerdnsZone } from "../../src/kinds/routes/powerdns/api.js";
+import { route53Zone } from "../../src/kinds/routes/route53/api.js";
+import { formatEpochMark, parseEpochMark, readEpochMark } from "../../src/kinds/routes/zone/epoch.js";
 import {
   presentValue,
   readValue,
   type ZoneApi,
   type ZoneReading,
-} from "../../src/drivers/provider/zone-api.js";
+} from "../../src/kinds/routes/zone/zone-api.js";
 import { anyText, damagedJson, run } from "./damage.js";
 import { reader, thrown } from "./reader.js";
 

@@ -8,13 +8,13 @@ import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from "node:
 import fc from "fast-check";
 import type { HttpProbe } from "../../src/core/model/config.js";
 import type { ProbeResult } from "../../src/core/model/observation.js";
-import { postWebhook } from "../../src/drivers/actuator/webhook.js";
-import { CachedLookup, TARGET_NAMES } from "../../src/drivers/net/cached-lookup.js";
-import { hostPortOf } from "../../src/drivers/net/host-port.js";
-import { queried } from "../../src/drivers/probe/body-match.js";
-import { HttpProber } from "../../src/drivers/probe/http.js";
-import { createProber } from "../../src/drivers/probe/probe.js";
-import { judgeAnswer, judgeBody } from "../../src/drivers/probe/response.js";
+import { postWebhook } from "../../src/io/http/webhook.js";
+import { CachedLookup, TARGET_NAMES } from "../../src/io/net/cached-lookup.js";
+import { hostPortOf } from "../../src/io/net/host-port.js";
+import { queried } from "../../src/kinds/checks/http/body-match.js";
+import { HttpProber } from "../../src/kinds/checks/http/driver.js";
+import { judgeAnswer, judgeBody } from "../../src/kinds/checks/http/response.js";
+import { createProber } from "../../src/kinds/checks/prober.js";
 import { anyBytes, anyText, damagedJson, nested, run } from "./damage.js";
 import { reader } from "./reader.js";
 

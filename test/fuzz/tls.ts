@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import fc from "fast-check";
-import { hashToken, Logins } from "../../src/drivers/tls/logins.js";
-import { readIdentity, verifyCertificate } from "../../src/drivers/tls/verify.js";
+import { hashToken, Logins } from "../../src/io/tls/logins.js";
+import { readIdentity, verifyCertificate } from "../../src/io/tls/verify.js";
 import { TestAuthority } from "../support/certificates.js";
 import { anyText, damage, run, someChanges } from "./damage.js";
 import { type Reader, reader } from "./reader.js";

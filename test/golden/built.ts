@@ -1,8 +1,8 @@
 /** What the golden inputs build to, in key order. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { parseAgentConfig } from "../../src/drivers/config/agent-file.js";
-import { parseConfig } from "../../src/drivers/config/config.js";
+import { parseAgentConfig } from "../../src/config/agent-file.js";
+import { parseConfig } from "../../src/config/config.js";
 
 export function goldenFile(name: string): URL {
   return new URL(`../../../test/golden/${name}`, import.meta.url);

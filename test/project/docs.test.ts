@@ -9,7 +9,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import { buildProgram } from "../../src/cli/program.js";
-import { terminal } from "../../src/cli/terminal.js";
+import { terminal } from "../../src/text/terminal.js";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const NOT_OURS = new Set(["node_modules", "dist", ".git"]);

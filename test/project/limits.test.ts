@@ -6,8 +6,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
-const SOURCES = new URL("../../../src/drivers/limits/", import.meta.url);
-const FOLDER = new URL("../../src/drivers/limits/", import.meta.url);
+const SOURCES = new URL("../../../src/io/limits/", import.meta.url);
+const FOLDER = new URL("../../src/io/limits/", import.meta.url);
 const DOCUMENT = fileURLToPath(new URL("../../../docs/limits.md", import.meta.url));
 
 /** Of what the document writes; a bare number counts things. Units: bytes and ms, as in the constants. */

@@ -1,7 +1,7 @@
 /** What a witness says of the Node that runs it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { http2Weakness } from "../../src/main.js";
+import { http2Weakness } from "../../src/witness/main.js";
 
 test("a Node whose HTTP/2 library a stranger can end is told, with what to do; a mended one is not", () => {
   for (const nghttp2 of ["1.61.0", "1.68.0", ""])

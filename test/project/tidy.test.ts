@@ -22,11 +22,11 @@ const FOR_TESTS: readonly string[] = [
   // What the list of new words in the log is compared with.
   "src/core/model/command-shape.ts commandPaths",
   // What the round trip of the codec has to cover.
-  "src/drivers/transport/wire/raft.ts WIRE_MESSAGE_TYPES",
+  "src/protocol/transport/wire/raft.ts WIRE_MESSAGE_TYPES",
 ];
 
 interface Source {
-  /** Relative to the root, such as "src/main.ts". */
+  /** Relative to the root, such as "src/witness/main.ts". */
   readonly path: string;
   readonly text: string;
   /** Names taken from each file, "*" for all. */
@@ -99,17 +99,17 @@ test("no comment is wider than a screen", () => {
 });
 
 test("each connection to a host is dialled in one place, which knows of names with several addresses", () => {
-  const unixSockets = ["src/drivers/host/bird.ts", "src/drivers/host/exabgp.ts"];
+  const unixSockets = ["src/agent/host/bird.ts", "src/agent/host/exabgp.ts"];
   const others = sources.filter(
     ({ path, text }) =>
       path.startsWith("src/") &&
-      path !== "src/drivers/net/dial.ts" &&
+      path !== "src/io/net/dial.ts" &&
       !unixSockets.includes(path) &&
       /import [^;]*\b(connect|createConnection)\b[^;]*from "node:net"/.test(text),
   );
   none(
     others.map(({ path }) => path),
-    "connects without src/drivers/net/dial.ts",
+    "connects without src/io/net/dial.ts",
   );
 });
 
@@ -159,7 +159,7 @@ test("what is exported is used: a value by another file and by the program, a ty
 
 test("a witness and an agent that run keep nothing in memory that only reads documents", () => {
   const places = new Map(sources.map((source) => [source.path, source.text]));
-  const reached = ["src/main.ts", "src/agent.ts"];
+  const reached = ["src/witness/main.ts", "src/agent/main.ts"];
   for (const path of reached) {
     for (const [, to = ""] of (places.get(path) ?? "").matchAll(
       /^(?:import|export) (?!type )[^;]*? from "(\.[^"]*)"/gm,

@@ -130,21 +130,39 @@ const FORBIDDEN: readonly (readonly [string, string, string, RegExp])[] = [
   ],
   [
     "a driver importing the simulator",
-    "src/drivers/runtime/x.ts",
+    "src/witness/steps/x.ts",
     'import { World } from "../../../sim/world.js";\nexport const x = World;\n',
-    /does not know the simulator/,
+    /witness imports only the folders listed before it/,
   ],
   [
     "the drivers of a host importing the wire",
-    "src/drivers/host/x.ts",
-    'import { Transport } from "../transport/transport.js";\nexport const x = Transport;\n',
+    "src/agent/host/x.ts",
+    'import { Transport } from "../../protocol/transport/transport.js";\nexport const x = Transport;\n',
     /nothing of witnesses/,
   ],
   [
     "the simulator importing a driver",
     "sim/x.ts",
-    'import { openStorage } from "../src/drivers/storage/storage.js";\nexport const x = openStorage;\n',
+    'import { openStorage } from "../src/witness/storage/storage.js";\nexport const x = openStorage;\n',
     /its own drivers/,
+  ],
+  [
+    "io importing a kind's driver",
+    "src/io/net/x.ts",
+    'import { tcp } from "../../kinds/checks/tcp/driver.js";\nexport const x = tcp;\n',
+    /io imports only the folders listed before it/,
+  ],
+  [
+    "the agent importing the witness",
+    "src/agent/x.ts",
+    'import { run } from "../witness/main.js";\nexport const x = run;\n',
+    /agent imports only the folders listed before it/,
+  ],
+  [
+    "the dashboard importing the command",
+    "src/dashboard/server/x.ts",
+    'import { CliError } from "../../cli/exit-codes.js";\nexport const x = CliError;\n',
+    /dashboard imports only the folders listed before it/,
   ],
 ];
 

@@ -10,9 +10,9 @@ import { Disk } from "../../sim/world/disk.js";
 import { DiskWriter } from "../../sim/world/disk-writer.js";
 import { logIndex, nodeId, witnessId } from "../../src/core/base/ids.js";
 import type { Adopted, StateSnapshot } from "../../src/core/witness/contract.js";
-import type { AppendWrite } from "../../src/drivers/storage/batch-writer.js";
 import type { StartupState } from "../../src/format/startup-state.js";
-import { entries, hardState, open, privateDirectory, snapshotAt } from "../drivers/storage/disk.js";
+import type { AppendWrite } from "../../src/witness/storage/batch-writer.js";
+import { entries, hardState, open, privateDirectory, snapshotAt } from "../witness/storage/disk.js";
 
 /** What both can do. */
 interface OpenDisk {

@@ -8,9 +8,9 @@ import { leads, type Process, World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
 import type { GroupConfig } from "../../src/core/model/config.js";
 import type { Plan, StepName, StepOutcome } from "../../src/core/model/state.js";
-import { failed, outcomeOf, unknown } from "../../src/drivers/actuator/outcome.js";
-import { explainRcode, explainTsigError } from "../../src/drivers/dns/rcode.js";
-import { refusalOf } from "../../src/drivers/provider/zone-api.js";
+import { explainRcode, explainTsigError } from "../../src/io/dns/rcode.js";
+import { failed, outcomeOf, unknown } from "../../src/io/outcome.js";
+import { refusalOf } from "../../src/kinds/routes/zone/zone-api.js";
 import { sample } from "./seeds.js";
 import { twoSites } from "./two-sites.js";
 

@@ -1,8 +1,8 @@
 /** Loads the example configurations for rehearsals. */
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
+import { loadConfig } from "../../src/config/config.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
-import { loadConfig } from "../../src/drivers/config/config.js";
 
 export const EXAMPLES = fileURLToPath(new URL("../../../examples/", import.meta.url));
 

@@ -7,7 +7,7 @@ import { loseInBursts } from "../../sim/faults/network.js";
 import { Hosts } from "../../sim/hosts/hosts.js";
 import { World } from "../../sim/world.js";
 import type { TargetConfig } from "../../src/core/model/config.js";
-import { PROFILES } from "../../src/drivers/config/defaults.js";
+import { PROFILES } from "../../src/schema/defaults.js";
 import { scaled } from "../support/scale.js";
 import { seeds } from "./seeds.js";
 

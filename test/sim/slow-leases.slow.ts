@@ -10,7 +10,7 @@ import { documentOf, SMALL_CLUSTER } from "../../sim/document.js";
 import { Hosts } from "../../sim/hosts/hosts.js";
 import { leads, World } from "../../sim/world.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
-import { PROFILES } from "../../src/drivers/config/defaults.js";
+import { PROFILES } from "../../src/schema/defaults.js";
 
 /** A world with the default timings of a profile, in which site a serves. */
 function served(profile: ClusterConfig["timings"]["profile"], agents = 1) {

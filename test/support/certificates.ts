@@ -4,14 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createSecureContext } from "node:tls";
 import { type Access, type IdentityKind, NO_ACCESS } from "../../src/core/model/access.js";
-import type { TlsEndpoint } from "../../src/drivers/tls/certificate-policy.js";
-import {
-  type ClientTrust,
-  type Credentials,
-  parseTrust,
-  pathsIn,
-} from "../../src/drivers/tls/credentials.js";
-import { TlsFiles } from "../../src/drivers/tls/files.js";
+import type { TlsEndpoint } from "../../src/io/tls/certificate-policy.js";
+import { type ClientTrust, type Credentials, parseTrust, pathsIn } from "../../src/io/tls/credentials.js";
+import { TlsFiles } from "../../src/io/tls/files.js";
 import {
   type Authority,
   type Contents,
@@ -20,8 +15,8 @@ import {
   type KeyPair,
   sign,
   type Validity,
-} from "../../src/drivers/tls/issue.js";
-import { DAY_MS, USAGE, type Usage } from "../../src/drivers/tls/verify.js";
+} from "../../src/io/tls/issue.js";
+import { DAY_MS, USAGE, type Usage } from "../../src/io/tls/verify.js";
 
 export const EXPIRED: Validity = { fromWallMs: Date.now() - 30 * DAY_MS, days: 10 };
 const VALID: Validity = { fromWallMs: Date.now() - DAY_MS, days: 100 };

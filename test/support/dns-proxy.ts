@@ -4,8 +4,8 @@
  * tests play the line that delays a deposed leader's order.
  */
 import { createConnection, createServer, type Socket } from "node:net";
-import { decodeMessage } from "../../src/drivers/dns/message.js";
-import { TYPE } from "../../src/drivers/dns/rdata.js";
+import { decodeMessage } from "../../src/io/dns/message.js";
+import { TYPE } from "../../src/io/dns/rdata.js";
 
 /**
  * What happens to a request: it passes; it is kept for `release`; it passes but its answer waits for

@@ -8,8 +8,8 @@ import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
-import { type KeyPair, sign } from "../../src/drivers/tls/issue.js";
-import { DAY_MS, USAGE } from "../../src/drivers/tls/verify.js";
+import { type KeyPair, sign } from "../../src/io/tls/issue.js";
+import { DAY_MS, USAGE } from "../../src/io/tls/verify.js";
 import { scratchDirectory } from "./daemon.js";
 
 export interface HttpsServer {

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type * as epochFiles from "../../src/agent/epoch-file.js";
 import type { readBackup } from "../../src/client/backup-file.js";
 import { THIS_RELEASE } from "../../src/core/model/log-version.js";
 import type * as replicas from "../../src/core/witness/replica.js";
-import type * as epochFiles from "../../src/drivers/storage/epoch-file.js";
-import type * as storages from "../../src/drivers/storage/storage.js";
-import type * as pinFiles from "../../src/drivers/tls/pins.js";
+import type * as pinFiles from "../../src/io/tls/pins.js";
+import type * as storages from "../../src/witness/storage/storage.js";
 import { moduleOf } from "./contract.js";
 
 /** A value as it comes back from JSON, bytes in base64. */

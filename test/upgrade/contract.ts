@@ -10,9 +10,9 @@ import { loadSync } from "@grpc/proto-loader";
 import type { Command } from "commander";
 import type { EXIT } from "../../src/cli/exit-codes.js";
 import type { buildProgram } from "../../src/cli/program.js";
-import type { terminal } from "../../src/cli/terminal.js";
-import type { JsonSchema } from "../../src/drivers/config/json-form.js";
-import type * as schemas from "../../src/drivers/config/json-schema.js";
+import type * as schemas from "../../src/config/json-schema.js";
+import type { JsonSchema } from "../../src/schema/json-form.js";
+import type { terminal } from "../../src/text/terminal.js";
 
 /** The lines of `before` that are not in `now`. */
 export function lacking(before: readonly string[], now: readonly string[]): string[] {

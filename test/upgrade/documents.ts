@@ -4,8 +4,8 @@
  */
 import { execFileSync } from "node:child_process";
 import { parse, stringify } from "yaml";
-import type * as agentFiles from "../../src/drivers/config/agent-file.js";
-import type * as clusterFiles from "../../src/drivers/config/config.js";
+import type * as agentFiles from "../../src/config/agent-file.js";
+import type * as clusterFiles from "../../src/config/config.js";
 import { moduleOf } from "./contract.js";
 import { THIS } from "./packages.js";
 import { installReleased, type Released } from "./released.js";

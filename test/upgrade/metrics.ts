@@ -6,7 +6,7 @@ import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { readIdentityFile } from "../../src/drivers/tls/credentials.js";
+import { readIdentityFile } from "../../src/io/tls/credentials.js";
 import type { Cluster } from "../e2e/cluster.js";
 import { lacking } from "./contract.js";
 

@@ -7,7 +7,7 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import type { AdminClient } from "../../src/index.js";
 import { NEW_RECORD, startNewerWitness } from "../compat/newer-witness.js";
-import { record } from "../drivers/admin/samples.js";
+import { record } from "../witness/admin/samples.js";
 import { installReleased, RELEASES, skipWithoutHistory } from "./released.js";
 
 /** The last release whose clients reject unknown values. */

@@ -8,7 +8,7 @@ import type { MembersReport } from "../../src/core/model/admin.js";
 import { LOG_VERSION } from "../../src/core/model/log-version.js";
 import { decodeState } from "../../src/core/model/snapshot.js";
 import type { State } from "../../src/core/model/state.js";
-import { queryDns } from "../../src/drivers/dns-client/query.js";
+import { queryDns } from "../../src/io/dns-client/query.js";
 import type { Cluster } from "../e2e/cluster.js";
 import { ADDRESS, NAME, type SiteName, WITNESSES } from "../e2e/document.js";
 import { testimonies } from "../e2e/testimony.js";

@@ -11,11 +11,11 @@ import {
   prefixFaults,
   toolsOf,
   wrongToolFault,
-} from "../../drivers/host/checks.js";
-import type { VirtualAddress } from "../../drivers/host/contract.js";
-import { hasNeighbours } from "../../drivers/host/interface.js";
-import { isNear } from "../../drivers/host/neighbours.js";
-import type { Tool } from "../../drivers/host/tools.js";
+} from "../../agent/host/checks.js";
+import { hasNeighbours } from "../../agent/host/interface.js";
+import { isNear } from "../../agent/host/neighbours.js";
+import type { Tool } from "../../agent/host/tools.js";
+import type { VirtualAddress } from "../../config/host-config.js";
 import { findingOf, type HostFinding, warning, wordsOf } from "./finding.js";
 
 export async function checkAddresses(addresses: readonly VirtualAddress[]): Promise<HostFinding[]> {

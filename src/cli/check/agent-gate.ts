@@ -2,10 +2,11 @@
  * Can this host hold the gate that the agent's file asks for? Its own rules are tried, under another name, in a
  * transaction that removes them again. An agent that is running is not disturbed.
  */
-import type { GroupResources } from "../../drivers/host/contract.js";
-import { gateFeatures, tryRules } from "../../drivers/host/gate-features.js";
-import { firstLine } from "../../drivers/host/host-error.js";
-import { NftShell } from "../../drivers/host/nft-shell.js";
+
+import { gateFeatures, tryRules } from "../../agent/host/gate-features.js";
+import { firstLine } from "../../agent/host/host-error.js";
+import { NftShell } from "../../agent/host/nft-shell.js";
+import type { GroupResources } from "../../config/host-config.js";
 import { type HostFinding, warning, wordsOf } from "./finding.js";
 
 const WHAT = "nftables";

@@ -2,10 +2,10 @@
 import { constants } from "node:fs";
 import { access, readFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
+import { directoryFault, hookFault } from "../../agent/host/checks.js";
+import type { AgentConfig } from "../../config/agent-file.js";
+import { ownAddresses } from "../../config/host-config.js";
 import { LEASE_DEFAULTS } from "../../core/model/lease.js";
-import type { AgentConfig } from "../../drivers/config/agent-file.js";
-import { directoryFault, hookFault } from "../../drivers/host/checks.js";
-import { ownAddresses } from "../../drivers/host/contract.js";
 import { isThere } from "../path-exists.js";
 import { checkAddresses } from "./agent-addresses.js";
 import { checkGate } from "./agent-gate.js";

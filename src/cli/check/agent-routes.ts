@@ -1,6 +1,6 @@
 /** Do the routing daemons take orders, and do their routes end without the agent? */
-import { birdProtocol, socketFault } from "../../drivers/host/checks.js";
-import type { GroupResources } from "../../drivers/host/contract.js";
+import { birdProtocol, socketFault } from "../../agent/host/checks.js";
+import type { GroupResources } from "../../config/host-config.js";
 import { findingOf, type HostFinding, warning, wordsOf } from "./finding.js";
 
 export async function checkRoutes({

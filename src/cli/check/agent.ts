@@ -5,15 +5,15 @@
  * transaction that undoes itself. An agent that is running is not disturbed.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { openBalancer } from "../../drivers/balancer/balancers.js";
-import { type AgentConfig, loadAgentConfig } from "../../drivers/config/agent-file.js";
-import type { ConfigProblem } from "../../drivers/config/problem.js";
-import type { GroupResources, ProcessWatch } from "../../drivers/host/contract.js";
-import { describeWatch, findProcess } from "../../drivers/host/find-process.js";
-import type { TlsEndpoint } from "../../drivers/tls/certificate-policy.js";
-import { expiryWarning } from "../../drivers/tls/warnings.js";
-import { openAgentTransport, type WitnessContact } from "../../drivers/transport/agent-transport.js";
-import { openAgentTls } from "../../process/tls.js";
+import { openBalancer } from "../../agent/balancers.js";
+import { describeWatch, findProcess } from "../../agent/host/find-process.js";
+import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
+import type { GroupResources, ProcessWatch } from "../../config/host-config.js";
+import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
+import { expiryWarning } from "../../io/tls/warnings.js";
+import { openAgentTransport, type WitnessContact } from "../../protocol/transport/agent-transport.js";
+import { openAgentTls } from "../../runtime/tls.js";
+import type { ConfigProblem } from "../../schema/problem.js";
 import { checkHost } from "./agent-host.js";
 import { finding, type HostFinding } from "./finding.js";
 

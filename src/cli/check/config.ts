@@ -2,18 +2,19 @@
  * What `pointsman config check` finds out: what is wrong with a configuration, what is unwise, and how long a failover
  * may take.
  */
+
+import { adviseConfig, type MeasuredRtt } from "../../config/advise.js";
+import { adviseCommandsHere, commandsOfCluster } from "../../config/commands.js";
+import { loadConfig } from "../../config/config.js";
+import { type WitnessCost, witnessCost } from "../../config/cost.js";
+import { readDocument } from "../../config/document.js";
+import { type FailoverBound, failoverBound } from "../../config/failover-bound.js";
+import { readConfigText } from "../../config/read-file.js";
+import { checkSecretFiles, type SecretFinding } from "../../config/secret-check.js";
+import { serverQueues } from "../../config/server-queues.js";
 import { type WitnessId, witnessId } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import { adviseConfig, type MeasuredRtt } from "../../drivers/config/advise.js";
-import { adviseCommandsHere, commandsOfCluster } from "../../drivers/config/commands.js";
-import { loadConfig } from "../../drivers/config/config.js";
-import { type WitnessCost, witnessCost } from "../../drivers/config/cost.js";
-import { readDocument } from "../../drivers/config/document.js";
-import { type FailoverBound, failoverBound } from "../../drivers/config/failover-bound.js";
-import { type ConfigProblem, formatPath } from "../../drivers/config/problem.js";
-import { readConfigText } from "../../drivers/config/read-file.js";
-import { checkSecretFiles, type SecretFinding } from "../../drivers/config/secret-check.js";
-import { serverQueues } from "../../drivers/config/server-queues.js";
+import { type ConfigProblem, formatPath } from "../../schema/problem.js";
 import { adviseNameServers } from "./name-servers.js";
 import { measureConnectRtt } from "./round-trip.js";
 import { checkRoutes, type RouteFinding } from "./routes.js";

@@ -3,10 +3,10 @@
  * product it is decides, and each says so itself when it is asked for `version.bind`.
  */
 import type { ClusterConfig } from "../../core/model/config.js";
-import type { Advice } from "../../drivers/config/advice-codes.js";
-import { DnsError } from "../../drivers/dns/error.js";
-import { CLASS } from "../../drivers/dns/rdata.js";
-import { type QueryAnswer, type QueryType, queryDns } from "../../drivers/dns-client/query.js";
+import { DnsError } from "../../io/dns/error.js";
+import { CLASS } from "../../io/dns/rdata.js";
+import { type QueryAnswer, type QueryType, queryDns } from "../../io/dns-client/query.js";
+import type { Advice } from "../../schema/advice-codes.js";
 
 /** Unit: ms. */
 const ASK_MS = 1000;

@@ -2,8 +2,8 @@
  * The round trip to an address, measured by the TCP handshake: one packet there and one back, no permission needed.
  */
 import { performance } from "node:perf_hooks";
-import { dial } from "../../drivers/net/dial.js";
-import { parseAddress } from "../../drivers/transport/address.js";
+import { dial } from "../../io/net/dial.js";
+import { parseAddress } from "../../protocol/transport/address.js";
 
 const SAMPLES = 5;
 const TIMEOUT_MS = 2_000;

@@ -1,8 +1,8 @@
 /** Tries the servers of all routes from this machine, with the real keys, as a witness does in its preflight checks. */
 import type { ClusterConfig } from "../../core/model/config.js";
 import { lacksMeans } from "../../core/model/step.js";
-import type { Path } from "../../drivers/config/problem.js";
-import { checkAfresh } from "../../drivers/readiness/preflight.js";
+import type { Path } from "../../schema/problem.js";
+import { checkAfresh } from "../../witness/preflight/preflight.js";
 
 export interface RouteFinding {
   /** The code with which the route step would fail. */

@@ -1,30 +1,17 @@
 /** What `pointsman tls check` finds out from all witnesses, and `config check --witness` from this machine's files. */
+
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import type { TlsReport } from "../../core/model/access.js";
 import type { StatusReport } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import { TlsFiles } from "../../drivers/tls/files.js";
-import { expiryWarning, hostsOf } from "../../drivers/tls/warnings.js";
+import { TlsFiles } from "../../io/tls/files.js";
+import { expiryWarning, hostsOf } from "../../io/tls/warnings.js";
+import { span } from "../../text/format.js";
+import type { TlsCheck } from "../../text/tls.js";
 import { CliError } from "../exit-codes.js";
 import { machinesOf } from "../render/agents.js";
-import { span } from "../render/format.js";
 import { askRequest } from "../request/ask.js";
 import type { AskOptions } from "../request/options.js";
-
-/** The whole result; also its JSON form. */
-export interface TlsCheck {
-  /** Nothing is wrong, and nobody who was seen lately would be refused in mode `require`. */
-  readonly ok: boolean;
-  readonly witnesses: readonly {
-    readonly witness: string;
-    /** Null: it did not say. */
-    readonly tls: TlsReport | null;
-    readonly problems: readonly string[];
-    /** Callers without a login that have not been seen for a while. */
-    readonly remarks: readonly string[];
-  }[];
-}
 
 /** A caller without a login that was seen longer ago may have been given one since. Unit: ms. */
 const LATELY_MS = 300_000;

@@ -2,14 +2,14 @@
  * Codes of what a cluster, or the command itself, answers to a request.
  */
 import { status } from "@grpc/grpc-js";
+import { ADMIN_CLIENT_CODES } from "../../client/connection.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
 import { READINESS_CODES } from "../../core/model/readiness.js";
 import { POLICY_CODES } from "../../core/policy/policy.js";
-import { ADMIN_CLIENT_CODES } from "../../drivers/admin/client.js";
-import { GRPC_STATUS } from "../../drivers/admin/grpc-status.js";
+import { GRPC_STATUS } from "../../protocol/admin/grpc-status.js";
+import { type CodeTable, MEANING, REMEDY, rowsOf } from "../../text/codes/table.js";
 import { EXIT, exitOfRefusal } from "../exit-codes.js";
 import { RECOVERY_CODES, type RecoveryCode } from "../recovery/recovery-codes.js";
-import { type CodeTable, MEANING, REMEDY, rowsOf } from "./table.js";
 
 const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
   no_leader: "wait for an election; if it persists, check which witnesses are running and connected",

@@ -1,9 +1,9 @@
 /**
  * Codes of what is wrong with a configuration, and of what is unwise in it.
  */
-import { ADVICE_CODES } from "../../drivers/config/advice-codes.js";
-import type { ProblemCode } from "../../drivers/config/problem.js";
-import { type CodeTable, MEANING, rowsOf } from "./table.js";
+import { ADVICE_CODES } from "../../schema/advice-codes.js";
+import type { ProblemCode } from "../../schema/problem.js";
+import { type CodeTable, MEANING, rowsOf } from "../../text/codes/table.js";
 
 const PROBLEMS: Readonly<Record<ProblemCode, string>> = {
   unreadable: "the file cannot be read",

@@ -2,11 +2,12 @@
  * Every stable code that this program gives, with its meaning and, where there is one, the remedy: the source of
  * docs/errors.md (`pointsman codes --markdown`) and of `pointsman codes CODE`.
  */
+
+import { STEPS } from "../../text/codes/steps.js";
+import { type CodeTable, MEANING } from "../../text/codes/table.js";
 import { EXIT, EXIT_MEANING, type ExitName } from "../exit-codes.js";
 import { CLUSTER } from "./cluster.js";
 import { CONFIGURATION } from "./configuration.js";
-import { STEPS } from "./steps.js";
-import { type CodeTable, MEANING } from "./table.js";
 import { WITNESS } from "./witness.js";
 
 export const CODE_TABLES: readonly CodeTable[] = [...CLUSTER, ...STEPS, ...WITNESS, ...CONFIGURATION];

@@ -1,17 +1,18 @@
 /**
  * Codes of what a witness or an agent says of itself, its host and the other witnesses.
  */
-import { ADMIN_SERVER_CODES, type AdminServerCode } from "../../drivers/admin/error.js";
-import type { SecretErrorCode } from "../../drivers/config/secret.js";
-import { HOST_CODES, type HostCode } from "../../drivers/host/host-error.js";
-import { METRICS_CODES } from "../../drivers/metrics/server.js";
+
+import { HOST_CODES, type HostCode } from "../../agent/host/host-error.js";
+import type { StorageCode } from "../../format/storage-error.js";
+import type { SecretErrorCode } from "../../io/secrets/secret.js";
 import {
   REFUSAL_REASONS,
   SNAPSHOT_FAILURES,
   type TransportErrorCode,
-} from "../../drivers/transport/errors.js";
-import type { StorageCode } from "../../format/storage-error.js";
-import { type CodeTable, MEANING, REMEDY, rowsOf } from "./table.js";
+} from "../../protocol/transport/errors.js";
+import { type CodeTable, MEANING, REMEDY, rowsOf } from "../../text/codes/table.js";
+import { ADMIN_SERVER_CODES, type AdminServerCode } from "../../witness/admin/error.js";
+import { METRICS_CODES } from "../../witness/metrics/server.js";
 
 type Explained<Code extends string> = Readonly<Record<Code, readonly [meaning: string, remedy: string]>>;
 

@@ -3,15 +3,15 @@ import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
-import { listed } from "../../client/words.js";
-import type { ConfigTrial } from "../../drivers/admin/wire-config.js";
-import { formatProblem } from "../../drivers/config/problem.js";
-import { Deadline } from "../../drivers/net/deadline.js";
+import { Deadline } from "../../io/net/deadline.js";
+import type { ConfigTrial } from "../../protocol/admin/wire-config.js";
+import { formatProblem } from "../../schema/problem.js";
+import type { Cli } from "../../text/terminal.js";
+import { listed } from "../../text/words.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { renderTrial, renderVersion } from "../render/config-change.js";
 import { withClient } from "../request/ask.js";
 import type { WriteOptions } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 import { readOrEnd } from "./read-text.js";
 
 export interface ApplyOptions extends WriteOptions {

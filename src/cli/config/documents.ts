@@ -1,14 +1,14 @@
 /** Documents as the cluster keeps them, made ready to be edited, compared and applied again. */
 import { parseDocument } from "yaml";
 import type { AdminClient } from "../../client/admin-client.js";
+import { parseConfig } from "../../config/config.js";
+import { type Difference, differencesOf, isSame } from "../../config/difference.js";
+import { withVersionLine } from "../../config/stored-text.js";
 import { configFlaw } from "../../core/model/command-shape.js";
 import type { ClusterConfig } from "../../core/model/config.js";
-import type { ConfigReport } from "../../drivers/admin/wire-config.js";
-import { parseConfig } from "../../drivers/config/config.js";
-import { type Difference, differencesOf, isSame } from "../../drivers/config/difference.js";
-import { formatProblem } from "../../drivers/config/problem.js";
-import { withVersionLine } from "../../drivers/config/stored-text.js";
-import { oneLine } from "../../drivers/log/printable.js";
+import { oneLine } from "../../io/log/printable.js";
+import type { ConfigReport } from "../../protocol/admin/wire-config.js";
+import { formatProblem } from "../../schema/problem.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { readOrEnd } from "./read-text.js";
 

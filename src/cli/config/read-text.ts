@@ -1,6 +1,7 @@
 /** Reads a document for a command that leaves judging it to others. */
-import { formatProblem } from "../../drivers/config/problem.js";
-import { readConfigText } from "../../drivers/config/read-file.js";
+
+import { readConfigText } from "../../config/read-file.js";
+import { formatProblem } from "../../schema/problem.js";
 import { CliError, EXIT } from "../exit-codes.js";
 
 /** Throws `CliError` when the file cannot be read. */

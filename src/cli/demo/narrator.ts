@@ -4,8 +4,8 @@
  * began, only when it takes long.
  */
 import type { AuditRecord } from "../../core/model/state.js";
-import { wrap } from "../render/table.js";
-import { type Paint, printable } from "../terminal.js";
+import { wrap } from "../../text/table.js";
+import { type Paint, printable } from "../../text/terminal.js";
 
 const FLUSH_MS = 100;
 /** A step that has not ended after this time is printed as begun. Unit: ms. */

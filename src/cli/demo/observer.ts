@@ -3,8 +3,9 @@
  *
  * A watch is resumed at the next witness from the last record seen, so killing the one that is watched loses nothing.
  */
+
+import { type AdminConnection, connectAdmin } from "../../client/connection.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import { type AdminConnection, connectAdmin } from "../../drivers/admin/client.js";
 
 /** Maximum wait for one connection or reply. A killed witness refuses at once, so only a slow one uses it up. */
 export const REPLY_MS = 10_000;

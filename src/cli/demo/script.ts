@@ -6,11 +6,12 @@
  * from the fault until the evidence for the decision was complete (last observation before it), agree = until the
  * decision was committed, route = until the route step was finished, verify = until every listed server agreed.
  */
+
+import { connectAdmin } from "../../client/connection.js";
 import { siteId } from "../../core/base/ids.js";
 import type { StatusReport } from "../../core/model/admin.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import { connectAdmin } from "../../drivers/admin/client.js";
-import { queryDns } from "../../drivers/dns-client/query.js";
+import { queryDns } from "../../io/dns-client/query.js";
 import { ADDRESS, GROUP, type Lab, NAME } from "./lab.js";
 import { type Observer, REPLY_MS } from "./observer.js";
 

@@ -10,12 +10,12 @@ import { AdminError } from "../../client/error.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
 import { runningPlan } from "../../core/model/group.js";
 import { outageOf } from "../../core/model/move.js";
-import { Deadline } from "../../drivers/net/deadline.js";
+import { Deadline } from "../../io/net/deadline.js";
+import { span } from "../../text/format.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { cannotMoveLine, type DrainedGroup, type DrainResult } from "../render/drain-site.js";
-import { span } from "../render/format.js";
 import type { WriteOptions } from "../request/options.js";
-import { type Cli, printable } from "../terminal.js";
 
 export interface DrainOptions extends WriteOptions {
   readonly to?: string;

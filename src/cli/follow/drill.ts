@@ -11,13 +11,13 @@ import type { GroupReport } from "../../core/model/admin.js";
 import { currentStep } from "../../core/model/group.js";
 import { outageOf } from "../../core/model/move.js";
 import type { GroupState, Plan } from "../../core/model/state.js";
-import type { AcceptedResponse } from "../../drivers/admin/wire.js";
-import { Deadline } from "../../drivers/net/deadline.js";
+import { Deadline } from "../../io/net/deadline.js";
+import type { AcceptedResponse } from "../../protocol/admin/wire.js";
+import { span } from "../../text/format.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, cliErrorOf, EXIT, exitOfRefusal } from "../exit-codes.js";
 import { type DrillMove, type DrillResult, holdDownWords, movingTo, standingWords } from "../render/drill.js";
-import { span } from "../render/format.js";
 import type { WriteOptions } from "../request/options.js";
-import { type Cli, printable } from "../terminal.js";
 
 export interface DrillOptions extends WriteOptions {
   readonly to: string;

@@ -1,9 +1,9 @@
 /** Follows the events of the cluster until Ctrl-C. */
-import type { Place } from "../../drivers/admin/requests.js";
-import type { WatchMessage } from "../../drivers/admin/wire.js";
+import type { Place } from "../../protocol/admin/requests.js";
+import type { WatchMessage } from "../../protocol/admin/wire.js";
+import type { Cli } from "../../text/terminal.js";
 import { withClient } from "../request/ask.js";
 import type { ClientOptions } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 /** What is watched. `from`: the records after that place come first; null: only what happens from now on. */
 interface Watch {

@@ -4,14 +4,14 @@
  * It asks again and again, as follow/plan.ts does: each answer is complete, whoever leads by then.
  */
 import type { MemberReport, MembersReport } from "../../core/model/admin.js";
-import type { AcceptedResponse } from "../../drivers/admin/wire.js";
+import type { AcceptedResponse } from "../../protocol/admin/wire.js";
+import { span } from "../../text/format.js";
+import { isReady, progressWords } from "../../text/members.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
-import { span } from "../render/format.js";
-import { isReady, progressWords } from "../render/members.js";
 import { askMembers } from "../request/members.js";
 import type { WriteOptions } from "../request/options.js";
-import { type Cli, printable } from "../terminal.js";
 
 /** Options of the verbs that can wait. */
 export interface WaitOptions extends WriteOptions {

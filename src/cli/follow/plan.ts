@@ -4,14 +4,14 @@
 import { type Command, Option } from "commander";
 import type { SwitchResult } from "../../client/wait-for-switch.js";
 import type { Plan } from "../../core/model/state.js";
-import type { AcceptedResponse } from "../../drivers/admin/wire.js";
+import type { AcceptedResponse } from "../../protocol/admin/wire.js";
+import { span } from "../../text/format.js";
+import { renderStep, stepTrouble } from "../../text/plan.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
-import { span } from "../render/format.js";
-import { renderStep, stepTrouble } from "../render/plan.js";
 import { withClient } from "../request/ask.js";
 import { parseDuration, type WriteOptions } from "../request/options.js";
-import { type Cli, printable } from "../terminal.js";
 
 /** Options of a verb that begins a plan. */
 export interface PlanOptions extends WriteOptions {

@@ -7,13 +7,13 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { WriteRequest } from "../../core/model/admin.js";
 import type { RefusalCode } from "../../core/model/code.js";
-import type { AcceptedResponse } from "../../drivers/admin/wire.js";
-import type { Deadline } from "../../drivers/net/deadline.js";
+import type { Deadline } from "../../io/net/deadline.js";
+import type { AcceptedResponse } from "../../protocol/admin/wire.js";
+import { span } from "../../text/format.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { span } from "../render/format.js";
 import { ask, expectKind } from "../request/ask.js";
 import { askWrite } from "../request/write.js";
-import { type Cli, printable } from "../terminal.js";
 import type { PlanOptions } from "./plan.js";
 
 type Switchover = Extract<WriteRequest, { readonly kind: "switchover" }>;

@@ -3,7 +3,7 @@
  * Keepalived's. What the file cannot know, such as the second site, gets an address from the ranges for documentation.
  */
 import { isIP, isIPv6 } from "node:net";
-import { formatHostPort } from "../../drivers/net/host-port.js";
+import { formatHostPort } from "../../io/net/host-port.js";
 import { toYaml } from "../setup/first-files.js";
 import { argumentOf, itemsOf, type Statement, statementsOf } from "./keepalived-conf.js";
 

@@ -1,12 +1,12 @@
 /** Reads keepalived.conf, and writes what is imported from it into one folder. */
 import { join } from "node:path";
-import { parseAgentConfig } from "../../drivers/config/agent-file.js";
-import { parseConfig } from "../../drivers/config/config.js";
-import { type ConfigProblem, formatProblem } from "../../drivers/config/problem.js";
-import { readConfigText } from "../../drivers/config/read-file.js";
+import { parseAgentConfig } from "../../config/agent-file.js";
+import { parseConfig } from "../../config/config.js";
+import { readConfigText } from "../../config/read-file.js";
+import { type ConfigProblem, formatProblem } from "../../schema/problem.js";
+import { printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { refuseToReplace, save } from "../setup/tls-folder.js";
-import { printable } from "../terminal.js";
 import { type ImportOptions, importKeepalived } from "./keepalived.js";
 import { readKeepalivedConf } from "./keepalived-conf.js";
 

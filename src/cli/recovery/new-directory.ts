@@ -64,7 +64,7 @@ export async function makeDirectory(
 ): Promise<void> {
   const { config, index } = restoring;
   const node = restoring.nodes[position] ?? restoring.nextNode;
-  const { openStorage } = await import("../../drivers/storage/storage.js");
+  const { openStorage } = await import("../../witness/storage/storage.js");
   const identity = { cluster: config.cluster, witness: config.witnesses[position]?.id ?? "" };
   const place = { index, term: restoring.term };
   const confState = {

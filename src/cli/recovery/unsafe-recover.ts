@@ -17,8 +17,8 @@ import { EMPTY_STATE, type State } from "../../core/model/state.js";
 import { indexAfterRestore } from "../../core/state-machine/restore.js";
 import { replayLog } from "../../core/witness/replay-log.js";
 import type { StartupState } from "../../format/startup-state.js";
+import { plural } from "../../text/format.js";
 import { isThere } from "../path-exists.js";
-import { plural } from "../render/format.js";
 import { loadNewConfig, makeDirectory, requireNewer, storageErrors } from "./new-directory.js";
 import { recoveryError } from "./recovery-codes.js";
 
@@ -73,7 +73,7 @@ export async function recover(
   const kept = `${data}.before-recover`;
   const fresh = `${data}.recovering`;
   await requireData(data, kept);
-  const { lockDirectory } = await import("../../drivers/storage/log-store.js");
+  const { lockDirectory } = await import("../../witness/storage/log-store.js");
   const lock = await storageErrors(() => lockDirectory(join(data, "lock")));
   try {
     const saved = await readCopy(data, options);
@@ -146,7 +146,7 @@ async function requireData(data: string, kept: string): Promise<void> {
 
 /** What the directory holds, read from a copy: opening a storage may repair it, and the evidence shall stay. */
 async function readCopy(data: string, { cluster, witness }: RecoverOptions): Promise<StartupState> {
-  const { openStorage } = await import("../../drivers/storage/storage.js");
+  const { openStorage } = await import("../../witness/storage/storage.js");
   const copy = `${data}.recover-copy`;
   const lock = join(data, "lock");
   try {
@@ -201,7 +201,7 @@ function judgeSaved(saved: StartupState, { committedOnly }: RecoverOptions): Sur
 
 /** The new directory takes the place and the name of the old one. */
 async function exchange(data: string, fresh: string, kept: string): Promise<void> {
-  const { syncDirectory } = await import("../../drivers/storage/files.js");
+  const { syncDirectory } = await import("../../io/files.js");
   try {
     await rename(data, kept);
   } catch (thrown) {

@@ -1,8 +1,8 @@
 /**
  * The answer to a write: what was decided, and where it stands in the log.
  */
-import type { AcceptedResponse } from "../../drivers/admin/wire.js";
-import { type Cli, printable } from "../terminal.js";
+import type { AcceptedResponse } from "../../protocol/admin/wire.js";
+import { type Cli, printable } from "../../text/terminal.js";
 
 /** Prints an accepted write. */
 export function printAccepted(

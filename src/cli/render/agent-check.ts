@@ -1,8 +1,8 @@
 /** `pointsman agent check` in words: a line for each thing that was checked, with the remedy where one is needed. */
-import { formatProblem } from "../../drivers/config/problem.js";
+import { formatProblem } from "../../schema/problem.js";
+import { columns, indent } from "../../text/table.js";
+import { type Paint, printable } from "../../text/terminal.js";
 import type { AgentCheck } from "../check/agent.js";
-import { type Paint, printable } from "../terminal.js";
-import { columns, indent } from "./table.js";
 
 /** The lines of a check. */
 export function renderAgentCheck(result: AgentCheck, paint: Paint): string {

@@ -4,11 +4,11 @@
  */
 import type { AgentHeard, GroupReport, StatusReport } from "../../core/model/admin.js";
 import type { TargetVerdict } from "../../core/model/observation.js";
-import { type Paint, printable } from "../terminal.js";
-import { listed, span } from "./format.js";
-import { evidenceText, shortTarget } from "./matrix.js";
-import { primaryWords } from "./status.js";
-import { type Cell, columns, indent } from "./table.js";
+import { listed, span } from "../../text/format.js";
+import { evidenceText, shortTarget } from "../../text/matrix.js";
+import { primaryWords } from "../../text/status.js";
+import { type Cell, columns, indent } from "../../text/table.js";
+import { type Paint, printable } from "../../text/terminal.js";
 
 /** Every group that agents hold, with a line for each of them. */
 export function renderAgents(report: StatusReport, paint: Paint): string {

@@ -1,8 +1,9 @@
 /** Differences between configurations, the trial of a new one, and the list of versions. */
-import { listed } from "../../client/words.js";
-import type { ConfigReport, ConfigTrial, TrialItem } from "../../drivers/admin/wire-config.js";
-import { type Difference, summarize } from "../../drivers/config/difference.js";
-import { type Paint, printable } from "../terminal.js";
+
+import { type Difference, summarize } from "../../config/difference.js";
+import type { ConfigReport, ConfigTrial, TrialItem } from "../../protocol/admin/wire-config.js";
+import { type Paint, printable } from "../../text/terminal.js";
+import { listed } from "../../text/words.js";
 
 type Version = ConfigReport["versions"][number];
 

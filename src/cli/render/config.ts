@@ -3,12 +3,12 @@
  * warnings; then what the timings promise for each group, and what all of them add up to. What many groups have
  * in common is said once; the JSON has everything.
  */
-import type { FailoverBound } from "../../drivers/config/failover-bound.js";
-import { alike, sumUpWarnings } from "../../drivers/config/merge-warnings.js";
-import { formatProblem, sumUpProblems } from "../../drivers/config/problem.js";
+import type { FailoverBound } from "../../config/failover-bound.js";
+import { alike, sumUpWarnings } from "../../schema/merge-warnings.js";
+import { formatProblem, sumUpProblems } from "../../schema/problem.js";
+import { plural, span } from "../../text/format.js";
+import { type Paint, printable } from "../../text/terminal.js";
 import type { ConfigCheck, Totals } from "../check/config.js";
-import { type Paint, printable } from "../terminal.js";
-import { plural, span } from "./format.js";
 
 /** So many bounds, and servers at which groups wait, are shown: the slowest. */
 const SHOWN_MAX = 10;

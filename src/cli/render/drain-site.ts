@@ -1,7 +1,8 @@
 /** The report of `pointsman drain-site`. */
-import { type Paint, printable } from "../terminal.js";
-import { plural, span } from "./format.js";
-import { columns, indent } from "./table.js";
+
+import { plural, span } from "../../text/format.js";
+import { columns, indent } from "../../text/table.js";
+import { type Paint, printable } from "../../text/terminal.js";
 
 /** What became of one group. `planned`: it could move, and its turn did not come. */
 export interface DrainedGroup {

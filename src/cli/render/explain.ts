@@ -9,16 +9,16 @@
 import type { Explanation, StatusReport } from "../../core/model/admin.js";
 import type { SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
 import type { WitnessRecord } from "../../core/model/state.js";
-import { type Paint, printable } from "../terminal.js";
-import { listed, span } from "./format.js";
-import { evidenceText, shortTarget } from "./matrix.js";
-import { renderPlan } from "./plan.js";
-import { renderReach } from "./reach.js";
-import { renderOutage, renderReadiness } from "./readiness.js";
-import { renderRecords } from "./record.js";
-import { fenceWords, LEADERLESS, primaryWords, standingWords, withoutHold } from "./status.js";
-import { indent } from "./table.js";
-import { groupWarnings, refusedConfigWarning } from "./warnings.js";
+import { listed, span } from "../../text/format.js";
+import { evidenceText, shortTarget } from "../../text/matrix.js";
+import { renderPlan } from "../../text/plan.js";
+import { renderReach } from "../../text/reach.js";
+import { renderOutage, renderReadiness } from "../../text/readiness.js";
+import { renderRecords } from "../../text/record.js";
+import { fenceWords, LEADERLESS, primaryWords, standingWords, withoutHold } from "../../text/status.js";
+import { indent } from "../../text/table.js";
+import { type Paint, printable } from "../../text/terminal.js";
+import { groupWarnings, refusedConfigWarning } from "../../text/warnings.js";
 
 /** The whole answer. `status`: of the same witness, or null. */
 export function renderExplanation(

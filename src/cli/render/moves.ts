@@ -2,9 +2,9 @@
  * `pointsman history GROUP --moves` in words: for each move when and what, why, and its steps.
  */
 import type { Move, MoveStep } from "../../core/model/move.js";
-import { type Paint, printable } from "../terminal.js";
-import { instant, span } from "./format.js";
-import { columns, indent } from "./table.js";
+import { instant, span } from "../../text/format.js";
+import { columns, indent } from "../../text/table.js";
+import { type Paint, printable } from "../../text/terminal.js";
 
 /** The lines of the moves, oldest first. */
 export function renderMoves(moves: readonly Move[], paint: Paint): string[] {

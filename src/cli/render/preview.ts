@@ -2,10 +2,10 @@
  * `pointsman plan` in words: the steps as a table, their sum below, and last whether the switchover would start.
  */
 import type { PlanPreview, SharePreview } from "../../core/model/admin.js";
-import { type Paint, printable } from "../terminal.js";
-import { span } from "./format.js";
-import { renderReadiness } from "./readiness.js";
-import { columns, indent } from "./table.js";
+import { span } from "../../text/format.js";
+import { renderReadiness } from "../../text/readiness.js";
+import { columns, indent } from "../../text/table.js";
+import { type Paint, printable } from "../../text/terminal.js";
 
 type Step = PlanPreview["steps"][number];
 

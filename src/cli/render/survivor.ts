@@ -3,8 +3,8 @@
  * group, and what may be lost.
  */
 import type { GroupState } from "../../core/model/state.js";
+import { plural } from "../../text/format.js";
 import type { RecoverOptions, Survivor } from "../recovery/unsafe-recover.js";
-import { plural } from "./format.js";
 
 /** The lines of it. */
 export function renderSurvivor(

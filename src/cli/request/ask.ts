@@ -1,11 +1,11 @@
 /** The command's way to the client library: its options become a client, and the client's errors end the command. */
 import { AdminClient } from "../../client/admin-client.js";
 import type { Answered, AnswerOf } from "../../client/ask.js";
+import type { AdminConnection } from "../../client/connection.js";
 import { AdminError } from "../../client/error.js";
 import { needsLogin } from "../../client/settings.js";
 import type { AdminRequest, AdminResponse, Refusal } from "../../core/model/admin.js";
-import type { AdminConnection } from "../../drivers/admin/client.js";
-import type { Deadline } from "../../drivers/net/deadline.js";
+import type { Deadline } from "../../io/net/deadline.js";
 import { CliError, cliErrorOf, EXIT } from "../exit-codes.js";
 import { type AskOptions, isDefault } from "./options.js";
 

@@ -5,7 +5,7 @@
  * leader is, and that one is asked too; if it cannot be reached from here, the first answer stands.
  */
 import type { AdminResponse, MembersReport } from "../../core/model/admin.js";
-import { Deadline } from "../../drivers/net/deadline.js";
+import { Deadline } from "../../io/net/deadline.js";
 import { CliError } from "../exit-codes.js";
 import { ask, cutOff, expectKind } from "./ask.js";
 import type { AskOptions } from "./options.js";

@@ -13,8 +13,8 @@ import {
   TIMEOUT_MS,
 } from "../../client/settings.js";
 import { readDuration } from "../../core/base/duration.js";
-import { NAME_MAX, NAME_PATTERN, type Place, TEXT_MAX } from "../../drivers/admin/requests.js";
-import { splitHostPort } from "../../drivers/net/host-port.js";
+import { splitHostPort } from "../../io/net/host-port.js";
+import { NAME_MAX, NAME_PATTERN, type Place, TEXT_MAX } from "../../protocol/admin/requests.js";
 
 /** Paths of files; absent or empty: not given. */
 export interface LoginOptions {

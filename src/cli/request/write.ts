@@ -2,8 +2,8 @@
  * Puts a write to the cluster: a switch, a hold, a change of the members.
  */
 import type { WriteRequest } from "../../core/model/admin.js";
-import type { AcceptedResponse } from "../../drivers/admin/wire.js";
-import type { Cli } from "../terminal.js";
+import type { AcceptedResponse } from "../../protocol/admin/wire.js";
+import type { Cli } from "../../text/terminal.js";
 import { withClient } from "./ask.js";
 import type { WriteOptions } from "./options.js";
 

@@ -1,6 +1,6 @@
 /** The shell commands that bring certificates to where they are used. Pure. */
-import { formatDate, isMachine } from "../../drivers/tls/verify.js";
-import { isLoopback } from "../../drivers/tls/warnings.js";
+import { formatDate, isMachine } from "../../io/tls/verify.js";
+import { isLoopback } from "../../io/tls/warnings.js";
 import type { Issued } from "./tls-folder.js";
 
 /** As one word for a shell. */

@@ -1,7 +1,7 @@
 /** The first configuration, and the files of its agents, from the answers to `pointsman init`. Pure. */
 import { isIP, isIPv6 } from "node:net";
 import { Document, isScalar, visit } from "yaml";
-import { formatHostPort } from "../../drivers/net/host-port.js";
+import { formatHostPort } from "../../io/net/host-port.js";
 import { type Answers, EMBEDDED, movesAddress } from "./questions.js";
 
 export const TSIG_FILE = "/etc/pointsman/tsig.key";

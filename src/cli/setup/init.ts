@@ -1,10 +1,10 @@
 /** Writes all that a first deployment needs into one folder, and says how it gets to the machines. */
 import { join } from "node:path";
-import { parseAgentConfig } from "../../drivers/config/agent-file.js";
-import { parseConfig } from "../../drivers/config/config.js";
-import type { ConfigProblem } from "../../drivers/config/problem.js";
-import { TLS_DIRECTORY } from "../../drivers/tls/credentials.js";
-import { isMachine } from "../../drivers/tls/verify.js";
+import { parseAgentConfig } from "../../config/agent-file.js";
+import { parseConfig } from "../../config/config.js";
+import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
+import { isMachine } from "../../io/tls/verify.js";
+import type { ConfigProblem } from "../../schema/problem.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { copyLines, keepSafe, shellWord, sshTarget } from "./copy-lines.js";
 import { firstFiles, TSIG_FILE } from "./first-files.js";

@@ -1,8 +1,8 @@
 /** Options that `pointsman init` and `pointsman tls` share. */
 import { isIP } from "node:net";
 import { InvalidArgumentError, Option } from "commander";
-import { NAME_MAX, NAME_PATTERN } from "../../drivers/admin/requests.js";
-import { isHostName } from "../../drivers/net/host-port.js";
+import { isHostName } from "../../io/net/host-port.js";
+import { NAME_MAX, NAME_PATTERN } from "../../protocol/admin/requests.js";
 import { parseName } from "../request/options.js";
 
 /** The usual name of the folder with the certificate authority. */

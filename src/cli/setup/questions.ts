@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { createInterface } from "node:readline";
 import { InvalidArgumentError } from "commander";
 import { ID_PATTERN } from "../../core/base/ids.js";
-import { hostPortOf, isHostName, readHostPort } from "../../drivers/net/host-port.js";
+import { hostPortOf, isHostName, readHostPort } from "../../io/net/host-port.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { parseHost } from "./options.js";
 

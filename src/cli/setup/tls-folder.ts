@@ -8,10 +8,10 @@ import { dirname, join } from "node:path";
 import type { IdentityKind } from "../../core/model/access.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import { allAgents } from "../../core/model/lease.js";
-import { certificatesIn, pathsIn, readTlsFile, TlsFileError } from "../../drivers/tls/credentials.js";
-import { type Authority, contentsOf, createAuthority, hostsIn, sign } from "../../drivers/tls/issue.js";
-import { DAY_MS, formatDate, isMachine } from "../../drivers/tls/verify.js";
-import { hostsOf } from "../../drivers/tls/warnings.js";
+import { certificatesIn, pathsIn, readTlsFile, TlsFileError } from "../../io/tls/credentials.js";
+import { type Authority, contentsOf, createAuthority, hostsIn, sign } from "../../io/tls/issue.js";
+import { DAY_MS, formatDate, isMachine } from "../../io/tls/verify.js";
+import { hostsOf } from "../../io/tls/warnings.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { isThere } from "../path-exists.js";
 

@@ -2,6 +2,7 @@
  * `pointsman abort GROUP`: stop the switch that is running, where there is a way back.
  */
 import type { Command } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import { printAccepted } from "../render/accepted.js";
 import {
   groupArgument,
@@ -11,7 +12,6 @@ import {
   withWriteOptions,
 } from "../request/options.js";
 import { askWrite } from "../request/write.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerAbort(program: Command, cli: Cli, user: string): void {

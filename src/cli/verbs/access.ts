@@ -3,13 +3,14 @@ import type { X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Argument, type Command, Option } from "commander";
 import { type AccessReport, TOKEN_ROLES, type Token } from "../../core/model/access.js";
-import { certificatesIn, readTlsFile } from "../../drivers/tls/credentials.js";
-import { DAY_MS, readIdentity } from "../../drivers/tls/verify.js";
+import { certificatesIn, readTlsFile } from "../../io/tls/credentials.js";
+import { DAY_MS, readIdentity } from "../../io/tls/verify.js";
+import { instant } from "../../text/format.js";
+import { columns } from "../../text/table.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
 import { machinesOf } from "../render/agents.js";
-import { instant } from "../render/format.js";
-import { columns } from "../render/table.js";
 import { askRequest, withClient } from "../request/ask.js";
 import {
   type ClientOptions,
@@ -21,7 +22,6 @@ import {
   withWriteOptions,
 } from "../request/options.js";
 import { askWrite } from "../request/write.js";
-import { type Cli, printable } from "../terminal.js";
 
 /** Adds the verb and its subcommands. */
 export function registerAccess(program: Command, cli: Cli, user: string): void {

@@ -5,10 +5,10 @@
  * an agent: for the time from boot to the agent's start, when the services of the host may answer already.
  */
 import type { Command } from "commander";
-import type { AgentConfig } from "../../drivers/config/agent-file.js";
+import type { AgentConfig } from "../../config/agent-file.js";
+import type { Cli } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { type LogOptions, withLogOptions } from "../foreground.js";
-import type { Cli } from "../terminal.js";
 
 interface AgentOptions extends LogOptions {
   readonly config: string;
@@ -26,7 +26,7 @@ export function registerAgent(program: Command, cli: Cli): void {
       )
       .option("--config <file>", "the agent's file", DEFAULT_FILE),
   ).action(async ({ config, logLevel, logFormat }: AgentOptions) => {
-    const { runAgent } = await import("../../agent.js");
+    const { runAgent } = await import("../../agent/main.js");
     cli.finish(await runAgent({ configFile: config, logLevel, logFormat }));
   });
   const file = (): string => agent.opts<AgentOptions>().config;
@@ -68,15 +68,15 @@ function registerFence(agent: Command, file: () => string, cli: Cli): void {
 
 /** The rules as they are while nothing may be served, for `nft -f`. */
 async function shutRules({ cluster, agent, groups }: AgentConfig): Promise<string> {
-  const { GateRules, tableName } = await import("../../drivers/host/gate-rules.js");
+  const { GateRules, tableName } = await import("../../agent/host/gate-rules.js");
   return new GateRules(tableName(cluster, agent), groups, { egress: true, time: true }).build(1);
 }
 
 /** Installs them where there are none, and says what it did. */
 async function installRules(config: AgentConfig): Promise<string> {
-  const { installShutGate } = await import("../../drivers/host/gate.js");
-  const { tableName } = await import("../../drivers/host/gate-rules.js");
-  const { HostError } = await import("../../drivers/host/host-error.js");
+  const { installShutGate } = await import("../../agent/host/gate.js");
+  const { tableName } = await import("../../agent/host/gate-rules.js");
+  const { HostError } = await import("../../agent/host/host-error.js");
   const table = tableName(config.cluster, config.agent);
   try {
     return (await installShutGate(config))
@@ -90,8 +90,8 @@ async function installRules(config: AgentConfig): Promise<string> {
 
 /** Goes on with what only `agent check` refuses. */
 async function loadFile(path: string, cli: Cli): Promise<AgentConfig> {
-  const { loadAgentConfig } = await import("../../drivers/config/agent-file.js");
-  const { formatProblem } = await import("../../drivers/config/problem.js");
+  const { loadAgentConfig } = await import("../../config/agent-file.js");
+  const { formatProblem } = await import("../../schema/problem.js");
   const loaded = await loadAgentConfig(path, "start");
   if (loaded.kind === "refused")
     throw new CliError(EXIT.config, "config", loaded.errors.map(formatProblem).join("\n"));

@@ -2,10 +2,10 @@
  * `pointsman agents`: who holds which ticket on which host, and which witness hears which agent.
  */
 import type { Command } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import { renderAgents } from "../render/agents.js";
 import { askRequest } from "../request/ask.js";
 import { type ClientOptions, withClientOptions } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerAgents(program: Command, cli: Cli): void {

@@ -3,10 +3,10 @@
  */
 import { type Command, Option } from "commander";
 import { siteId } from "../../core/base/ids.js";
+import type { Cli } from "../../text/terminal.js";
 import { followPlan, type PlanOptions, withWaiting } from "../follow/plan.js";
 import { groupArgument, parseName, reasonOption, withBy, withWriteOptions } from "../request/options.js";
 import { askWrite } from "../request/write.js";
-import type { Cli } from "../terminal.js";
 
 interface ApproveOptions extends PlanOptions {
   readonly to?: string;

@@ -2,9 +2,9 @@
  * `pointsman backup --out FILE`: the replicated state as one file.
  */
 import { type Command, Option } from "commander";
+import { type Cli, printable } from "../../text/terminal.js";
 import { withClient } from "../request/ask.js";
 import { type ClientOptions, withClientOptions } from "../request/options.js";
-import { type Cli, printable } from "../terminal.js";
 
 interface BackupOptions extends ClientOptions {
   readonly out: string;

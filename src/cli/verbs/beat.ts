@@ -1,8 +1,8 @@
 /** `pointsman beat`: tells the witnesses that a job is alive. It prints nothing, so that cron sends no mail. */
 import { Argument, type Command } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import { withClient } from "../request/ask.js";
 import { type ClientOptions, parseName, withClientOptions } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerBeat(program: Command, cli: Cli): void {

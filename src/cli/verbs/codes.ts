@@ -2,9 +2,9 @@
  * `pointsman codes [CODE]`: what a code means, and what to do about it, without a network.
  */
 import { Argument, type Command } from "commander";
+import { indent, wrap } from "../../text/table.js";
+import type { Cli } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { indent, wrap } from "../render/table.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerCodes(program: Command, cli: Cli): void {

@@ -2,6 +2,7 @@
  * `pointsman config apply FILE`, `rollback N` and `adopt`: change the configuration of a running cluster.
  */
 import { Argument, type Command, Option } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import type { ApplyOptions } from "../config/apply.js";
 import { printAccepted } from "../render/accepted.js";
 import { withClient } from "../request/ask.js";
@@ -13,7 +14,6 @@ import {
   withBy,
   withWriteOptions,
 } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds these to the verb `config`. */
 export function registerConfigApply(config: Command, cli: Cli, user: string): void {

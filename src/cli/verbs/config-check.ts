@@ -5,11 +5,11 @@
  * judged against the real round trips from where it runs, and asks the name servers that take updates what they are.
  */
 import { Argument, type Command, Option } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import type { CheckOptions } from "../check/config.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { renderConfigCheck } from "../render/config.js";
 import { parseName } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds `check` to the verb `config`. */
 export function registerConfigCheck(config: Command, cli: Cli): void {

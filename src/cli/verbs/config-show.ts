@@ -2,11 +2,11 @@
  * `pointsman config show`, `diff` and `history`: the configuration of a running cluster, and its earlier versions.
  */
 import { Argument, type Command } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import { EXIT } from "../exit-codes.js";
 import { renderDifferences, renderVersions } from "../render/config-change.js";
 import { withClient } from "../request/ask.js";
 import { type ClientOptions, parseVersion, withClientOptions } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds these to the verb `config`. */
 export function registerConfigShow(config: Command, cli: Cli): void {

@@ -1,6 +1,6 @@
 /** `pointsman config`: the verbs about the configuration. */
 import type { Command } from "commander";
-import type { Cli } from "../terminal.js";
+import type { Cli } from "../../text/terminal.js";
 import { registerConfigApply } from "./config-apply.js";
 import { registerConfigCheck } from "./config-check.js";
 import { registerConfigSchema } from "./config-schema.js";

@@ -6,11 +6,11 @@
  * What a user kills is started again after a while, as a supervisor would do it, so that one demo shows both ways.
  */
 import type { Command } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import { ADDRESS, GROUP, Lab, NAME, SITES } from "../demo/lab.js";
 import { Narrator } from "../demo/narrator.js";
 import type { Observer } from "../demo/observer.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import type { Cli } from "../terminal.js";
 
 const REVIVE_SERVICE_MS = 20_000;
 const REVIVE_WITNESS_MS = 10_000;

@@ -1,12 +1,12 @@
 /** `pointsman drain-site SITE`: move every group away from a site for maintenance, and bring them back later. */
 import { Argument, type Command, Option } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import { EXIT } from "../exit-codes.js";
 import { type DrainOptions, drainSite } from "../follow/drain-site.js";
 import { printAccepted } from "../render/accepted.js";
 import { renderDrain } from "../render/drain-site.js";
 import { withClient } from "../request/ask.js";
 import { parseDuration, parseName, reasonOption, withBy, withWriteOptions } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerDrainSite(program: Command, cli: Cli, user: string): void {

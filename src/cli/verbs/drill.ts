@@ -2,6 +2,7 @@
  * `pointsman drill GROUP --to SITE`: move a group to another site and back, and measure both moves.
  */
 import { type Command, Option } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import { type DrillOptions, runDrill } from "../follow/drill.js";
 import { renderDrill } from "../render/drill.js";
 import { withClient } from "../request/ask.js";
@@ -13,7 +14,6 @@ import {
   withBy,
   withWriteOptions,
 } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerDrill(program: Command, cli: Cli, user: string): void {

@@ -2,13 +2,13 @@
  * `pointsman explain GROUP`: why a group stays or moves, and what would have to change.
  */
 import type { Command } from "commander";
+import type { AdminConnection } from "../../client/connection.js";
 import type { Explanation, StatusReport } from "../../core/model/admin.js";
-import type { AdminConnection } from "../../drivers/admin/client.js";
+import { type Cli, printable } from "../../text/terminal.js";
+import { clusterWarnings } from "../../text/warnings.js";
 import { renderExplanation } from "../render/explain.js";
-import { clusterWarnings } from "../render/warnings.js";
 import { ask, expectKind } from "../request/ask.js";
 import { type ClientOptions, groupArgument, withClientOptions } from "../request/options.js";
-import { type Cli, printable } from "../terminal.js";
 
 interface Answer {
   readonly explanation: Explanation;

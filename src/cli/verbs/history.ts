@@ -5,13 +5,13 @@
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { MOVES_MAX } from "../../core/model/move.js";
 import type { AuditRecord } from "../../core/model/state.js";
-import { HISTORY_LIMIT_MAX, type Place } from "../../drivers/admin/requests.js";
+import { HISTORY_LIMIT_MAX, type Place } from "../../protocol/admin/requests.js";
+import { renderRecords } from "../../text/record.js";
+import type { Cli } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { renderMoves } from "../render/moves.js";
-import { renderRecords } from "../render/record.js";
 import { ask, askRequest } from "../request/ask.js";
 import { type ClientOptions, parseName, parsePlace, withClientOptions } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 interface HistoryOptions extends ClientOptions {
   readonly since?: Place;

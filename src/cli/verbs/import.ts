@@ -1,9 +1,9 @@
 /** `pointsman import keepalived.conf`: a first configuration, and the files of its agents, from what Keepalived has. */
 import { type Command, Option } from "commander";
+import { listed } from "../../text/format.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import type { ImportOptions } from "../import/keepalived.js";
-import { listed } from "../render/format.js";
 import { QUESTIONS } from "../setup/questions.js";
-import { type Cli, printable } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerImport(program: Command, cli: Cli): void {

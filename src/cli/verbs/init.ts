@@ -1,9 +1,9 @@
 /** `pointsman init`: a first configuration with TLS, its certificates, and the commands that deploy them. */
 import { type Command, Option } from "commander";
-import { listed } from "../render/format.js";
+import { listed } from "../../text/format.js";
+import type { Cli } from "../../text/terminal.js";
 import { adminOption } from "../setup/options.js";
 import { type Answers, completeAnswers, QUESTIONS } from "../setup/questions.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerInit(program: Command, cli: Cli, user: string): void {

@@ -8,12 +8,13 @@ import { Argument, type Command, Option } from "commander";
 import { siteId, witnessId } from "../../core/base/ids.js";
 import type { WriteRequest } from "../../core/model/admin.js";
 import { samePeers } from "../../core/model/members.js";
-import type { AcceptedResponse } from "../../drivers/admin/wire.js";
-import { formatHostPort, splitHostPort } from "../../drivers/net/host-port.js";
+import { formatHostPort, splitHostPort } from "../../io/net/host-port.js";
+import type { AcceptedResponse } from "../../protocol/admin/wire.js";
+import { renderMembers } from "../../text/members.js";
+import type { Cli } from "../../text/terminal.js";
 import { CliError } from "../exit-codes.js";
 import { type WaitOptions, waitForMember } from "../follow/member.js";
 import { printAccepted } from "../render/accepted.js";
-import { renderMembers } from "../render/members.js";
 import { askMembers } from "../request/members.js";
 import {
   type ClientOptions,
@@ -26,7 +27,6 @@ import {
   withWriteOptions,
 } from "../request/options.js";
 import { askWrite } from "../request/write.js";
-import type { Cli } from "../terminal.js";
 
 /** Where a new member is reached, as far as it was said. */
 interface AddressOptions {

@@ -1,11 +1,11 @@
 /** `pointsman notify test`: has a witness send a test message to the receivers, and shows what each answered. */
 import type { Command } from "commander";
 import type { NotifyTestReport } from "../../core/model/notify.js";
+import { columns } from "../../text/table.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { columns } from "../render/table.js";
 import { withClient } from "../request/ask.js";
 import { type ClientOptions, parseName, withBy, withClientOptions } from "../request/options.js";
-import { type Cli, printable } from "../terminal.js";
 
 type Options = ClientOptions & { readonly by: string; readonly everyWitness: boolean };
 

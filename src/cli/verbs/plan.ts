@@ -4,11 +4,11 @@
 import { type Command, Option } from "commander";
 import { siteId } from "../../core/base/ids.js";
 import type { RefusalCode } from "../../core/model/code.js";
+import type { Cli } from "../../text/terminal.js";
 import { CliError, exitOfRefusal } from "../exit-codes.js";
 import { renderPreview } from "../render/preview.js";
 import { askRequest } from "../request/ask.js";
 import { type ClientOptions, groupArgument, parseName, withClientOptions } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 /** Where there is nothing to move there are no steps to show. */
 const NOTHING_TO_MOVE: ReadonlySet<string> = new Set<RefusalCode>(["unknown_site", "already_primary"]);

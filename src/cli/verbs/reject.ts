@@ -2,6 +2,7 @@
  * `pointsman reject GROUP --reason WHY`: turn down the switch that is proposed for a group in mode `approve`.
  */
 import type { Command } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import { printAccepted } from "../render/accepted.js";
 import {
   groupArgument,
@@ -11,7 +12,6 @@ import {
   withWriteOptions,
 } from "../request/options.js";
 import { askWrite } from "../request/write.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerReject(program: Command, cli: Cli, user: string): void {

@@ -4,10 +4,10 @@
  */
 import type { Command } from "commander";
 import { readBackup } from "../../client/backup-file.js";
+import { instant } from "../../text/format.js";
+import type { Cli } from "../../text/terminal.js";
 import { LEAVE_OUT_EPOCHS } from "../recovery/new-directory.js";
 import { type RestoreOptions, restore } from "../recovery/restore.js";
-import { instant } from "../render/format.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerRestore(program: Command, cli: Cli): void {

@@ -2,10 +2,10 @@
  * `pointsman resume GROUP`: allow the automatic switches of a group again.
  */
 import type { Command } from "commander";
+import type { Cli } from "../../text/terminal.js";
 import { printAccepted } from "../render/accepted.js";
 import { groupArgument, type WriteOptions, withBy, withWriteOptions } from "../request/options.js";
 import { askWrite } from "../request/write.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerResume(program: Command, cli: Cli, user: string): void {

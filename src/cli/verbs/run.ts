@@ -3,9 +3,9 @@
  */
 
 import type { Command } from "commander";
-import { tuneEngine } from "../../process/v8-settings.js";
+import type { Cli } from "../../text/terminal.js";
+import { tuneEngine } from "../../witness/v8-settings.js";
 import { type LogOptions, withLogOptions } from "../foreground.js";
-import type { Cli } from "../terminal.js";
 
 interface RunOptions extends LogOptions {
   readonly config?: string;
@@ -57,7 +57,7 @@ export function registerRun(program: Command, cli: Cli): void {
         );
       tuneEngine();
       // Loaded when used: the other verbs start three times as fast without the drivers.
-      const { runWitness } = await import("../../main.js");
+      const { runWitness } = await import("../../witness/main.js");
       const code = await runWitness({
         configFile: config,
         localFile: local,

@@ -8,8 +8,8 @@ import { dirname, join, parse } from "node:path";
 import { type Command, InvalidArgumentError } from "commander";
 import type { Unplayed } from "../../rehearse/junit.js";
 import type { RehearsalResult } from "../../rehearse/rehearse.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { type Cli, printable } from "../terminal.js";
 
 interface SimOptions {
   readonly config?: string;

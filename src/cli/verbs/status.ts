@@ -4,6 +4,7 @@
  * Of many groups the witness is asked for all in brief, and then in full for the few that are shown.
  */
 import type { Command } from "commander";
+import type { AdminConnection } from "../../client/connection.js";
 import {
   type Refusal,
   refuse,
@@ -12,16 +13,15 @@ import {
   unknownGroupText,
 } from "../../core/model/admin.js";
 import { ensureFiltered, matchesGlob } from "../../core/model/status-filter.js";
-import type { AdminConnection } from "../../drivers/admin/client.js";
-import { isGlob, isRefusal } from "../../drivers/admin/requests.js";
-import type { Deadline } from "../../drivers/net/deadline.js";
+import type { Deadline } from "../../io/net/deadline.js";
+import { isGlob, isRefusal } from "../../protocol/admin/requests.js";
+import { FEW_GROUPS, overviewOf } from "../../text/overview.js";
+import { renderOverview, renderStatus } from "../../text/status.js";
+import { type CheckResult, checkResult, checkStatus } from "../../text/summary.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import { CliError } from "../exit-codes.js";
-import { FEW_GROUPS, overviewOf } from "../render/overview.js";
-import { renderOverview, renderStatus } from "../render/status.js";
-import { type CheckResult, checkResult, checkStatus } from "../render/summary.js";
 import { ask, cutOff, expectKind } from "../request/ask.js";
 import { type ClientOptions, parseName, withClientOptions } from "../request/options.js";
-import { type Cli, printable } from "../terminal.js";
 
 interface StatusOptions extends ClientOptions {
   readonly problems: boolean;

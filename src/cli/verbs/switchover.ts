@@ -3,11 +3,11 @@
  */
 import { type Command, Option } from "commander";
 import { siteId } from "../../core/base/ids.js";
-import { Deadline } from "../../drivers/net/deadline.js";
+import { Deadline } from "../../io/net/deadline.js";
+import type { Cli } from "../../text/terminal.js";
 import { followPlan, type PlanOptions, withWaiting } from "../follow/plan.js";
 import { askWhenReady } from "../follow/readiness.js";
 import { groupArgument, parseName, reasonOption, withBy, withWriteOptions } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 interface SwitchoverOptions extends PlanOptions {
   readonly to: string;

@@ -2,16 +2,16 @@
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { ID_PATTERN } from "../../core/base/ids.js";
 import { IDENTITY_KINDS, type IdentityKind } from "../../core/model/access.js";
-import { TLS_DIRECTORY } from "../../drivers/tls/credentials.js";
-import { isMachine } from "../../drivers/tls/verify.js";
+import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
+import { isMachine } from "../../io/tls/verify.js";
+import type { Cli } from "../../text/terminal.js";
+import { renderTlsCheck } from "../../text/tls.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { loadConfigOrEnd } from "../load-config.js";
-import { renderTlsCheck } from "../render/tls.js";
 import { type ClientOptions, daysOption, parseName, withClientOptions } from "../request/options.js";
 import { copyLines, keepSafe } from "../setup/copy-lines.js";
 import { adminOption, parseHost, TLS_FOLDER } from "../setup/options.js";
 import type { Issued, Subject } from "../setup/tls-folder.js";
-import type { Cli } from "../terminal.js";
 
 interface FolderOptions {
   readonly dir: string;

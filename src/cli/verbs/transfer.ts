@@ -3,10 +3,10 @@
  */
 import { Argument, type Command } from "commander";
 import { witnessId } from "../../core/base/ids.js";
+import type { Cli } from "../../text/terminal.js";
 import { printAccepted } from "../render/accepted.js";
 import { parseName, type WriteOptions, withWriteOptions } from "../request/options.js";
 import { askWrite } from "../request/write.js";
-import type { Cli } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerTransfer(program: Command, cli: Cli): void {

@@ -3,10 +3,10 @@
  * of its own. Offline.
  */
 import type { Command } from "commander";
+import { type Cli, printable } from "../../text/terminal.js";
 import { LEAVE_OUT_EPOCHS } from "../recovery/new-directory.js";
 import type { RecoverOptions } from "../recovery/unsafe-recover.js";
 import { renderSurvivor } from "../render/survivor.js";
-import { type Cli, printable } from "../terminal.js";
 
 /** Adds the verb. */
 export function registerUnsafeRecover(program: Command, cli: Cli): void {

@@ -2,12 +2,12 @@
  * `pointsman watch [GROUP]`: events as they happen, until Ctrl-C.
  */
 import { Argument, type Command, Option } from "commander";
-import type { Place } from "../../drivers/admin/requests.js";
-import type { WatchMessage } from "../../drivers/admin/wire.js";
+import type { Place } from "../../protocol/admin/requests.js";
+import type { WatchMessage } from "../../protocol/admin/wire.js";
+import { renderWatchMessage } from "../../text/record.js";
+import type { Cli } from "../../text/terminal.js";
 import { followEvents } from "../follow/events.js";
-import { renderWatchMessage } from "../render/record.js";
 import { type ClientOptions, parseName, parsePlace, withClientOptions } from "../request/options.js";
-import type { Cli } from "../terminal.js";
 
 interface WatchOptions extends ClientOptions {
   readonly from?: Place;

@@ -2,7 +2,7 @@
  * Who may use the cluster: tokens that were granted, and certificates that were revoked.
  *
  * The core only replicates these lists. Their times are wall times, as in certificates, and the drivers compare them
- * (drivers/tls).
+ * (io/tls).
  */
 
 /** What a person or a program may do. Each role includes those before it. */

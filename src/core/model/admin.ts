@@ -1,7 +1,7 @@
 /**
  * What people and programs ask of a witness, and what it answers: the admin API as plain data.
  *
- * Reads are answered by any witness from its applied state, with its age; writes go to the leader. `drivers/admin`
+ * Reads are answered by any witness from its applied state, with its age; writes go to the leader. `witness/admin`
  * turns this into gRPC, `cli` into words. Refusals carry one of the closed codes of code.ts.
  */
 
@@ -162,7 +162,7 @@ export type MemberWrite = WithSession &
 
 /**
  * Replicates `data` as a command without effect, on the leader only: to measure the log, and to see that it
- * still takes writes. Nobody passes it on; a stream of its own carries it (drivers/admin/exercise.ts).
+ * still takes writes. Nobody passes it on; a stream of its own carries it (witness/admin/exercise.ts).
  */
 export interface ExerciseRequest {
   readonly kind: "exercise";

@@ -1,7 +1,7 @@
 /**
  * The closed list of codes with which a witness refuses a request. Stable: programs branch on them, people look them up
  * in docs/errors.md, and a test compares the two. Each line says what it means; gRPC status is mapped in one place
- * (drivers/admin/grpc-status.ts).
+ * (protocol/admin/grpc-status.ts).
  */
 export const REFUSAL_CODES = {
   no_leader: "no leader is known; nothing was done",

@@ -2,7 +2,7 @@
  * What an operator configures, as the core sees it: plain data, every duration in milliseconds, every default
  * filled in.
  *
- * The text form (YAML, units, secrets, errors with line numbers) lives in `drivers/config`; it produces this
+ * The text form (YAML, units, secrets, errors with line numbers) lives in `src/config`; it produces this
  * and nothing else does. Secrets never appear here: a key is a name and the place where each witness finds
  * the secret, so this document may stand in the replicated log and in any answer.
  */

@@ -1,7 +1,7 @@
 /** What is done to a cluster of many groups, and how long it takes: the start, the loss of a site, a restart. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { PROFILES } from "../../../src/drivers/config/defaults.js";
-import { queryDns } from "../../../src/drivers/dns-client/query.js";
+import { queryDns } from "../../../src/io/dns-client/query.js";
+import { PROFILES } from "../../../src/schema/defaults.js";
 import { SITES, type SiteName, WITNESSES } from "../../e2e/document.js";
 import { cpuSeconds, median, memoryMb } from "../load.js";
 import { addressOf, nameOf } from "./groups.js";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type ConfigCheck, checkConfig } from "../../../src/cli/check/config.js";
-import { formatProblem } from "../../../src/drivers/config/problem.js";
+import { formatProblem } from "../../../src/schema/problem.js";
 import { directory, NAME_SERVER } from "./fixture.js";
 
 const EXAMPLE = fileURLToPath(

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
 import { checkConfig } from "../../../src/cli/check/config.js";
-import { changed } from "../../drivers/config/fixture.js";
+import { changed } from "../../config/fixture.js";
 import { freePort } from "../../support/ports.js";
 
 /** With --witness the check contacts the server of each route, so that has to be on loopback. */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { test } from "node:test";
-import { GOOD } from "../../drivers/config/fixture.js";
+import { GOOD } from "../../config/fixture.js";
 import { MAIN, run } from "../command.js";
 import { directory, file } from "./fixture.js";
 

@@ -3,7 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { GOOD } from "../../drivers/config/fixture.js";
+import { GOOD } from "../../config/fixture.js";
 import { run, start } from "../command.js";
 import { block, directory, errorsWith, file } from "./fixture.js";
 

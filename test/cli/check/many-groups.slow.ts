@@ -1,7 +1,7 @@
 /** A configuration at the limit of 16,384 targets. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseConfig } from "../../../src/drivers/config/config.js";
+import { parseConfig } from "../../../src/config/config.js";
 import { HEAD } from "./fixture.js";
 
 test("more targets than witnesses can report on are refused, but start with warnings", () => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { adviseNameServers } from "../../../src/cli/check/name-servers.js";
-import { parseConfig } from "../../../src/drivers/config/config.js";
+import { parseConfig } from "../../../src/config/config.js";
 import { type NameServerKind, skipNameServer, startNameServer } from "../../support/name-servers.js";
 import { skipPowerdns, startPowerdns } from "../../support/powerdns.js";
 

@@ -16,10 +16,10 @@ import { witnessId } from "../../../src/core/base/ids.js";
 import { NEWEST_FORMAT } from "../../../src/core/model/snapshot.js";
 import { HISTORY_MAX } from "../../../src/core/model/state.js";
 import { SKIPPED_INDICES } from "../../../src/core/state-machine/restore.js";
-import { type AdminServer, startAdminServer } from "../../../src/drivers/admin/server.js";
-import { openStorage } from "../../../src/drivers/storage/storage.js";
+import { type AdminServer, startAdminServer } from "../../../src/witness/admin/server.js";
+import { openStorage } from "../../../src/witness/storage/storage.js";
 import { withPrimary } from "../../core/model/fixture.js";
-import { record, SampleBackend, SILENT_LOG } from "../../drivers/admin/samples.js";
+import { record, SampleBackend, SILENT_LOG } from "../../witness/admin/samples.js";
 import { MAIN, run } from "../command.js";
 
 const EXAMPLE = fileURLToPath(

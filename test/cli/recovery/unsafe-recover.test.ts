@@ -13,8 +13,8 @@ import { logIndex, NO_NODE, nodeId, term } from "../../../src/core/base/ids.js";
 import { encodeEnvelope } from "../../../src/core/model/command-codec.js";
 import type { Entry } from "../../../src/core/raft/types.js";
 import { SKIPPED_INDICES } from "../../../src/core/state-machine/restore.js";
-import { openStorage } from "../../../src/drivers/storage/storage.js";
 import type { StartupState } from "../../../src/format/startup-state.js";
+import { openStorage } from "../../../src/witness/storage/storage.js";
 import { W, withPrimary } from "../../core/model/fixture.js";
 import { type Ended, run } from "../command.js";
 

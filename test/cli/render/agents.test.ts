@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { renderAgents } from "../../../src/cli/render/agents.js";
-import { PLAIN } from "../../../src/cli/terminal.js";
 import { epoch, logIndex } from "../../../src/core/base/ids.js";
 import type { StatusReport } from "../../../src/core/model/admin.js";
 import type { TargetVerdict } from "../../../src/core/model/observation.js";
 import type { RecordedObservation } from "../../../src/core/model/state.js";
-import { GROUP, LYON, NOW_MS, PARIS, STATUS, W1, W2, W3, WITNESSES } from "../../drivers/admin/samples.js";
+import { PLAIN } from "../../../src/text/terminal.js";
+import { GROUP, LYON, NOW_MS, PARIS, STATUS, W1, W2, W3, WITNESSES } from "../../witness/admin/samples.js";
 
 const SILENT: RecordedObservation = {
   opinion: "down",

@@ -5,14 +5,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import pc from "picocolors";
 import { renderExplanation } from "../../../src/cli/render/explain.js";
-import { instant, listed, plural, span } from "../../../src/cli/render/format.js";
-import { memberWarnings, renderMembers } from "../../../src/cli/render/members.js";
-import { renderRecords, renderWatchMessage } from "../../../src/cli/render/record.js";
-import { renderStatus } from "../../../src/cli/render/status.js";
-import { clusterWarnings, groupWarnings } from "../../../src/cli/render/warnings.js";
-import { PLAIN, printable, wantsColour } from "../../../src/cli/terminal.js";
 import { epoch, logIndex, siteId, term } from "../../../src/core/base/ids.js";
 import type { GroupReport, StatusReport } from "../../../src/core/model/admin.js";
+import { instant, listed, plural, span } from "../../../src/text/format.js";
+import { memberWarnings, renderMembers } from "../../../src/text/members.js";
+import { renderRecords, renderWatchMessage } from "../../../src/text/record.js";
+import { renderStatus } from "../../../src/text/status.js";
+import { PLAIN, printable, wantsColour } from "../../../src/text/terminal.js";
+import { clusterWarnings, groupWarnings } from "../../../src/text/warnings.js";
 import {
   EXPLANATION,
   GROUP,
@@ -28,7 +28,7 @@ import {
   W3,
   WALL_MS,
   WITNESSES,
-} from "../../drivers/admin/samples.js";
+} from "../../witness/admin/samples.js";
 
 function withGroup(group: Partial<GroupReport["group"]>, report: Partial<GroupReport> = {}): StatusReport {
   return { ...STATUS, groups: [{ ...GROUP, ...report, group: { ...GROUP.group, ...group } }] };

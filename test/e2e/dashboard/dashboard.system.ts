@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { after, afterEach, before, describe, test as nodeTest, type TestContext } from "node:test";
 import type { Browser, BrowserContext, Page } from "playwright-core";
 import { siteId } from "../../../src/core/base/ids.js";
-import { hashToken } from "../../../src/drivers/tls/logins.js";
+import { hashToken } from "../../../src/io/tls/logins.js";
 import { until } from "../../support/until.js";
 import type { Cluster } from "../cluster.js";
 import { command } from "../command.js";

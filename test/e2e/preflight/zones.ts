@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { queryDns } from "../../../src/drivers/dns-client/query.js";
+import { queryDns } from "../../../src/io/dns-client/query.js";
 import { type NameServerKind, nameServerBinary } from "../../support/name-servers.js";
 import { freePort } from "../../support/ports.js";
 import { until } from "../../support/until.js";

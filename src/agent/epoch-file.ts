@@ -1,0 +1,133 @@
+/**
+ * What an agent may never forget: the highest epochs of each group (core/agent/contract.ts). One small file, replaced
+ * as a whole.
+ *
+ * An agent asks for a lease, and runs a hook, only under an epoch that is on its disk: so an order from the past is
+ * refused by every later process, too. A host that comes with a blank disk starts from nothing; the witnesses, whose
+ * word needs a majority, keep it from harm. A file that cannot be read is therefore reported and ignored, and does not
+ * keep a site from serving.
+ */
+import { stat } from "node:fs/promises";
+import { join } from "node:path";
+import type { GroupMemory, Memory } from "../core/agent/contract.js";
+import { epoch, isCount } from "../core/base/ids.js";
+import { lookup as ownValue } from "../core/model/group.js";
+import { StorageError, storageError } from "../format/storage-error.js";
+import { ensureDirectory, readBytes, replaceFile } from "../io/files.js";
+import { EPOCHS_BYTES_MAX } from "../io/limits/host.js";
+
+const NAME = "epochs.json";
+
+export interface OpenedEpochs {
+  readonly file: EpochFile;
+  /** Empty on a blank disk. */
+  readonly memory: Memory;
+  /** What was wrong with the file, in words; null: nothing. */
+  readonly notice: string | null;
+}
+
+/** Whose epochs the file has. */
+interface Owner {
+  readonly cluster: string;
+  readonly agent: string;
+}
+
+export class EpochFile {
+  readonly #path: string;
+  readonly #owner: Owner;
+  /** Groups that the agent has no longer are kept: they may come back. */
+  #known: Memory;
+
+  private constructor(path: string, owner: Owner, known: Memory) {
+    this.#path = path;
+    this.#owner = owner;
+    this.#known = known;
+  }
+
+  /** Rejects with a StorageError when the directory cannot be used, or belongs to another agent. */
+  static async open(directory: string, owner: Owner): Promise<OpenedEpochs> {
+    await ensureDirectory(directory);
+    const path = join(directory, NAME);
+    const read = await readEpochs(path, owner);
+    const file = new EpochFile(path, owner, read.memory);
+    // Whether it can be written is found out now, and not when a site shall take over.
+    await file.write({});
+    return { file, ...read };
+  }
+
+  /** Makes them durable; one call at a time. Rejects with a StorageError. */
+  async write(memory: Memory): Promise<void> {
+    const all = { ...this.#known, ...memory };
+    const each = (of: keyof GroupMemory): Content["epochs"] =>
+      Object.fromEntries(Object.entries(all).map(([group, epochs]) => [group, epochs[of]]));
+    const content: Content = { ...this.#owner, epochs: each("seen"), own: each("own") };
+    try {
+      await replaceFile(this.#path, `${JSON.stringify(content)}\n`);
+    } catch (thrown) {
+      throw storageError(thrown, "write the epochs", this.#path);
+    }
+    this.#known = all;
+  }
+}
+
+async function readEpochs(path: string, owner: Owner): Promise<Omit<OpenedEpochs, "file">> {
+  let text: string;
+  try {
+    const info = await stat(path);
+    // A pipe would never end; what is no file of ours is as good as damaged.
+    const isOurs = info.isFile() && info.size <= EPOCHS_BYTES_MAX;
+    text = isOurs ? Buffer.from(await readBytes(path)).toString("utf8") : "";
+  } catch (thrown) {
+    if ((thrown as { code?: unknown }).code === "ENOENT") return { memory: {}, notice: null };
+    throw storageError(thrown, "read the epochs", path);
+  }
+  const found = contentOf(text);
+  if (found === null) {
+    const notice = `${path} is damaged and is ignored: this agent starts as if its disk were new. Check the disk`;
+    return { memory: {}, notice };
+  }
+  const isOwn = found.cluster === owner.cluster && found.agent === owner.agent;
+  // One start under a wrong name leaves a file without epochs: nothing in it is anybody's.
+  if (!isOwn && Object.keys({ ...found.epochs, ...found.own }).length > 0) {
+    throw new StorageError(
+      "STORAGE_OTHER_AGENT",
+      `${path} belongs to agent ${found.agent} of cluster ${found.cluster}: give each agent a directory of its own (\`data\` in its file). If the agent was renamed, remove the file`,
+    );
+  }
+  const memory = Object.entries(found.epochs).map(([group, seen]): [string, GroupMemory] => {
+    return [group, { seen: epoch(seen), own: epoch(ownValue(found.own, group) ?? 0) }];
+  });
+  return { memory: Object.fromEntries(memory), notice: null };
+}
+
+interface Content {
+  readonly cluster: string;
+  readonly agent: string;
+  /** The highest epoch that was seen. */
+  readonly epochs: Readonly<Record<string, number>>;
+  /** This host's own, as long as there is something to undo. */
+  readonly own: Readonly<Record<string, number>>;
+}
+
+/** What the file says; null: it is not what this program writes. */
+function contentOf(text: string): Content | null {
+  let value: Partial<Content> | null;
+  try {
+    value = JSON.parse(text) as Partial<Content> | null;
+  } catch {
+    return null;
+  }
+  const { cluster, agent, epochs, own = {} } = value ?? {};
+  if (typeof cluster !== "string" || typeof agent !== "string") return null;
+  if (!areEpochs(epochs) || !areEpochs(own)) return null;
+  return { cluster, agent, epochs, own };
+}
+
+function areEpochs(value: unknown): value is Readonly<Record<string, number>> {
+  return (
+    typeof value === "object" &&
+    value !== null &&
+    !Array.isArray(value) &&
+    Object.values(value).every(isCount)
+  );
+}

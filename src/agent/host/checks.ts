@@ -1,0 +1,240 @@
+/**
+ * Harmless checks of what an agent needs of its host. A running agent repeats them (preflight.ts), and
+ * `pointsman agent check` runs them once.
+ *
+ * Each gives its fault, or null. A message follows the name of what was checked ("interface eth1: …"), names the
+ * remedy, and stays the same while the fault lasts. What cannot be found out is no fault.
+ */
+import { constants } from "node:fs";
+import { access, statfs } from "node:fs/promises";
+import { isIPv6 } from "node:net";
+import type { RouteAnnouncement, VirtualAddress } from "../../config/host-config.js";
+import type { HostFault } from "../../core/model/readiness.js";
+import { startFault } from "../../io/exec/start-fault.js";
+import { prefixOn } from "./address-commands.js";
+import { Addresses } from "./addresses.js";
+import { askBird } from "./bird.js";
+import { reachHelper } from "./exabgp.js";
+import type { HostCode } from "./host-error.js";
+import { hasIpv6, hasNeighbours, linkState, lookAtInterfaces } from "./interface.js";
+import { answersDirectly, isNear, plain, whoAnswers, withoutStatic } from "./neighbours.js";
+import { ipShow, runTool, TOOL_PACKAGES, type Tool } from "./tools.js";
+
+/** The fault of one of several addresses that were checked together. */
+export type AddressFault = readonly [VirtualAddress, HostFault];
+
+function blocking(code: HostCode | "hook_not_started", message: string): HostFault {
+  return { code, message, blocks: true };
+}
+
+function warning(code: HostCode, message: string): HostFault {
+  return { code, message, blocks: false };
+}
+
+/** The name under which the kernel lists an interface, which may have several; null: there is no such interface. */
+export async function listedName(device: string): Promise<string | null> {
+  if (lookAtInterfaces()(device)) return device;
+  const first = (shown: readonly { readonly ifname?: string }[]): string | null => shown[0]?.ifname ?? null;
+  return ipShow([`link show dev ${device}`], first).catch(() => null);
+}
+
+/** `name`: what `listedName` gave. */
+export function interfaceFault(name: string | null): HostFault | null {
+  if (name === null) {
+    const remedy = "Restore it, or correct its name in the agent's file and restart the agent";
+    return blocking(
+      "hands_no_interface",
+      `there is no such interface; \`ip link\` lists the existing ones. ${remedy}`,
+    );
+  }
+  if (linkState(name) !== "down") return null;
+  return blocking("hands_interface_down", `it is down. Bring it up: \`ip link set ${name} up\``);
+}
+
+export function carrierFault(name: string | null): HostFault | null {
+  if (name === null || linkState(name) !== "no_carrier") return null;
+  return blocking(
+    "hands_interface_down",
+    "it has no carrier. Check the cable and the port of the network switch",
+  );
+}
+
+export function ipv6Fault(name: string | null): HostFault | null {
+  if (name === null || hasIpv6(name)) return null;
+  const remedy = `\`sysctl net/ipv6/conf/${name}/disable_ipv6=0\`, and an MTU of 1280 or more`;
+  return blocking(
+    "hands_no_ipv6",
+    `IPv6 is disabled on it, so it cannot have an IPv6 address. Enable it: ${remedy}`,
+  );
+}
+
+/** The programs that are run for this address. */
+export function toolsOf({ address, interface: device }: VirtualAddress): Tool[] {
+  return hasNeighbours(device) ? ["ip", isIPv6(address) ? "ndptool" : "arping", "ping"] : ["ip"];
+}
+
+const NOT_ANNOUNCED = "neighbours go on sending to the old host for a while after a switch";
+/** What follows when the program cannot be used. */
+const WITHOUT: Readonly<Record<Tool, string>> = {
+  ip: "no address can be added",
+  arping: NOT_ANNOUNCED,
+  ndptool: NOT_ANNOUNCED,
+  ping: "an address is not taken where the network answers in place of hosts",
+};
+
+function unusable(tool: Tool, why: string): HostFault {
+  const message = `${why}: install the package ${TOOL_PACKAGES[tool]}. Without it, ${WITHOUT[tool]}`;
+  return { code: "hands_no_tool", message, blocks: tool === "ip" };
+}
+
+/** Whether the program is installed. Starts no process. */
+export async function missingToolFault(tool: Tool): Promise<HostFault | null> {
+  const fault = await startFault(tool);
+  return fault === null ? null : unusable(tool, fault.message);
+}
+
+/** Whether the program of that name has the options that are needed. Rejects with a HostError when it cannot be run. */
+export async function wrongToolFault(tool: Tool): Promise<HostFault | null> {
+  if (tool === "ip") {
+    const lists = await ipShow(["link show dev lo"], (shown) => shown.length > 0);
+    return lists ? null : unusable(tool, "this program does not take the options -json and -batch");
+  }
+  const { output } = await runTool(tool, ["-V"]);
+  // BusyBox's takes the same options. Another one, of that name too, announces nothing.
+  if (tool !== "arping" || /iputils|busybox/i.test(output)) return null;
+  return unusable(tool, "this program is not the one from iputils, and cannot announce an address");
+}
+
+/** A running agent keeps its `nft` open, and needs the file only to start it again. */
+export async function missingNftFault(): Promise<HostFault | null> {
+  const fault = await startFault("nft");
+  if (fault === null) return null;
+  return warning(
+    "hands_no_nft",
+    `${fault.message}: install the package nftables. Without it, the agent cannot restart`,
+  );
+}
+
+export async function hookFault(program: string): Promise<HostFault | null> {
+  const fault = await startFault(program);
+  return fault === null ? null : blocking("hook_not_started", `${fault.message}: ${fault.remedy}`);
+}
+
+/** An agent takes no ticket before its epoch is on disk. Writes nothing. */
+export async function directoryFault(path: string): Promise<HostFault | null> {
+  const unwritable = (why: string): HostFault => blocking("hands_data_unwritable", why);
+  try {
+    await access(path, constants.W_OK);
+  } catch (thrown) {
+    return unwritable(
+      (thrown as NodeJS.ErrnoException).code === "EROFS"
+        ? "its file system is read-only. Look for disk errors in the kernel log, then mount it read-write"
+        : `${path} does not exist, or this user may not write to it. Create it, or correct its permissions`,
+    );
+  }
+  const space = await statfs(path).catch(() => null);
+  if (space === null) return null;
+  // Some file systems count no blocks, or no files. Root may use the reserve.
+  const free = process.getuid?.() === 0 ? space.bfree : space.bavail;
+  const isFull = (space.blocks > 0 && free === 0) || (space.files > 0 && space.ffree === 0);
+  return isFull ? unwritable("its file system is full. Free some space on it") : null;
+}
+
+/** Whether the routing daemon listens. */
+export async function socketFault({ kind, socket }: RouteAnnouncement): Promise<HostFault | null> {
+  try {
+    await (kind === "bird" ? askBird(socket, "show status") : reachHelper(socket));
+    return null;
+  } catch {
+    const daemon = kind === "bird" ? "BIRD" : "ExaBGP's helper pointsman-exabgp";
+    const message = `${daemon} does not answer there. Start it with this socket, and let this user write to the socket`;
+    return blocking("hands_route_failed", message);
+  }
+}
+
+/** The kind of one of BIRD's protocols, such as `Direct`, or why there is none. Rejects when BIRD does not answer. */
+export async function birdProtocol(socket: string, protocol: string): Promise<string | HostFault> {
+  const kind = /^1002-\S+\s+(\S+)/m.exec(await askBird(socket, `show protocols ${protocol}`))?.[1];
+  return (
+    kind ?? blocking("hands_route_failed", "BIRD has no such protocol: `birdc show protocols` lists them")
+  );
+}
+
+/** An address that is configured for good outlives every lease, and so does a route that depends on it. */
+export async function foreignFaults(addresses: readonly VirtualAddress[]): Promise<AddressFault[]> {
+  return [...(await new Addresses(addresses).foreign())].map((one) => [
+    one,
+    warning(
+      "hands_address_foreign",
+      `somebody else put it on ${one.interface}, so it stays when the lease ends, and so does a route that BIRD announces for it. Remove it from the network configuration of this host`,
+    ),
+  ]);
+}
+
+interface Shown {
+  readonly ifname?: string;
+  readonly addr_info?: readonly { readonly local?: string }[];
+}
+
+/** On an interface with neighbours a virtual address stands alone, whatever its prefix (address-commands.ts). */
+export async function prefixFaults(addresses: readonly VirtualAddress[]): Promise<AddressFault[]> {
+  const wide = addresses.filter((one) => !isIPv6(one.address) && prefixOn(one) < 32);
+  if (wide.length === 0) return [];
+  const lines = wide.map(
+    ({ address, prefix, interface: device }) => `addr show to ${address}/${prefix} dev ${device}`,
+  );
+  const there = await ipShow(lines, (shown: readonly Shown[]) =>
+    shown.flatMap(({ ifname, addr_info = [] }) =>
+      addr_info.flatMap(({ local }) => (local === undefined ? [] : [{ ifname, local }])),
+    ),
+  );
+  return wide.flatMap((one): AddressFault[] => {
+    const { address, prefix, interface: device } = one;
+    const other = there.find(
+      ({ ifname, local }) =>
+        ifname === device && local !== address && networkOf(local, prefix) === networkOf(address, prefix),
+    );
+    if (other === undefined) return [];
+    const message = `${other.local} is in the same network on ${device}, and Linux may remove both at the end of a lease. Write ${address}/32`;
+    return [[one, warning("hands_prefix_shared", message)]];
+  });
+}
+
+function networkOf(ipv4: string, prefix: number): number {
+  return Math.floor(ipv4.split(".").reduce((sum, byte) => sum * 256 + Number(byte), 0) / 2 ** (32 - prefix));
+}
+
+/**
+ * Who answers for addresses that another site holds, other than its hosts, whose hardware addresses are `holders`.
+ * A router may answer for the holder (proxy ARP), so only a host that answers a ping directly blocks.
+ */
+export async function strangerFaults(
+  addresses: readonly VirtualAddress[],
+  holders: readonly string[],
+): Promise<AddressFault[]> {
+  const faults: AddressFault[] = [];
+  const byAddress = new Map(addresses.map((one) => [plain(one.address), one]));
+  // Each is judged once, because a router answers for all addresses.
+  const judged = new Map<string, HostFault | null>(holders.map((hardware) => [hardware, null]));
+  for (const { address, hardware } of await whoAnswers(await withoutStatic(addresses))) {
+    const one = byAddress.get(address);
+    if (one === undefined) continue;
+    if (!judged.has(hardware)) judged.set(hardware, await strangerFault(one, hardware));
+    const fault = judged.get(hardware) ?? null;
+    if (fault !== null) faults.push([one, fault]);
+  }
+  return faults;
+}
+
+async function strangerFault(one: VirtualAddress, hardware: string): Promise<HostFault | null> {
+  const answers = `${hardware} answers for it, and is not a host of the primary site`;
+  const remedy = "Find that host (ip neigh), and remove the address there";
+  if (await answersDirectly(one)) return blocking("hands_address_in_use", `${answers}. ${remedy}`);
+  // A host that is near takes the address when nobody answers its ping (addresses.ts).
+  if (await isNear(one)) return null;
+  const doubt = "If it is a router (proxy ARP), give this host an address of its own in that network";
+  return warning(
+    "hands_address_in_use",
+    `${answers}; the address is not taken while it does. ${remedy}. ${doubt}`,
+  );
+}

@@ -1,0 +1,166 @@
+#!/usr/bin/env node
+/**
+ * The program that ExaBGP runs for us (`process` in its configuration): it turns leases into routes, and routes end
+ * with them.
+ *
+ *   process pointsman { run /usr/bin/pointsman-exabgp /run/pointsman/exabgp.sock; encoder text; }
+ *
+ * ExaBGP keeps announcing what it was told, whatever becomes of the teller. So the agent does not tell it; it tells
+ * this helper until when (on the clock that all processes of a host share), and the helper withdraws at that time by
+ * itself, or at once when the agent's connection ends. An agent that is killed or stopped announces nothing for
+ * longer than its lease.
+ *
+ * The helper withdraws everything before it ends. One that is killed cannot, and the agent may be killed with it. So
+ * each announced route stands with its end in a file beside the socket. ExaBGP starts another helper, which withdraws
+ * each of them at its end unless an agent has renewed it by then.
+ */
+import { lstatSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { createServer, type Socket } from "node:net";
+import {
+  EXABGP_ORDER_BYTES_MAX,
+  EXABGP_ROUTE_MS_MAX,
+  EXABGP_ROUTES_BYTES_MAX,
+} from "../../io/limits/host.js";
+import { type ExabgpOrder, readOrder, readStanding, type Standing, writeStanding } from "./exabgp-order.js";
+import { hostMs } from "./route.js";
+
+interface Announced {
+  /** Null: a former helper announced it, and no agent has renewed it since. */
+  readonly by: Socket | null;
+  /** On the host's monotonic clock, ms. */
+  readonly untilMs: number;
+  readonly timer: NodeJS.Timeout;
+}
+
+const announced = new Map<string, Announced>();
+
+const [, , path] = process.argv;
+if (path === undefined) {
+  process.stderr.write("usage: pointsman-exabgp SOCKET   (the socket that the agent's file names)\n");
+  process.exit(2);
+}
+const list = `${path}.routes`;
+
+function say(text: string): void {
+  process.stderr.write(`pointsman-exabgp: ${text}\n`);
+}
+
+/** Withdraws everything, and ends. The list stays: the next process does it again, in case ExaBGP did not hear. */
+function leave(code: number): never {
+  for (const route of announced.keys()) process.stdout.write(`withdraw route ${route}\n`);
+  process.exit(code);
+}
+
+process.on("uncaughtException", (error) => {
+  say(`a bug: all routes are withdrawn: ${error.stack ?? error.message}`);
+  leave(1);
+});
+for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => leave(0));
+// ExaBGP answers each line on our input, and closes it when it ends.
+process.stdin.resume();
+process.stdin.on("end", () => leave(0));
+process.stdin.on("error", () => leave(0));
+// Nobody hears us any more.
+process.stdout.on("error", () => process.exit(0));
+process.stderr.on("error", () => {});
+
+let isListWritten = true;
+
+/** A process may be killed at any time, so the file is replaced as a whole. */
+function remember(): void {
+  try {
+    const lines = [...announced].map(([route, { untilMs }]) => writeStanding({ route, untilMs }));
+    writeFileSync(`${list}.new`, lines.join(""));
+    renameSync(`${list}.new`, list);
+    isListWritten = true;
+  } catch (error) {
+    if (isListWritten)
+      say(`cannot write ${list}, so a route may stay announced if this program is killed: ${String(error)}`);
+    isListWritten = false;
+  }
+}
+
+/** What a former process announced and did not withdraw. */
+function takeOver(): void {
+  let text: string;
+  try {
+    if (statSync(list).size > EXABGP_ROUTES_BYTES_MAX) throw new Error("it is too long");
+    text = readFileSync(list, "utf8");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") say(`cannot read ${list}: ${String(error)}`);
+    return;
+  }
+  for (const line of text.split("\n")) {
+    const standing = readStanding(line);
+    if (standing !== null) keep(standing, null);
+  }
+}
+
+/** Withdraws the route at its end, or now if that has passed. Gives whether it may be announced. */
+function keep({ route, untilMs }: Standing, by: Socket | null): boolean {
+  const leftMs = Math.min(untilMs - hostMs(), EXABGP_ROUTE_MS_MAX);
+  if (leftMs <= 0) {
+    withdraw(route);
+    return false;
+  }
+  clearTimeout(announced.get(route)?.timer);
+  announced.set(route, { by, untilMs, timer: setTimeout(() => withdraw(route), leftMs) });
+  return true;
+}
+
+function withdraw(route: string): void {
+  clearTimeout(announced.get(route)?.timer);
+  process.stdout.write(`withdraw route ${route}\n`);
+  if (announced.delete(route)) remember();
+}
+
+function obey({ prefix, nextHop, epoch, untilMs }: ExabgpOrder, by: Socket): void {
+  const route = `${prefix} next-hop ${nextHop}`;
+  if (!keep({ route, untilMs: untilMs ?? 0 }, by)) return;
+  remember();
+  // ExaBGP ignores what it knows already. The newest epoch has the lowest metric.
+  process.stdout.write(`announce route ${route} med ${Math.max(0, 2 ** 31 - epoch)}\n`);
+}
+
+/** Obeys each whole line; what stands after the last one when the connection ends is no order. */
+function listen(socket: Socket): void {
+  let rest = "";
+  socket.setEncoding("utf8");
+  socket.on("error", () => {});
+  socket.on("close", () => {
+    for (const [route, { by }] of announced) if (by === socket) withdraw(route);
+  });
+  socket.on("data", (text: string) => {
+    const lines = (rest + text).split("\n");
+    rest = lines.pop() ?? "";
+    const orders = lines.map(readOrder);
+    if (orders.includes(null) || rest.length > EXABGP_ORDER_BYTES_MAX) {
+      say(
+        "an order could not be read; its connection is closed, and the routes of that connection are withdrawn",
+      );
+      socket.destroy();
+      return;
+    }
+    for (const order of orders) {
+      if (order === null) continue;
+      obey(order, socket);
+      socket.write("ok\n");
+    }
+  });
+}
+
+takeOver();
+try {
+  // Left by a former process. Anything else than a socket is somebody's file.
+  if (lstatSync(path).isSocket()) rmSync(path, { force: true });
+} catch {
+  // There is none.
+}
+// Whoever may write to it announces routes: the user of ExaBGP, and root.
+process.umask(0o077);
+const server = createServer(listen);
+server.listen(path);
+server.on("error", (error) => {
+  say(error.message);
+  process.exit(1);
+});

@@ -1,0 +1,91 @@
+/**
+ * A route by ExaBGP: the agent's end of the line to the helper that ExaBGP runs (exabgp-helper.ts).
+ *
+ * The connection stays open as long as the agent lives, because the helper withdraws when it ends.
+ */
+import { createConnection, type Socket } from "node:net";
+import { ROUTE_ANSWER_MS_MAX } from "../../io/limits/host.js";
+import type { ExabgpOrder } from "./exabgp-order.js";
+import { HostError } from "./host-error.js";
+import type { Route, RouteLease } from "./route.js";
+
+export class ExabgpRoute implements Route {
+  readonly #path: string;
+  readonly #prefix: string;
+  readonly #nextHop: string;
+  #socket: Socket | null = null;
+
+  constructor(path: string, prefix: string, nextHop: string) {
+    this.#path = path;
+    this.#prefix = prefix;
+    this.#nextHop = nextHop;
+  }
+
+  announce({ epoch, untilMs }: RouteLease): Promise<void> {
+    return this.#tell(epoch, untilMs);
+  }
+
+  withdraw(): Promise<void> {
+    return this.#tell(0, null);
+  }
+
+  close(): void {
+    this.#socket?.destroy();
+    this.#socket = null;
+  }
+
+  async #tell(epoch: number, untilMs: number | null): Promise<void> {
+    const order: ExabgpOrder = { prefix: this.#prefix, nextHop: this.#nextHop, epoch, untilMs };
+    try {
+      await this.#ask(`${JSON.stringify(order)}\n`);
+    } catch (error) {
+      this.close();
+      const reason = error instanceof Error ? error.message : String(error);
+      const remedy = "Does ExaBGP run, with pointsman-exabgp as a process on this socket?";
+      const message = `${this.#prefix} could not be ${untilMs === null ? "withdrawn from" : "announced by"} ExaBGP at ${this.#path}: ${reason}. ${remedy}`;
+      throw new HostError("hands_route_failed", message, error);
+    }
+  }
+
+  /** One that breaks while nobody waits for an answer is forgotten: the next order connects anew. */
+  #connect(): Socket {
+    const socket = createConnection(this.#path);
+    socket.on("error", () => {});
+    socket.once("close", () => {
+      if (this.#socket === socket) this.#socket = null;
+    });
+    this.#socket = socket;
+    return socket;
+  }
+
+  #ask(line: string): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const socket = this.#socket ?? this.#connect();
+      const timer = setTimeout(
+        () => end(new Error(`no answer within ${ROUTE_ANSWER_MS_MAX} ms`)),
+        ROUTE_ANSWER_MS_MAX,
+      );
+      const onClose = (): void => end(new Error("the connection was closed"));
+      const onAnswer = (): void => end(null);
+      const end = (error: Error | null): void => {
+        clearTimeout(timer);
+        socket.off("close", onClose).off("data", onAnswer).off("error", end);
+        if (error === null) resolve();
+        else reject(error);
+      };
+      socket.on("error", end).on("close", onClose).on("data", onAnswer);
+      socket.write(line);
+    });
+  }
+}
+
+/** Connects to the helper and leaves again, which changes no route. Rejects when nobody listens. */
+export function reachHelper(path: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const socket = createConnection(path, () => {
+      socket.destroy();
+      resolve();
+    });
+    socket.on("error", reject);
+  });
+}

@@ -1,0 +1,113 @@
+/** Finds the process behind a pid file, a name, a systemd unit or a container. Linux only: it reads /proc. */
+import { readFileSync } from "node:fs";
+import { readdir, readFile } from "node:fs/promises";
+import type { ProcessWatch } from "../../config/host-config.js";
+import type { CommandResult } from "../../io/exec/run-command.js";
+import { TOOL_MS_MAX } from "../../io/limits/host.js";
+import { tryTool } from "./tools.js";
+
+export type Found =
+  /** `pid` null: there is no single process, as with a unit that only set something up. */
+  | { readonly kind: "running"; readonly pid: number | null }
+  | { readonly kind: "absent"; readonly why: string }
+  /** This host could not tell. */
+  | { readonly kind: "unknown"; readonly why: string };
+
+/** The kernel keeps so many bytes of a process's name. */
+const NAME_BYTES = 15;
+
+/** What is watched, for people. */
+export function describeWatch({ kind, name }: ProcessWatch): string {
+  return kind === "pidFile" ? `the process of ${name}` : `${kind} ${name}`;
+}
+
+/**
+ * When the process began, in ticks since boot, which tells it from a later one with its pid; null: it has ended.
+ * Throws if /proc cannot be read.
+ */
+export function startOf(pid: number): number | null {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
+    // Its name, in brackets, may hold anything.
+    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+    return fields[0] === "Z" || fields[0] === "X" ? null : Number(fields[19]);
+  } catch (error) {
+    if (isGone(error)) return null;
+    throw error;
+  }
+}
+
+/** Never rejects. */
+export async function findProcess(watch: ProcessWatch): Promise<Found> {
+  const finders = { pidFile: byPidFile, process: byName, unit: byUnit, container: byContainer };
+  try {
+    return await finders[watch.kind](watch.name);
+  } catch (error) {
+    return { kind: "unknown", why: error instanceof Error ? error.message : String(error) };
+  }
+}
+
+function isGone(error: unknown): boolean {
+  return ["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "");
+}
+
+/** Null: there is no such file. */
+function textOf(path: string): Promise<string | null> {
+  return readFile(path, "utf8").catch((error: unknown) => (isGone(error) ? null : Promise.reject(error)));
+}
+
+async function byPidFile(path: string): Promise<Found> {
+  const text = await textOf(path);
+  if (text === null) return { kind: "absent", why: `there is no ${path}` };
+  // PostgreSQL writes more lines after it.
+  const pid = Number(/^\s*(\d{1,9})(?!\S)/.exec(text)?.[1] ?? 0);
+  if (pid === 0) return { kind: "absent", why: `${path} holds no pid` };
+  return startOf(pid) === null
+    ? { kind: "absent", why: `process ${pid} of ${path} has ended` }
+    : { kind: "running", pid };
+}
+
+/** The oldest of that name: its workers come and go. */
+async function byName(name: string): Promise<Found> {
+  const kept = `${Buffer.from(name).toString("utf8", 0, NAME_BYTES)}\n`;
+  let oldest: { readonly pid: number; readonly start: number } | null = null;
+  for (const pid of (await readdir("/proc")).map(Number).filter(Number.isInteger)) {
+    const start = (await textOf(`/proc/${pid}/comm`)) === kept ? startOf(pid) : null;
+    if (start !== null && (oldest === null || start < oldest.start)) oldest = { pid, start };
+  }
+  return oldest === null
+    ? { kind: "absent", why: `no process is named ${name}` }
+    : { kind: "running", pid: oldest.pid };
+}
+
+async function byUnit(name: string): Promise<Found> {
+  const result = await tryTool("systemctl", ["show", "--property=LoadState,ActiveState,MainPID", "--", name]);
+  const state = /^ActiveState=(\S+)$/m.exec(result.output)?.[1];
+  if (state === undefined) return noAnswer("systemctl", result);
+  // More likely a misspelt name than a failure of the site.
+  if (/^LoadState=not-found$/m.test(result.output))
+    return { kind: "unknown", why: `there is no unit ${name}` };
+  if (!["active", "reloading", "refreshing"].includes(state))
+    return { kind: "absent", why: `unit ${name} is ${state}` };
+  return { kind: "running", pid: Number(/^MainPID=(\d+)$/m.exec(result.output)?.[1]) || null };
+}
+
+async function byContainer(name: string): Promise<Found> {
+  const words = ["container", "inspect", "--format", "{{.State.Status}} {{.State.Pid}}", "--", name];
+  let result = await tryTool("docker", words);
+  if (result.spawnError?.code === "ENOENT") result = await tryTool("podman", words);
+  if (/no such (container|object)/i.test(result.output))
+    return { kind: "absent", why: `there is no container ${name}` };
+  const [, state, pid] = /^(\w+) (\d+)$/m.exec(result.output) ?? [];
+  if (state === undefined) return noAnswer("docker or podman", result);
+  return state === "running"
+    ? { kind: "running", pid: Number(pid) || null }
+    : { kind: "absent", why: `container ${name} is ${state}` };
+}
+
+function noAnswer(tool: string, { spawnError, timedOut, output }: CommandResult): Found {
+  if (spawnError !== null)
+    return { kind: "unknown", why: `${tool} could not be started (${spawnError.code})` };
+  const what = timedOut ? `did not end within ${TOOL_MS_MAX} ms` : `said: ${output.trim().split("\n")[0]}`;
+  return { kind: "unknown", why: `${tool} ${what}` };
+}

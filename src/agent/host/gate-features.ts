@@ -1,0 +1,70 @@
+/**
+ * What nftables can do on this host, found by trying: a transaction that takes back what it made.
+ */
+import type { GroupResources } from "../../config/host-config.js";
+import { type GateFeatures, GateRules, removeTables } from "./gate-rules.js";
+import { firstLine, HostError } from "./host-error.js";
+import { type NftShell, oneLine } from "./nft-shell.js";
+
+const TRIAL = "pointsman-trial";
+
+/** Each needs a hook and an expression; `lo` is on every host. */
+const EGRESS = trial("netdev", 'type filter hook egress device "lo" priority 0', "accept");
+const TIME = trial(
+  "inet",
+  "type filter hook prerouting priority -300",
+  'meta time < "2000-01-01 00:00:00" return',
+);
+
+function trial(family: string, hook: string, rule: string): string {
+  return [
+    `add table ${family} ${TRIAL}`,
+    `add chain ${family} ${TRIAL} c { ${hook}; }`,
+    `add rule ${family} ${TRIAL} c ${rule}`,
+    `delete table ${family} ${TRIAL}`,
+  ].join("; ");
+}
+
+/** Rejects with `hands_no_nft` when there is no nftables for us at all. */
+export async function gateFeatures(shell: NftShell): Promise<GateFeatures> {
+  const ask = async (line: string): Promise<string> => {
+    try {
+      return await shell.ask(line);
+    } catch (error) {
+      throw refusedHost(error instanceof Error ? error.message : String(error));
+    }
+  };
+  const works = async (line: string): Promise<boolean> => (await ask(line)).trim() === "";
+  const plain = await ask(`add table inet ${TRIAL}; delete table inet ${TRIAL}`);
+  if (plain.trim() !== "") throw refusedHost(plain);
+  return { egress: await works(EGRESS), time: await works(TIME) };
+}
+
+/** What `nft` says of the gate of these groups, which is installed under another name and removed; empty: it works. */
+export async function tryRules(
+  shell: NftShell,
+  groups: readonly GroupResources[],
+  features: GateFeatures,
+): Promise<string> {
+  const rules = new GateRules(TRIAL, groups, features);
+  return (await shell.ask(oneLine([rules.build(1), ...removeTables(TRIAL)].join("\n")))).trim();
+}
+
+/** Why this host cannot hold a gate, and what to do about it. `answer`: what nft wrote. */
+export function refusedHost(answer: string): HostError {
+  const said = firstLine(answer);
+  const because = (reason: string): HostError =>
+    new HostError("hands_no_nft", `${reason} (nft said: ${said})`);
+  if (/not found|ENOENT/.test(answer)) {
+    return because("the program nft is missing: install the package nftables");
+  }
+  if (/not permitted|denied/i.test(answer)) {
+    return because("nftables needs root or the capability CAP_NET_ADMIN: run the agent with one of them");
+  }
+  if (/not supported|interactive/i.test(answer)) {
+    return because(
+      "this kernel or this nft lacks what the gate needs: load the module nf_tables, or use a newer Linux (5.4; 5.6 for ranges of ports; 5.9 for `refuse: reset`)",
+    );
+  }
+  return because("nftables refused to hold the gate");
+}

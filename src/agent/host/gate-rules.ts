@@ -1,0 +1,290 @@
+/**
+ * The text of the gate: what nftables is told, from the first table to the rule that lets traffic in.
+ *
+ * One table of our own in each of three families, named for cluster and agent: `inet` for packets, `arp` for
+ * questions about IPv4 addresses and answers to them, `netdev` for announcements that programs such as arping send
+ * past the other two. In each, a group has two sets, `lease-GROUP-0` and `lease-GROUP-1`, whose elements the kernel
+ * removes by itself when their time is out (by a clock that nobody can set, in steps of one tick, never late), and a
+ * chain `gate-GROUP`, to which everything goes that belongs to the group's ticket. The chain ends with a refusal; an
+ * open gate has one rule before it:
+ *
+ *   meta protocol @lease-web-1 meta time < "2026-12-18 02:40:12" return
+ *
+ * `meta protocol` is always an element while the timer runs. The second condition is for a machine that slept: the
+ * kernel's timers stand still then, the wall clock does not. It has whole seconds, rounded up, so it alone is up to a
+ * second late.
+ *
+ * What is gated is what the interface of an address sees of it, and what any other interface brings for it while it
+ * is an address of this host; so a host that forwards to the address at the other site is not in the way.
+ */
+
+import { isIPv6 } from "node:net";
+import type { GroupResources } from "../../config/host-config.js";
+import type { Slot } from "../../core/agent/contract.js";
+import { ipv6Hex } from "../../core/base/ipv6.js";
+import { nftAddress } from "./nft-address.js";
+import { portChains, portsArriving, portsCut, portsLeaving } from "./port-rules.js";
+
+/** What this kernel's nftables can do; the gate leaves out what it cannot. */
+export interface GateFeatures {
+  /** Hook `egress` of family netdev: Linux 5.16. Without it an announcement may leave late. */
+  readonly egress: boolean;
+  /** `meta time`: Linux 5.4. Without it a machine that wakes from sleep may serve until the agent runs again. */
+  readonly time: boolean;
+}
+
+export type GateFamily = "inet" | "arp" | "netdev";
+
+/** The table's name in each family. */
+export function tableName(cluster: string, agent: string): string {
+  return `pointsman-${cluster}-${agent}`;
+}
+
+/** Takes the tables away, also when they are not there. */
+export function removeTables(table: string): string[] {
+  return (["inet", "arp", "netdev"] as const).flatMap((family) => [
+    `add table ${family} ${table}`,
+    `delete table ${family} ${table}`,
+  ]);
+}
+
+/** A chain that is rewritten when the gate opens and shuts, and how it ends. */
+interface GateChain {
+  readonly family: GateFamily;
+  readonly chain: string;
+  readonly refusal: readonly string[];
+}
+
+const DROP: readonly string[] = ["drop"];
+/** Protocols that a family sees: the elements of its timers. */
+const PROTOCOLS: Readonly<Record<GateFamily, readonly string[]>> = {
+  inet: ["ip", "ip6"],
+  arp: ["arp"],
+  netdev: ["arp"],
+};
+
+export class GateRules {
+  readonly table: string;
+  readonly #groups: readonly GroupResources[];
+  readonly #features: GateFeatures;
+
+  constructor(table: string, groups: readonly GroupResources[], features: GateFeatures) {
+    this.table = table;
+    this.#groups = groups;
+    this.#features = features;
+  }
+
+  /** Everything anew in one transaction, all gates shut, whatever was there. `turn`: the first of the new process. */
+  build(turn: number): string {
+    return [...removeTables(this.table), ...this.#inet(turn), ...this.#arp(), ...this.#netdev()].join("\n");
+  }
+
+  /** The same where no table of ours is yet. Where one is it fails as a whole: an agent may serve through it. */
+  buildFirst(turn: number): string {
+    return `create table inet ${this.table}\n${this.build(turn)}`;
+  }
+
+  /** Starts the slot's timer anew, whether it runs or not. */
+  arm(group: GroupResources, slot: Slot, forMs: number): string[] {
+    return this.#families(group).flatMap((family) => {
+      const set = `element ${family} ${this.table} ${leaseSet(group.group, slot)}`;
+      const keys = PROTOCOLS[family];
+      const timed = `{ ${keys.map((key) => `${key} timeout ${forMs}ms`).join(", ")} }`;
+      // Adding an element that is there leaves its time as it was; deleting one that is not there fails.
+      return [`add ${set} ${timed}`, `delete ${set} { ${keys.join(", ")} }`, `add ${set} ${timed}`];
+    });
+  }
+
+  /** Lets pass while the slot's timer runs, and by that slot alone. `until`: wall clock, ms since 1970. */
+  open(group: GroupResources, slot: Slot, until: number): string[] {
+    const time = this.#features.time ? ` meta time < "${wallSecond(until)}"` : "";
+    return this.#rewrite(group, [`meta protocol @${leaseSet(group.group, slot)}${time} return`]);
+  }
+
+  /** Lets nothing pass. */
+  shut(group: GroupResources): string[] {
+    return this.#rewrite(group, []);
+  }
+
+  /** Ends both timers. */
+  disarm(group: GroupResources): string[] {
+    return this.#families(group).flatMap((family) =>
+      ([0, 1] as const).map((slot) => `flush set ${family} ${this.table} ${leaseSet(group.group, slot)}`),
+    );
+  }
+
+  #rewrite(group: GroupResources, pass: readonly string[]): string[] {
+    return this.#gateChains(group).flatMap(({ family, chain, refusal }) => [
+      `flush chain ${family} ${this.table} ${chain}`,
+      ...[...pass, ...refusal].map((rule) => `add rule ${family} ${this.table} ${chain} ${rule}`),
+    ]);
+  }
+
+  #families(group: GroupResources): GateFamily[] {
+    return [...new Set(this.#gateChains(group).map(({ family }) => family))];
+  }
+
+  #gateChains({ group, addresses, ports }: GroupResources): GateChain[] {
+    const chain = `gate-${group}`;
+    const hasIpv4 = addresses.some(({ address }) => !isIPv6(address));
+    const chains: GateChain[] = [{ family: "inet", chain, refusal: DROP }];
+    if (hasIpv4) chains.push({ family: "arp", chain, refusal: DROP });
+    if (hasIpv4 && this.#features.egress && this.#devices().length > 0) {
+      chains.push({ family: "netdev", chain, refusal: DROP });
+    }
+    if (ports?.refuse === "reset") {
+      chains.push({
+        family: "inet",
+        chain: `cut-${group}`,
+        refusal: ["meta l4proto tcp reject with tcp reset", "reject"],
+      });
+    }
+    return chains;
+  }
+
+  /** Interfaces on which IPv4 addresses are announced. */
+  #devices(): string[] {
+    const all = this.#groups.flatMap(({ addresses }) => addresses);
+    return [...new Set(all.filter(isAnnounced).map((one) => one.interface))].sort();
+  }
+
+  #sets(family: GateFamily): string[] {
+    const groups = this.#groups.filter((group) => this.#families(group).includes(family));
+    return groups.flatMap((group) => [
+      ...([0, 1] as const).map(
+        (slot) => `  set ${leaseSet(group.group, slot)} { type ether_type; flags timeout; }`,
+      ),
+      ...this.#gateChains(group)
+        .filter((one) => one.family === family)
+        .map(({ chain, refusal }) => `  chain ${chain} { ${refusal.join("; ")}; }`),
+    ]);
+  }
+
+  #inet(turn: number): string[] {
+    const arrive = this.#groups.flatMap((group) => [...arriving(group), ...portsArriving(group)]);
+    const leave = this.#groups.flatMap((group) => [...leaving(group), ...portsLeaving(group)]);
+    const cut = this.#groups.flatMap(portsCut);
+    return [
+      `table inet ${this.table} {`,
+      `  set turn { type mark; elements = { ${turn} }; }`,
+      ...this.#sets("inet"),
+      ...this.#groups.flatMap(({ group, ports }) => (ports === null ? [] : portChains(group, ports))),
+      // Before addresses are translated: containers publish ports so. And after it, on the way out.
+      chain("arrive", "type filter hook prerouting priority -300", arrive),
+      chain("leave", "type filter hook postrouting priority 300", leave),
+      ...(cut.length === 0 ? [] : [chain("answer", "type filter hook output priority -300", cut)]),
+      "}",
+    ];
+  }
+
+  #arp(): string[] {
+    const groups = this.#groups.filter((group) => ipv4(group).length > 0);
+    if (groups.length === 0) return [];
+    return [
+      `table arp ${this.table} {`,
+      ...this.#sets("arp"),
+      // Questions alone: what another host announces about the address is news that this one needs.
+      chain(
+        "ask",
+        "type filter hook input priority 0",
+        groups.map((group) => {
+          const own = braces(ipv4(group));
+          return `arp operation request arp daddr ip ${own} arp saddr ip != ${own} jump gate-${group.group}`;
+        }),
+      ),
+      chain(
+        "tell",
+        "type filter hook output priority 0",
+        groups.map((group) => `arp saddr ip ${braces(ipv4(group))} jump gate-${group.group}`),
+      ),
+      "}",
+    ];
+  }
+
+  #netdev(): string[] {
+    const devices = this.#features.egress ? this.#devices() : [];
+    if (devices.length === 0) return [];
+    return [
+      `table netdev ${this.table} {`,
+      ...this.#sets("netdev"),
+      ...devices.map((device, at) =>
+        chain(
+          `announce-${at}`,
+          `type filter hook egress device "${device}" priority 0`,
+          this.#groups
+            .filter((group) => ipv4(group).length > 0)
+            .map((group) => `arp saddr ip ${braces(ipv4(group))} jump gate-${group.group}`),
+        ),
+      ),
+      "}",
+    ];
+  }
+}
+
+function isAnnounced({ address, interface: device }: { address: string; interface: string }): boolean {
+  return !isIPv6(address) && device !== "lo";
+}
+
+function leaseSet(group: string, slot: Slot): string {
+  return `lease-${group}-${slot}`;
+}
+
+function chain(name: string, hook: string, rules: readonly string[]): string {
+  return [`  chain ${name} {`, `    ${hook};`, ...rules.map((rule) => `    ${rule}`), "  }"].join("\n");
+}
+
+function braces(elements: readonly string[]): string {
+  return `{ ${elements.join(", ")} }`;
+}
+
+function ipv4({ addresses }: GroupResources): string[] {
+  return addresses.map(({ address }) => address).filter((address) => !isIPv6(address));
+}
+
+function ipv6({ addresses }: GroupResources): string[] {
+  return addresses.map(({ address }) => nftAddress(address)).filter((address) => isIPv6(address));
+}
+
+/** One rule for each interface and each kind of address that a group has on it. */
+function byInterface(
+  group: GroupResources,
+  rule: (device: string, match: "ip" | "ip6", own: string) => string,
+) {
+  const devices = [...new Set(group.addresses.map((one) => one.interface))];
+  return devices.flatMap((device) => {
+    const on = { ...group, addresses: group.addresses.filter((one) => one.interface === device) };
+    const kinds = [
+      ["ip", ipv4(on)],
+      ["ip6", ipv6(on)],
+    ] as const;
+    return kinds.filter(([, own]) => own.length > 0).map(([match, own]) => rule(device, match, braces(own)));
+  });
+}
+
+function arriving(group: GroupResources): string[] {
+  const to = `jump gate-${group.group}`;
+  return [
+    ...byInterface(group, (device, match, own) => `iifname "${device}" ${match} daddr ${own} ${to}`),
+    ...byInterface(group, (_, match, own) => `${match} daddr ${own} fib daddr type local ${to}`),
+    ...ipv6(group).map((address) => `icmpv6 type nd-neighbor-solicit ${ndTarget(address)} ${to}`),
+  ];
+}
+
+function leaving(group: GroupResources): string[] {
+  const to = `jump gate-${group.group}`;
+  return [
+    ...byInterface(group, (device, match, own) => `oifname "${device}" ${match} saddr ${own} ${to}`),
+    ...byInterface(group, (_, match, own) => `${match} saddr ${own} fib saddr type local ${to}`),
+    ...ipv6(group).map((address) => `icmpv6 type nd-neighbor-advert ${ndTarget(address)} ${to}`),
+  ];
+}
+
+/** The target of a neighbour solicitation or advertisement: 16 bytes after type, code, checksum and flags. */
+function ndTarget(address: string): string {
+  return `@th,64,128 0x${ipv6Hex(address)}`;
+}
+
+/** As `nft` reads dates, in UTC; rounded up. */
+function wallSecond(ms: number): string {
+  return new Date(Math.ceil(ms / 1000) * 1000).toISOString().slice(0, 19).replace("T", " ");
+}

@@ -1,0 +1,259 @@
+/**
+ * The gate of every group in the kernel: it opens for as long as a timer runs that was started before the lease was
+ * asked for, and shuts by itself.
+ *
+ * Why nothing can open late, whatever is stopped, killed or frozen in the middle of its work: each change of the table
+ * is one transaction that removes the number of the change before it (set `turn`) and puts its own. One that is
+ * carried out after another one, by a tool that was frozen meanwhile or that a former process left, finds another
+ * number there and fails as a whole. So changes happen in their order or not at all. `arm` starts the timer of a slot
+ * by which nothing passes. `open` adds the rule that lets traffic pass by that slot, and never touches a timer: when it
+ * comes late, the time of the slot has run out, and nothing passes.
+ *
+ * `nft flush ruleset`, which some hosts run whenever their firewall is restarted, removes our table too, and with it
+ * what keeps a site from serving. So the table is checked every second. When its number is not ours, it is installed
+ * again, and lets nothing in.
+ */
+import { randomInt } from "node:crypto";
+import type { GroupResources } from "../../config/host-config.js";
+import type { Slot } from "../../core/agent/contract.js";
+import { gateFeatures, refusedHost } from "./gate-features.js";
+import { type GateFeatures, GateRules, removeTables, tableName } from "./gate-rules.js";
+import { firstLine, HostError } from "./host-error.js";
+import { kernelWallMs } from "./kernel-clock.js";
+import { NftShell, oneLine } from "./nft-shell.js";
+
+/** How often the table is checked while nothing else happens. */
+const CHECK_MS = 1000;
+/** A change is given up when `nft` was lost so many times over it. */
+const TRIES = 3;
+
+export interface GateOptions {
+  readonly cluster: string;
+  readonly agent: string;
+  readonly groups: readonly GroupResources[];
+  /** All gates are shut, because the tables had to be installed again. */
+  readonly onLost: (error: HostError) => void;
+  /** The clock that `meta time` of nftables reads. Unit: ms since 1970. */
+  readonly wallMs?: () => number;
+}
+
+/**
+ * For the time from the boot of a host to its agent's start: installs the tables, all gates shut, where there are none.
+ * Gives false, and changes nothing, where they are: an agent may serve through them. Rejects with `hands_no_nft`.
+ */
+export async function installShutGate({
+  cluster,
+  agent,
+  groups,
+}: Pick<GateOptions, "cluster" | "agent" | "groups">): Promise<boolean> {
+  // What else this kernel can do matters to a gate that opens; the agent finds it out and installs its own.
+  const rules = new GateRules(tableName(cluster, agent), groups, { egress: false, time: false });
+  const shell = new NftShell();
+  try {
+    const turn = randomTurn();
+    const answer = await shell.ask(`${oneLine(rules.buildFirst(turn))}\nlist set inet ${rules.table} turn`);
+    const found = turnIn(answer);
+    if (found === null) throw refusedHost(answer);
+    return found === turn;
+  } catch (error) {
+    throw error instanceof HostError ? error : refusedHost(String(error));
+  } finally {
+    shell.close();
+  }
+}
+
+export class Gate {
+  readonly #options: GateOptions;
+  readonly #table: string;
+  readonly #wallMs: () => number;
+  readonly #shell = new NftShell();
+  /** By group: the slot whose timer lets traffic in. */
+  readonly #open = new Map<string, Slot>();
+  /** By group and slot: what the wall clock says when the slot's time runs out. */
+  readonly #until = new Map<string, number>();
+  #features: GateFeatures = { egress: false, time: false };
+  #rules: GateRules | null = null;
+  #turn = 0;
+  #queue: Promise<unknown> = Promise.resolve();
+  #checkTimer: NodeJS.Timeout | null = null;
+
+  constructor(options: GateOptions) {
+    this.#options = options;
+    this.#table = tableName(options.cluster, options.agent);
+    this.#wallMs = options.wallMs ?? kernelWallMs;
+  }
+
+  /**
+   * Installs the tables, all gates shut, whatever was there; gives what this kernel can do. Rejects with `hands_no_nft`
+   * when it cannot hold a gate at all.
+   */
+  async start(): Promise<GateFeatures> {
+    const features = await this.#inTurn(async () => {
+      this.#features = await gateFeatures(this.#shell);
+      return this.#installAll();
+    });
+    if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
+    this.#checkTimer = setInterval(() => {
+      this.#inTurn(() => this.#check()).catch(() => {
+        // `onLost` has reported it, and it is tried again in a second.
+      });
+    }, CHECK_MS);
+    return features;
+  }
+
+  /** Resolves when the timer runs in the kernel. If traffic passes by that slot, it is stopped first. */
+  arm(group: GroupResources, slot: Slot, forMs: number): Promise<void> {
+    return this.#inTurn(async () => {
+      const rules = this.#installed();
+      const isOpen = this.#open.get(group.group) === slot;
+      const until = this.#wallMs() + forMs;
+      await this.#change([
+        ...(isOpen ? rules.shut(group) : []),
+        ...rules.arm(group, slot, Math.floor(forMs)),
+      ]);
+      if (isOpen) this.#open.delete(group.group);
+      this.#until.set(`${group.group} ${slot}`, until);
+    });
+  }
+
+  /** Lets traffic in while the timer of this slot runs, and by that slot alone. */
+  open(group: GroupResources, slot: Slot): Promise<void> {
+    return this.#inTurn(async () => {
+      await this.#change(this.#installed().open(group, slot, this.#until.get(`${group.group} ${slot}`) ?? 0));
+      this.#open.set(group.group, slot);
+    });
+  }
+
+  /** Lets nothing in, and ends both timers. */
+  shut(group: GroupResources): Promise<void> {
+    return this.#inTurn(async () => {
+      const rules = this.#installed();
+      await this.#change([...rules.shut(group), ...rules.disarm(group)]);
+      this.#open.delete(group.group);
+    });
+  }
+
+  /**
+   * The end of this process's work: our tables are removed. But a fence of ports stays, and stays shut: without a
+   * ticket its site must not serve. So does everything while an address of ours could not be taken off (`isTidy`
+   * false).
+   */
+  async stop(isTidy: boolean): Promise<void> {
+    if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
+    await this.#inTurn(async () => {
+      const fenced = this.#options.groups.filter(({ ports }) => ports !== null);
+      try {
+        if (this.#rules === null || !isTidy) return;
+        if (fenced.length === 0) await this.#ask(removeTables(this.#table).join("; "));
+        else
+          await this.#install(
+            { egress: false, time: false },
+            fenced.map((group) => ({ ...group, addresses: [] })),
+          );
+      } finally {
+        this.#shell.close();
+      }
+    });
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+
+  async #installAll(): Promise<GateFeatures> {
+    try {
+      return await this.#install(this.#features);
+    } catch (error) {
+      // An interface that is not there cannot have a hook; the rest of the gate does without it.
+      if (!this.#features.egress) throw error;
+      return await this.#install({ ...this.#features, egress: false });
+    }
+  }
+
+  async #install(features: GateFeatures, groups = this.#options.groups): Promise<GateFeatures> {
+    const rules = new GateRules(this.#table, groups, features);
+    const turn = randomTurn();
+    const answer = await this.#ask(`${oneLine(rules.build(turn))}\n${this.#question()}`);
+    if (turnIn(answer) !== turn) throw refusedHost(answer);
+    this.#turn = turn;
+    this.#rules = rules;
+    return features;
+  }
+
+  #installed(): GateRules {
+    if (this.#rules !== null) return this.#rules;
+    throw new HostError("hands_gate_lost", "the gate was never installed: start the agent again");
+  }
+
+  /** One transaction, in its order or not at all. */
+  async #change(commands: readonly string[]): Promise<void> {
+    const set = `element inet ${this.#table} turn`;
+    const next = randomTurn();
+    const line = [`delete ${set} { ${this.#turn} }`, `add ${set} { ${next} }`, ...commands].join("; ");
+    let lost: unknown;
+    for (let trial = 0; trial < TRIES; trial++) {
+      let answer: string;
+      try {
+        answer = await this.#shell.ask(`${line}\n${this.#question()}`);
+      } catch (error) {
+        // Carried out or not: the next trial will say, because both name the same turn.
+        lost = error;
+        continue;
+      }
+      const found = turnIn(answer);
+      if (found === next) {
+        this.#turn = next;
+        return;
+      }
+      if (found !== this.#turn) throw await this.#reinstall();
+      const message = `nftables refused a change of table ${this.#table}: ${firstLine(answer)}`;
+      throw new HostError("hands_gate_refused", message);
+    }
+    const reason = lost instanceof Error ? lost.message : String(lost);
+    throw new HostError("hands_gate_refused", `the gate could not be changed: ${reason}`, lost);
+  }
+
+  /** For what may be done twice: whoever stops the agent may end its `nft` in the same moment. */
+  async #ask(line: string): Promise<string> {
+    for (let trial = 1; ; trial++) {
+      try {
+        return await this.#shell.ask(line);
+      } catch (error) {
+        if (trial === TRIES) throw error;
+      }
+    }
+  }
+
+  async #check(): Promise<void> {
+    if (this.#rules === null) return;
+    const found = turnIn(await this.#ask(this.#question()));
+    if (found !== this.#turn) await this.#reinstall();
+  }
+
+  #question(): string {
+    return `list set inet ${this.#table} turn`;
+  }
+
+  async #reinstall(): Promise<HostError> {
+    this.#open.clear();
+    const error = new HostError(
+      "hands_gate_lost",
+      `somebody else changed or removed the table inet ${this.#table}. It is installed again, and blocks until the next lease. Does a second agent run under this name, or does a restart of the firewall flush all rules?`,
+    );
+    this.#options.onLost(error);
+    await this.#installAll();
+    return error;
+  }
+}
+
+function turnIn(answer: string): number | null {
+  const found = /^\s*elements = \{ (0x[0-9a-f]+) \}/m.exec(answer)?.[1];
+  return found === undefined ? null : Number(found);
+}
+
+/** Unlike any other of this process and of former ones. */
+function randomTurn(): number {
+  return randomInt(1, 2 ** 32);
+}

@@ -1,0 +1,56 @@
+/**
+ * The hooks that an agent runs on its own host: drain, promote, demote. They are told what the hooks of a witness are
+ * told, in the same words, with the agent and its site in place of the witness.
+ */
+
+import type { HostConfig } from "../../config/host-config.js";
+import type { HookOrder } from "../../core/agent/contract.js";
+import type { StepOutcome } from "../../core/model/state.js";
+import { done } from "../../io/outcome.js";
+import { runHookProgram } from "../../kinds/hook.js";
+
+/** Runs it, if the group has one of that name. Never rejects. */
+export async function runAgentHook(
+  config: HostConfig,
+  order: HookOrder,
+  signal: AbortSignal,
+): Promise<StepOutcome> {
+  const hook = config.groups.find(({ group }) => group === order.group)?.hooks[order.name] ?? null;
+  if (hook === null) return done(`agent ${config.agent} has no ${order.name} hook`);
+  const { plan } = order;
+  const facts = {
+    cluster: config.cluster,
+    group: order.group,
+    // A demote is the agent's own: all it knows is that its site lets go.
+    from: plan === null ? config.site : plan.from,
+    to: plan?.to ?? null,
+    epoch: order.epoch,
+    step: order.name,
+    attempt: order.attempt,
+    kind: plan?.kind ?? null,
+    idempotencyKey: `${order.group}:${order.epoch}:${order.name}`,
+    agent: config.agent,
+    site: config.site,
+    reason: plan?.reason ?? null,
+  };
+  return runHookProgram(hook, {
+    facts,
+    environment: {
+      POINTSMAN_CLUSTER: facts.cluster,
+      POINTSMAN_GROUP: facts.group,
+      POINTSMAN_FROM: facts.from ?? "",
+      POINTSMAN_TO: facts.to ?? "",
+      POINTSMAN_EPOCH: String(facts.epoch),
+      POINTSMAN_STEP: facts.step,
+      POINTSMAN_ATTEMPT: String(facts.attempt),
+      POINTSMAN_KIND: facts.kind ?? "",
+      POINTSMAN_IDEMPOTENCY_KEY: facts.idempotencyKey,
+      POINTSMAN_AGENT: facts.agent,
+      POINTSMAN_SITE: facts.site,
+    },
+    whose: `the host of agent ${config.agent}`,
+    isOfAgent: true,
+    deadlineMs: order.deadlineMs,
+    signal,
+  });
+}

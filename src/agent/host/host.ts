@@ -1,0 +1,115 @@
+/**
+ * Carries out what the agent's core (core/agent) asks of its host, with the tools of Linux.
+ */
+
+import type { HostConfig } from "../../config/host-config.js";
+import type { HookOrder } from "../../core/agent/contract.js";
+import type { StepOutcome } from "../../core/model/state.js";
+import type { Host, OnProblem } from "./contract.js";
+import { Gate } from "./gate.js";
+import { runAgentHook } from "./hooks.js";
+import { HostError } from "./host-error.js";
+import { HostedGroup } from "./hosted-group.js";
+import { lookAtInterfaces } from "./interface.js";
+import { Watchdog } from "./watchdog.js";
+
+/** Far below what any watchdog waits for. */
+const FEED_MS = 1000;
+
+export class LinuxHost implements Host {
+  readonly #config: HostConfig;
+  readonly #onProblem: OnProblem;
+  readonly #gate: Gate;
+  readonly #groups: ReadonlyMap<string, HostedGroup>;
+  readonly #watchdog: Watchdog | null;
+  #feeding: NodeJS.Timeout | null = null;
+
+  constructor(config: HostConfig, onProblem: OnProblem) {
+    this.#config = config;
+    this.#onProblem = onProblem;
+    const { cluster, agent, groups } = config;
+    this.#gate = new Gate({ cluster, agent, groups, onLost: (error) => onProblem(null, error) });
+    this.#groups = new Map(
+      groups.map((group) => [
+        group.group,
+        new HostedGroup(group, this.#gate, (error) => onProblem(group.group, error)),
+      ]),
+    );
+    this.#watchdog = config.watchdog === null ? null : new Watchdog(config.watchdog);
+  }
+
+  async start(): Promise<void> {
+    // An agent that only changes balancers needs no nftables.
+    if (this.#groups.size === 0) return;
+    // First the gate: behind it all the rest may take its time.
+    const { egress, time } = await this.#gate.start();
+    if (!egress)
+      this.#weak(
+        "announcements of an address may be sent for a moment after its lease has ended: preventing that needs Linux 5.16, an nft newer than 1.0.0, and every interface of the agent's file",
+      );
+    if (!time)
+      this.#weak("a host that wakes up from sleep may serve for a moment: preventing that needs Linux 5.4");
+    await Promise.all([...this.#groups.values()].map((group) => group.start()));
+    if (this.#watchdog === null) return;
+    this.#watchdog.start();
+    this.#feeding = setInterval(() => {
+      // A lease that is over behind a gate that was not seen to shut: only a reset ends that for certain.
+      if (![...this.#groups.values()].some((group) => group.isOverdue)) this.#watchdog?.feed();
+    }, FEED_MS);
+  }
+
+  arm({ group, slot, forMs }: Parameters<Host["arm"]>[0]): Promise<string | null> {
+    return this.#carryOut(group, (work) => work.arm(slot, forMs));
+  }
+
+  open({ group, slot, epoch, fresh }: Parameters<Host["open"]>[0]): Promise<string | null> {
+    return this.#carryOut(group, (work) => work.open(slot, epoch, fresh));
+  }
+
+  close({ group }: Parameters<Host["close"]>[0]): Promise<string | null> {
+    return this.#carryOut(group, (work) => work.close());
+  }
+
+  hook(order: HookOrder, signal: AbortSignal): Promise<StepOutcome> {
+    return runAgentHook(this.#config, order, signal);
+  }
+
+  troubles(): ReadonlyMap<string, string> {
+    const isThere = lookAtInterfaces();
+    const troubles = new Map<string, string>();
+    for (const [name, group] of this.#groups) {
+      const trouble = group.trouble(isThere);
+      if (trouble !== null) troubles.set(name, trouble);
+    }
+    return troubles;
+  }
+
+  announce(): void {
+    for (const group of this.#groups.values()) group.announce();
+  }
+
+  async stop(): Promise<void> {
+    if (this.#groups.size === 0) return;
+    const groups = [...this.#groups.values()];
+    await Promise.all(groups.map((group) => group.close().catch(() => {})));
+    const isTidy = (await Promise.all(groups.map((group) => group.end()))).every((one) => one);
+    await this.#gate.stop(isTidy);
+    if (this.#feeding !== null) clearInterval(this.#feeding);
+    if (!groups.some((group) => group.isOverdue)) this.#watchdog?.stop();
+  }
+
+  #weak(what: string): void {
+    this.#onProblem(null, new HostError("hands_gate_weak", `the gate works, but ${what}`));
+  }
+
+  async #carryOut(name: string, work: (group: HostedGroup) => Promise<void>): Promise<string | null> {
+    const group = this.#groups.get(name);
+    if (group === undefined) return `the agent's file has no group ${name}`;
+    try {
+      await work(group);
+      return null;
+    } catch (error) {
+      return error instanceof Error ? error.message : String(error);
+    }
+  }
+}

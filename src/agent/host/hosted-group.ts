@@ -1,0 +1,226 @@
+/**
+ * One group's ticket on this host: the gate, and behind it addresses, routes and their announcement.
+ *
+ * The gate alone decides who serves. It is armed first and shut first; everything else may be late, or fail, without
+ * a second site being reached. So only what keeps the group from being served is a failure of `open`, and a renewal
+ * waits for the gate alone: lifetimes and routes are prolonged beside it.
+ */
+
+import { type GroupResources, ownAddresses, type RouteAnnouncement } from "../../config/host-config.js";
+import type { Slot } from "../../core/agent/contract.js";
+import { Addresses } from "./addresses.js";
+import { Announcer } from "./announcer.js";
+import { BirdRoute } from "./bird.js";
+import { ExabgpRoute } from "./exabgp.js";
+import type { Gate } from "./gate.js";
+import { HostError } from "./host-error.js";
+import type { IsThere } from "./interface.js";
+import { KeepalivedLease } from "./keepalived.js";
+import { hostMs, type Route, type RouteLease } from "./route.js";
+import { runTool } from "./tools.js";
+
+interface Armed {
+  readonly forMs: number;
+  readonly untilMs: number;
+}
+
+/** An interface may be away for a moment, while the network is configured anew. Unit: ms. */
+const AWAY_MS = 3000;
+
+export class HostedGroup {
+  readonly #group: GroupResources;
+  readonly #gate: Gate;
+  readonly #onProblem: (error: HostError) => void;
+  readonly #addresses: Addresses;
+  readonly #announcer: Announcer;
+  readonly #routes: readonly Route[];
+  readonly #armed = new Map<Slot, Armed>();
+  /** What a person knows of already. */
+  #reported: ReadonlySet<string> = new Set();
+  #queue: Promise<unknown> = Promise.resolve();
+  /** What was opened; null after the gate was seen to be shut. */
+  #lease: RouteLease | null = null;
+  /** Between the beginning of an `open` and that of a `close`. */
+  #isServing = false;
+  /** An interface that is not there: since when (`performance.now()`), and what was found. Null: all are there. */
+  #missing: { readonly since: number; isJudged: boolean; trouble: string | null } | null = null;
+
+  constructor(group: GroupResources, gate: Gate, onProblem: (error: HostError) => void) {
+    this.#group = group;
+    this.#gate = gate;
+    this.#onProblem = onProblem;
+    this.#addresses = new Addresses(ownAddresses(group));
+    this.#announcer = new Announcer(onProblem);
+    const { routes, keepalived } = group;
+    this.#routes = [
+      ...routes.map(routeOf),
+      ...(keepalived === undefined ? [] : [new KeepalivedLease(keepalived)]),
+    ];
+  }
+
+  /** Its lease is over, and the gate was not seen to shut since. */
+  get isOverdue(): boolean {
+    return this.#lease !== null && this.#lease.untilMs < hostMs();
+  }
+
+  /** An interface that was renamed or removed, and did not come back. It is told once, too. */
+  trouble(isThere: IsThere): string | null {
+    const missing = this.#group.addresses.find((one) => !isThere(one.interface));
+    if (missing === undefined) {
+      this.#missing = null;
+      return null;
+    }
+    this.#missing ??= { since: performance.now(), isJudged: false, trouble: null };
+    const seen = this.#missing;
+    if (!seen.isJudged && performance.now() - seen.since >= AWAY_MS) {
+      seen.isJudged = true;
+      void this.#try(async () => {
+        // An interface may have more names than the one that it is listed by.
+        const { output } = await runTool("ip", ["link", "show", "dev", missing.interface]);
+        if (!/does not exist/.test(output)) return;
+        seen.trouble = `${missing.address} has no interface here: ${missing.interface} is missing, or has another name now (see \`ip link\`)`;
+        throw new HostError("hands_address_failed", seen.trouble);
+      });
+    }
+    // A hook may make the interface when the site becomes primary.
+    return this.#group.hooks.promote === null ? seen.trouble : null;
+  }
+
+  /** Gives up what a former process left. */
+  async start(): Promise<void> {
+    await Promise.all([this.#try(() => this.#addresses.start()), ...this.#withdraw()]);
+  }
+
+  arm(slot: Slot, forMs: number): Promise<void> {
+    return this.#inTurn(async () => {
+      const untilMs = hostMs() + forMs;
+      await this.#gate.arm(this.#group, slot, forMs);
+      this.#armed.set(slot, { forMs, untilMs });
+      // The ticket is held here already: the addresses go on behind the shut gate while the lease is being asked for.
+      if (this.#lease === null) {
+        soon(() => {
+          this.#addresses.take(forMs).catch(() => {
+            // `open` will say it.
+          });
+        });
+      }
+    });
+  }
+
+  open(slot: Slot, epoch: number, isFresh: boolean): Promise<void> {
+    return this.#inTurn(async () => {
+      const { forMs, untilMs } = this.#armed.get(slot) ?? { forMs: 0, untilMs: 0 };
+      const lease = { epoch, untilMs };
+      const isNew = isFresh || this.#lease === null;
+      this.#lease = lease;
+      this.#isServing = true;
+      await this.#gate.open(this.#group, slot);
+      const behind = this.#openBehind(forMs, lease, isNew);
+      if (isNew) throwAll(await behind);
+    });
+  }
+
+  /** Resolves when nothing passes any more; the next operation waits until all is tidied up. */
+  close(): Promise<void> {
+    const shut = this.#inTurn(async () => {
+      this.#isServing = false;
+      this.#announcer.stop();
+      await this.#gate.shut(this.#group);
+      this.#lease = null;
+    });
+    void this.#inTurn(() => new Promise<void>((resolve) => soon(() => resolve(this.#giveUp()))));
+    return shut;
+  }
+
+  /** A line has healed. */
+  announce(): void {
+    this.#announcer.again();
+  }
+
+  /** After `close`: gives whether no address is left that the gate would have to guard, a person's neither. */
+  async end(): Promise<boolean> {
+    await this.#inTurn(async () => {});
+    for (const route of this.#routes) route.close();
+    // Keepalived gives its addresses up only a moment later.
+    return (await this.#addresses.isClear()) && this.#group.keepalived === undefined;
+  }
+
+  /** Addresses, routes and announcements; gives what keeps the group from being served. Never rejects. */
+  async #openBehind(forMs: number, lease: RouteLease, isNew: boolean): Promise<HostError[]> {
+    const results = await Promise.allSettled([
+      this.#addresses.take(forMs),
+      ...this.#routes.map((route) => route.announce(lease)),
+    ]);
+    const errors = results.flatMap((result) =>
+      result.status === "rejected" ? [asHostError(result.reason)] : (result.value ?? []),
+    );
+    // A renewal does not wait for this, and may have been overtaken by a `close`.
+    if (this.#isServing && (isNew || this.#addresses.held.length !== this.#announcer.count)) {
+      soon(() => {
+        if (this.#isServing) this.#announcer.announce(this.#addresses.held);
+      });
+    }
+    // What a person put there serves too, guarded by the gate; it is only reported.
+    const grave = errors.filter(
+      ({ code }) => code !== "hands_address_foreign" && code !== "hands_address_doubtful",
+    );
+    this.#tell(isNew ? errors.filter((error) => !grave.includes(error)) : errors);
+    return grave;
+  }
+
+  /** Addresses and routes. Never rejects. */
+  async #giveUp(): Promise<void> {
+    await Promise.all([this.#try(() => this.#addresses.release()), ...this.#withdraw()]);
+  }
+
+  /** Each once, as long as it lasts: a lease is renewed several times in a second. */
+  #tell(errors: readonly HostError[]): void {
+    for (const error of errors) if (!this.#reported.has(error.message)) this.#onProblem(error);
+    this.#reported = new Set(errors.map(({ message }) => message));
+  }
+
+  #withdraw(): Promise<void>[] {
+    return this.#routes.map((route) => this.#try(() => route.withdraw()));
+  }
+
+  async #try(work: () => Promise<void>): Promise<void> {
+    try {
+      await work();
+    } catch (error) {
+      this.#onProblem(asHostError(error));
+    }
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(work);
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+}
+
+/** After whoever waits has heard: starting a program holds up this process for milliseconds. */
+function soon(work: () => void): void {
+  setImmediate(work);
+}
+
+function routeOf(route: RouteAnnouncement): Route {
+  return route.kind === "bird"
+    ? new BirdRoute(route.socket, route.protocol)
+    : new ExabgpRoute(route.socket, route.prefix, route.nextHop);
+}
+
+/** One error that says all. */
+function throwAll(errors: readonly HostError[]): void {
+  const [first] = errors;
+  if (first === undefined) return;
+  throw errors.length === 1
+    ? first
+    : new HostError(first.code, errors.map(({ message }) => message).join("; "));
+}
+
+/** Whatever was thrown below is one of ours already, or a bug that a person has to see. */
+function asHostError(error: unknown): HostError {
+  if (error instanceof HostError) return error;
+  const message = error instanceof Error ? error.message : String(error);
+  return new HostError("hands_address_failed", message, error);
+}

@@ -1,0 +1,243 @@
+/**
+ * Which checks (checks.ts) an agent's file calls for, and what their faults mean for each group. What several groups
+ * share is checked once.
+ */
+import { constants } from "node:fs";
+import { access } from "node:fs/promises";
+import { isIPv6 } from "node:net";
+import {
+  type GroupResources,
+  ownAddresses,
+  type RouteAnnouncement,
+  type VirtualAddress,
+} from "../../config/host-config.js";
+import type { HostFault } from "../../core/model/readiness.js";
+import { placesOf } from "../../io/exec/start-fault.js";
+import {
+  type AddressFault,
+  birdProtocol,
+  carrierFault,
+  directoryFault,
+  foreignFaults,
+  hookFault,
+  interfaceFault,
+  ipv6Fault,
+  listedName,
+  missingNftFault,
+  missingToolFault,
+  prefixFaults,
+  socketFault,
+  strangerFaults,
+  toolsOf,
+  wrongToolFault,
+} from "./checks.js";
+import { lookAtInterfaces } from "./interface.js";
+
+export interface GroupFault extends HostFault {
+  readonly group: string;
+}
+
+export interface Check {
+  /** What is checked, such as "interface eth1". */
+  readonly what: string;
+  /** The groups that need it. */
+  readonly groups: readonly GroupResources[];
+  /** Rejects when it cannot tell; what it found before stands then. */
+  run(): Promise<GroupFault[]>;
+}
+
+/** What the agent last heard of who holds the groups. */
+export interface Holders {
+  /** Whether another site holds the group; null: no site does, or nothing was heard. */
+  isElsewhere(group: string): boolean | null;
+  /** The hardware addresses of the hosts that hold groups at other sites; null: not known. */
+  readonly hardware: readonly string[] | null;
+}
+
+/** So many addresses are checked by one run of `ip`. */
+const BATCH = 64;
+/** An interface that is not listed is looked for under its other names so often, which takes a process. Unit: ms. */
+const OTHER_NAMES_MS = 20_000;
+
+/** Interfaces, tools and the data directory. */
+export function hostChecks(groups: readonly GroupResources[], dataDir: string): Check[] {
+  const devices = usersOf(groups, ({ addresses }) => addresses.map((one) => one.interface));
+  const tools = usersOf(groups, (group) => ownAddresses(group).flatMap(toolsOf));
+  return [
+    ...devices.map(([device, users]) => interfaceCheck(device, users)),
+    ...tools.map(([tool, users]) => programCheck(tool, users, () => missingToolFault(tool))),
+    programCheck("nft", groups, missingNftFault),
+    check(`directory ${dataDir}`, groups, () => directoryFault(dataDir)),
+  ];
+}
+
+/** Searching PATH costs more than all other quick checks together, so it is done only when the file has gone. */
+function programCheck(
+  program: string,
+  groups: readonly GroupResources[],
+  look: () => Promise<HostFault | null>,
+): Check {
+  const mayRun = (file: string): Promise<boolean> =>
+    access(file, constants.X_OK).then(
+      () => true,
+      () => false,
+    );
+  let found: string | undefined;
+  return check(`program ${program}`, groups, async () => {
+    if (found !== undefined && (await mayRun(found))) return null;
+    const fault = await look();
+    const places = fault === null ? placesOf(program) : [];
+    found = places[(await Promise.all(places.map(mayRun))).indexOf(true)];
+    return fault;
+  });
+}
+
+/** Only a missing `promote` keeps this host from taking over. */
+export function hookChecks(groups: readonly GroupResources[]): Check[] {
+  return (["promote", "drain", "demote"] as const).flatMap((name) =>
+    usersOf(groups, ({ hooks }) => hooks[name]?.command.slice(0, 1) ?? []).map(([program, users]) =>
+      check(
+        `hook ${name}`,
+        users,
+        () => hookFault(program),
+        () => name === "promote",
+      ),
+    ),
+  );
+}
+
+export function routeChecks(groups: readonly GroupResources[]): Check[] {
+  return groups.flatMap((group) =>
+    group.routes.map((route) => {
+      const what = route.kind === "bird" ? `protocol ${route.protocol} at` : "socket";
+      return check(`${what} ${route.socket}`, [group], () => routeFault(route), isWithoutPromote);
+    }),
+  );
+}
+
+/** The programs of which systems have several kinds under one name. Each check starts a process. */
+export function toolChecks(groups: readonly GroupResources[]): Check[] {
+  return usersOf(groups, (group) => ownAddresses(group).flatMap(toolsOf))
+    .filter(([tool]) => tool === "ip" || tool === "arping")
+    .map(([tool, users]) =>
+      check(`program ${tool}`, users, async () =>
+        (await missingToolFault(tool)) === null ? wrongToolFault(tool) : null,
+      ),
+    );
+}
+
+/** Each check starts a few processes for a batch of addresses. */
+export function addressChecks(groups: readonly GroupResources[], holders: Holders): Check[] {
+  const all = groups.flatMap((group) => ownAddresses(group).map((one) => [one, group] as const));
+  return Array.from({ length: Math.ceil(all.length / BATCH) }, (_, at) =>
+    addressCheck(new Map(all.slice(at * BATCH, (at + 1) * BATCH)), holders),
+  );
+}
+
+function addressCheck(batch: ReadonlyMap<VirtualAddress, GroupResources>, holders: Holders): Check {
+  const addresses = [...batch.keys()];
+  const isElsewhere = (one: VirtualAddress): boolean | null =>
+    holders.isElsewhere(batch.get(one)?.group ?? "");
+  let strangers: AddressFault[] = [];
+  const run = async (): Promise<GroupFault[]> => {
+    const local = [...(await foreignFaults(addresses)), ...(await prefixFaults(addresses))];
+    const { hardware } = holders;
+    if (hardware !== null) {
+      const asked = addresses.filter(
+        (one) => isElsewhere(one) === true && !local.some(([own]) => own === one),
+      );
+      const found = await strangerFaults(asked, hardware);
+      // If a group has moved meanwhile, its new holder may have answered.
+      if (holders.hardware === hardware) strangers = found;
+    } else if (strangers.length > 0) {
+      // Nobody new can be judged a stranger, but a repair has to be noticed.
+      const known = strangers;
+      const found = await strangerFaults(
+        known.map(([one]) => one),
+        [],
+      );
+      strangers = known.filter(([one, { message }]) =>
+        found.some(([other, fault]) => other === one && fault.message === message),
+      );
+    }
+    strangers = strangers.filter(([one]) => isElsewhere(one) !== false);
+    return [...local, ...strangers].flatMap(([one, fault]) => {
+      const group = batch.get(one);
+      return group === undefined
+        ? []
+        : [faultOf(group, `address ${one.address}`, fault, isWithoutPromote(group))];
+    });
+  };
+  return { what: "the addresses", groups: [...new Set(batch.values())], run };
+}
+
+function interfaceCheck(device: string, groups: readonly GroupResources[]): Check {
+  const what = `interface ${device}`;
+  let name: string | null = device;
+  let askedAt = Number.NEGATIVE_INFINITY;
+  const run = async (): Promise<GroupFault[]> => {
+    const isListed = lookAtInterfaces();
+    if (isListed(device)) name = device;
+    else if (name === null ? performance.now() > askedAt + OTHER_NAMES_MS : !isListed(name)) {
+      askedAt = performance.now();
+      name = await listedName(device);
+    }
+    const [unusable, carrier, ipv6] = [interfaceFault(name), carrierFault(name), ipv6Fault(name)];
+    if (unusable === null && carrier === null && ipv6 === null) return [];
+    return groups.flatMap((group) => {
+      const mayBlock = isWithoutPromote(group);
+      if (unusable !== null) return [faultOf(group, what, unusable, mayBlock)];
+      const needsIpv6 = group.addresses.some((one) => one.interface === device && isIPv6(one.address));
+      return [
+        // Traffic for a routed address may come in on another interface.
+        ...(carrier === null ? [] : [faultOf(group, what, carrier, mayBlock && group.routes.length === 0)]),
+        ...(ipv6 === null || !needsIpv6 ? [] : [faultOf(group, what, ipv6, mayBlock)]),
+      ];
+    });
+  };
+  return { what, groups, run };
+}
+
+async function routeFault(route: RouteAnnouncement): Promise<HostFault | null> {
+  if (route.kind !== "bird") return socketFault(route);
+  const found = await birdProtocol(route.socket, route.protocol).catch(() => socketFault(route));
+  return typeof found === "string" ? null : found;
+}
+
+/** A promote hook runs before the address is added, and may create the interface or start the routing daemon. */
+function isWithoutPromote({ hooks }: GroupResources): boolean {
+  return hooks.promote === null;
+}
+
+function check(
+  what: string,
+  groups: readonly GroupResources[],
+  look: () => Promise<HostFault | null>,
+  mayBlock: (group: GroupResources) => boolean = () => true,
+): Check {
+  const run = async (): Promise<GroupFault[]> => {
+    const fault = await look();
+    return fault === null ? [] : groups.map((group) => faultOf(group, what, fault, mayBlock(group)));
+  };
+  return { what, groups, run };
+}
+
+function faultOf({ group }: GroupResources, what: string, fault: HostFault, mayBlock: boolean): GroupFault {
+  return { group, code: fault.code, message: `${what}: ${fault.message}`, blocks: fault.blocks && mayBlock };
+}
+
+/** Each thing that a group uses, with all groups that use it. */
+function usersOf<T>(
+  groups: readonly GroupResources[],
+  uses: (group: GroupResources) => readonly T[],
+): [T, GroupResources[]][] {
+  const users = new Map<T, GroupResources[]>();
+  for (const group of groups) {
+    for (const thing of new Set(uses(group))) {
+      const list = users.get(thing) ?? [];
+      list.push(group);
+      users.set(thing, list);
+    }
+  }
+  return [...users];
+}

@@ -1,0 +1,216 @@
+/**
+ * The preflight checks of a running agent: when each one runs, and who hears of a change.
+ *
+ * The checks stand in a few queues. A queue runs one check at a time and only so many in a round, and goes on from
+ * there in the next one. So the cost at rest has a limit however many groups there are, and a file system that hangs
+ * holds up one queue and one thread. Nothing here shares a queue or a process with the renewal of a lease.
+ */
+
+import type { GroupResources } from "../../config/host-config.js";
+import type { AgentReply } from "../../core/model/agent.js";
+import type { HostFault } from "../../core/model/readiness.js";
+import { hardwareAddresses } from "./interface.js";
+import {
+  addressChecks,
+  type Check,
+  type GroupFault,
+  type Holders,
+  hookChecks,
+  hostChecks,
+  routeChecks,
+  toolChecks,
+} from "./preflight-checks.js";
+
+/** Between two rounds of checks that start no process. Unit: ms. */
+const QUICK_MS = 2000;
+/** The same for those that start one, and for them while they find something that blocks. Unit: ms. */
+const SLOW_MS = 20_000;
+const SLOW_BLOCKED_MS = 6000;
+/** A check that takes longer is reported. A batch of addresses may wait a second for each one's ping. Unit: ms. */
+const STUCK_MS = 120_000;
+/** How many checks a round has at most. */
+const QUICK_CHECKS = 32;
+
+export interface PreflightOptions {
+  readonly groups: readonly GroupResources[];
+  readonly dataDir: string;
+  /** The faults of a group have changed; those that block come first. Before the first call it has none. */
+  readonly onChecked: (group: string, faults: readonly HostFault[]) => void;
+  readonly log: Readonly<Record<"warn" | "info", (fields: Record<string, unknown>, message: string) => void>>;
+}
+
+interface Queue {
+  readonly checks: readonly Check[];
+  readonly perRound: number;
+  readonly everyMs: number;
+  next: number;
+  /** `performance.now()` */
+  dueAt: number;
+  running: { readonly check: Check; readonly since: number } | null;
+}
+
+export class HostPreflight {
+  readonly #options: PreflightOptions;
+  readonly #holders = new HeardHolders();
+  readonly #queues: readonly Queue[];
+  readonly #addresses: Queue;
+  /** Of the checks that have found something. */
+  readonly #found = new Map<Check, readonly GroupFault[]>();
+  /** What `onChecked` was told last, as JSON, of the groups that have faults. */
+  #reported = new Map<string, string>();
+  /** What it has yet to be told. */
+  readonly #untold = new Map<string, readonly HostFault[]>();
+  /** The codes of the faults that were logged, by message. */
+  #logged = new Map<string, string>();
+  #hardware = { text: "", readAt: Number.NEGATIVE_INFINITY };
+  #timer: NodeJS.Timeout | null = null;
+
+  constructor(options: PreflightOptions) {
+    this.#options = options;
+    const { groups, dataDir } = options;
+    const queue = (checks: readonly Check[], perRound: number, everyMs: number): Queue => {
+      return { checks, perRound, everyMs, next: 0, dueAt: 0, running: null };
+    };
+    this.#addresses = queue(addressChecks(groups, this.#holders), 1, SLOW_MS);
+    this.#queues = [
+      queue(hostChecks(groups, dataDir), QUICK_CHECKS, 0),
+      queue(hookChecks(groups), QUICK_CHECKS, 0),
+      queue(routeChecks(groups), QUICK_CHECKS / 4, 0),
+      queue(toolChecks(groups), 2, SLOW_MS),
+      this.#addresses,
+    ];
+  }
+
+  start(): void {
+    this.#timer = setInterval(() => this.#tick(), QUICK_MS);
+    this.#tick();
+  }
+
+  stop(): void {
+    if (this.#timer !== null) clearInterval(this.#timer);
+    this.#timer = null;
+  }
+
+  /** For the agent's reports (`AgentReport.hardware`). */
+  get hardware(): string {
+    if (this.#addresses.checks.length > 0 && performance.now() > this.#hardware.readAt + SLOW_MS)
+      this.#hardware = { text: hardwareAddresses().join(" "), readAt: performance.now() };
+    return this.#hardware.text;
+  }
+
+  /** A reply of the leader, which says who rightly answers for the addresses. */
+  onReply(reply: AgentReply): void {
+    if (this.#holders.take(reply)) this.#addresses.dueAt = 0;
+  }
+
+  #tick(): void {
+    const now = performance.now();
+    for (const queue of this.#queues) {
+      const { running, dueAt, checks } = queue;
+      if (running === null && now >= dueAt && checks.length > 0) void this.#round(queue);
+      else if (running !== null && now > running.since + STUCK_MS)
+        this.#keep(running.check, stuck(running.check));
+    }
+  }
+
+  async #round(queue: Queue): Promise<void> {
+    const { checks, perRound, everyMs } = queue;
+    const startedAt = performance.now();
+    queue.dueAt = startedAt + everyMs;
+    for (let left = Math.min(perRound, checks.length); left > 0 && this.#timer !== null; left--) {
+      const check = checks[queue.next];
+      if (check === undefined) break;
+      queue.next = (queue.next + 1) % checks.length;
+      queue.running = { check, since: performance.now() };
+      const before = this.#found.get(check) ?? [];
+      this.#keep(check, await check.run().catch(() => before));
+    }
+    queue.running = null;
+    if (checks.some((check) => this.#found.get(check)?.some(({ blocks }) => blocks)))
+      queue.dueAt = Math.min(queue.dueAt, startedAt + SLOW_BLOCKED_MS - QUICK_MS / 2);
+  }
+
+  #keep(check: Check, faults: readonly GroupFault[]): void {
+    if (this.#timer === null || JSON.stringify(faults) === JSON.stringify(this.#found.get(check) ?? []))
+      return;
+    if (faults.length === 0) this.#found.delete(check);
+    else this.#found.set(check, faults);
+    const all = [...this.#found.values()]
+      .flat()
+      .sort((a, b) => Number(b.blocks) - Number(a.blocks) || (a.message < b.message ? -1 : 1));
+    this.#log(all);
+    this.#tell(all);
+  }
+
+  #tell(all: readonly GroupFault[]): void {
+    const byGroup = new Map<string, HostFault[]>([...this.#reported.keys()].map((group) => [group, []]));
+    for (const { group, ...fault } of all) byGroup.set(group, [...(byGroup.get(group) ?? []), fault]);
+    const before = this.#reported;
+    this.#reported = new Map();
+    for (const [group, faults] of byGroup) {
+      const text = JSON.stringify(faults);
+      if (faults.length > 0) this.#reported.set(group, text);
+      if (text === before.get(group)) continue;
+      if (this.#untold.size === 0) setImmediate(() => this.#tellNext());
+      this.#untold.set(group, faults);
+    }
+  }
+
+  /** One group at a time, so that a fault of a thousand groups does not hold up the renewal of their leases. */
+  #tellNext(): void {
+    const [next] = this.#untold;
+    if (next === undefined || this.#timer === null) return;
+    this.#untold.delete(next[0]);
+    if (this.#untold.size > 0) setImmediate(() => this.#tellNext());
+    this.#options.onChecked(...next);
+  }
+
+  /** One line for a fault, however many groups it concerns. */
+  #log(all: readonly GroupFault[]): void {
+    const { log } = this.#options;
+    const before = this.#logged;
+    this.#logged = new Map(all.map(({ message, code }) => [message, code]));
+    for (const [message, code] of before)
+      if (!this.#logged.has(message))
+        log.info({ event: "preflight", code }, `this fault is gone: ${message}`);
+    for (const [message, code] of this.#logged) {
+      if (before.has(message)) continue;
+      const faults = all.filter((fault) => fault.message === message);
+      const blocks = faults.some((fault) => fault.blocks);
+      log.warn(
+        { event: "preflight", code, blocks, groups: faults.map(({ group }) => group) },
+        blocks ? `this host could not take over: ${message}` : message,
+      );
+    }
+  }
+}
+
+function stuck({ what, groups }: Check): GroupFault[] {
+  const message = `the check of ${what} has not ended. Look for a file system that does not answer`;
+  return groups.map(({ group }) => ({ group, code: "hands_check_stuck", message, blocks: false }));
+}
+
+class HeardHolders implements Holders {
+  #reply: AgentReply | null = null;
+  /** The last list that was heard; the same object until it changes. */
+  #known = { text: "", list: [] as readonly string[] };
+
+  /** True: there is a new list of hardware addresses. */
+  take(reply: AgentReply): boolean {
+    if (reply.index < (this.#reply?.index ?? 0)) return false;
+    this.#reply = reply;
+    const { holderHardware: text } = reply;
+    if (text === undefined || text === this.#known.text) return false;
+    this.#known = { text, list: text.split(" ") };
+    return true;
+  }
+
+  get hardware(): readonly string[] | null {
+    return this.#reply?.holderHardware === undefined ? null : this.#known.list;
+  }
+
+  isElsewhere(group: string): boolean | null {
+    const word = this.#reply?.groups.find((one) => one.group === group);
+    return word === undefined || word.primary === null ? null : word.held === null;
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * Watches one process. Finding it may take a program's run, so that is done seldom; that it still runs is one read of
+ * /proc, which is done twenty times a second.
+ */
+import type { ProcessWatch } from "../../config/host-config.js";
+import { describeWatch, type Found, findProcess, startOf } from "./find-process.js";
+
+/** Between two reads of /proc. Unit: ms. */
+const LOOK_MS = 50;
+/** Between two searches for a process that is absent, and for one that runs. Unit: ms. */
+const FIND_MS = 1000;
+const FIND_AGAIN_MS = 5000;
+/** After a process has ended, its manager has so long to name a successor. Unit: ms. */
+const SUCCESSOR_MS = 40;
+
+/** Calls `onFound` with the first result and with each change, until `signal` is aborted. Never rejects. */
+export async function watchProcess(
+  watch: ProcessWatch,
+  onFound: (found: Found) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  let told = "";
+  const tell = (found: Found): void => {
+    const text = found.kind === "running" ? found.kind : found.why;
+    if (text !== told && !signal.aborted) onFound(found);
+    told = text;
+  };
+  const isManaged = watch.kind === "unit" || watch.kind === "container";
+  const mainEnded = { kind: "absent", why: `the main process of ${describeWatch(watch)} has ended` } as const;
+  /** A manager may name a process for a moment after its end. */
+  let ended: number | null = null;
+  let finding = findProcess(watch);
+  while (!signal.aborted) {
+    const found = await finding;
+    const pid = found.kind === "running" ? found.pid : null;
+    const start = pid === null ? null : startOrElse(pid, null);
+    // Any other pid that /proc lacks belongs to another pid namespace: then only the manager can tell.
+    tell(start === null && pid !== null && pid === ended ? mainEnded : found);
+    if (pid === null || start === null) {
+      finding = pause(FIND_MS).then(() => findProcess(watch));
+      continue;
+    }
+    const hasEnded = await whileRunning(watch, pid, start, signal);
+    finding = findProcess(watch);
+    if (!hasEnded) continue;
+    ended = pid;
+    if (!isManaged) continue;
+    const answer = await Promise.race([finding, pause(SUCCESSOR_MS)]);
+    if (answer === undefined || answer.kind === "unknown") tell(mainEnded);
+  }
+}
+
+/** True: the process has ended. False: it counts as absent, as in a paused container, or the watch is over. */
+async function whileRunning(
+  watch: ProcessWatch,
+  pid: number,
+  start: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  let isAbsent = false;
+  for (let ms = LOOK_MS; !signal.aborted && !isAbsent; ms += LOOK_MS) {
+    await pause(LOOK_MS);
+    if (startOrElse(pid, start) !== start) return true;
+    // Not waited for: a manager that hangs must not hold up the reads.
+    if (ms % FIND_AGAIN_MS === 0)
+      void findProcess(watch).then(({ kind }) => {
+        isAbsent ||= kind === "absent";
+      });
+  }
+  return false;
+}
+
+/** An agent that is out of file descriptors has learnt nothing of the process. */
+function startOrElse(pid: number, known: number | null): number | null {
+  try {
+    return startOf(pid);
+  } catch {
+    return known;
+  }
+}
+
+function pause(ms: number): Promise<undefined> {
+  return new Promise((resolve) => setTimeout(() => resolve(undefined), ms).unref());
+}

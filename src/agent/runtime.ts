@@ -1,0 +1,153 @@
+/**
+ * The loop between the agent's core (core/agent) and its host: inputs one at a time, effects in order. No policy.
+ *
+ * Invariants: the holder is never entered twice at once; it hears the time before anything else when a tick is due, so
+ * that a process which stood still knows it; of the highest epochs one write is under way, and the newest waits.
+ */
+import type { Holder } from "../core/agent/agent.js";
+import type { AgentEffect, AgentEvent, AgentInput, Memory } from "../core/agent/contract.js";
+import type { AgentReport } from "../core/model/agent.js";
+import { EXIT_SOFTWARE } from "../runtime/failure.js";
+import type { Host } from "./host/contract.js";
+
+/** What the effects need of the world. */
+export interface AgentWorld {
+  readonly host: Pick<Host, "arm" | "open" | "close" | "hook">;
+  /** Rejects when the disk fails: then it is tried again. */
+  persist(memory: Memory): Promise<void>;
+  /** A write failed, and is tried again. */
+  onDiskFailed(thrown: unknown): void;
+  report(report: AgentReport): void;
+  publish(event: AgentEvent): void;
+  /** Called once. `thrown` is what broke, if something did. */
+  halt(code: number, reason: string, thrown: unknown): void;
+}
+
+/** Two clocks of the host (core/agent/contract.ts, `tick`). Unit: ms. */
+export interface AgentClocks {
+  readonly monoMs: () => number;
+  readonly asleepMs: () => number;
+}
+
+/** A disk that failed is tried again after so long. What is held stays held meanwhile. */
+const DISK_RETRY_MS = 1_000;
+
+export class AgentRuntime {
+  private readonly holder: Holder;
+  private readonly world: AgentWorld;
+  private readonly waiting: AgentInput[] = [];
+  private readonly hooks = new Map<number, AbortController>();
+  private readonly writes: Extract<AgentEffect, { kind: "persist" }>[] = [];
+  private isWriting = false;
+  private clock: { readonly tickMs: number; readonly clocks: AgentClocks; tickedAtMonoMs: number } | null =
+    null;
+  private isRunning = false;
+  private isHalted = false;
+
+  constructor(holder: Holder, world: AgentWorld) {
+    this.holder = holder;
+    this.world = world;
+  }
+
+  /** Begins to tick, after `restored` was posted; the returned function ends it. */
+  startClock(tickMs: number, clocks: AgentClocks): () => void {
+    this.clock = { tickMs, clocks, tickedAtMonoMs: Number.NEGATIVE_INFINITY };
+    const tick = (): void => this.post();
+    tick();
+    const timer = setInterval(tick, tickMs);
+    return () => {
+      clearInterval(timer);
+      this.clock = null;
+    };
+  }
+
+  /** Takes inputs; they are handled at once unless the holder is busy with another one. */
+  post(...inputs: readonly AgentInput[]): void {
+    this.waiting.push(...inputs);
+    if (this.isRunning) return;
+    this.isRunning = true;
+    try {
+      for (let input = this.next(); input !== undefined && !this.isHalted; input = this.next())
+        for (const effect of this.holder.step(input)) this.perform(effect);
+    } catch (thrown) {
+      this.halt(
+        EXIT_SOFTWARE,
+        "this agent found a bug in itself and stopped, and its leases run out: restart it, and report this",
+        thrown,
+      );
+    } finally {
+      this.isRunning = false;
+    }
+  }
+
+  private next(): AgentInput | undefined {
+    const { clock } = this;
+    const monoMs = clock?.clocks.monoMs() ?? 0;
+    if (clock === null || monoMs - clock.tickedAtMonoMs < clock.tickMs / 2) return this.waiting.shift();
+    clock.tickedAtMonoMs = monoMs;
+    return { kind: "tick", monoMs, asleepMs: clock.clocks.asleepMs() };
+  }
+
+  private perform(effect: AgentEffect): void {
+    const { world } = this;
+    switch (effect.kind) {
+      case "arm":
+        return this.carryOut(effect.op, world.host.arm(effect));
+      case "open":
+        return this.carryOut(effect.op, world.host.open(effect));
+      case "close":
+        return this.carryOut(effect.op, world.host.close(effect));
+      case "persist":
+        this.writes.push(effect);
+        void this.write();
+        return;
+      case "report":
+        return world.report(effect.report);
+      case "hook": {
+        const { run } = effect;
+        const controller = new AbortController();
+        this.hooks.set(run, controller);
+        void world.host.hook(effect.hook, controller.signal).then((outcome) => {
+          this.hooks.delete(run);
+          this.post({ kind: "hooked", run, outcome });
+        });
+        return;
+      }
+      case "cancel":
+        return this.hooks.get(effect.run)?.abort();
+      case "publish":
+        return world.publish(effect.event);
+      case "halt":
+        return this.halt(0, effect.reason, null);
+    }
+  }
+
+  private carryOut(op: number, work: Promise<string | null>): void {
+    void work.then((failure) => this.post({ kind: "performed", op, failure }));
+  }
+
+  /** Writes the newest, which holds all that those before it hold. */
+  private async write(): Promise<void> {
+    if (this.isWriting) return;
+    this.isWriting = true;
+    for (let newest = this.writes.at(-1); newest !== undefined; newest = this.writes.at(-1)) {
+      const count = this.writes.length;
+      try {
+        await this.world.persist(newest.memory);
+      } catch (thrown) {
+        this.world.onDiskFailed(thrown);
+        await new Promise((resolve) => setTimeout(resolve, DISK_RETRY_MS).unref());
+        continue;
+      }
+      for (const { write } of this.writes.splice(0, count)) this.post({ kind: "persisted", write });
+    }
+    this.isWriting = false;
+  }
+
+  private halt(code: number, reason: string, thrown: unknown): void {
+    if (this.isHalted) return;
+    this.isHalted = true;
+    for (const hook of this.hooks.values()) hook.abort();
+    this.world.halt(code, reason, thrown);
+  }
+}

@@ -1,0 +1,49 @@
+/**
+ * TLS for the admin client. grpc-js's own credentials compare host names, refuse an expired witness, and do not say
+ * why a connection failed, so the handshake is that of io/tls/handshake.ts.
+ */
+import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";
+import type { ClientTrust } from "../io/tls/credentials.js";
+import { type Handshake, shakeHands } from "../io/tls/handshake.js";
+
+/** How a client logs in: by the certificate in `trust`, or by a token. */
+export interface Login {
+  readonly trust: ClientTrust;
+  readonly token?: string;
+}
+
+export class WitnessCredentials extends ChannelCredentials {
+  /** How the last handshake ended; null: none has. */
+  handshake: Handshake | null = null;
+  readonly #trust: ClientTrust;
+
+  constructor(trust: ClientTrust) {
+    super();
+    this.#trust = trust;
+  }
+
+  override _isSecure(): boolean {
+    return true;
+  }
+
+  override _equals(other: ChannelCredentials): boolean {
+    return other === this;
+  }
+
+  override _createSecureConnector(): experimental.SecureConnector {
+    return {
+      connect: (tcp) =>
+        new Promise((resolve, reject) => {
+          const socket = shakeHands(tcp, this.#trust, (result) => {
+            this.handshake = result;
+            if (result.kind === "verified") return resolve({ socket, secure: true });
+            socket.destroy();
+            reject(new Error(result.what));
+          });
+        }),
+      waitForReady: () => Promise.resolve(),
+      getCallCredentials: () => CallCredentials.createEmpty(),
+      destroy: () => {},
+    };
+  }
+}

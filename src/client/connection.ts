@@ -1,0 +1,485 @@
+/**
+ * The other end of the admin API: one connection to one witness, for the command line and for programs of ours.
+ *
+ * It answers the one question that matters after a failed write: may it have happened? A connection is made
+ * ready before anything is sent, so `admin_unreachable` means that nothing was. After that, a write that ends
+ * without the witness's own word is the refusal `unknown_outcome`, whatever the network said. grpc-js has no
+ * connect timeout of its own and would read proxy variables from the environment; both are settled here.
+ */
+
+import { Client, connectivityState, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
+import { type AdminRequest, type AdminResponse, isWrite, type Refusal, refuse } from "../core/model/admin.js";
+import { isSafeToRetry } from "../core/model/code.js";
+import type { NotifyTestReport } from "../core/model/notify.js";
+import { Deadline } from "../io/net/deadline.js";
+import { dial } from "../io/net/dial.js";
+import { splitHostPort } from "../io/net/host-port.js";
+import type { Identity } from "../io/tls/verify.js";
+import { type BeatReceipt, beatReceipt } from "../protocol/admin/beat.js";
+import { fromGrpcStatus } from "../protocol/admin/grpc-status.js";
+import { type AdminMethodName, adminMethod } from "../protocol/admin/proto.js";
+import {
+  beatQuery,
+  type HistoryQuery,
+  historyQuery,
+  type NotifyTestQuery,
+  notifyTestQuery,
+  type WatchQuery,
+  watchQuery,
+  writeRequest,
+} from "../protocol/admin/requests.js";
+import { ADDED, VOCABULARY_KEY } from "../protocol/admin/vocabulary.js";
+import {
+  answerCodec,
+  type BackupChunk,
+  backupChunk,
+  type HistoryPage,
+  historyPage,
+  type WatchMessage,
+  watchMessage,
+} from "../protocol/admin/wire.js";
+import {
+  type ConfigAdoption,
+  type ConfigProposal,
+  type ConfigQuery,
+  type ConfigReport,
+  type ConfigTrial,
+  configAdoption,
+  configProposal,
+  configQuery,
+  configReport,
+  configTrial,
+} from "../protocol/admin/wire-config.js";
+import { notifyTestReport } from "../protocol/admin/wire-notify.js";
+import type { Codec, WireObject } from "../protocol/protobuf/codec.js";
+import { abortableTarget } from "./abortable-target.js";
+import { type Login, WitnessCredentials } from "./connection-tls.js";
+
+/** Stable codes of a call that got no word from the witness; docs/errors.md explains each. */
+export const ADMIN_CLIENT_CODES = {
+  admin_unreachable: "no connection to that address in time; nothing was sent",
+  admin_no_answer: "the connection broke or the time ran out before a read was answered",
+  admin_failed: "the server at that address is not a witness of this release, or it failed",
+  admin_no_tls: "a login was given, and the witness does not answer with TLS; nothing was sent",
+  admin_untrusted:
+    "the server at that address has no witness certificate from this cluster; nothing was sent",
+} as const satisfies Record<string, string>;
+
+export type AdminClientCode = keyof typeof ADMIN_CLIENT_CODES;
+
+/** A call that got no word from the witness; never thrown for a write that may have happened. */
+export class AdminClientError extends Error {
+  override readonly name = "AdminClientError";
+  readonly code: AdminClientCode;
+  /** Another witness, or the same one later, may answer. */
+  readonly retriable: boolean;
+
+  constructor(code: AdminClientCode, message: string, cause: unknown) {
+    super(message, { cause });
+    this.code = code;
+    this.retriable = code !== "admin_failed";
+  }
+}
+
+/** What became of one entry of an exercise: it is applied at `index` of the log, or refused. */
+export type ExerciseAnswer = { readonly kind: "applied"; readonly index: number } | Refusal;
+
+/** One connection to one witness. */
+export interface AdminConnection {
+  readonly address: string;
+  /** What the certificate of the witness proves; absent without TLS. */
+  readonly witness?: Identity | undefined;
+  /** Refusals are values; throws `AdminClientError` as described there. */
+  request(request: AdminRequest, timeoutMs: number): Promise<AdminResponse>;
+  history(query: HistoryQuery, timeoutMs: number): Promise<HistoryPage | Refusal>;
+  /**
+   * Yields until the consumer breaks, `signal` aborts, or the stream ends. Returns the refusal with which the witness
+   * ended it; throws `AdminClientError` when the connection broke.
+   */
+  watch(query: WatchQuery, signal: AbortSignal): AsyncGenerator<WatchMessage, Refusal | null, undefined>;
+  /**
+   * Yields the chunks of a backup; `silenceMs` without one ends it. Returns the refusal with which the witness
+   * ended it; throws `AdminClientError` when the connection broke.
+   */
+  backup(silenceMs: number): AsyncGenerator<BackupChunk, Refusal | null, undefined>;
+  /** One answer for each entry, in their order; a refusal if the witness took none because it does not lead. */
+  exercise(entries: readonly Uint8Array[], timeoutMs: number): Promise<readonly ExerciseAnswer[] | Refusal>;
+  /** Has the witness send test messages. Throws `AdminClientError` when it gives no word. */
+  testNotify(query: NotifyTestQuery, timeoutMs: number): Promise<NotifyTestReport | Refusal>;
+  /** Sends one beat. Throws `AdminClientError` when the witness gives no word. */
+  beat(name: string, timeoutMs: number): Promise<BeatReceipt | Refusal>;
+  getConfig(query: ConfigQuery, timeoutMs: number): Promise<ConfigReport | Refusal>;
+  tryConfig(proposal: ConfigProposal, timeoutMs: number): Promise<ConfigTrial | Refusal>;
+  applyConfig(proposal: ConfigProposal, timeoutMs: number): Promise<AdminResponse>;
+  adoptConfig(adoption: ConfigAdoption, timeoutMs: number): Promise<AdminResponse>;
+  close(): void;
+}
+
+/** Of a document; well below what a witness takes in one message. Unit: bytes. */
+const PIECE_BYTES = 32 * 1024;
+
+const CHANNEL_OPTIONS = {
+  "grpc.enable_http_proxy": 0,
+  "grpc.use_local_subchannel_pool": 1,
+  "grpc.service_config_disable_resolution": 1,
+  "grpc.enable_retries": 0,
+  "grpc.keepalive_time_ms": 5_000,
+  "grpc.keepalive_timeout_ms": 5_000,
+  "grpc.initial_reconnect_backoff_ms": 100,
+  "grpc.max_reconnect_backoff_ms": 1_000,
+  "grpc.max_receive_message_length": 64 * 1024 * 1024,
+};
+
+/**
+ * Connects to a witness; throws `AdminClientError` `admin_unreachable` when that takes longer than `timeoutMs`, or when
+ * `signal` says that nobody waits for it any more. `address` is `host:port`, or `unix:PATH` of a local socket, where
+ * `login` is not needed. With a `login` nothing is sent to a port without TLS.
+ */
+export async function connectAdmin(
+  address: string,
+  timeoutMs: number,
+  signal?: AbortSignal,
+  login?: Login,
+): Promise<AdminConnection> {
+  const deadline = Deadline.in(timeoutMs);
+  const tls = login === undefined || address.startsWith("unix:") ? null : new WitnessCredentials(login.trust);
+  const metadata = new Metadata();
+  metadata.set(VOCABULARY_KEY, String(ADDED.length));
+  if (tls !== null && login?.token !== undefined) metadata.set("authorization", `Bearer ${login.token}`);
+  const failed = new AbortController();
+  const { target, options } = abortableTarget(address, failed.signal);
+  let client: Client;
+  try {
+    client = new Client(target, tls ?? credentials.createInsecure(), { ...CHANNEL_OPTIONS, ...options });
+  } catch (thrown) {
+    throw new AdminClientError("admin_unreachable", `${address} is not an address: give host:port`, thrown);
+  }
+  const said = await ready(client, deadline, signal);
+  const handshake = tls?.handshake;
+  if (said === null)
+    return {
+      ...connection(client, address, metadata),
+      witness: handshake?.kind === "verified" ? handshake.identity : undefined,
+    };
+  client.close();
+  if (said !== "refused") failed.abort();
+  if (handshake?.kind === "invalid")
+    throw new AdminClientError(
+      "admin_untrusted",
+      `${address} is not trusted: ${handshake.what}. Is the identity or CA file that of this cluster?`,
+      null,
+    );
+  if (handshake?.kind === "failed")
+    throw new AdminClientError(
+      "admin_no_tls",
+      `${address}: ${handshake.what}. If this cluster has no TLS, give --identity none`,
+      null,
+    );
+  const failure = said === "refused" ? await whatIsThere(address, deadline) : said;
+  throw new AdminClientError(
+    "admin_unreachable",
+    `no witness answers at ${address} (${failure}): is it running, and is this its admin address?`,
+    null,
+  );
+}
+
+/**
+ * Null when the channel is ready, else why not. A refusal of the host ends the wait at once, silence does at
+ * the end.
+ */
+function ready(client: Client, deadline: Deadline, signal: AbortSignal | undefined): Promise<string | null> {
+  const channel = client.getChannel();
+  const endAt = Date.now() + deadline.leftMs;
+  return new Promise((resolve) => {
+    const end = (said: string | null): void => {
+      signal?.removeEventListener("abort", giveUp);
+      resolve(said);
+    };
+    const giveUp = (): void => end("given up");
+    const look = (): void => {
+      // Also called when the channel is closed, after the wait was given up.
+      if (signal?.aborted) return giveUp();
+      const state = channel.getConnectivityState(true);
+      if (state === connectivityState.READY) end(null);
+      else if (state === connectivityState.TRANSIENT_FAILURE) end("refused");
+      else {
+        channel.watchConnectivityState(state, endAt, (late) => {
+          if (late === undefined) look();
+          else end("silence");
+        });
+      }
+    };
+    signal?.addEventListener("abort", giveUp);
+    look();
+  });
+}
+
+const NETWORK_WORDS: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "connection refused",
+  ENOENT: "there is no such socket",
+  EACCES: "permission denied; try sudo",
+  EHOSTUNREACH: "no route to it",
+  ENETUNREACH: "no route to it",
+  ENOTFOUND: "its name does not resolve",
+  EAI_AGAIN: "its name does not resolve",
+};
+
+/** Why no channel came about, which gRPC does not tell: what the system says of a plain connection. */
+function whatIsThere(address: string, deadline: Deadline): Promise<string> {
+  const to = address.startsWith("unix:") ? { path: address.slice("unix:".length) } : splitHostPort(address);
+  if (typeof to === "string") return Promise.resolve(`the address ${to}`);
+  return new Promise((resolve) => {
+    const { leftMs } = deadline;
+    const timer = setTimeout(() => end("silence"), leftMs);
+    const end = (words: string): void => {
+      clearTimeout(timer);
+      stop();
+      resolve(words);
+    };
+    const stop = dial({ to, timeoutMs: leftMs }, (result) => {
+      if (result instanceof Error) {
+        const { code, message } = result as NodeJS.ErrnoException;
+        end(NETWORK_WORDS[code ?? ""] ?? code ?? message);
+      } else {
+        result.destroy();
+        end("something listens there that does not speak gRPC");
+      }
+    });
+  });
+}
+
+function connection(client: Client, address: string, metadata: Metadata): AdminConnection {
+  function unary(
+    name: AdminMethodName,
+    wire: WireObject,
+    timeoutMs: number,
+  ): Promise<WireObject | ServiceError> {
+    const method = adminMethod(name);
+    return new Promise((resolve) => {
+      client.makeUnaryRequest(
+        method.path,
+        method.requestSerialize,
+        method.responseDeserialize,
+        wire,
+        metadata,
+        { deadline: Date.now() + timeoutMs },
+        (error, answer) => resolve(error ?? answer ?? {}),
+      );
+    });
+  }
+
+  /** The document goes in pieces, and all else with the first one. */
+  function propose(
+    name: AdminMethodName,
+    proposal: ConfigProposal,
+    timeoutMs: number,
+  ): Promise<WireObject | ServiceError> {
+    const method = adminMethod(name);
+    const document = Buffer.from(proposal.document);
+    return new Promise((resolve) => {
+      const call = client.makeClientStreamRequest(
+        method.path,
+        method.requestSerialize,
+        method.responseDeserialize,
+        metadata,
+        { deadline: Date.now() + timeoutMs },
+        (error, answer) => resolve(error ?? answer ?? {}),
+      );
+      for (let at = 0; at === 0 || at < document.length; at += PIECE_BYTES)
+        call.write({
+          ...(at === 0 ? configProposal.encode(proposal) : {}),
+          document: document.subarray(at, at + PIECE_BYTES),
+        });
+      call.end();
+    });
+  }
+
+  /** `writeMs`: the time that a write had; null: it is a read. */
+  function read<T>(answer: WireObject | ServiceError, codec: Codec<T>, writeMs: number | null): T | Refusal {
+    if (!(answer instanceof Error)) return readAnswer(address, codec, answer);
+    const refusal = fromGrpcStatus(answer);
+    if (refusal !== null) return refusal;
+    if (writeMs !== null && answer.code !== status.UNIMPLEMENTED) return lostWrite(answer, address, writeMs);
+    throw noWord(answer, address);
+  }
+
+  return {
+    address,
+    close: () => client.close(),
+
+    getConfig: async (query, ms) =>
+      read(await unary("GetConfig", configQuery.encode(query), ms), configReport, null),
+    tryConfig: async (proposal, ms) => read(await propose("TryConfig", proposal, ms), configTrial, null),
+    applyConfig: async (proposal, ms) =>
+      read(await propose("ApplyConfig", proposal, ms), answerCodec("accepted"), ms),
+    adoptConfig: async (adoption, ms) =>
+      read(await unary("AdoptConfig", configAdoption.encode(adoption), ms), answerCodec("accepted"), ms),
+
+    async request(request, timeoutMs) {
+      const { method, wire } = writeRequest(request);
+      const answer = await unary(method, wire, timeoutMs);
+      return isWrite(request)
+        ? read(answer, answerCodec("accepted"), timeoutMs)
+        : read(answer, answerCodec(request.kind), null);
+    },
+
+    async history(query, timeoutMs) {
+      const answer = await unary("History", historyQuery.encode(query), timeoutMs);
+      if (!(answer instanceof Error)) return readAnswer(address, historyPage, answer);
+      const refusal = fromGrpcStatus(answer);
+      if (refusal !== null) return refusal;
+      throw noWord(answer, address);
+    },
+
+    async testNotify(query, timeoutMs) {
+      const answer = await unary("TestNotify", notifyTestQuery.encode(query), timeoutMs);
+      if (!(answer instanceof Error)) return readAnswer(address, notifyTestReport, answer);
+      const refusal = fromGrpcStatus(answer);
+      if (refusal !== null) return refusal;
+      throw noWord(answer, address);
+    },
+
+    async beat(name, timeoutMs) {
+      const answer = await unary("Beat", beatQuery.encode({ name }), timeoutMs);
+      if (!(answer instanceof Error)) return readAnswer(address, beatReceipt, answer);
+      const refusal = fromGrpcStatus(answer);
+      if (refusal !== null) return refusal;
+      throw noWord(answer, address);
+    },
+
+    async exercise(entries, timeoutMs) {
+      const method = adminMethod("Exercise");
+      const call = client.makeBidiStreamRequest(
+        method.path,
+        method.requestSerialize,
+        method.responseDeserialize,
+        metadata,
+        { deadline: Date.now() + timeoutMs },
+      );
+      for (const [tag, data] of entries.entries()) call.write({ requests: [{ tag, data }] });
+      call.end();
+      const answers: ExerciseAnswer[] = [];
+      try {
+        for await (const wire of call as AsyncIterable<ExerciseAnswers>)
+          for (const { tag, index, refused } of wire.answers)
+            answers[tag] = refused
+              ? refuse(refused.code, refused.message, refused.leader ?? null)
+              : index === undefined
+                ? refuse("unknown_outcome", `${address} reported an outcome that this release does not know`)
+                : { kind: "applied", index: Number(index) };
+      } catch (error) {
+        if (!isServiceError(error)) throw error;
+        const refusal = fromGrpcStatus(error);
+        if (refusal !== null) return refusal;
+        throw noWord(error, address);
+      }
+      const refusals = answers.filter((one) => one.kind === "refused");
+      if (refusals.length < answers.length) return answers;
+      return refusals.find(({ code }) => isSafeToRetry(code)) ?? answers;
+    },
+
+    async *backup(silenceMs) {
+      const method = adminMethod("Backup");
+      const call = client.makeServerStreamRequest(
+        method.path,
+        method.requestSerialize,
+        method.responseDeserialize,
+        {},
+        metadata,
+      );
+      const timer = setTimeout(() => call.cancel(), silenceMs);
+      try {
+        for await (const wire of call) {
+          timer.refresh();
+          yield readAnswer(address, backupChunk, wire);
+        }
+        return null;
+      } catch (error) {
+        if (!isServiceError(error)) throw error;
+        const refusal = fromGrpcStatus(error);
+        if (refusal !== null) return refusal;
+        throw noWord(error, address);
+      } finally {
+        clearTimeout(timer);
+        call.cancel();
+      }
+    },
+
+    async *watch(query, signal) {
+      const method = adminMethod("Watch");
+      const call = client.makeServerStreamRequest(
+        method.path,
+        method.requestSerialize,
+        method.responseDeserialize,
+        watchQuery.encode(query),
+        metadata,
+      );
+      const cancel = () => call.cancel();
+      signal.addEventListener("abort", cancel, { once: true });
+      if (signal.aborted) cancel();
+      try {
+        for await (const wire of call) yield readAnswer(address, watchMessage, wire);
+        return null;
+      } catch (error) {
+        if (signal.aborted) return null;
+        if (!isServiceError(error)) throw error;
+        const refusal = fromGrpcStatus(error);
+        if (refusal !== null) return refusal;
+        throw noWord(error, address);
+      } finally {
+        signal.removeEventListener("abort", cancel);
+        call.cancel();
+      }
+    },
+  };
+}
+
+/** The message of that name, as protobuf gives it. */
+interface ExerciseAnswers {
+  readonly answers: readonly { readonly tag: number; readonly index?: string; readonly refused?: Refusal }[];
+}
+
+function readAnswer<T>(address: string, codec: Codec<T>, wire: unknown): T {
+  try {
+    return codec.decode(wire);
+  } catch (error) {
+    const text = error instanceof Error ? error.message : String(error);
+    throw new AdminClientError(
+      "admin_failed",
+      `${address} sent an answer that this program cannot read: ${text}; are both of the same release?`,
+      error,
+    );
+  }
+}
+
+function lostWrite(error: ServiceError, address: string, timeoutMs: number): Refusal {
+  const why =
+    error.code === status.DEADLINE_EXCEEDED ? `no answer within ${Math.ceil(timeoutMs)} ms` : error.details;
+  return {
+    kind: "refused",
+    code: "unknown_outcome",
+    message: `${address} was asked, then: ${why}. It may have happened: look at the status before trying again`,
+    leader: null,
+  };
+}
+
+function noWord(error: ServiceError, address: string): AdminClientError {
+  switch (error.code) {
+    case status.UNAVAILABLE:
+    case status.DEADLINE_EXCEEDED:
+    case status.CANCELLED:
+      return new AdminClientError("admin_no_answer", `${address} gave no answer: ${error.details}`, error);
+    case status.UNIMPLEMENTED:
+      return new AdminClientError(
+        "admin_failed",
+        `${address} does not know this request (${error.details}): is it a witness's \`admin\` address (usually port 7401, not its \`peer\` address), and does that witness run this release?`,
+        error,
+      );
+    default:
+      return new AdminClientError("admin_failed", `${address} failed: ${error.details}`, error);
+  }
+}
+
+function isServiceError(error: unknown): error is ServiceError {
+  return error instanceof Error && "code" in error && "details" in error && "metadata" in error;
+}

@@ -1,0 +1,346 @@
+/**
+ * What is legal and unwise: warnings of `config check`, each with a stable code, a path and a remedy.
+ *
+ * Functions of the configuration, and of round trips where somebody measured them; patterns are tried, which takes
+ * time. A warning never stops a witness: a laboratory has two sites on one host, and knows it.
+ */
+
+import type { WitnessId } from "../core/base/ids.js";
+import type { ClusterConfig, GroupConfig, GroupSite, ProbeSpec, TargetConfig } from "../core/model/config.js";
+import { majority } from "../core/model/config.js";
+import { holderTimerMs, KERNEL_SLACK_MS, leaseTerms } from "../core/model/lease.js";
+import { BODY_MAX } from "../io/limits/probes.js";
+import { isSecretName } from "../io/secrets/detect.js";
+import { modeWarning } from "../io/tls/warnings.js";
+import { slowLine } from "../kinds/checks/http/pattern.js";
+import { isInside } from "../kinds/routes/zone/zone-names.js";
+import type { Advice, Warn } from "../schema/advice-codes.js";
+import type { Path } from "../schema/problem.js";
+import { formatDuration, plainHost } from "../schema/values.js";
+import { commandsOfGroup, commandsOfReceivers } from "./commands.js";
+import { CORES_SENSIBLE, MEMORY_SENSIBLE, startsProgram, witnessCost } from "./cost.js";
+import { adviseRecords } from "./record-advise.js";
+import { adviseRoutes } from "./route-advise.js";
+import { singleProbes } from "./single-probes.js";
+
+/** A measured round trip between two witnesses. */
+export interface MeasuredRtt {
+  readonly from: WitnessId;
+  readonly to: WitnessId;
+  readonly rttMs: number;
+}
+
+/** An election needs a round trip, and a heartbeat lost must not start one: ten round trips leave room for both. */
+const ELECTION_RTTS = 10;
+/** An exchange over a WAN takes so long, whatever the interval; overlapping probes are meant below it. Unit: ms. */
+const TIMEOUT_SENSIBLE_MS = 250;
+const EXEC_INTERVAL_SENSIBLE_MS = 1000;
+/** Where packages put the plugins of Nagios, Icinga and others. */
+const PLUGIN = /\/(nagios|monitoring-plugins)\/.*check_[^/]+$/;
+/** Patterns are tried for so long in all; whoever reads a configuration for a witness waits for 5 s. Unit: ms. */
+const TRIALS_MS = 1000;
+const FALSE_ALARM_SENSIBLE = { min: 1e-12, max: 1e-3 };
+
+/** Everything unwise in the configuration, in no promised order. */
+export function adviseConfig(config: ClusterConfig, measured: readonly MeasuredRtt[] = []): Advice[] {
+  const advice: Advice[] = [];
+  const warn: Warn = (code, path, message, remedy) => {
+    advice.push({ code, path, message, remedy });
+  };
+  adviseWitnesses(config, warn);
+  advisePeers(config, warn);
+  adviseRecords(config, warn);
+  adviseTimings(config, measured, warn);
+  adviseCost(config, warn);
+  adviseTls(config, warn);
+  adviseZones(config, warn);
+  for (const group of config.groups) adviseGroup(config, group, warn);
+  advisePatterns(config, warn);
+  for (const { command, path } of commandsOfReceivers(config.notify ?? []))
+    adviseCommand(command, path, warn);
+  return advice;
+}
+
+function adviseCost(config: ClusterConfig, warn: Warn): void {
+  const { targets, probesPerSecond, cpuCores, memoryBytes } = witnessCost(config);
+  const split = "split the groups between clusters; more witnesses do not help, as each probes every target.";
+  if (cpuCores > CORES_SENSIBLE) {
+    const message = `${Math.round(probesPerSecond)} probes a second take about ${Math.round(cpuCores * 100)} % of a core at each witness; above ${CORES_SENSIBLE * 100} % too little is left for a failover`;
+    warn("too_many_probes", ["groups"], message, `Write a longer \`probes.interval\`, or ${split}`);
+  }
+  if (memoryBytes > MEMORY_SENSIBLE) {
+    const message = `${targets} targets take about ${Math.round(memoryBytes / 1e6)} MB at each witness`;
+    warn(
+      "much_memory",
+      ["groups"],
+      message,
+      `Make sure that their machines have that much memory, or ${split}`,
+    );
+  }
+}
+
+function adviseTls(config: ClusterConfig, warn: Warn): void {
+  const open = modeWarning(config);
+  if (open !== null)
+    warn(open.code, config.tls === undefined ? ["witnesses"] : ["tls", "mode"], open.message, open.remedy);
+  if (config.tls?.expired === "refuse")
+    warn(
+      "expired_refused",
+      ["tls", "expired"],
+      "when the certificates expire, or a clock is wrong, nothing fails over and sites with agents stop serving",
+      "Leave it out unless your rules demand it.",
+    );
+}
+
+function adviseWitnesses(config: ClusterConfig, warn: Warn): void {
+  const { witnesses } = config;
+  const count = witnesses.length;
+  const needed = majority(config);
+  if (count < 3) {
+    const names =
+      count === 1 ? "one witness decides alone" : "two witnesses need each other for every decision";
+    warn("few_witnesses", ["witnesses"], names, "Use three: one at each site and one anywhere else.");
+  } else if (count % 2 === 0) {
+    const message = `${count} witnesses tolerate the loss of ${count - needed}, and so do ${count - 1}`;
+    warn("even_witnesses", ["witnesses"], message, "Use an odd number.");
+  }
+  for (const site of count < 3 ? [] : config.sites) {
+    const here = witnesses.filter((witness) => witness.site === site.id);
+    if (count - here.length >= needed) continue;
+    const message = `site ${site.id} holds ${here.length} of ${count} witnesses: without it there is no majority`;
+    warn(
+      "site_holds_majority",
+      ["witnesses"],
+      message,
+      "Move a witness elsewhere, ideally to a third location.",
+    );
+  }
+  for (const witness of count < 2 ? [] : witnesses) {
+    if (witness.peers.length > 1) continue;
+    const message = `witness ${witness.id} has one address: a failure of that carrier cuts it off`;
+    warn(
+      "single_peer_address",
+      ["witnesses", witness.id, "peer"],
+      message,
+      "List one address for each carrier.",
+    );
+  }
+}
+
+const ANY_ADDRESS = /^(0\.0\.0\.0|\[::\])(:|$)/;
+const LOOPBACK = /^(127\.[\d.]+|\[::1\]|localhost)(:|$)/;
+
+/** Such addresses are right only where all witnesses run on one machine. */
+function advisePeers({ witnesses }: ClusterConfig, warn: Warn): void {
+  const isLocal = (peer: string): boolean =>
+    [ANY_ADDRESS, LOOPBACK].some((form) => form.test(plainHost(peer)));
+  for (const { id, peers } of witnesses) {
+    if (witnesses.every((other) => other.id === id || other.peers.every(isLocal))) continue;
+    peers.forEach((peer, at) => {
+      if (!isLocal(peer)) return;
+      const message = `witnesses on other machines cannot reach ${peer}`;
+      const remedy = "Write the address at which the others reach this witness.";
+      warn("peer_not_reachable", ["witnesses", id, "peer", at], message, remedy);
+    });
+  }
+}
+
+function adviseTimings(config: ClusterConfig, measured: readonly MeasuredRtt[], warn: Warn): void {
+  const { timings } = config;
+  adviseLease(config, warn);
+  const worst = measured.reduce<MeasuredRtt | null>(
+    (a, b) => (a === null || b.rttMs > a.rttMs ? b : a),
+    null,
+  );
+  if (worst !== null && timings.electionMinMs < worst.rttMs * ELECTION_RTTS) {
+    const rtt = `${Math.round(worst.rttMs * 10) / 10}ms`;
+    const message = `${formatDuration(timings.electionMinMs)} is less than ${ELECTION_RTTS} round trips of ${rtt} (${worst.from} to ${worst.to})`;
+    const least = formatDuration(Math.ceil((worst.rttMs * ELECTION_RTTS) / 100) * 100);
+    warn("election_below_rtt", ["timings", "electionMin"], message, `Write at least ${least}.`);
+  }
+  if (timings.viewTimeoutMs < timings.viewIntervalMs * 4) {
+    const message = `${formatDuration(timings.viewTimeoutMs)} tolerates the loss of only ${Math.floor(timings.viewTimeoutMs / timings.viewIntervalMs) - 1} views in a row`;
+    warn(
+      "view_timeout_tight",
+      ["timings", "viewTimeout"],
+      message,
+      `Write at least ${formatDuration(timings.viewIntervalMs * 4)}.`,
+    );
+  }
+}
+
+/** A primary whose leader is lost has to live on its last lease until the next leader answers. */
+function adviseLease({ timings, groups }: ClusterConfig, warn: Warn): void {
+  const terms = leaseTerms(timings);
+  const neededMs = timings.electionMaxMs + terms.renewEveryMs;
+  if (holderTimerMs(terms) >= neededMs || !groups.some(({ fence }) => fence.kind === "agent")) return;
+  const message = `${formatDuration(terms.leaseMs)} may run out while a new leader is elected (electionMax ${formatDuration(timings.electionMaxMs)})`;
+  const least = Math.ceil((neededMs + KERNEL_SLACK_MS) / (1 - terms.maxClockDrift) / 100) * 100;
+  warn("lease_below_election", ["timings", "lease"], message, `Write at least ${formatDuration(least)}.`);
+}
+
+function adviseZones({ dns }: ClusterConfig, warn: Warn): void {
+  for (const zone of dns?.zones ?? []) {
+    for (const server of zone.nameServers) {
+      const hasAddress = zone.records.some(
+        (set) => set.name === server && (set.type === "A" || set.type === "AAAA"),
+      );
+      if (hasAddress || !isInside(server, zone.name)) continue;
+      const path = ["dns", "zones", zone.name, "nameServers"];
+      warn(
+        "name_server_without_address",
+        path,
+        `${server} has no A or AAAA record`,
+        "Add one under the zone's `records`.",
+      );
+    }
+  }
+}
+
+function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): void {
+  const path = ["groups", group.id];
+  if (group.sites.length === 1) {
+    warn("single_site_group", [...path, "sites"], "the group has one site", "Add a standby.");
+  }
+  if (group.fence.kind === "none") {
+    const message = "nothing stops a cut-off site from continuing to serve";
+    const remedy =
+      "Give a command that takes the old site out of service (fence: { exec: [...] }), let agents hold its addresses (fence: agent), or accept it for stateless services.";
+    warn("unfenced", [...path, "fence"], message, remedy);
+  }
+  if (group.route.length === 0 && group.promote === null && group.fence.kind !== "agent") {
+    warn(
+      "nothing_moves",
+      [...path, "route"],
+      "neither a route nor a promote hook",
+      "Add `route:` or `promote:`.",
+    );
+  }
+  const { budget, holdDownMs } = group;
+  if (budget !== undefined && budget.switches * holdDownMs >= budget.withinMs) {
+    const message = `${budget.switches} switches take longer than ${formatDuration(budget.withinMs)}: the hold-down is ${formatDuration(holdDownMs)}`;
+    const remedy = `Write a span above ${formatDuration(budget.switches * holdDownMs)}, or fewer switches.`;
+    warn("budget_never_spent", [...path, "budget"], message, remedy);
+  }
+  adviseRoutes(config, group, path, warn);
+  for (const at of group.sites) {
+    for (const target of at.targets)
+      adviseTarget(target, [...path, "sites", at.site, "targets", target.id], warn);
+  }
+  adviseDuplicates(group, path, warn);
+  for (const { command, path: place } of commandsOfGroup(group)) adviseCommand(command, place, warn);
+  group.announce.forEach((one, at) => {
+    if (one.kind !== "webhook" || !one.url.startsWith("http:")) return;
+    warn("webhook_clear_text", [...path, "announce", at, "webhook"], "sent over http", "Use https.");
+  });
+}
+
+function adviseTarget(target: TargetConfig, path: Path, warn: Warn): void {
+  if (target.probe.kind === "heartbeat") return;
+  const { intervalMs, timeoutMs, falseAlarm } = target;
+  if (timeoutMs > Math.max(intervalMs, TIMEOUT_SENSIBLE_MS)) {
+    const message = `timeout ${formatDuration(timeoutMs)} is longer than the interval ${formatDuration(intervalMs)}`;
+    warn(
+      "probe_timeout_over_interval",
+      [...path, "timeout"],
+      message,
+      "Shorten the timeout or lengthen the interval.",
+    );
+  }
+  if (falseAlarm < FALSE_ALARM_SENSIBLE.min || falseAlarm > FALSE_ALARM_SENSIBLE.max) {
+    const effect =
+      falseAlarm > FALSE_ALARM_SENSIBLE.max
+        ? "a lossy line will look like a dead target"
+        : "a dead target on a lossy line is noticed very late";
+    const remedy = `Write ${FALSE_ALARM_SENSIBLE.min} to ${FALSE_ALARM_SENSIBLE.max}; the default is 1e-6.`;
+    warn("false_alarm_extreme", [...path, "falseAlarm"], `with ${falseAlarm} ${effect}`, remedy);
+  }
+  const probes = singleProbes(target.probe, path);
+  const program = probes.find(({ probe }) => startsProgram(probe))?.probe;
+  if (program !== undefined && intervalMs < EXEC_INTERVAL_SENSIBLE_MS) {
+    const message = `every witness starts a process each ${formatDuration(intervalMs)}`;
+    warn("exec_probe_fast", [...path, "interval"], message, `Write 1s or more for ${program.kind} probes.`);
+  }
+  for (const one of probes) adviseProbe(one.probe, one.path, warn);
+}
+
+function adviseProbe(probe: ProbeSpec, path: Path, warn: Warn): void {
+  if (probe.kind === "exec") {
+    if (PLUGIN.test(probe.command[0] ?? "") && probe.expectExit === 0 && probe.alsoExpectExit === undefined) {
+      const message =
+        "a monitoring plugin exits with 1 for WARNING, which counts neither as up nor as down here";
+      const remedy = "Write exec: { command: [...], expectExit: [0, 1] }.";
+      warn("plugin_warning", [...path, "exec"], message, remedy);
+    }
+  }
+  if ("tls" in probe && probe.tls?.verify === false) {
+    warn(
+      "tls_unverified",
+      [...path, probe.kind, "tls"],
+      "certificates are not verified",
+      "Give the issuer instead: tls: { caFile: /etc/... }.",
+    );
+  }
+}
+
+/** Tries each pattern once on long lines. */
+function advisePatterns({ groups }: ClusterConfig, warn: Warn): void {
+  const tried = new Map<string, string | null>();
+  const untilMs = performance.now() + TRIALS_MS;
+  const advise = (probe: ProbeSpec | undefined, path: Path): void => {
+    if (probe?.kind !== "http" || probe.expectBody?.kind !== "matches") return;
+    const { pattern } = probe.expectBody;
+    if (!tried.has(pattern) && performance.now() < untilMs) tried.set(pattern, slowLine(pattern));
+    const line = tried.get(pattern) ?? null;
+    if (line === null) return;
+    const message = `takes too long on a page of ${BODY_MAX / 1024} KiB (${line})`;
+    const remedy =
+      "Look for fixed words (contains), or leave out repetitions (* and +) before them and inside others.";
+    warn("slow_pattern", [...path, "http", "expectBody", "matches"], message, remedy);
+  };
+  for (const group of groups) {
+    const path = ["groups", group.id];
+    for (const { site, targets } of group.sites)
+      for (const { id, probe } of targets)
+        for (const one of singleProbes(probe, [...path, "sites", site, "targets", id]))
+          advise(one.probe, one.path);
+    advise(group.verify?.probe, [...path, "verify", "probe"]);
+  }
+}
+
+/**
+ * The same probe twice is a slip of copy and paste; at two sites it makes both fail together, and no standby
+ * is left.
+ */
+function adviseDuplicates(group: GroupConfig, path: Path, warn: Warn): void {
+  const seen = new Map<string, { at: GroupSite; target: TargetConfig }>();
+  for (const at of group.sites) {
+    for (const target of at.targets) {
+      const key = JSON.stringify(target.probe);
+      const first = seen.get(key);
+      seen.set(key, first ?? { at, target });
+      if (first === undefined || isLocalProbe(target)) continue;
+      const place = [...path, "sites", at.site, "targets", target.id];
+      const message = `is probed exactly like ${first.at.site}/${first.target.id}`;
+      warn("duplicate_probe", place, message, "Correct the address, or drop one of the two.");
+    }
+  }
+}
+
+/** A plain command may tell sites apart by its own means; only one with arguments names what it checks. */
+function isLocalProbe({ probe }: TargetConfig): boolean {
+  return probe.kind === "exec" && probe.command.length === 1;
+}
+
+function adviseCommand(command: readonly string[], path: Path, warn: Warn): void {
+  const suspicious = command
+    .slice(1)
+    .some((argument) => /^-{0,2}[\w-]+=/.test(argument) && isSecretName(argument.split("=", 1)[0] ?? ""));
+  if (!suspicious) return;
+  warn(
+    "command_with_secret",
+    path,
+    "an argument looks like a secret",
+    "Let the command read its secret from a file.",
+  );
+}

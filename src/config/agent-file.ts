@@ -1,0 +1,314 @@
+/**
+ * `agent.yaml`: who an agent is, which witnesses it talks to, and what belongs to each ticket on its host.
+ *
+ * Unlike the configuration of the cluster this file is the host's own: addresses, interfaces, ports, routes and hooks.
+ * The agent hears from the witnesses what the leases and their timings are. Errors have the same form as those of the
+ * configuration: file, line, column, path, value, remedy, all at once.
+ */
+import { isIPv4, isIPv6 } from "node:net";
+import { z } from "zod";
+import { type SiteId, siteId, witnessId } from "../core/base/ids.js";
+import type { TlsConfig } from "../core/model/access.js";
+import type { ExecHook } from "../core/model/config.js";
+import type { PeerAddress } from "../core/witness/contract.js";
+import type { BalancerConfig } from "../kinds/balancers/contract.js";
+import { always, exactlyOne, named, oneOrMore, section } from "../schema/combine.js";
+import { DEFAULTS } from "../schema/defaults.js";
+import { parseSection, withPlacesOfKeys } from "../schema/finding.js";
+import { type ConfigProblem, type ConfigUse, type Finding, inOrder, isError } from "../schema/problem.js";
+import {
+  command,
+  Doubted,
+  duration,
+  filePath,
+  hostPort,
+  id,
+  leaf,
+  Refused,
+  scalarText,
+  siteName,
+  TEXT,
+  witnessName,
+  word,
+} from "../schema/values.js";
+import { isMapping } from "../schema/written-path.js";
+import { checkAgentGroups, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
+import { balancersSchema, buildBalancers } from "./balancer-file.js";
+import { readDocument } from "./document.js";
+import {
+  type GroupResources,
+  type HostConfig,
+  type PortFence,
+  type ProcessWatch,
+  type RouteAnnouncement,
+  WATCH_KINDS,
+} from "./host-config.js";
+import { readConfigText } from "./read-file.js";
+import { machineTlsSchema } from "./schema.js";
+
+/** An agent's file, as the program uses it. */
+export interface AgentConfig extends HostConfig {
+  readonly site: SiteId;
+  /** What `agent check` refuses and a start goes on with; left out: nothing. */
+  readonly warnings?: readonly ConfigProblem[];
+  /** Where it keeps the highest epochs that it saw. */
+  readonly dataDir: string;
+  readonly witnesses: readonly PeerAddress[];
+  /** Absent: none. */
+  readonly balancers?: readonly BalancerConfig[];
+  /** Absent: it uses TLS as soon as there are files in the usual directory. */
+  readonly tls?: Omit<TlsConfig, "metrics">;
+}
+
+export type AgentConfigResult =
+  | { readonly kind: "accepted"; readonly config: AgentConfig }
+  /** In the order of the file. */
+  | { readonly kind: "refused"; readonly errors: readonly ConfigProblem[] };
+
+const DATA_DIR = "/var/lib/pointsman-agent";
+
+/**
+ * `192.0.2.10/24`. The whole of an address that stands alone (32 or 128) has to be said, too: it is easy to mean
+ * another.
+ */
+const addressWithPrefix = leaf("an address with its prefix, such as 192.0.2.10/24", (value) => {
+  const remedy = 'Write the address as `ip addr` shows it: 192.0.2.10/24, or "2001:db8::10/64".';
+  const match = typeof value === "string" ? /^([0-9a-fA-F.:]+)\/(\d{1,3})$/.exec(value) : null;
+  const [address, prefix] = [match?.[1] ?? "", Number(match?.[2])];
+  const bits = isIPv4(address) ? 32 : isIPv6(address) ? 128 : 0;
+  if (match === null || bits === 0) return new Refused("is not an address with a prefix", remedy);
+  return prefix >= 1 && prefix <= bits
+    ? { address: address.toLowerCase(), prefix }
+    : new Refused("has a prefix out of bounds", `Write /1 to /${bits}.`, { code: "out_of_range" });
+});
+
+/** The name of a network interface (Linux: 15 bytes, no slash, no blank). */
+const interfaceName = leaf(
+  "a network interface such as eth0",
+  (value) => {
+    const name = scalarText(value);
+    const isName =
+      typeof value === "string" && /^[^\s/:\0]{1,15}$/.test(name) && name !== "." && name !== "..";
+    // `ip link` shows a VLAN as eth1.100@eth1.
+    const own = /^([\w.-]{1,15})@[\w.-]+$/.exec(name)?.[1];
+    if (own === undefined)
+      return isName
+        ? name
+        : new Refused("is not the name of an interface", "Write it as `ip link` shows it, such as eth0.");
+    const words = ["has the parent interface after its @", `Write ${own}.`] as const;
+    return isName ? new Doubted(name, ...words) : new Refused(...words);
+  },
+  TEXT,
+);
+
+const portRange = leaf("a port such as 443 or 8000-8099", (value) => {
+  const match = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(scalarText(value));
+  const from = Number(match?.[1]);
+  const to = match?.[2] === undefined ? from : Number(match[2]);
+  return match !== null && from >= 1 && to <= 65_535 && from <= to
+    ? { from, to }
+    : new Refused("is not a port", "Write 443, or a range such as 8000-8099, within 1 to 65535.");
+});
+
+/** An address or a network. */
+const network = leaf("an address or a network such as 10.0.0.0/8", (value) => {
+  const remedy = 'Write an address or a network: 10.1.0.5, 10.0.0.0/8, "2001:db8::/32".';
+  const [address, prefix, ...more] = typeof value === "string" ? value.split("/") : [];
+  const bits = isIPv4(address ?? "") ? 32 : isIPv6(address ?? "") ? 128 : 0;
+  const fits = prefix === undefined || (/^\d{1,3}$/.test(prefix) && Number(prefix) <= bits);
+  return typeof value === "string" && bits > 0 && fits && more.length === 0
+    ? value.toLowerCase()
+    : new Refused("is not an address or network", remedy);
+});
+
+const protocolName = leaf("the name of a protocol in bird.conf", (value) =>
+  typeof value === "string" && /^[A-Za-z_][A-Za-z0-9_]{0,63}$/.test(value)
+    ? value
+    : new Refused(
+        "is not the name of a protocol",
+        "Write it as bird.conf has it: letters, digits and underscores.",
+      ),
+);
+
+const nextHop = leaf("an address, or self", (value) =>
+  typeof value === "string" && (value === "self" || isIPv4(value) || isIPv6(value))
+    ? value
+    : new Refused("is not a next hop", "Write self, or an address of this host."),
+);
+
+const hook = z.strictObject({
+  exec: command,
+  timeout: duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
+});
+
+const routeSchema = z
+  .strictObject({
+    bird: z.strictObject({ socket: filePath.optional(), protocol: protocolName }).optional(),
+    exabgp: z
+      .strictObject({ socket: filePath, prefix: addressWithPrefix, nextHop: nextHop.optional() })
+      .optional(),
+  })
+  .superRefine(exactlyOne(["bird", "exabgp"]), always);
+
+/** Of a process, a unit or a container. */
+const watchedName = leaf(
+  "a name such as nginx",
+  (value) => {
+    const name = scalarText(value);
+    return /^[^/\p{Cc}]{1,255}$/u.test(name)
+      ? name
+      : new Refused(
+          "is not a name",
+          "Write it without a directory, as `ps -e`, `systemctl` or `docker ps` shows it.",
+        );
+  },
+  TEXT,
+);
+
+const watchSchema = z
+  .strictObject({
+    pidFile: filePath.optional(),
+    process: watchedName.optional(),
+    unit: watchedName.optional(),
+    container: watchedName.optional(),
+    confirm: duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
+    runsAt: word(["all", "primary"]).optional(),
+  })
+  .superRefine(exactlyOne(WATCH_KINDS), always);
+
+const groupSchema = z.strictObject({
+  addresses: oneOrMore(z.strictObject({ address: addressWithPrefix, interface: interfaceName })).optional(),
+  keepalived: filePath.optional(),
+  ports: z
+    .strictObject({
+      tcp: oneOrMore(portRange).optional(),
+      udp: oneOrMore(portRange).optional(),
+      allow: oneOrMore(network).optional(),
+      refuse: word(["drop", "reset"]).optional(),
+    })
+    .optional(),
+  routes: oneOrMore(routeSchema).optional(),
+  watch: oneOrMore(watchSchema).optional(),
+  drain: hook.optional(),
+  promote: hook.optional(),
+  demote: hook.optional(),
+});
+
+/** The top level; each group is judged on its own. */
+export const agentFileSchema = z.strictObject({
+  cluster: id,
+  agent: id.optional(),
+  site: siteName,
+  data: filePath.optional(),
+  witnesses: named("witness", oneOrMore(hostPort()), witnessName),
+  watchdog: filePath.optional(),
+  tls: machineTlsSchema.optional(),
+  groups: section(() => named("group", groupSchema)),
+  balancers: balancersSchema.optional(),
+});
+const groupsSchema = named("group", z.unknown());
+
+type GroupSection = z.output<typeof groupSchema>;
+
+/** Reads and judges the file. Never rejects. */
+export async function loadAgentConfig(path: string, use: ConfigUse = "check"): Promise<AgentConfigResult> {
+  const text = await readConfigText(path);
+  return typeof text === "string" ? parseAgentConfig(text, path, use) : { kind: "refused", errors: [text] };
+}
+
+/** Judges the text of a file; `file` is only a name for messages. Never throws. */
+export function parseAgentConfig(text: string, file: string, use: ConfigUse = "check"): AgentConfigResult {
+  const document = readDocument(text, file, (value) => readAgentConfig(value, []));
+  if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };
+  const findings = [...document.doubts];
+  const config = readAgentConfig(document.value, findings);
+  const problems = inOrder(withPlacesOfKeys(findings, agentFileSchema).map(document.locate));
+  if (config === null || findings.some((finding) => isError(finding, use)))
+    return { kind: "refused", errors: problems };
+  return { kind: "accepted", config: problems.length === 0 ? config : { ...config, warnings: problems } };
+}
+
+/** Null when there are errors at a start. */
+function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null {
+  const root = parseSection(agentFileSchema, file, [], findings);
+  if (!isMapping(file)) return null;
+  const groups: GroupResources[] = [];
+  const isBalancerOnly = file["groups"] === undefined && file["balancers"] !== undefined;
+  const sections = isBalancerOnly ? {} : parseSection(groupsSchema, file["groups"], ["groups"], findings);
+  for (const [name, value] of Object.entries(sections ?? {})) {
+    const written = parseSection(groupSchema, value, ["groups", name], findings);
+    if (written !== null) groups.push(buildGroup(name, written));
+  }
+  for (const finding of checkAgentGroups(groups)) findings.push(finding);
+  if (root === null || findings.some((finding) => isError(finding, "start"))) return null;
+  const witnesses = Object.entries(root.witnesses).map(([name, addresses]) => ({
+    witness: witnessId(name),
+    addresses,
+  }));
+  return {
+    cluster: root.cluster,
+    agent: root.agent ?? root.site,
+    site: siteId(root.site),
+    dataDir: root.data ?? DATA_DIR,
+    witnesses,
+    ...(root.tls === undefined ? {} : { tls: root.tls }),
+    ...(root.balancers === undefined
+      ? {}
+      : { balancers: buildBalancers(root.balancers, root.data ?? DATA_DIR) }),
+    watchdog: root.watchdog ?? null,
+    groups: groups.filter(isWritable).map(withoutZones),
+  };
+}
+
+function buildGroup(group: string, section: GroupSection): GroupResources {
+  const { addresses, keepalived, ports, routes, watch, drain, promote, demote } = section;
+  return {
+    group,
+    addresses: (addresses ?? []).map((one) => ({ ...one.address, interface: one.interface })),
+    ...(keepalived === undefined ? {} : { keepalived }),
+    ports: ports === undefined ? null : buildPorts(ports),
+    routes: (routes ?? []).map(buildRoute),
+    hooks: { drain: buildHook(drain), promote: buildHook(promote), demote: buildHook(demote) },
+    ...(watch === undefined ? {} : { watches: watch.flatMap(buildWatch) }),
+  };
+}
+
+/** The schema has seen to it that exactly one kind is there. */
+function buildWatch(section: z.output<typeof watchSchema>): ProcessWatch[] {
+  const rule = { confirmMs: section.confirm ?? 0, isOnlyAtPrimary: section.runsAt === "primary" };
+  return WATCH_KINDS.flatMap((kind) => {
+    const name = section[kind];
+    return name === undefined ? [] : [{ kind, name, ...rule }];
+  });
+}
+
+function buildPorts(section: NonNullable<GroupSection["ports"]>): PortFence {
+  const { tcp, udp, allow, refuse } = section;
+  return {
+    ports: [
+      ...mergeRanges(tcp ?? []).map((range) => ({ protocol: "tcp" as const, ...range })),
+      ...mergeRanges(udp ?? []).map((range) => ({ protocol: "udp" as const, ...range })),
+    ],
+    allow: allow ?? [],
+    refuse: refuse ?? "drop",
+  };
+}
+
+function buildRoute({ bird, exabgp }: z.output<typeof routeSchema>): RouteAnnouncement {
+  // The schema has seen to it that exactly one of them is there.
+  if (exabgp === undefined)
+    return { kind: "bird", socket: bird?.socket ?? "/run/bird/bird.ctl", protocol: bird?.protocol ?? "" };
+  const { socket, prefix } = exabgp;
+  return {
+    kind: "exabgp",
+    socket,
+    prefix: `${prefix.address}/${prefix.prefix}`,
+    nextHop: exabgp.nextHop ?? "self",
+  };
+}
+
+function buildHook(section: z.output<typeof hook> | undefined): ExecHook | null {
+  return section === undefined
+    ? null
+    : { command: section.exec, timeoutMs: section.timeout ?? DEFAULTS.hookTimeoutMs };
+}

@@ -1,0 +1,301 @@
+/**
+ * From the sections as written to the configuration as the core sees it: names into place, defaults filled in.
+ *
+ * Judges nothing but what needs two keys at once to be read: a record's value, whose form its type decides. Relations
+ * between sections are check.ts.
+ */
+import { isIPv4, isIPv6 } from "node:net";
+import { type SiteId, siteId, witnessId } from "../core/base/ids.js";
+import type {
+  AnnounceConfig,
+  DnsRecordSet,
+  DnsRecordType,
+  EmbeddedDnsConfig,
+  ExecHook,
+  FenceConfig,
+  GroupConfig,
+  GroupSite,
+  TargetConfig,
+  Timings,
+  WitnessConfig,
+} from "../core/model/config.js";
+import type { RetryConfig, StepConfig, StepsConfig } from "../core/model/step.js";
+import { normalHostName } from "../io/net/host-port.js";
+import { DEFAULTS, PROFILES, type Profile } from "../schema/defaults.js";
+import { type Finding, type Path, showValue } from "../schema/problem.js";
+import { dnsName } from "../schema/values.js";
+import { buildNetProbe, buildProbe } from "./probe-build.js";
+import { buildRoute } from "./route-build.js";
+import type {
+  AnnounceSection,
+  DnsSection,
+  GroupSection,
+  HookSection,
+  ProbesSection,
+  RecordsSection,
+  RetrySection,
+  TargetSection,
+  TimingsSection,
+  WitnessesSection,
+} from "./schema.js";
+
+/** Witnesses in the order of the configuration, which is the order of their Raft ids. */
+export function buildWitnesses(section: WitnessesSection): WitnessConfig[] {
+  return Object.entries(section).map(([id, one]) => ({
+    id: witnessId(id),
+    site: one.site ?? null,
+    peers: one.peer,
+    admin: one.admin,
+    dns: one.dns ?? null,
+    ...(one.metrics === undefined ? {} : { metrics: one.metrics }),
+    ...(one.dashboard === undefined ? {} : { dashboard: one.dashboard }),
+  }));
+}
+
+/** The profile's timings with what was set alone. */
+export function buildTimings(section: TimingsSection): Timings {
+  const base = PROFILES[section.profile ?? "wan"].timings;
+  return {
+    profile: base.profile,
+    tickMs: section.tick ?? base.tickMs,
+    heartbeatMs: section.heartbeat ?? base.heartbeatMs,
+    electionMinMs: section.electionMin ?? base.electionMinMs,
+    electionMaxMs: section.electionMax ?? base.electionMaxMs,
+    viewIntervalMs: section.viewInterval ?? base.viewIntervalMs,
+    viewTimeoutMs: section.viewTimeout ?? base.viewTimeoutMs,
+    // Left out where nothing is said: core/model/lease.ts has the defaults.
+    ...(section.lease === undefined ? {} : { leaseMs: section.lease }),
+    ...(section.renewEvery === undefined ? {} : { renewEveryMs: section.renewEvery }),
+    ...(section.maxClockDrift === undefined ? {} : { maxClockDrift: section.maxClockDrift }),
+  };
+}
+
+/** What stands above a group and decides its defaults. */
+export interface GroupDefaults {
+  readonly profile: Profile;
+  readonly probes: ProbesSection;
+}
+
+/** One group; wrong record values go to `findings`. */
+export function buildGroup(
+  id: string,
+  section: GroupSection,
+  defaults: GroupDefaults,
+  path: Path,
+  findings: Finding[],
+): GroupConfig {
+  const { profile } = defaults;
+  const { failback, fence, verify } = section;
+  const own = buildRetry(section.retry ?? {}, DEFAULTS.retry);
+  return {
+    id,
+    mode: section.mode ?? "automatic",
+    approveWithinMs: section.approveWithin ?? DEFAULTS.approveWithinMs,
+    ...(section.priority === undefined ? {} : { priority: section.priority }),
+    ...(section.after === undefined ? {} : { after: section.after }),
+    ...(section.with === undefined ? {} : { with: section.with }),
+    sites: withAbsentTypes(
+      Object.entries(section.sites).map(([site, at]) => ({
+        site: siteId(site),
+        ...buildAgents(at.agents),
+        targets: Object.entries(at.targets).map(([name, target]) => buildTarget(name, target, defaults)),
+        records: buildRecords(at.records ?? {}, [...path, "sites", site, "records"], findings),
+      })),
+    ),
+    stabilityMs: section.stability ?? profile.stabilityMs,
+    holdDownMs: section.holdDown ?? profile.holdDownMs,
+    ...(section.budget === undefined
+      ? {}
+      : { budget: { switches: section.budget.switches, withinMs: section.budget.within } }),
+    failback: buildFailback(failback),
+    fence: buildFence(fence),
+    drain: section.drain === undefined ? null : buildHook(section.drain),
+    promote: section.promote === undefined ? null : buildHook(section.promote),
+    route: (section.route ?? []).flatMap((route) => buildRoute(route, profile)),
+    ...(section.adoptRecords === true ? { adoptRecords: true } : {}),
+    verify: {
+      servers: verify?.servers ?? [],
+      resolvers: verify?.resolvers ?? [],
+      timeoutMs: verify?.timeout ?? DEFAULTS.verifyTimeoutMs,
+      ...(verify?.probe === undefined ? {} : { probe: buildNetProbe(verify.probe) }),
+    },
+    announce: (section.announce ?? []).flatMap(buildAnnounce),
+    retry: own,
+    ...(section.steps === undefined ? {} : { steps: buildSteps(section.steps, own) }),
+    onFailure: section.onFailure ?? "wait",
+  };
+}
+
+/** Where only other sites have a type at one of a site's names, it gets a set without values: a switch deletes it. */
+function withAbsentTypes(sites: readonly GroupSite[]): GroupSite[] {
+  const keyOf = ({ name, type }: DnsRecordSet): string => `${name} ${type}`;
+  const all = new Map(sites.flatMap(({ records }) => records.map((set) => [keyOf(set), set])));
+  return sites.map((at) => {
+    if (at.records.length === all.size) return at;
+    const own = new Set(at.records.flatMap((set) => [set.name, keyOf(set)]));
+    const absent = [...all.values()]
+      .filter((set) => own.has(set.name) && !own.has(keyOf(set)))
+      .map((set): DnsRecordSet => ({ ...set, values: [], isAbsent: true }));
+    return { ...at, records: [...at.records, ...absent] };
+  });
+}
+
+function buildAgents(
+  agents: GroupSection["sites"][string]["agents"],
+): Pick<GroupSite, "agents" | "anyAgent"> {
+  if (agents === undefined) return {};
+  return Array.isArray(agents) ? { agents } : { agents: agents.any, anyAgent: true };
+}
+
+function buildFailback(failback: GroupSection["failback"]): GroupConfig["failback"] {
+  if (typeof failback !== "object") return { kind: "manual" };
+  const { automatic: afterMs, within } = failback;
+  return { kind: "automatic", afterMs, ...(within === undefined ? {} : { within }) };
+}
+
+function buildFence(fence: GroupSection["fence"]): FenceConfig {
+  if (fence === undefined || fence === "none") return { kind: "none" };
+  if (fence === "agent") return { kind: "agent", drainMs: null, promoteMs: null };
+  const { exec, rehearse, timeout, agent } = fence;
+  if (exec !== undefined) return { kind: "exec", hook: buildHook({ exec, rehearse, timeout }) };
+  return { kind: "agent", drainMs: agent?.drain ?? null, promoteMs: agent?.promote ?? null };
+}
+
+/** What is not said stays as `usual` has it; the longest pause follows a longer first one. */
+function buildRetry(section: RetrySection, usual: RetryConfig): RetryConfig {
+  return {
+    limit: section.limit ?? usual.limit,
+    backoffMs: section.backoff ?? usual.backoffMs,
+    backoffMaxMs: section.backoffMax ?? Math.max(usual.backoffMaxMs, section.backoff ?? 0),
+  };
+}
+
+function buildSteps(section: NonNullable<GroupSection["steps"]>, usual: RetryConfig): StepsConfig {
+  const steps = Object.entries(section).flatMap(([name, step]) => {
+    if (step === undefined) return [];
+    const { deadline, onFailure, ...retry } = step;
+    const isOwn = Object.values(retry).some((value) => value !== undefined);
+    const config: StepConfig = {
+      deadlineMs: deadline ?? null,
+      retry: isOwn ? buildRetry(retry, usual) : null,
+      onFailure: onFailure ?? null,
+    };
+    return [[name, config]];
+  });
+  return Object.fromEntries(steps);
+}
+
+function buildHook({ exec, rehearse, timeout }: HookSection): ExecHook {
+  return {
+    command: exec,
+    ...(rehearse === undefined ? {} : { rehearse }),
+    timeoutMs: timeout ?? DEFAULTS.hookTimeoutMs,
+  };
+}
+
+function buildTarget(id: string, target: TargetSection, { profile, probes }: GroupDefaults): TargetConfig {
+  const { heartbeat, weight } = target;
+  const confirmMs = heartbeat === undefined ? (target.confirm ?? probes.confirm) : undefined;
+  return {
+    id,
+    required: (target.required ?? (target.passesAt === undefined && weight === undefined)) === true,
+    ...(target.required === "promotion" ? { forPromotion: true } : {}),
+    ...(target.passesAt === undefined ? {} : { passesAt: target.passesAt }),
+    ...(weight === undefined ? {} : { weight }),
+    probe: buildProbe(target),
+    intervalMs: heartbeat?.every ?? target.interval ?? probes.interval ?? profile.probe.intervalMs,
+    timeoutMs: target.timeout ?? probes.timeout ?? profile.probe.timeoutMs,
+    fall: target.fall ?? probes.fall ?? profile.probe.fall,
+    ...(confirmMs === undefined ? {} : { confirmMs }),
+    rise: target.rise ?? probes.rise ?? profile.probe.rise,
+    falseAlarm: target.falseAlarm ?? probes.falseAlarm ?? profile.probe.falseAlarm,
+  };
+}
+
+function buildAnnounce({
+  webhook,
+  caFile,
+  exec,
+  rehearse,
+  timeout,
+  ...rest
+}: AnnounceSection): AnnounceConfig[] {
+  const failures = rest.failures === true ? ({ failures: true } as const) : {};
+  if (webhook !== undefined) {
+    const trust = caFile === undefined ? {} : { caFile };
+    return [
+      {
+        kind: "webhook",
+        url: webhook,
+        ...trust,
+        timeoutMs: timeout ?? DEFAULTS.webhookTimeoutMs,
+        ...failures,
+      },
+    ];
+  }
+  return exec === undefined
+    ? []
+    : [{ kind: "exec", hook: buildHook({ exec, rehearse, timeout }), ...failures }];
+}
+
+/** The embedded name server; wrong record values go to `findings`. */
+export function buildDns(section: DnsSection, findings: Finding[]): EmbeddedDnsConfig {
+  return {
+    maxStalenessMs: section.maxStaleness ?? DEFAULTS.dns.maxStalenessMs,
+    staleness: section.whenStale ?? "stale",
+    zones: Object.entries(section.zones).map(([name, zone]) => ({
+      name,
+      nameServers: zone.nameServers,
+      contact: zone.contact,
+      ttlSeconds: zone.ttl ?? DEFAULTS.dns.ttlSeconds,
+      negativeTtlSeconds: zone.negativeTtl ?? DEFAULTS.dns.negativeTtlSeconds,
+      records: buildRecords(zone.records ?? {}, ["dns", "zones", name, "records"], findings),
+    })),
+  };
+}
+
+const RECORD_TYPES = ["A", "AAAA", "CNAME", "TXT"] as const satisfies readonly DnsRecordType[];
+
+function buildRecords(section: RecordsSection, path: Path, findings: Finding[]): DnsRecordSet[] {
+  return Object.entries(section).flatMap(([name, types]) =>
+    RECORD_TYPES.flatMap((type) => {
+      const written = types[type];
+      if (written === undefined) return [];
+      const values = written.map((value, at) => {
+        const remedy = badRecord(type, value);
+        if (remedy === null) return type === "CNAME" ? normalHostName(value) : value;
+        const place = [...path, name, type, at];
+        findings.push({
+          code: "invalid",
+          path: place,
+          message: `is not a valid ${type} record`,
+          remedy,
+          value: showValue(place, value),
+        });
+        return value;
+      });
+      return [{ name, type, values, ...(name.startsWith("*") ? { isWildcard: true as const } : {}) }];
+    }),
+  );
+}
+
+/** The remedy for a value that does not fit its record type, or null. */
+function badRecord(type: DnsRecordType, value: string): string | null {
+  switch (type) {
+    case "A":
+      return isIPv4(value) ? null : "Write an IPv4 address such as 192.0.2.10.";
+    case "AAAA":
+      return isIPv6(value) && !value.includes("%")
+        ? null
+        : 'Write an IPv6 address in quotes, such as "2001:db8::10".';
+    case "CNAME":
+      return dnsName.safeParse(value).success ? null : "Write a full domain name such as a.example.net.";
+    case "TXT":
+      return Buffer.byteLength(value) <= 255 ? null : "Write at most 255 bytes.";
+  }
+}
+
+/** The site ids as the core has them. */
+export function buildSites(ids: readonly SiteId[]): { id: SiteId }[] {
+  return ids.map((id) => ({ id }));
+}

@@ -1,0 +1,141 @@
+/**
+ * The commands that a configuration names, in one list: whatever judges a command judges them all.
+ */
+
+import type { ClusterConfig, ExecHook, GroupConfig } from "../core/model/config.js";
+import type { ReceiverConfig } from "../core/model/notify.js";
+import type { StepName } from "../core/model/step.js";
+import { commandAsList } from "../io/exec/command-as-list.js";
+import { startFault } from "../io/exec/start-fault.js";
+import type { Advice } from "../schema/advice-codes.js";
+import type { Finding, Path } from "../schema/problem.js";
+import type { GroupResources } from "./host-config.js";
+import { singleProbes } from "./single-probes.js";
+
+/** A program of the user's with its arguments. */
+export interface ConfiguredCommand {
+  readonly path: Path;
+  readonly command: readonly string[];
+  /** The step that runs it; null: it checks a service. */
+  readonly step: StepName | null;
+}
+
+/** All that a witness may have to run. */
+export function commandsOfCluster({
+  groups,
+  notify = [],
+}: ClusterConfig): Pick<ConfiguredCommand, "path" | "command">[] {
+  return [...groups.flatMap(commandsOfGroup), ...commandsOfReceivers(notify)];
+}
+
+/** Those that are told of events. */
+export function commandsOfReceivers(
+  receivers: readonly ReceiverConfig[],
+): Pick<ConfiguredCommand, "path" | "command">[] {
+  return receivers.flatMap(({ id, channel }) =>
+    channel.kind === "exec" ? [{ path: ["notify", id, "exec"], command: channel.command }] : [],
+  );
+}
+
+/** Those of one group. */
+export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
+  const { id, announce, sites } = group;
+  return [
+    ...commandsOfSwitch(group),
+    ...hooksOf(group).flatMap(({ step, at, hook: { rehearse } }) =>
+      rehearse === undefined
+        ? []
+        : [
+            {
+              path: ["groups", id, ...at, ...(step === "route" ? ["exec"] : []), "rehearse"],
+              command: rehearse,
+              step,
+            },
+          ],
+    ),
+    ...announce.flatMap((one, at) =>
+      one.kind === "exec" ? [commandAt(id, "announce", ["announce", at], one.hook.command)] : [],
+    ),
+    ...sites.flatMap(({ site, targets }) =>
+      targets
+        .flatMap((target) => singleProbes(target.probe, ["sites", site, "targets", target.id]))
+        .flatMap(({ probe, path }) =>
+          probe.kind === "exec" ? [commandAt(id, null, path, probe.command)] : [],
+        ),
+    ),
+  ];
+}
+
+/** A hook of a group, and where it stands in the group's part of the document. */
+export interface StepHook {
+  readonly step: StepName;
+  readonly at: Path;
+  readonly hook: ExecHook;
+}
+
+/** Every command that a witness runs in a switch of the group. Scripts that call `precheck` may omit `announce`. */
+export function hooksOf({ fence, drain, promote, route, announce = [] }: GroupConfig): StepHook[] {
+  const found: StepHook[] = [];
+  if (fence.kind === "exec") found.push({ step: "fence", at: ["fence"], hook: fence.hook });
+  if (drain !== null) found.push({ step: "drain", at: ["drain"], hook: drain });
+  if (promote !== null) found.push({ step: "promote", at: ["promote"], hook: promote });
+  for (const [at, one] of route.entries())
+    if (one.kind === "exec") found.push({ step: "route", at: ["route", at], hook: one });
+  for (const [at, one] of announce.entries())
+    if (one.kind === "exec") found.push({ step: "announce", at: ["announce", at], hook: one.hook });
+  return found;
+}
+
+/** Those of the steps that a switch cannot do without, in their order. */
+function commandsOfSwitch(group: GroupConfig): (ConfiguredCommand & { readonly step: StepName })[] {
+  return hooksOf(group)
+    .filter(({ step }) => step !== "announce")
+    .map(({ step, at, hook }) => commandAt(group.id, step, at, hook.command));
+}
+
+function commandAt<Step extends StepName | null>(
+  group: string,
+  step: Step,
+  at: Path,
+  command: readonly string[],
+): ConfiguredCommand & { readonly step: Step } {
+  return { path: ["groups", group, ...at, "exec"], command, step };
+}
+
+/** The hooks of an agent's file. */
+export function commandsOfAgent({
+  group,
+  hooks,
+}: GroupResources): Pick<ConfiguredCommand, "path" | "command">[] {
+  return Object.entries(hooks).flatMap(([name, hook]) =>
+    hook === null ? [] : [{ path: ["groups", group, name, "exec"], command: hook.command }],
+  );
+}
+
+/** No shell reads a command, so a program and its arguments in one word are the name of a program that nobody has. */
+export function checkCommand([program = ""]: readonly string[], path: Path): Finding[] {
+  const list = commandAsList(program);
+  if (list === null) return [];
+  const message = "has the program and its arguments in one word";
+  return [{ code: "invalid", path, message, remedy: `Write ${list}.`, value: null, wasAccepted: true }];
+}
+
+/** What cannot be started on this machine, by this user; each program once. Never rejects. */
+export async function adviseCommandsHere(
+  commands: readonly Pick<ConfiguredCommand, "path" | "command">[],
+): Promise<Advice[]> {
+  const programs = new Map<string, Path>();
+  for (const { command, path } of commands) {
+    const [program = ""] = command;
+    // Those with their arguments in one word are told of wherever the file is read.
+    if (!programs.has(program) && commandAsList(program) === null) programs.set(program, path);
+  }
+  const advice: Advice[] = [];
+  for (const [program, path] of programs) {
+    const fault = await startFault(program);
+    if (fault === null) continue;
+    const remedy = `${fault.remedy.charAt(0).toUpperCase()}${fault.remedy.slice(1)}.`;
+    advice.push({ code: "command_cannot_start", path, message: fault.message, remedy });
+  }
+  return advice;
+}

@@ -1,0 +1,176 @@
+/**
+ * Reads a configuration: text in, `ClusterConfig` out, or everything that is wrong with it at once.
+ *
+ * document.ts reads YAML, schema.ts judges each section's shape, build.ts fills in defaults, check.ts holds the parts
+ * against each other, advise.ts warns of what is legal and unwise. Nothing here throws on any text.
+ */
+import { createHash } from "node:crypto";
+import type { ClusterConfig, EmbeddedDnsConfig, GroupConfig } from "../core/model/config.js";
+import { isObject } from "../core/model/shape.js";
+import type { Advice } from "../schema/advice-codes.js";
+import { PROFILES } from "../schema/defaults.js";
+import { parseSection, withPlacesOfKeys } from "../schema/finding.js";
+import {
+  type ConfigProblem,
+  type ConfigUse,
+  type Finding,
+  inOrder,
+  isError,
+  type ProblemCode,
+} from "../schema/problem.js";
+import { adviseConfig } from "./advise.js";
+import { buildDns, buildGroup, buildSites, buildTimings, buildWitnesses } from "./build.js";
+import { checkDraft, checkReplicatedSize } from "./check.js";
+import { readDocument } from "./document.js";
+import { readNotify } from "./notify.js";
+import { readConfigText } from "./read-file.js";
+import {
+  dnsSchema,
+  groupSchema,
+  groupsSchema,
+  leadersSchema,
+  probesSchema,
+  rootSchema,
+  sitesSchema,
+  timingsSchema,
+  tlsSchema,
+  witnessesSchema,
+} from "./schema.js";
+
+/** A warning with the line of what it is about. At a start also of what `config check` refuses. */
+export interface ConfigWarning extends Omit<Advice, "code"> {
+  readonly code: Advice["code"] | ProblemCode;
+  readonly file: string;
+  readonly line: number;
+}
+
+/** What became of a file. */
+export type ConfigResult =
+  | {
+      readonly kind: "accepted";
+      readonly config: ClusterConfig;
+      /** SHA-256 of the canonical JSON of `config`, in hex: equal for files that mean the same. */
+      readonly hash: string;
+      readonly warnings: readonly ConfigWarning[];
+    }
+  /** In the order of the file. */
+  | { readonly kind: "refused"; readonly errors: readonly ConfigProblem[] };
+
+/** Reads and judges the file. A file that cannot be read is an error like any other; never rejects. */
+export async function loadConfig(path: string, use: ConfigUse = "check"): Promise<ConfigResult> {
+  const text = await readConfigText(path);
+  return typeof text === "string" ? parseConfig(text, path, use) : { kind: "refused", errors: [text] };
+}
+
+/** Judges the text of a configuration. `file` is only a name for messages; `version` replaces its own. Never throws. */
+export function parseConfig(
+  text: string,
+  file: string,
+  use: ConfigUse = "check",
+  version?: number,
+): ConfigResult {
+  const numbered = (value: unknown): unknown =>
+    version !== undefined && isObject(value) ? { ...value, version } : value;
+  const document = readDocument(text, file, (value) => readConfig(numbered(value), []));
+  if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };
+  const findings = [...document.doubts];
+  const config = readConfig(numbered(document.value), findings);
+  if (config !== null) findings.push(...checkReplicatedSize(config));
+  if (config === null || findings.some((finding) => isError(finding, use)))
+    return { kind: "refused", errors: inOrder(withPlacesOfKeys(findings, rootSchema).map(document.locate)) };
+  const warnings = [...findings, ...adviseConfig(config)].map(({ code, path, message, remedy, ...rest }) => ({
+    code,
+    path,
+    message,
+    remedy,
+    file,
+    line: document.lineOf(path, "offset" in rest ? rest.offset : undefined),
+  }));
+  warnings.sort((a, b) => a.line - b.line);
+  return { kind: "accepted", config, hash: hashConfig(config), warnings };
+}
+
+/** Reads each section on its own, so that all mistakes show at once. Null when there are errors at a start. */
+function readConfig(value: unknown, findings: Finding[]): ClusterConfig | null {
+  const root = parseSection(rootSchema, value, [], findings);
+  const raw = (typeof value === "object" && value !== null && !Array.isArray(value) ? value : null) as Record<
+    string,
+    unknown
+  > | null;
+  if (raw === null) return null;
+  const witnesses = parseSection(witnessesSchema, raw["witnesses"], ["witnesses"], findings);
+  const sites = parseSection(sitesSchema, raw["sites"], ["sites"], findings);
+  const leaders =
+    raw["leaders"] === undefined
+      ? undefined
+      : parseSection(leadersSchema, raw["leaders"], ["leaders"], findings);
+  const timings = parseSection(
+    timingsSchema,
+    raw["timings"] === undefined ? {} : raw["timings"],
+    ["timings"],
+    findings,
+  );
+  const probes = parseSection(
+    probesSchema,
+    raw["probes"] === undefined ? {} : raw["probes"],
+    ["probes"],
+    findings,
+  );
+  const dns = raw["dns"] === undefined ? ("absent" as const) : readDns(raw["dns"], findings);
+  const tls = raw["tls"] === undefined ? null : parseSection(tlsSchema, raw["tls"], ["tls"], findings);
+  // Where the profile cannot be read, any stands in for it: the configuration is refused anyway.
+  const defaults = { profile: PROFILES[timings?.profile ?? "wan"], probes: probes ?? {} };
+  const groups: GroupConfig[] = [];
+  const written = parseSection(groupsSchema, raw["groups"], ["groups"], findings) ?? {};
+  for (const [id, group] of Object.entries(written)) {
+    const path = ["groups", id];
+    const section = parseSection(groupSchema, group, path, findings);
+    if (section !== null) groups.push(buildGroup(id, section, defaults, path, findings));
+  }
+  const notify =
+    raw["notify"] === undefined ? null : readNotify(raw["notify"], Object.keys(written), findings);
+  const draft = {
+    witnesses: witnesses === null ? null : buildWitnesses(witnesses),
+    sites,
+    leaders: leaders ?? [],
+    timings: timings === null ? null : buildTimings(timings),
+    dns,
+    groups,
+    groupNames: Object.keys(written),
+  };
+  for (const finding of checkDraft(draft)) findings.push(finding);
+  if (root === null || findings.some((finding) => isError(finding, "start"))) return null;
+  if (draft.witnesses === null || draft.timings === null || sites === null) return null;
+  return {
+    cluster: root.cluster,
+    version: root.version,
+    witnesses: draft.witnesses,
+    sites: buildSites(sites),
+    ...(leaders === undefined ? {} : { leaders: draft.leaders }),
+    groups,
+    timings: draft.timings,
+    dns: dns === "absent" ? null : dns,
+    ...(tls === null ? {} : { tls }),
+    ...(notify === null ? {} : { notify }),
+  };
+}
+
+function readDns(value: unknown, findings: Finding[]): EmbeddedDnsConfig | null {
+  const section = parseSection(dnsSchema, value, ["dns"], findings);
+  return section === null ? null : buildDns(section, findings);
+}
+
+/** SHA-256 in hex of the configuration's canonical JSON: keys sorted, no blanks. */
+export function hashConfig(config: ClusterConfig): string {
+  return createHash("sha256")
+    .update(JSON.stringify(withSortedKeys(config)))
+    .digest("hex");
+}
+
+function withSortedKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withSortedKeys);
+  if (!isObject(value)) return value;
+  const sorted: Record<string, unknown> = {};
+  for (const key of Object.keys(value).sort()) sorted[key] = withSortedKeys(value[key]);
+  return sorted;
+}

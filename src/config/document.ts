@@ -1,0 +1,400 @@
+/**
+ * YAML text as a plain value, with the way back from a path to line and column.
+ *
+ * YAML 1.2 core schema, one document, keys are text and unique, no custom tags, no merge keys; anchors and
+ * aliases work (and an alias bomb does not). Reading never throws: whatever the text holds ends in a value or
+ * in findings with places.
+ */
+import { isDeepStrictEqual } from "node:util";
+import {
+  type Alias,
+  Composer,
+  type CST,
+  type Document,
+  isAlias,
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  Lexer,
+  LineCounter,
+  type Node,
+  type Pair,
+  Parser,
+  visit,
+  type YAMLError,
+  type YAMLMap,
+} from "yaml";
+import { ALIASES_MAX, DOCUMENT_BYTES_MAX, EXPANDED_LENGTH_MAX, NESTING_MAX } from "../io/limits/files.js";
+import { withoutSecrets } from "../io/secrets/detect.js";
+import { characterName, plainText } from "../schema/plain-text.js";
+import {
+  type ConfigProblem,
+  type Finding,
+  formatPath,
+  type Path,
+  type ProblemCode,
+  TOO_LONG_REMEDY,
+  TYPOGRAPHIC_QUOTES_WORDS,
+  UNFILLED_WORDS,
+} from "../schema/problem.js";
+import { writtenPlace } from "../schema/written-path.js";
+import { readQuickly } from "./quick-yaml.js";
+import {
+  copyingFault,
+  HTML_WORDS,
+  lostLayout,
+  type SyntaxFault,
+  syntaxFault,
+  WILDCARD_WORDS,
+} from "./syntax-error.js";
+
+/** A document that was read. */
+export interface ConfigDocument {
+  /** Plain mappings, lists and scalars. */
+  readonly value: unknown;
+  /** What the text may well not mean, although it can be read. A check refuses it, a start warns of it. */
+  readonly doubts: readonly Finding[];
+  /** Adds file, line and column to a finding: those of the nearest part of its path that stands in the text. */
+  locate(finding: Finding): ConfigProblem;
+  /** The line of a path, or of its nearest ancestor; 1-based. `offset`: that of a finding which has no path. */
+  lineOf(path: Path, offset?: number): number;
+}
+
+/** A shorter text is read thoroughly in a few hundredths of a second. Unit: characters. */
+const QUICK_FROM = 32 * 1024;
+
+type Reading = ConfigDocument | { readonly problems: ConfigProblem[] };
+
+/**
+ * Reads the text, or says what is wrong with it as YAML. Never throws.
+ *
+ * No-break spaces outside quotes are read as spaces (plain-text.ts). Earlier releases kept them, and a file that they
+ * accepted must not change its meaning. For such kinds of file, `meaningOf` gives what a start makes of a value, or
+ * null if it refuses it. Where the two readings differ, the earlier one is used, and listed in `doubts`.
+ */
+export function readDocument(
+  written: string,
+  file: string,
+  meaningOf?: (value: unknown) => unknown,
+): Reading {
+  const bytes = Buffer.byteLength(written);
+  if (bytes > DOCUMENT_BYTES_MAX) {
+    const message = `is ${bytes} bytes long, more than ${DOCUMENT_BYTES_MAX} (1 MiB)`;
+    return { problems: [problemAt(file, 0, 0, "syntax", message, TOO_LONG_REMEDY)] };
+  }
+  const text = written.replace(/^\ufeff/, "");
+  const plain = plainText(text);
+  const document = readYaml(plain, file);
+  if (plain === text || meaningOf === undefined) return document;
+  const literal = readYaml(text, file);
+  if ("problems" in literal) return document;
+  const former = meaningOf(literal.value);
+  if (former === null || ("value" in document && isDeepStrictEqual(former, meaningOf(document.value))))
+    return document;
+  let offset = 0;
+  while (text[offset] === plain[offset]) offset++;
+  const message = `there is ${characterName(text.charAt(offset))} here, and one of them became part of a value`;
+  const remedy =
+    "Type plain spaces instead, and delete invisible characters. If one is meant, put its value in quotes.";
+  return { ...literal, doubts: [...literal.doubts, doubtAt(offset, message, remedy)] };
+}
+
+function doubtAt(offset: number, message: string, remedy: string): Finding {
+  return { code: "syntax", path: [], offset, message, remedy, value: null, wasAccepted: true };
+}
+
+function readYaml(text: string, file: string): Reading {
+  const quick = text.length < QUICK_FROM || lostLayout(text) !== null ? null : readQuickly(text);
+  if (quick === null) return readThoroughly(text, file);
+  const lines = new LineCounter();
+  lines.addNewLine(0);
+  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) lines.addNewLine(at + 1);
+  return documentOf(file, { ...quick, doubts: [], lines });
+}
+
+/** Reads any text, however long it takes; no-break spaces stay as they are. */
+export function readThoroughly(text: string, file: string): Reading {
+  const lines = new LineCounter();
+  let document: Document.Parsed;
+  let value: unknown;
+  const targets = new Map<Alias, Node>();
+  const doubts: Finding[] = [];
+  const refusal = ({ offset, message, remedy }: SyntaxFault, code: ProblemCode = "syntax"): ConfigProblem => {
+    const { line, col } = lines.linePos(offset);
+    return problemAt(file, line, col, code, message, remedy);
+  };
+  try {
+    // The library looks for a key that stands twice by comparing each with each; `repeatedKeys` does not.
+    const tokens = withoutDebugging(() => readTokens(text, lines));
+    if (tokens === null) {
+      const message = `is nested too deeply, more than ${NESTING_MAX} levels`;
+      return { problems: [problemAt(file, 1, 1, "syntax", message, "Is this the right file?")] };
+    }
+    const composer = new Composer({ prettyErrors: false, uniqueKeys: false });
+    const documents = withoutDebugging(() => [...composer.compose(tokens, true, text.length)]);
+    // One is always there, even for an empty text.
+    document = documents[0] as Document.Parsed;
+    const others = documents
+      .slice(1, 2)
+      .map(({ range: [from, to] }): Pick<YAMLError, "code" | "message" | "pos"> => {
+        return { code: "MULTIPLE_DOCS", message: "", pos: [from, to] };
+      });
+    const lost = lostLayout(text);
+    if (lost !== null) return { problems: [refusal(lost)] };
+    const errors = [...document.errors, ...others, ...document.warnings];
+    const first = errors.reduce((a, b) => (a === undefined || b.pos[0] < a.pos[0] ? b : a), errors[0]);
+    if (first !== undefined) return { problems: [refusal(syntaxFault(text, first))] };
+    const copied = isMap(document.contents) ? null : copyingFault(text);
+    if (copied !== null) return { problems: [refusal(copied)] };
+    const { repeated, faults } = refusedParts(document, text, targets, doubts);
+    const problems = [
+      ...repeated.map((fault) => refusal(fault, "duplicate_key")),
+      ...faults.map((fault) => refusal(fault)),
+    ];
+    if (problems.length > 0) return { problems };
+    if (expandedLength(document.contents, targets, new Map()) > EXPANDED_LENGTH_MAX) {
+      const message = "expands its aliases too often or in a circle";
+      return { problems: [problemAt(file, 1, 1, "syntax", message, "Write the values out.")] };
+    }
+    value = document.toJS({ maxAliasCount: -1 });
+  } catch {
+    // A stack overflow on absurd nesting.
+    return { problems: [problemAt(file, 1, 1, "syntax", "is nested too deeply", "Write the values out.")] };
+  }
+  if (document.directives.yaml.version === "1.1") {
+    const message = "asks for YAML 1.1, in which `no` is false and 010 is 8";
+    doubts.push(
+      doubtAt(Math.max(0, text.search(/^%YAML/m)), message, "Delete the line: the file is YAML 1.2."),
+    );
+  }
+  const pairs: PairsOf = new Map();
+  return documentOf(file, {
+    value,
+    doubts,
+    lines,
+    offsetOf: (steps) => offsetOf(document.contents, steps, targets, pairs),
+  });
+}
+
+function documentOf(
+  file: string,
+  read: Pick<ConfigDocument, "value" | "doubts"> & {
+    readonly lines: LineCounter;
+    readonly offsetOf: (steps: Path) => number | null;
+  },
+): ConfigDocument {
+  const { value, doubts, lines } = read;
+  const at = (steps: Path, known?: number): { line: number; col: number } => {
+    const offset = known ?? read.offsetOf(steps);
+    return offset === null ? { line: 1, col: 1 } : lines.linePos(offset);
+  };
+  return {
+    value,
+    doubts,
+    locate(finding) {
+      const { steps, shown } = writtenPlace(value, finding.path);
+      const { line, col } = at(steps, finding.offset);
+      const { code, message, remedy } = finding;
+      // A key that was pasted into the wrong place may stand as a key of a mapping, too.
+      const path = formatPath(shown.map((part) => (typeof part === "string" ? withoutSecrets(part) : part)));
+      const found = finding.value === null ? null : withoutSecrets(finding.value);
+      return { code, file, line, column: col, path, message, remedy, value: found };
+    },
+    lineOf: (path, offset) => at(writtenPlace(value, path).steps, offset).line,
+  };
+}
+
+/** The rough length of a node with its aliases written out; Infinity for a cycle. Unit: characters. */
+function expandedLength(
+  node: unknown,
+  targets: ReadonlyMap<Alias, Node>,
+  anchored: Map<unknown, number>,
+): number {
+  // An anchor stands before its aliases: one that is not measured yet is still being measured.
+  if (isAlias(node)) return anchored.get(targets.get(node)) ?? Number.POSITIVE_INFINITY;
+  let length = 3;
+  if (isScalar(node)) length += node.source?.length ?? 0;
+  if (isSeq(node)) for (const item of node.items) length += expandedLength(item, targets, anchored);
+  if (isMap(node))
+    for (const { key, value } of node.items)
+      length += expandedLength(key, targets, anchored) + expandedLength(value, targets, anchored);
+  if (isNode(node) && node.anchor !== undefined) anchored.set(node, length);
+  return length;
+}
+
+/** The entries of the mappings that were looked into, by key: a document may have thousands of findings. */
+type PairsOf = Map<YAMLMap, ReadonlyMap<string | null, Pair>>;
+
+/**
+ * Where a path stands: at the key for a mapping's entry, at the item in a list. Parts that the text does not hold
+ * (a missing key, the item of a list written as a single value) end the walk.
+ */
+function offsetOf(
+  contents: unknown,
+  path: Path,
+  targets: ReadonlyMap<Alias, Node>,
+  pairs: PairsOf,
+): number | null {
+  let node = contents;
+  let offset = startOf(node);
+  for (const part of path) {
+    if (isAlias(node)) node = targets.get(node);
+    if (isMap(node)) {
+      const known = pairs.get(node) ?? new Map(node.items.map((item) => [keyText(item.key), item]));
+      pairs.set(node, known);
+      const pair = known.get(String(part));
+      if (pair === undefined) break;
+      offset = startOf(pair.key) ?? offset;
+      node = pair.value;
+    } else if (isSeq(node)) {
+      const item: unknown = node.items[Number(part)];
+      if (item === undefined) break;
+      offset = startOf(item) ?? offset;
+      node = item;
+    } else {
+      break;
+    }
+  }
+  return offset;
+}
+
+function startOf(node: unknown): number | null {
+  return (node as Node | null | undefined)?.range?.[0] ?? null;
+}
+
+function keyText(key: unknown): string | null {
+  return isScalar(key) ? String(key.value) : null;
+}
+
+/**
+ * What the text is made of; null when lists and mappings lie in each other too deeply for the library's next steps,
+ * which call themselves for each level: where the stack ends, Node may end the whole process and not throw.
+ */
+function readTokens(text: string, lines: LineCounter): CST.Token[] | null {
+  const parser = new Parser(lines.addNewLine);
+  lines.addNewLine(0);
+  const tokens: CST.Token[] = [];
+  for (const lexeme of new Lexer().lex(text)) {
+    for (const token of parser.next(lexeme)) tokens.push(token);
+    // The document itself and a value at the end stand there, too.
+    if (parser.stack.length > NESTING_MAX + 2) return null;
+  }
+  return [...tokens, ...parser.end()];
+}
+
+/**
+ * The library makes an exception with a stack trace of each error, and asks the environment at each token whether to
+ * print it. With many errors or tokens, either takes most of the time.
+ */
+function withoutDebugging<T>(work: () => T): T {
+  const [{ stackTraceLimit }, { env }] = [Error, process];
+  Error.stackTraceLimit = 0;
+  process.env = {};
+  try {
+    return work();
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit;
+    process.env = env;
+  }
+}
+
+/** Keys that stand in the mapping already. */
+function repeatedKeys({ items }: YAMLMap): SyntaxFault[] {
+  const faults: SyntaxFault[] = [];
+  const seen = new Set<unknown>();
+  for (const { key } of items) {
+    const value = isScalar(key) ? key.value : key;
+    if (seen.has(value)) {
+      const name = /^[\w.-]{1,63}/.exec(withoutSecrets(keyText(key) ?? ""))?.[0];
+      const message = `the key ${name === undefined ? "" : `${name} `}appears twice in one mapping`;
+      faults.push({ offset: startOf(key) ?? 0, message, remedy: "Keep one of them." });
+    }
+    seen.add(value);
+  }
+  return faults;
+}
+
+/**
+ * Repeated keys, and parts of YAML that would surprise: keys that are no text, merge keys, a key that poisons
+ * prototypes. Puts what each alias means into `targets`, and values in typographic quotes into `doubts`.
+ */
+function refusedParts(
+  document: Document.Parsed,
+  text: string,
+  targets: Map<Alias, Node>,
+  doubts: Finding[],
+): { readonly repeated: SyntaxFault[]; readonly faults: SyntaxFault[] } {
+  const repeated: SyntaxFault[] = [];
+  const faults: SyntaxFault[] = [];
+  const refuse = (node: unknown, message: string, remedy: string): void => {
+    faults.push({ offset: startOf(node) ?? 0, message, remedy });
+  };
+  // An anchor stands before its aliases, so one walk knows them all.
+  const anchors = new Map<string, Node>();
+  visit(document, {
+    Value(_, node) {
+      if (isMap(node)) for (const fault of repeatedKeys(node)) repeated.push(fault);
+      if (node.anchor !== undefined) anchors.set(node.anchor, node);
+      // `&quot;text&quot;` is an anchor without a value.
+      if (/^(quot|lt|nbsp|#\d+);/.test(node.anchor ?? ""))
+        doubts.push(doubtAt(startOf(node) ?? 0, ...HTML_WORDS));
+      if (isScalar(node) && node.type === "PLAIN" && /^[“”„‘’«]/.test(node.source ?? ""))
+        doubts.push(doubtAt(startOf(node) ?? 0, ...TYPOGRAPHIC_QUOTES_WORDS));
+    },
+    Alias(_, alias) {
+      const target = anchors.get(alias.source);
+      if (target !== undefined) targets.set(alias, target);
+      else if (alias.source.startsWith(".")) refuse(alias, ...WILDCARD_WORDS);
+      else
+        refuse(
+          alias,
+          "an alias (*name) has no anchor (&name) before it",
+          "Quote the value if it is plain text.",
+        );
+      if (targets.size === ALIASES_MAX + 1)
+        refuse(alias, `uses aliases too often, more than ${ALIASES_MAX} times`, "Write the values out.");
+    },
+    Pair(_, pair) {
+      const { key } = pair;
+      if (!isScalar(key) || typeof key.value !== "string") {
+        refuse(key ?? pair.value, ...oddKeyWords(pair, text));
+      } else if (key.value === "<<") {
+        refuse(
+          key,
+          "merge keys (<<) are not accepted",
+          "Write the keys out, or use `probes:` for shared defaults.",
+        );
+      } else if (key.value === "__proto__") {
+        refuse(key, "this key is not accepted", "Choose another name.");
+      }
+    },
+  });
+  return { repeated, faults };
+}
+
+/** Message and remedy for a key that is no text. */
+function oddKeyWords({ key, value }: Pair, text: string): readonly [string, string] {
+  if (isAlias(key))
+    return key.source.startsWith(".")
+      ? WILDCARD_WORDS
+      : ["an alias (*name) cannot be a key", "Write the key out."];
+  // `{{ name }}` is a mapping whose key is a mapping.
+  if (isMap(key) && text[(startOf(key) ?? 0) - 1] === "{") return UNFILLED_WORDS;
+  if (!isScalar(key) || typeof key.value !== "number")
+    return ["a key is not text", "Write keys as plain words."];
+  if (value === null)
+    return ["a number stands alone between commas", "Write several values as a list: [80, 443]."];
+  return ["a key is a number", "Names begin with a letter: write dc1 for 1."];
+}
+
+function problemAt(
+  file: string,
+  line: number,
+  column: number,
+  code: ProblemCode,
+  message: string,
+  remedy: string,
+): ConfigProblem {
+  return { code, file, line, column, path: "", message, remedy, value: null };
+}

@@ -1,0 +1,82 @@
+/** What an agent's file says about its host: the addresses, ports, routes and hooks of each group. */
+import type { HookOrder } from "../core/agent/contract.js";
+import type { WatchRule } from "../core/agent/watches.js";
+import type { ExecHook } from "../core/model/config.js";
+
+/** An address that goes to whichever site is primary. */
+export interface VirtualAddress {
+  /** IPv4 or IPv6, without prefix. */
+  readonly address: string;
+  /** Bits of the network, as `ip addr` wants them: 32 or 128 for an address that is reached by a route. */
+  readonly prefix: number;
+  /** Where it is put on, such as eth0; `lo` or a dummy interface for an address that is reached by a route. */
+  readonly interface: string;
+}
+
+/** Ports of the host's own addresses that answer only while the site is primary. */
+export interface PortFence {
+  readonly ports: readonly {
+    readonly protocol: "tcp" | "udp";
+    readonly from: number;
+    /** Last port of the range; equal to `from` for one port. */
+    readonly to: number;
+  }[];
+  /** Addresses or networks (CIDR) that always come through: witnesses that probe, the other site's replication. */
+  readonly allow: readonly string[];
+  /**
+   * What becomes of connections when the lease is over: `drop`, they hang until their own time is out; `reset`, they
+   * are cut at their next packet, and new ones are refused at once.
+   */
+  readonly refuse: "drop" | "reset";
+}
+
+export type RouteAnnouncement =
+  /**
+   * A protocol of a BIRD daemon that is enabled while the lease runs. What it announces must hang on the leased
+   * address (protocol `direct` over its interface), so that it also goes when nobody disables it.
+   */
+  | { readonly kind: "bird"; readonly socket: string; readonly protocol: string }
+  /** ExaBGP runs our helper (`command` of exabgp-helper.ts), which listens on this socket and withdraws by itself. */
+  | {
+      readonly kind: "exabgp";
+      readonly socket: string;
+      /** Such as 10.50.0.1/32. */
+      readonly prefix: string;
+      /** An address, or `self`. */
+      readonly nextHop: string;
+    };
+
+export const WATCH_KINDS = ["pidFile", "process", "unit", "container"] as const;
+
+/** A process without which the group cannot be served here. `name`: a path for `pidFile`. */
+export interface ProcessWatch extends WatchRule {
+  readonly kind: (typeof WATCH_KINDS)[number];
+  readonly name: string;
+}
+
+/** What the ticket of one group means on this host. */
+export interface GroupResources {
+  readonly group: string;
+  readonly addresses: readonly VirtualAddress[];
+  /** Keepalived adds and announces the addresses, and tracks this file (keepalived.ts). Absent: the agent does. */
+  readonly keepalived?: string;
+  readonly ports: PortFence | null;
+  readonly routes: readonly RouteAnnouncement[];
+  readonly hooks: Readonly<Record<HookOrder["name"], ExecHook | null>>;
+  /** Absent: none. */
+  readonly watches?: readonly ProcessWatch[];
+}
+
+/** The addresses that the agent itself adds and announces. The gate guards all of the group's. */
+export function ownAddresses({ addresses, keepalived }: GroupResources): readonly VirtualAddress[] {
+  return keepalived === undefined ? addresses : [];
+}
+
+export interface HostConfig {
+  readonly cluster: string;
+  readonly agent: string;
+  readonly site: string;
+  readonly groups: readonly GroupResources[];
+  /** A watchdog device such as /dev/watchdog, or null. */
+  readonly watchdog: string | null;
+}

@@ -1,0 +1,144 @@
+/**
+ * Checks a configuration file in a child process (child.ts), because a file of 1 MiB can take 19 s of a processor and
+ * nearly 1 GiB of memory: the limits of io/limits/files.ts end that process, and not the witness.
+ *
+ * What a file may cost is counted in processor time, which does not pass while a busy machine does something else: a
+ * good file is read however long that takes, and a bad one is refused. Where no child process can be started, the file
+ * is checked in this one, which has nothing else to do yet.
+ */
+import { execFile } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { deserialize } from "node:v8";
+import {
+  JUDGE_ANSWER_BYTES_MAX,
+  JUDGE_CPU_S_MAX,
+  JUDGE_HEAP_MIB_MAX,
+  JUDGE_MS_MAX,
+} from "../io/limits/files.js";
+import type { ConfigProblem } from "../schema/problem.js";
+import type { AgentConfigResult } from "./agent-file.js";
+import type { ConfigResult } from "./config.js";
+import type { LocalConfigResult } from "./local-file.js";
+import { readConfigText } from "./read-file.js";
+
+/** The kinds of file that there are, and what becomes of each. */
+export interface ConfigFiles {
+  readonly cluster: ConfigResult;
+  readonly agent: AgentConfigResult;
+  readonly local: LocalConfigResult;
+  /** A document for `config apply`: judged as `config check` does, and given a version. */
+  readonly change: ConfigResult;
+}
+
+const CHILD = fileURLToPath(new URL("./child.js", import.meta.url));
+/** The limit ends the process with SIGXCPU. A shell that cannot set it goes on without. */
+const LIMITED = `ulimit -S -t ${JUDGE_CPU_S_MAX} 2>/dev/null; exec "$0" "$@"`;
+
+/**
+ * What `loadConfig` ("cluster") or `loadAgentConfig` ("agent") makes of the file at `path` for a start. Never rejects.
+ * `patienceMs`: how long each trial may take.
+ */
+export async function loadInChild<K extends keyof ConfigFiles>(
+  kind: K,
+  path: string,
+  patienceMs: readonly number[] = JUDGE_MS_MAX,
+): Promise<ConfigFiles[K]> {
+  const text = await readConfigText(path);
+  if (typeof text !== "string") return { kind: "refused", errors: [text] };
+  return parseInChild(kind, text, path, { patienceMs });
+}
+
+/** The same for a text; `path` is only a name for messages. `version`: of a "change". */
+export async function parseInChild<K extends keyof ConfigFiles>(
+  kind: K,
+  text: string,
+  path: string,
+  {
+    patienceMs = JUDGE_MS_MAX,
+    version = 1,
+  }: { readonly patienceMs?: readonly number[]; readonly version?: number } = {},
+): Promise<ConfigFiles[K]> {
+  for (const timeoutMs of patienceMs) {
+    const end = await askChild(kind, text, [path, String(version)], timeoutMs);
+    if (end.kind === "answer") return end.result;
+    if (end.kind === "absent") return await parseHere(kind, text, path, version);
+    if (end.kind === "too_costly") return { kind: "refused", errors: [refusal(path, end.what)] };
+  }
+  const seconds = patienceMs.map((ms) => ms / 1000).join(" and ");
+  const errors = [refusal(path, `was not checked within ${seconds} s, because this machine is too busy`)];
+  return { kind: "refused", errors };
+}
+
+function refusal(file: string, message: string): ConfigProblem {
+  const remedy = "Is this the right file? `config check` and `agent check` take all the time that they need.";
+  return { code: "unreadable", file, line: 0, column: 0, path: "", message, remedy, value: null };
+}
+
+/** How the child process ended. */
+type End<Result> =
+  | { readonly kind: "answer"; readonly result: Result }
+  /** It used up what a text may cost. */
+  | { readonly kind: "too_costly"; readonly what: string }
+  /** It was ended, by us or by somebody else, before it could say anything. */
+  | { readonly kind: "late" }
+  /** It could not be started, or is not what it should be. */
+  | { readonly kind: "absent" };
+
+function askChild<K extends keyof ConfigFiles>(
+  kind: K,
+  text: string,
+  words: readonly string[],
+  timeoutMs: number,
+): Promise<End<ConfigFiles[K]>> {
+  return new Promise((resolve) => {
+    const options = {
+      encoding: "buffer",
+      timeout: timeoutMs,
+      killSignal: "SIGKILL",
+      maxBuffer: JUDGE_ANSWER_BYTES_MAX,
+      // What the operator has Node load or open for a witness is not for two, and may write where the answer belongs.
+      env: {
+        ...process.env,
+        NODE_OPTIONS: `--max-old-space-size=${JUDGE_HEAP_MIB_MAX}`,
+        // Node reads them at its start, which can take a tenth of a second; the child connects to nothing.
+        NODE_EXTRA_CA_CERTS: undefined,
+      },
+    } as const;
+    const args = ["-c", LIMITED, process.execPath, CHILD, kind, ...words];
+    const child = execFile("/bin/sh", args, options, (error, answer) => {
+      if (error !== null) return resolve(endOf(error));
+      try {
+        resolve({ kind: "answer", result: deserialize(answer) as ConfigFiles[K] });
+      } catch {
+        resolve({ kind: "absent" });
+      }
+    });
+    // One that has ended before it read all is told above.
+    child.stdin?.on("error", () => undefined).end(text);
+  });
+}
+
+function endOf({ signal, code }: { signal?: string | null; code?: unknown }): End<never> {
+  if (signal === "SIGXCPU")
+    return { kind: "too_costly", what: `takes more than ${JUDGE_CPU_S_MAX} s of a processor to check` };
+  // How Node ends when its memory is used up.
+  if (signal === "SIGABRT" || code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER")
+    return { kind: "too_costly", what: `takes more than ${JUDGE_HEAP_MIB_MAX} MiB of memory to check` };
+  return signal === null || signal === undefined ? { kind: "absent" } : { kind: "late" };
+}
+
+/** Checks the text in this process, for a start; `path` is only a name for messages. */
+export async function parseHere<K extends keyof ConfigFiles>(
+  kind: K,
+  text: string,
+  path: string,
+  version: number,
+): Promise<ConfigFiles[K]> {
+  const parsers: { readonly [Kind in keyof ConfigFiles]: () => Promise<ConfigFiles[Kind]> } = {
+    cluster: async () => (await import("./config.js")).parseConfig(text, path, "start"),
+    agent: async () => (await import("./agent-file.js")).parseAgentConfig(text, path, "start"),
+    local: async () => (await import("./local-file.js")).parseLocalConfig(text, path),
+    change: async () => (await import("./config.js")).parseConfig(text, path, "check", version),
+  };
+  return parsers[kind]();
+}

@@ -1,0 +1,98 @@
+/**
+ * Can a witness on this machine use the keys that its configuration names? Tried now, and not when a failover needs
+ * them.
+ *
+ * Variables are left out: only the witness's own process has them.
+ */
+import type { ClusterConfig } from "../core/model/config.js";
+import { type RouteConfig, secretOf } from "../core/model/route.js";
+import { normalHostName } from "../io/net/host-port.js";
+import { resolveSecret, SecretError, type SecretErrorCode, type SecretForm } from "../io/secrets/secret.js";
+import { secretOfReceiver } from "../kinds/notifiers/secret.js";
+import type { Path } from "../schema/problem.js";
+import { canUserRead, SERVICE_USER } from "./service-user.js";
+
+export interface SecretFinding {
+  readonly code: SecretErrorCode | "secret_file_open";
+  readonly path: Path;
+  readonly message: string;
+  readonly remedy: string;
+  /** False: it may work all the same. */
+  readonly isError: boolean;
+}
+
+/** What is wrong with the files of keys; one finding a file. Root also tries whether `user` can read them. */
+export async function checkSecretFiles(
+  config: ClusterConfig,
+  user = SERVICE_USER,
+): Promise<readonly SecretFinding[]> {
+  const checked = new Set<string>();
+  const findings: SecretFinding[] = [];
+  for (const group of config.groups)
+    for (const [at, route] of group.route.entries()) {
+      const secret = secretOf(route);
+      if (secret?.kind !== "file" || checked.has(secret.path)) continue;
+      checked.add(secret.path);
+      const finding = await look(
+        secret.path,
+        route.kind === "rfc2136" ? "base64" : "text",
+        user,
+        route.kind === "rfc2136" ? route.key : null,
+      );
+      if (finding !== null)
+        findings.push({ ...finding, path: ["groups", group.id, "route", at, ...placeIn(route)] });
+    }
+  for (const { secret, form, path } of (config.notify ?? []).flatMap((one) => secretOfReceiver(one) ?? [])) {
+    if (secret.kind !== "file" || checked.has(secret.path)) continue;
+    checked.add(secret.path);
+    const finding = await look(secret.path, form, user);
+    if (finding !== null) findings.push({ ...finding, path: [...path, "secretFile"] });
+  }
+  return findings;
+}
+
+/** `wanted`: the TSIG key that the configuration names with this file. */
+async function look(
+  path: string,
+  form: SecretForm,
+  user: string,
+  wanted: { readonly name: string; readonly algorithm: string } | null = null,
+): Promise<Omit<SecretFinding, "path"> | null> {
+  try {
+    const { warning, isForRootOnly, key } = await resolveSecret({ kind: "file", path }, {}, form);
+    const isReadable = await canUserRead(user, path);
+    if (isReadable === false) {
+      const message = `secret file ${path} cannot be read by the user ${user}`;
+      const remedy = `Run \`chown ${user} ${path}\`, and see that it may enter the directory; or name the witness's user with --user.`;
+      return { code: "secret_unreadable", message, remedy, isError: true };
+    }
+    if (wanted !== null && key !== undefined) {
+      const held = `${normalHostName(key.name ?? "")} (${key.algorithm ?? wanted.algorithm})`;
+      const named = `${wanted.name} (${wanted.algorithm})`;
+      if (held !== named) {
+        const message = `secret file ${path} holds the key ${held}, but the configuration names ${named}`;
+        const remedy = "Write `name` and `algorithm` as the name server has them.";
+        return { code: "secret_malformed", message, remedy, isError: true };
+      }
+    }
+    if (isForRootOnly && isReadable === null) {
+      const message = `secret file ${path} can be read by root only`;
+      const remedy = "If the witness runs as another user, `chown` the file to that one; --user tries it.";
+      return { code: "secret_unreadable", message, remedy, isError: false };
+    }
+    const remedy = "Only the witness needs to read this file.";
+    return warning === null ? null : { code: "secret_file_open", message: warning, remedy, isError: false };
+  } catch (thrown) {
+    if (!(thrown instanceof SecretError)) throw thrown;
+    const { code, message } = thrown;
+    const remedy =
+      code === "secret_unreadable"
+        ? "It has to belong to the user that runs the witness: run this check as that user."
+        : "Every witness needs the right one, because any of them may lead.";
+    return { code, message, remedy, isError: true };
+  }
+}
+
+function placeIn(route: RouteConfig): Path {
+  return "key" in route ? [route.kind, "key", "secretFile"] : [route.kind, "secretFile"];
+}

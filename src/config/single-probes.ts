@@ -1,0 +1,13 @@
+/** Lists the parts of a combined check, so that each is validated like a single one. */
+import type { ProbeSpec, SingleProbe } from "../core/model/config.js";
+import type { Path } from "../schema/problem.js";
+
+/** What a witness probes for the check, each with where it is written; `path` is that of the target. */
+export function singleProbes(
+  probe: ProbeSpec,
+  path: Path = [],
+): readonly { readonly probe: SingleProbe; readonly path: Path }[] {
+  if (probe.kind === "heartbeat") return [];
+  if (probe.kind !== "combined") return [{ probe, path }];
+  return probe.parts.map((part, at) => ({ probe: part.probe, path: [...path, probe.listedAs, at] }));
+}

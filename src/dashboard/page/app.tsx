@@ -1,0 +1,210 @@
+/**
+ * The dashboard's page: where it begins, and what stands around each view. It draws what one witness sends
+ * (dashboard/server/view.ts); components are plain functions of the one state in live.ts.
+ */
+import { Fragment, h, render, type VNode } from "preact";
+import { span } from "../../text/words.js";
+import type { Answer } from "../server/view.js";
+import { isSecure, logOut, OpenDialog, openDialog } from "./dialog.js";
+import { GroupPage, MovePage } from "./group.js";
+import { type Data, isWall, page, start, update } from "./live.js";
+import { EventsPage, OverviewPage, ReadinessPage, WitnessesPage } from "./overview.js";
+import { clock, Headline, OtherWitnesses, zone } from "./parts.js";
+
+const PAGES = [
+  ["", "Groups"],
+  ["readiness", "Readiness"],
+  ["witnesses", "Witnesses"],
+  ["events", "Events"],
+] as const;
+
+const root = document.documentElement;
+
+function App(): VNode {
+  const { data, dialog, oldMs } = page;
+  return (
+    <>
+      <header>
+        {data !== null && <Doubts data={data} />}
+        <Bar data={data} />
+      </header>
+      <main class={oldMs === null ? "wrap" : "wrap old"}>
+        {data === null ? <NoData /> : <View data={data} />}
+      </main>
+      {data !== null && <Footer data={data} />}
+      {dialog !== null && <OpenDialog dialog={dialog} />}
+    </>
+  );
+}
+
+function View({ data }: { readonly data: Data }): VNode {
+  const [first = "", group, moves] = page.path;
+  const { detail } = data;
+  if (first === "readiness") return <ReadinessPage data={data} />;
+  if (first === "witnesses") return <WitnessesPage data={data} />;
+  if (first === "events") return <EventsPage data={data} />;
+  if (first !== "groups" || group === undefined) return <OverviewPage data={data} />;
+  if (detail === undefined) return <Headline answer={{ tone: "wait", headline: group, text: "Loading…" }} />;
+  if (typeof detail === "string")
+    return <Headline answer={{ tone: "unknown", headline: "Not found", text: detail }} />;
+  if (moves === undefined || detail.move === null) return <GroupPage data={data} group={detail} />;
+  return <MovePage data={data} group={detail} move={detail.move} />;
+}
+
+function NoData(): VNode {
+  if (page.denied === null)
+    return (
+      <Headline
+        answer={{
+          tone: "wait",
+          headline: "No data yet",
+          text: "Waiting for the witness. If it does not answer, open another one.",
+        }}
+      />
+    );
+  const text = isSecure ? `The witness says: ${page.denied}.` : "This cluster requires TLS.";
+  return (
+    <Headline answer={{ tone: "unknown", headline: "Log in to see the cluster", text }}>
+      <div class="actions">
+        {isSecure ? (
+          <button type="button" class="button main" onClick={() => openDialog("login")}>
+            Log in…
+          </button>
+        ) : (
+          <a class="button main" href={location.href.replace(/^http:/, "https:")}>
+            Open with HTTPS
+          </a>
+        )}
+      </div>
+    </Headline>
+  );
+}
+
+/** The yellow bar. Only its first words are announced: the age changes every second. */
+function Doubts({ data: { cluster, now } }: { readonly data: Data }): VNode | null {
+  if (page.oldMs === null && cluster.doubts.length === 0) return null;
+  return (
+    <div class="cut">
+      <div class="wrap">
+        {page.oldMs === null ? (
+          cluster.doubts.map((doubt) => <b>{doubt}</b>)
+        ) : (
+          <>
+            <b>
+              <span role="alert">No data from {cluster.witness}</span> for{" "}
+              {span(page.oldMs).replace(".0", "")}.
+            </b>
+            <span>
+              Everything below is from {clock(now.wallMs)} {zone(now.wallMs)} and may be out of date. Actions
+              are disabled.
+            </span>
+          </>
+        )}
+        <OtherWitnesses witnesses={cluster.witnesses} self={cluster.witness} />
+      </div>
+    </div>
+  );
+}
+
+function Bar({ data }: { readonly data: Data | null }): VNode {
+  const current = page.path[0] === "groups" ? "" : (page.path[0] ?? "");
+  const isOld = page.oldMs !== null;
+  return (
+    <div class="bar">
+      <div class="wrap">
+        <a class="brand" href="#/">
+          <svg viewBox="0 0 26 26" aria-hidden="true">
+            <path d="M3 13h5c6 0 6 7 15 7" />
+            <path d="M3 13h5c6 0 6-7 15-7" />
+          </svg>
+          Pointsman <small>{data?.cluster.name}</small>
+        </a>
+        {data !== null && !isWall && (
+          <nav aria-label="Pages">
+            {PAGES.map(([path, name]) => (
+              <a href={`#/${path}`} aria-current={path === current ? "page" : undefined}>
+                {name}
+              </a>
+            ))}
+          </nav>
+        )}
+        {data !== null && (
+          <div class={isOld ? "live late" : "live"}>
+            <span class="pulse" />
+            <b>
+              {isOld && "last update "}
+              {clock(data.now.wallMs)} {zone(data.now.wallMs)}
+            </b>
+            {!isOld && <span class="by">live from {data.cluster.witness}</span>}
+          </div>
+        )}
+        {data !== null && !isWall && <div class="who">{data.viewer.name ?? "read-only"}</div>}
+      </div>
+    </div>
+  );
+}
+
+function Footer({ data: { cluster, viewer, now } }: { readonly data: Data }): VNode {
+  const link = (text: string, onClick: () => void): VNode | false =>
+    !isWall && (
+      <button type="button" class="link" onClick={onClick}>
+        {text}
+      </button>
+    );
+  return (
+    <footer class="wrap">
+      <span>Times in {zone(now.wallMs)}</span>
+      {link(page.isLocalTime ? "show UTC" : "show local time", () =>
+        choose("time", page.isLocalTime ? "utc" : "local"),
+      )}
+      {link("dark or light", () =>
+        choose("theme", getComputedStyle(root).colorScheme === "dark" ? "light" : "dark"),
+      )}
+      {link("print", () => print())}
+      {viewer.canLogOut && link(`log out ${viewer.name}`, () => void logOut())}
+      {viewer.canLogIn && viewer.name === null && isSecure && link("log in", () => openDialog("login"))}
+      <span>
+        Pointsman {cluster.version} at {cluster.witness}, configuration version{" "}
+        {cluster.configVersion ?? "none"}
+      </span>
+    </footer>
+  );
+}
+
+/** Puts a setting into force, and keeps it where the browser allows that. Without a value: the one that is kept. */
+function choose(setting: "time" | "theme", wanted?: string): void {
+  let value = wanted ?? null;
+  try {
+    if (wanted === undefined) value = localStorage.getItem(`pointsman-${setting}`);
+    else localStorage.setItem(`pointsman-${setting}`, wanted);
+  } catch {
+    // Then it lasts until the page is loaded again.
+  }
+  if (setting === "time") update({ isLocalTime: value === "local" });
+  else if (value !== null) root.dataset["theme"] = value;
+}
+
+/** The tab shows the state of the whole cluster, whichever page is open. */
+function showInTab(): void {
+  const unknown = { tone: "unknown", title: page.denied === null ? "? No data" : "Log in" } as const;
+  const { tone, title }: Pick<Answer, "tone" | "title"> =
+    (page.oldMs === null && page.data?.overview.answer) || unknown;
+  document.title = `${title} · ${page.data?.cluster.name ?? "Pointsman"}`;
+  const icon = document.querySelector("link[rel=icon]");
+  if (icon?.getAttribute("href") !== `icon-${tone}.svg`) icon?.setAttribute("href", `icon-${tone}.svg`);
+}
+
+root.classList.toggle("wall", isWall);
+choose("theme");
+choose("time");
+document.body.replaceChildren();
+addEventListener("keydown", (event) => {
+  const search = document.querySelector<HTMLInputElement>("input[type=search]");
+  if (event.key !== "/" || search === null || event.target instanceof HTMLInputElement) return;
+  event.preventDefault();
+  search.focus();
+});
+start(() => {
+  render(<App />, document.body);
+  showInTab();
+});

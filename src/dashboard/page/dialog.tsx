@@ -1,0 +1,474 @@
+/**
+ * Actions: their buttons, and the dialog that shows the facts before each.
+ *
+ * A request carries the epoch and the target that were shown, so it does nothing once they are out of date. It has a
+ * name, so it can be sent again when its answer is lost, and is carried out once.
+ */
+import { type ComponentChildren, h, type VNode } from "preact";
+import type { PlanPreview } from "../../core/model/admin.js";
+import { span } from "../../text/words.js";
+import type { Act, GroupView } from "../server/view.js";
+import { ask, connect, type Data, type Dialog, isRefused, isWall, page, update } from "./live.js";
+
+/** For so long a request is sent again. Unit: ms. */
+const PATIENCE_MS = 15_000;
+const AGAIN_MS = 500;
+const PLAN_EVERY_MS = 2000;
+
+/** Counts the dialogs that were opened, so that a late answer does not reach the next one. */
+let opened = 0;
+
+export function openDialog(
+  kind: Dialog["kind"],
+  group: GroupView | null = null,
+  to: string | null = null,
+): void {
+  opened++;
+  update({
+    dialog: {
+      kind,
+      to,
+      epoch: group?.epoch ?? 0,
+      plan: null,
+      text: "",
+      typed: "",
+      primaryDown: false,
+      isBusy: false,
+      problem: null,
+    },
+  });
+  if (group !== null && (kind === "switchover" || kind === "approve")) void followPlan(group.id, opened);
+}
+
+function change(part: Partial<Dialog>): void {
+  if (page.dialog !== null) update({ dialog: { ...page.dialog, ...part } });
+}
+
+const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** Closed by the browser, it gives the focus back. */
+function close(): void {
+  document.querySelector("dialog")?.close();
+}
+
+function showModal(dialog: HTMLDialogElement | null): void {
+  if (dialog !== null && !dialog.open) dialog.showModal();
+}
+
+async function followPlan(group: string, number: number): Promise<void> {
+  while (number === opened && page.dialog !== null) {
+    const answer = await ask<{ readonly preview: PlanPreview }>(
+      `plan?${new URLSearchParams({ group, to: page.dialog.to ?? "" })}`,
+    );
+    if (number === opened && answer !== null && !isRefused(answer)) change({ plan: answer.preview });
+    await pause(PLAN_EVERY_MS);
+  }
+}
+
+async function act(request: Omit<Act, "session">): Promise<void> {
+  if (page.dialog?.isBusy !== false) return;
+  change({ isBusy: true, problem: null });
+  const number = opened;
+  const id = [...crypto.getRandomValues(new Uint8Array(16))]
+    .map((byte) => byte.toString(16).padStart(2, "0"))
+    .join("");
+  const body: Act = { ...request, session: { id, sequence: 1 } };
+  const untilMs = performance.now() + PATIENCE_MS;
+  let isInDoubt = false;
+  for (;;) {
+    const answer = await ask<object>("act", { method: "POST", body });
+    if (number !== opened) return;
+    if (answer !== null && !isRefused(answer)) return close();
+    const isLost = answer === null || answer.code === "unknown_outcome";
+    isInDoubt ||= isLost;
+    if ((isLost || answer.isPassing) && performance.now() < untilMs) {
+      await pause(AGAIN_MS);
+      // Whoever has closed the dialog no longer expects it to happen.
+      if (number !== opened || page.dialog === null) return;
+      continue;
+    }
+    if (isLost || (isInDoubt && answer.code !== "outdated"))
+      return change({
+        isBusy: false,
+        problem: `The outcome is unknown: it may have been done. Close this and look at the group before you try again.${isLost ? "" : ` The last answer was: ${answer.message}`}`,
+      });
+    return change({
+      isBusy: false,
+      problem: `Refused (${answer.code}): ${answer.message}`,
+      ...(answer.code === "outdated" && asShownNow()),
+    });
+  }
+}
+
+/** After `outdated` the dialog shows the new state, and a second click acts on that. */
+function asShownNow(): Partial<Dialog> {
+  const group = page.data?.detail;
+  if (typeof group !== "object") return {};
+  const isProposal = page.dialog?.kind === "approve" || page.dialog?.kind === "reject";
+  return {
+    epoch: group.epoch,
+    typed: "",
+    primaryDown: false,
+    ...(isProposal && group.actions.proposal && { to: group.actions.proposal.to }),
+  };
+}
+
+async function logIn(token: string): Promise<void> {
+  change({ isBusy: true, problem: null });
+  const answer = await ask<object>("session", { method: "POST", body: { token: token.trim() } });
+  if (answer === null || isRefused(answer))
+    return change({ isBusy: false, problem: answer?.message ?? "The witness does not answer." });
+  close();
+  connect();
+}
+
+export async function logOut(): Promise<void> {
+  await ask("session", { method: "DELETE", body: {} });
+  connect();
+}
+
+/** A token must never travel in the clear. */
+export const isSecure = location.protocol === "https:";
+
+export function ActionButtons({
+  data,
+  group,
+}: {
+  readonly data: Data;
+  readonly group: GroupView;
+}): VNode | null {
+  const { viewer, cluster } = data;
+  const { moveTo, hold, resume, abort, proposal } = group.actions;
+  if (isWall) return null;
+  if (viewer.role === "viewer") {
+    return (
+      <p class="actions readonly">
+        {viewer.canLogIn && isSecure ? (
+          <button type="button" class="link" onClick={() => openDialog("login")}>
+            Log in as operator to act
+          </button>
+        ) : (
+          "Read-only: logging in needs TLS."
+        )}
+      </p>
+    );
+  }
+  const isOff = page.oldMs !== null || cluster.leader === null;
+  const button = (kind: Act["kind"], label: string, to: string | null = null, isMain = false): VNode => (
+    <button
+      key={`${kind} ${to}`}
+      type="button"
+      class={isMain ? "button main" : "button"}
+      disabled={isOff}
+      onClick={() => openDialog(kind, group, to)}
+    >
+      {label}…
+    </button>
+  );
+  return (
+    <div class="actions">
+      {abort?.isPossible === true && button("abort", "Abort")}
+      {abort?.isPossible === false && (
+        <button
+          type="button"
+          class="button"
+          aria-disabled="true"
+          disabled={isOff}
+          title={abort.text}
+          onClick={() => openDialog("abort", group)}
+        >
+          Abort: too late
+        </button>
+      )}
+      {hold !== null && button("hold", abort === null ? "Hold" : "Hold after this move")}
+      {resume !== null && button("resume", "Resume", null, group.advice !== null)}
+      {proposal?.isRejected === false && button("reject", "Reject", proposal.to)}
+      {proposal !== null && button("approve", "Approve", proposal.to, true)}
+      {moveTo.map((site) => button("switchover", `Move to ${site}`, site))}
+    </div>
+  );
+}
+
+/** What one dialog says and asks. */
+interface Question {
+  readonly title: string;
+  readonly facts: readonly string[];
+  /** Why it cannot be done now; null: it can. */
+  readonly obstacle: string | null;
+  readonly reason: "none" | "optional" | "required";
+  readonly button: string;
+  /** The same on the command line, without the reason. */
+  readonly command: string;
+  readonly despiteChecks?: boolean;
+  /** The plan's `drain` step would not run. */
+  readonly skipsDrain?: boolean;
+  /** The dialog has a checkbox to skip the drain. */
+  readonly offersSkip?: boolean;
+}
+
+function switchoverQuestion(
+  { to, plan, primaryDown }: Dialog,
+  { id, actions }: GroupView,
+  health: readonly string[],
+): Question {
+  const refusal = plan?.refusal ?? null;
+  const despiteChecks = refusal?.remedy === "despite_checks";
+  const drainsDownSite = plan?.drainsDownSite === true;
+  const skipsDrain = drainsDownSite && (primaryDown || despiteChecks);
+  const risk = `Checks fail: ${refusal?.message}. ${to} may lack data that the primary has, and those may be lost.`;
+  const isClear = plan !== null && refusal === null && !drainsDownSite;
+  const facts = [
+    `${despiteChecks ? risk : isClear ? "All checks pass." : ""} ${actions.moveEffect}`,
+    ...health,
+  ];
+  if (plan?.obstacle !== undefined) facts.push(`If this witness led, it could not do it: ${plan.obstacle}`);
+  if (drainsDownSite) {
+    const drain = skipsDrain ? "The drain will be skipped." : "The drain may fail and stop the move.";
+    facts.push(`The primary is down, so writes that were not replicated may be lost. ${drain}`);
+  }
+  let obstacle: string | null = null;
+  if (plan === null) obstacle = "Asking for the plan…";
+  else if (primaryDown && !drainsDownSite)
+    obstacle = 'The primary no longer counts as down. Untick "Skip the drain" to go on.';
+  else if (refusal !== null && !despiteChecks) {
+    // The plan includes the drain, so only the leader can tell whether the refusal holds without it.
+    if (primaryDown) facts.push(`It may be refused: ${refusal.message}`);
+    else obstacle = `It would be refused now: ${refusal.message}`;
+  }
+  return {
+    title: `Move ${id} ${plan?.from == null ? "" : `from ${plan.from} `}to ${to}?`,
+    facts,
+    obstacle,
+    reason: despiteChecks ? "required" : "optional",
+    button: `Move ${id} to ${to}${despiteChecks ? " although checks fail" : ""}`,
+    command: `switchover ${id} --to ${to}${primaryDown ? " --primary-down" : ""}${despiteChecks ? " --despite-checks" : ""}`,
+    despiteChecks,
+    skipsDrain,
+    offersSkip: primaryDown || (drainsDownSite && !despiteChecks),
+  };
+}
+
+function questionOf(kind: Act["kind"], dialog: Dialog, group: GroupView): Question {
+  const { to } = dialog;
+  const { id, actions, sites } = group;
+  const { proposal, abort } = actions;
+  const target = sites.find(({ site }) => site === to);
+  const health = target === undefined ? [] : [`${target.site}: ${target.text}.`];
+  const unproposed = proposal === null ? "Nothing is proposed any more." : null;
+  const proposed = proposal === null ? [] : [proposal.text, ...health, ...proposal.evidence];
+  switch (kind) {
+    case "switchover":
+      return switchoverQuestion(dialog, group, health);
+    case "approve":
+      return {
+        title: `Approve the move of ${id} to ${to}?`,
+        facts: proposed,
+        obstacle: unproposed,
+        reason: "none",
+        button: `Approve: move ${id} to ${to}`,
+        command: `approve ${id} --to ${to}`,
+        // The plan is that of a switchover; a failover drains nothing.
+        skipsDrain: proposal?.isPlanned !== true,
+      };
+    case "reject":
+      return {
+        title: `Reject the move of ${id} to ${to}?`,
+        facts: [proposal?.ifRejected ?? "", ...proposed],
+        obstacle: unproposed,
+        reason: "required",
+        button: `Reject the move to ${to}`,
+        command: `reject ${id}`,
+      };
+    case "hold":
+      return {
+        title: `Put ${id} on hold?`,
+        facts: [actions.hold ?? ""],
+        obstacle: actions.hold === null ? "It is on hold already." : null,
+        reason: "required",
+        button: `Put ${id} on hold`,
+        command: `hold ${id}`,
+      };
+    case "resume":
+      return {
+        title: `Resume ${id}?`,
+        facts: [actions.resume ?? ""],
+        obstacle: actions.resume === null ? "There is nothing to resume." : null,
+        reason: "none",
+        button: `Resume ${id}`,
+        command: `resume ${id}`,
+      };
+    case "abort":
+      return {
+        title: `Abort the move of ${id}?`,
+        facts: abort?.isPossible === true ? [abort.text] : [],
+        obstacle: abort === null ? "The move has ended." : abort.isPossible ? null : abort.text,
+        reason: "none",
+        button: `Abort the move of ${id}`,
+        command: `abort ${id}`,
+      };
+  }
+}
+
+export function OpenDialog({ dialog }: { readonly dialog: Dialog }): VNode | null {
+  const { kind, text, isBusy } = dialog;
+  const group = page.data?.detail;
+  if (kind === "login") {
+    return (
+      <Frame dialog={dialog} title="Log in" button="Log in" isOff={text === ""} submit={() => logIn(text)}>
+        <p>
+          An admin makes a token with <code>pointsman access grant NAME --role operator</code>.
+        </p>
+        <Field name="text" label="Token" value={text} isSecret />
+      </Frame>
+    );
+  }
+  if (typeof group !== "object") return null;
+  const {
+    title,
+    facts,
+    obstacle,
+    reason,
+    button,
+    command,
+    despiteChecks = false,
+    skipsDrain = false,
+    offersSkip = false,
+  } = questionOf(kind, dialog, group);
+  const isComplete =
+    (reason !== "required" || text.trim() !== "") && (!despiteChecks || dialog.typed === group.id);
+  const why = page.oldMs === null ? obstacle : "The data are old, so nothing can be done from here.";
+  const request = {
+    kind,
+    group: group.id,
+    ifEpoch: dialog.epoch,
+    reason: text,
+    despiteChecks,
+    primaryDown: dialog.primaryDown,
+    ...(dialog.to !== null && { to: dialog.to }),
+  };
+  const quoted =
+    text.trim() === ""
+      ? reason === "required"
+        ? " --reason WHY"
+        : ""
+      : ` --reason '${text.replaceAll("'", "'\\''")}'`;
+  const steps = dialog.plan?.steps.filter(({ step }) => !(skipsDrain && step === "drain"));
+  return (
+    <Frame
+      dialog={dialog}
+      title={title}
+      button={button}
+      isOff={why !== null || !isComplete}
+      submit={() => act(request)}
+    >
+      {facts.map((fact) => (
+        <p>{fact}</p>
+      ))}
+      {offersSkip && (
+        <label class="choice">
+          <input
+            type="checkbox"
+            checked={dialog.primaryDown}
+            disabled={isBusy}
+            onChange={() => change({ primaryDown: !dialog.primaryDown })}
+          />
+          Skip the drain, as a failover does
+        </label>
+      )}
+      {steps !== undefined && <PlanTable steps={steps} />}
+      {why !== null && !isBusy && <p class="obstacle">{why}</p>}
+      {reason !== "none" && (
+        <Field name="text" label={`Reason (${reason}, recorded in the history)`} value={text} />
+      )}
+      {despiteChecks && <Field name="typed" label={`Type ${group.id} to confirm`} value={dialog.typed} />}
+      <p class="code">
+        pointsman {command}
+        {quoted}
+      </p>
+    </Frame>
+  );
+}
+
+function PlanTable({ steps }: Pick<PlanPreview, "steps">): VNode {
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>Step</th>
+          <th class="wide">What is done</th>
+          <th>Usually</th>
+          <th>At most</th>
+        </tr>
+      </thead>
+      <tbody>
+        {steps.map(({ step, what, usualMs, longestMs }) => (
+          <tr key={step}>
+            <td>{step}</td>
+            <td class="wide soft">{what}</td>
+            <td class="nowrap">{usualMs === null ? "never run" : span(usualMs)}</td>
+            <td class="nowrap">{longestMs === null ? "no limit" : span(longestMs)}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+function Field({
+  name,
+  label,
+  value,
+  isSecret = false,
+}: {
+  readonly name: "text" | "typed";
+  readonly label: string;
+  readonly value: string;
+  readonly isSecret?: boolean;
+}): VNode {
+  const onInput = (event: Event): void => change({ [name]: (event.currentTarget as HTMLInputElement).value });
+  const kind = isSecret
+    ? ({ type: "password", autofocus: true } as const)
+    : ({ type: "text", autocomplete: "off" } as const);
+  return (
+    <label>
+      {label}
+      <input {...kind} value={value} maxLength={500} onInput={onInput} />
+    </label>
+  );
+}
+
+function Frame(props: {
+  readonly dialog: Dialog;
+  readonly title: string;
+  readonly button: string;
+  readonly isOff: boolean;
+  readonly submit: () => Promise<void>;
+  readonly children: ComponentChildren;
+}): VNode {
+  const { dialog, title, button, isOff, submit, children } = props;
+  const onSubmit = (event: Event): void => {
+    event.preventDefault();
+    if (!isOff) void submit();
+  };
+  return (
+    <dialog class="ask" aria-labelledby="question" ref={showModal} onClose={() => update({ dialog: null })}>
+      <form onSubmit={onSubmit}>
+        <h2 id="question">{title}</h2>
+        {children}
+        <div class="decide">
+          <p class="obstacle" role="alert">
+            {dialog.problem}
+          </p>
+          <div class="actions">
+            <button type="button" class="button" autofocus={dialog.kind !== "login"} onClick={close}>
+              {dialog.isBusy ? "Close" : "Cancel"}
+            </button>
+            <button type="submit" class="button main" disabled={isOff || dialog.isBusy}>
+              {dialog.isBusy ? "Waiting for the answer…" : button}
+            </button>
+          </div>
+        </div>
+      </form>
+    </dialog>
+  );
+}

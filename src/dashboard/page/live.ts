@@ -1,0 +1,267 @@
+/**
+ * The page's one state, and how it is kept fresh: by server-sent events, or by polling while those do not arrive.
+ *
+ * All data come from one witness. Their age is measured with this browser's monotonic clock, so a phone whose clock is
+ * wrong shows the right times.
+ */
+import type { PlanPreview } from "../../core/model/admin.js";
+import type { Act, Frame, RecordView, Refused, Row } from "../server/view.js";
+
+/** Older data look old, and nothing can be done from them. Unit: ms, as all below. */
+const OLD_MS = 6000;
+/** Polling begins when the stream has brought nothing new for so long. */
+const SILENT_MS = 4000;
+const POLL_MS = 2000;
+/** The witness has refused the stream, because it has many viewers. */
+const SLOW_POLL_MS = 4500;
+const REOPEN_MS = 10_000;
+/** A browser opens only six connections to a host, so a hidden tab gives its own up. */
+const HIDDEN_MS = 30_000;
+const REQUEST_MS = 12_000;
+
+export type Data = Required<Pick<Frame, "now" | "viewer" | "cluster" | "overview">> &
+  Pick<Frame, "detail"> & { readonly rows: readonly Row[] };
+
+export interface Dialog {
+  readonly kind: Act["kind"] | "login";
+  readonly to: string | null;
+  /** Of the group, as it was shown. */
+  readonly epoch: number;
+  readonly plan: PlanPreview | null;
+  /** The reason, or the token. */
+  readonly text: string;
+  /** The group's name, as it was typed to confirm a move despite checks. */
+  readonly typed: string;
+  /** The operator has chosen to skip the drain of a primary that is down. */
+  readonly primaryDown: boolean;
+  readonly isBusy: boolean;
+  readonly problem: string | null;
+}
+
+export interface Page {
+  /** The parts of the address after the `#`. */
+  readonly path: readonly string[];
+  readonly query: URLSearchParams;
+  readonly data: Data | null;
+  /** Why the witness shows nothing without a login; null: it does. */
+  readonly denied: string | null;
+  /** How old the data are once they count as old; else null. */
+  readonly oldMs: number | null;
+  /** Of the page of events. */
+  readonly records: readonly RecordView[] | null;
+  readonly dialog: Dialog | null;
+  readonly isLocalTime: boolean;
+}
+
+export const isWall = new URLSearchParams(location.search).has("wall");
+
+export const page: Page = {
+  ...address(),
+  data: null,
+  denied: null,
+  oldMs: null,
+  records: null,
+  dialog: null,
+  isLocalTime: false,
+};
+
+let draw = (): void => {};
+
+export function update(change: Partial<Page>): void {
+  Object.assign(page, change);
+  draw();
+}
+
+/** Sets or removes a filter in the address, without a new entry in the browser's history. */
+export function setFilter(name: string, value: string): void {
+  const query = new URLSearchParams(page.query);
+  if (value === "") query.delete(name);
+  else query.set(name, value);
+  location.replace(`#/${page.path.map(encodeURIComponent).join("/")}${query.size === 0 ? "" : `?${query}`}`);
+}
+
+/** The answer, or the refusal; null: none came, so a change may have been made or not. */
+export async function ask<T>(
+  path: string,
+  change?: { readonly method: string; readonly body: object },
+): Promise<T | Refused | null> {
+  const options = change && {
+    method: change.method,
+    body: JSON.stringify(change.body),
+    headers: { "content-type": "application/json" },
+  };
+  try {
+    const response = await fetch(`api/${path}`, { ...options, signal: AbortSignal.timeout(REQUEST_MS) });
+    const answer = (await response.json()) as T & object;
+    return response.ok || isRefused(answer) ? answer : null;
+  } catch {
+    return null;
+  }
+}
+
+export function isRefused(answer: object): answer is Refused {
+  return "kind" in answer && answer.kind === "refused";
+}
+
+const link = {
+  /** Counts the connections, so that an answer to an earlier one is dropped. */
+  number: 0,
+  topic: "",
+  stream: null as EventSource | null,
+  streamHeardMs: 0,
+  polledMs: 0,
+  polls: 0,
+  /** This browser's monotonic time minus the witness's wall time, at best. What comes later was held up on its way. */
+  offsetMs: Number.POSITIVE_INFINITY,
+  /** When the data were current, by the monotonic clock; and by the wall clock, which goes on while a phone sleeps. */
+  freshMs: 0,
+  freshWallMs: 0,
+  hiddenSinceMs: null as number | null,
+  release: null as string | null,
+  recordsKey: "",
+};
+
+/** Begins to follow the witness; `render` is called after each change. */
+export function start(render: () => void): void {
+  draw = render;
+  addEventListener("hashchange", () => {
+    const before = page.path.join("/");
+    Object.assign(page, address());
+    if (page.path.join("/") !== before) {
+      Object.assign(page, { dialog: null, records: null });
+      link.recordsKey = "";
+      scrollTo(0, 0);
+    }
+    if (topic() !== link.topic) connect();
+    void loadRecords();
+    draw();
+  });
+  document.addEventListener("visibilitychange", watch);
+  setInterval(watch, 250);
+  connect();
+}
+
+/** Asks for everything anew. */
+export function connect(): void {
+  link.number++;
+  link.stream?.close();
+  if (topic() !== link.topic && page.data !== null) {
+    const { detail: _, ...data } = page.data;
+    Object.assign(page, { data });
+  }
+  Object.assign(link, { topic: topic(), stream: null, streamHeardMs: Number.NEGATIVE_INFINITY });
+  void poll();
+  draw();
+}
+
+function address(): Pick<Page, "path" | "query"> {
+  const [, path = "", query = ""] = /^#?([^?]*)\??(.*)$/.exec(location.hash) ?? [];
+  const decoded = (part: string): string =>
+    new URLSearchParams(`part=${part.replaceAll("&", "%26")}`).get("part") ?? "";
+  return {
+    path: path
+      .split("/")
+      .filter((part) => part !== "")
+      .map(decoded),
+    query: new URLSearchParams(query),
+  };
+}
+
+function topic(): string {
+  const [first, group, , move] = page.path;
+  return first === "groups" && group !== undefined
+    ? `?${new URLSearchParams({ group, ...(move && { move }) })}`
+    : "";
+}
+
+async function poll(): Promise<void> {
+  const { number } = link;
+  link.polledMs = performance.now();
+  link.polls++;
+  const answer = await ask<Frame>(`state${link.topic}`);
+  link.polls--;
+  if (answer === null || number !== link.number) return;
+  if (isRefused(answer)) {
+    if (!["no_identity", "tls_required", "not_allowed"].includes(answer.code)) return;
+    link.stream?.close();
+    return update({ denied: answer.message, data: null, oldMs: null });
+  }
+  // The witness's clock may have been set, or another witness may answer under the same name.
+  link.offsetMs = performance.now() - answer.now.wallMs;
+  show(answer);
+  if (performance.now() - link.streamHeardMs > REOPEN_MS) listen();
+}
+
+function listen(): void {
+  link.stream?.close();
+  const stream = new EventSource(`api/events${link.topic}`);
+  Object.assign(link, { stream, streamHeardMs: performance.now() });
+  let known: Frame | null = null;
+  const onEvent = ({ type, data }: MessageEvent<string>): void => {
+    known = { ...(type === "change" ? known : null), ...(JSON.parse(data) as Frame) };
+    // A proxy that buffers delivers the past.
+    if (known.now.wallMs < (page.data?.now.wallMs ?? 0)) return;
+    link.streamHeardMs = performance.now();
+    show(known);
+  };
+  stream.addEventListener("state", onEvent);
+  stream.addEventListener("change", onEvent);
+}
+
+function show(frame: Frame): void {
+  const { now, viewer, cluster, overview, detail } = frame;
+  if (viewer === undefined || cluster === undefined || overview === undefined) return;
+  link.release ??= now.release;
+  if (link.release !== now.release && page.dialog === null) return location.reload();
+  link.offsetMs = Math.min(link.offsetMs, performance.now() - now.wallMs);
+  link.freshMs = now.wallMs + link.offsetMs;
+  link.freshWallMs = Date.now();
+  const rows = Object.entries(frame).flatMap(([name, row]) =>
+    name.startsWith("row/") && row !== null ? [row as Row] : [],
+  );
+  update({
+    data: { now, viewer, cluster, overview, rows, ...(detail && { detail }) },
+    denied: null,
+    oldMs: oldMs(),
+  });
+  void loadRecords();
+}
+
+function ageMs(): number {
+  return Math.max(performance.now() - link.freshMs, Date.now() - link.freshWallMs);
+}
+
+/** In whole seconds, so that the page is drawn once a second. */
+function oldMs(): number | null {
+  return ageMs() < OLD_MS ? null : Math.floor(ageMs() / 1000) * 1000;
+}
+
+function watch(): void {
+  const nowMs = performance.now();
+  link.hiddenSinceMs = document.hidden ? (link.hiddenSinceMs ?? nowMs) : null;
+  if (page.data !== null && oldMs() !== page.oldMs) update({ oldMs: oldMs() });
+  const isResting = link.hiddenSinceMs !== null && nowMs - link.hiddenSinceMs > HIDDEN_MS;
+  if (isResting) link.stream?.close();
+  const isStreaming =
+    link.stream?.readyState === EventSource.OPEN &&
+    nowMs - link.streamHeardMs < SILENT_MS &&
+    ageMs() < SILENT_MS;
+  const isRefusedStream = link.stream?.readyState === EventSource.CLOSED && page.oldMs === null;
+  // A hidden tab goes on polling: its title and icon are all that somebody sees of it.
+  const everyMs = isResting || isRefusedStream ? SLOW_POLL_MS : POLL_MS;
+  if (isStreaming || page.denied !== null || link.polls > 2 || nowMs - link.polledMs < everyMs) return;
+  if (isResting) link.streamHeardMs = nowMs;
+  void poll();
+}
+
+async function loadRecords(): Promise<void> {
+  if (page.path[0] !== "events" || page.data === null) return;
+  const query = new URLSearchParams({ group: page.query.get("group") ?? "", limit: "300" });
+  const key = `${query} ${page.data.now.recordIndex}`;
+  if (key === link.recordsKey) return;
+  link.recordsKey = key;
+  const answer = await ask<{ readonly records: readonly RecordView[] }>(`history?${query}`);
+  if (key !== link.recordsKey) return;
+  if (answer === null) link.recordsKey = "";
+  else update({ records: isRefused(answer) ? [] : answer.records.toReversed() });
+}

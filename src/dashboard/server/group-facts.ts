@@ -1,0 +1,293 @@
+/**
+ * One group in a few words: how urgent it is, whether its clients are served, and what a person has to do. Pure.
+ */
+
+import type { GroupReport } from "../../core/model/admin.js";
+import { currentStep, runningPlan } from "../../core/model/group.js";
+import { agentTarget } from "../../core/model/lease.js";
+import type { SiteVerdict } from "../../core/model/observation.js";
+import type { AuditRecord, Plan, StepName } from "../../core/model/state.js";
+import { groupFindings, primaryOf } from "../../text/findings.js";
+import { listed, plural, span } from "../../text/format.js";
+import { shortTarget } from "../../text/matrix.js";
+import { roughly } from "../../text/readiness.js";
+import { standingWords } from "../../text/status.js";
+import type { AgentView, GroupCondition, Progress, Row } from "./view.js";
+import { brief, lastLines, remedyOf, sentence, stopped } from "./words.js";
+
+/** A move is news for so long. Unit: ms. */
+const JUST_MOVED_MS = 600_000;
+
+/** From the first of these steps on, the old site no longer serves. */
+export const INTERRUPTING: ReadonlySet<StepName> = new Set<StepName>(["drain", "fence", "promote"]);
+
+export interface GroupFacts extends Wording {
+  readonly row: Row;
+  /** Groups with the same are summed up in one line. */
+  readonly cause: string;
+  readonly sites: readonly Pick<SiteVerdict, "site" | "verdict" | "sinceMs">[];
+  /** The site that it is leaving or has just left, or else its own. */
+  readonly origin: string | null;
+  readonly agents: readonly AgentView[];
+}
+
+interface Wording {
+  readonly state: GroupCondition;
+  /** For the table. */
+  readonly status: string;
+  /** A sentence without a full stop, which names the group. */
+  readonly headline: string;
+  readonly detail: string;
+  readonly advice: string | null;
+  /** What a step that failed has printed. */
+  readonly output: readonly string[];
+  readonly progress: Progress | null;
+}
+
+const PLAIN = { advice: null, output: [], progress: null } as const;
+
+/** `nowMs`: cluster time. */
+export function groupFacts(report: GroupReport, history: readonly AuditRecord[], nowMs: number): GroupFacts {
+  const { id, plan, ticket } = report.group;
+  const running = runningPlan(report.group);
+  const withoutService = isWithoutService(report);
+  const movedAtMs = plan !== null && plan.kind !== "initial" ? plan.endedAtMs : null;
+  const justMoved = plan?.status === "done" && movedAtMs !== null && nowMs - movedAtMs < JUST_MOVED_MS;
+  const wording =
+    running === null
+      ? atRest(report, withoutService, justMoved, nowMs)
+      : moving(report, history, running, nowMs);
+  const { state, status } = wording;
+  const onHold = report.group.mode === "hold";
+  const site = running?.to ?? ticket.site;
+  const readiness = running === null ? readinessOf(report) : null;
+  return {
+    ...wording,
+    row: { id, state, site, withoutService, onHold, justMoved, status, readiness, lastMoveAtMs: movedAtMs },
+    cause: `${state} ${site} ${running === null ? report.standing.code : wording.advice === null}`,
+    sites: report.sites.map(({ site, verdict, sinceMs }) => ({ site, verdict, sinceMs })),
+    origin: (justMoved || plan?.status !== "done" ? plan?.from : null) ?? ticket.site,
+    agents: agentsOf(report),
+  };
+}
+
+/** Clients are sent to a site that is down, or that was told to stop serving. */
+function isWithoutService({ group, sites, fence }: GroupReport): boolean {
+  const { ticket, routed, plan } = group;
+  const reached = routed?.site ?? ticket.site;
+  if (reached === null) return sites.every(({ verdict }) => verdict === "down");
+  if (sites.find(({ site }) => site === reached)?.verdict === "down") return true;
+  if (plan === null || plan.kind === "initial" || plan.status === "done") return false;
+  const isRouted = plan.steps.some(({ step, status }) => step === "route" && status === "done");
+  if (isRouted) return false;
+  const isPromoted = ticket.status === "held" && ticket.unpromoted !== true && reached === ticket.site;
+  if (isPromoted && ticket.epoch === plan.epoch) return false;
+  const isCut = plan.steps.some(({ step, attempt }) => INTERRUPTING.has(step) && attempt > 0);
+  return isCut || (fence !== "none" && reached !== ticket.site);
+}
+
+function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan, nowMs: number): Wording {
+  const { id } = report.group;
+  const step = currentStep(plan);
+  const soFar = span(nowMs - plan.startedAtMs);
+  const name = step?.step ?? "finishing";
+  const progress = { done: plan.cursor, count: plan.steps.length, text: `${name}, ${soFar} so far` };
+  const status = `${plan.from === null ? "to" : `${plan.from} →`} ${plan.to}, ${progress.text}`;
+  const headline =
+    plan.aborted !== null
+      ? `The move of ${id} to ${plan.to} is being stopped`
+      : plan.from === null
+        ? `${id} is being started at ${plan.to}`
+        : `${id} is being moved ${plan.kind === "rollback" ? "back " : ""}from ${plan.from} to ${plan.to}`;
+  // A new attempt wipes out the outcome of the one before; its record is still there.
+  const isOfStep = (record: AuditRecord): boolean =>
+    record.kind === "step_finished" &&
+    record.group === id &&
+    record.epoch === plan.epoch &&
+    record.step === name;
+  const hasEnded = step !== null && (step.attempt > 1 || step.outcome !== null);
+  const failure = hasEnded ? history.findLast(isOfStep) : undefined;
+  if (step === null || failure === undefined) {
+    const at = `Step ${Math.min(plan.cursor + 1, plan.steps.length)} of ${plan.steps.length} is running: ${name}.`;
+    return {
+      ...PLAIN,
+      state: "moving",
+      status,
+      headline,
+      detail: `${sentence(brief(plan.reason))} ${at}`,
+      progress,
+    };
+  }
+  const failed = step.status === "begun" ? step.attempt - 1 : step.attempt;
+  return {
+    state: "moving",
+    status: `${status}, attempt ${step.attempt}`,
+    headline: `${headline}, but ${name} does not succeed`,
+    detail: `After ${plural(Math.max(1, failed), "attempt")}: ${stopped(failure.message.slice(failure.message.indexOf("): ") + 3))}`,
+    advice: `Correct what makes ${name} fail. It is tried again by itself.`,
+    output: lastLines(failure.detail),
+    progress,
+  };
+}
+
+function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean, nowMs: number): Wording {
+  const { group, standing } = report;
+  const { id, plan, proposal, ticket } = group;
+  const why = sentence(standingWords(report));
+  if (standing.action === "switch")
+    return {
+      ...PLAIN,
+      state: "moving",
+      status: "about to move",
+      headline: `${id} is about to move`,
+      detail: why,
+    };
+  if (proposal !== null && proposal.rejected === null) {
+    return {
+      ...PLAIN,
+      state: "approval",
+      status: `waits for approval: ${proposal.from ?? "no site"} → ${proposal.to}`,
+      headline: `${id} ${withoutService ? "is down and " : ""}waits for your approval`,
+      detail: `A ${proposal.plan} to ${proposal.to} was proposed ${span(nowMs - proposal.proposedAtMs)} ago: ${stopped(brief(proposal.reason))}`,
+      advice: `Approve the ${proposal.plan} to ${proposal.to}, or reject it.`,
+    };
+  }
+  if (plan?.status === "failed") return failedPlan(report, plan);
+  const [worst] = groupFindings(report, nowMs);
+  if (ticket.status === "none" && !standing.noteworthy && group.mode !== "hold")
+    return {
+      ...PLAIN,
+      state: "warning",
+      status: "no primary yet",
+      headline: `${id} has no primary yet`,
+      detail: why,
+    };
+  if (withoutService || worst?.level === "critical") {
+    return {
+      ...PLAIN,
+      state: "down",
+      status: worst?.text ?? standing.message,
+      headline: `${id} ${withoutService ? "is down" : "has a problem"}, and is not being moved`,
+      detail: why,
+      advice: adviceWhenStuck(report),
+    };
+  }
+  const served = `${id} is served from ${ticket.site}`;
+  if (group.mode === "hold") {
+    const detail = `${stopped(group.holdReason ?? "No reason was kept")} If ${ticket.site} fails, it will not be moved.`;
+    const status = `on hold: ${group.holdReason ?? "no reason was kept"}`;
+    return { ...PLAIN, state: "hold", status, headline: `${served}, and is on hold`, detail };
+  }
+  const status =
+    justMoved && plan !== null
+      ? `${plan.from === null ? "restarted" : `moved from ${plan.from}`} in ${span((plan.endedAtMs ?? nowMs) - plan.startedAtMs)}`
+      : "no change";
+  const readiness = readinessOf(report);
+  const problems = sentence(readiness?.problems.join("; ") ?? "");
+  if (readiness?.state === "not_ready")
+    return {
+      ...PLAIN,
+      state: "warning",
+      status,
+      headline: `${served}, but could not fail over`,
+      detail: problems,
+    };
+  if (worst !== undefined && readiness?.state !== "pending")
+    return {
+      ...PLAIN,
+      state: "warning",
+      status: worst.text,
+      headline: `${served}, with a warning`,
+      detail: stopped(worst.text),
+    };
+  if (readiness?.state === "pending")
+    return {
+      ...PLAIN,
+      state: "fine",
+      status,
+      headline: `${served}, and could fail over soon`,
+      detail: problems,
+    };
+  const detail = `Nothing is wrong. If ${ticket.site} failed now, ${report.readiness?.to ?? "another site"} would take over${expected(report)}.`;
+  return { ...PLAIN, state: "fine", status, headline: `${served}, and could fail over`, detail };
+}
+
+function failedPlan(report: GroupReport, plan: Plan): Wording {
+  const { group } = report;
+  const isHeld = group.mode === "hold";
+  const resume =
+    isHeld || group.failedSites.length > 0 ? `resume ${group.id} to have it tried again, or ` : "";
+  const step = currentStep(plan);
+  const outcome = step?.outcome?.kind === "done" ? null : (step?.outcome ?? null);
+  const remedy = outcome === null ? null : remedyOf(outcome.code);
+  const what = plan.kind === "initial" ? "start" : plan.kind;
+  const how = plan.aborted === null ? "failed" : "was stopped";
+  const repair =
+    step === null || outcome === null
+      ? ""
+      : `Correct what made ${step.step} fail${remedy === null ? "" : `: ${remedy}`}. `;
+  return {
+    state: "down",
+    status: `${what} to ${plan.to} ${how}${step === null ? "" : ` at ${step.step}`}`,
+    headline: `The ${what} of ${group.id} to ${plan.to} ${how}, and needs you`,
+    detail: `${sentence(plan.endReason ?? "no reason was kept")} ${isHeld ? "Nothing more is tried by itself." : sentence(brief(report.standing.message))}`,
+    advice: repair + sentence(`${repair === "" ? "" : "then "}${resume}move it to a site that is up`),
+    output: lastLines(outcome === null || outcome.detail === "" ? [] : outcome.detail.split("\n")),
+    progress: null,
+  };
+}
+
+function adviceWhenStuck(report: GroupReport): string {
+  const { group, sites, standing } = report;
+  const others = sites.filter(({ site, verdict }) => site !== primaryOf(report) && verdict === "up");
+  if (standing.code === "failover_waits")
+    return "Wait a moment: the witnesses are still checking the other site.";
+  if (sites.every(({ verdict }) => verdict === "down"))
+    return "Check the witnesses' own network first, then repair one of the sites.";
+  if (others.length === 0)
+    return `Repair ${listed(sites.filter(({ verdict }) => verdict !== "up").map(({ site }) => site)) || "the primary"}: no other site is up.`;
+  const move = `move ${group.id} to ${others[0]?.site} yourself`;
+  if (group.mode === "hold") return `Resume the group, or ${move}.`;
+  return group.ticket.site === null ? sentence(move) : `Repair ${group.ticket.site}, or ${move}.`;
+}
+
+/** ", after about 14 s without service", as far as that is known. */
+function expected({ readiness }: GroupReport): string {
+  if (readiness?.needsApproval === true) return " once you approve";
+  return readiness?.outage == null ? "" : ` in about ${roughly(readiness.outage.serviceMs)}`;
+}
+
+function readinessOf(report: GroupReport): Row["readiness"] {
+  const { readiness } = report;
+  if (readiness === undefined) return null;
+  const { state, to, obstacles, warnings } = readiness;
+  const problems = [...obstacles, ...warnings].map(({ message }) => message);
+  const { mode, proposal } = report.group;
+  const cause =
+    mode === "hold"
+      ? "on hold"
+      : proposal?.rejected === null
+        ? "waits for approval"
+        : brief(problems[0] ?? "");
+  const text =
+    state === "ready"
+      ? `yes, to ${to}${expected(report)}`
+      : `${state === "pending" ? "not yet" : "no"}: ${cause}`;
+  return { state, text, problems };
+}
+
+function agentsOf({ group: { ticket }, sites, fence }: GroupReport): AgentView[] {
+  if (fence !== "agent") return [];
+  const prefix = agentTarget("");
+  return sites.flatMap(({ site, targets }) =>
+    targets
+      .filter(({ target }) => shortTarget(target).startsWith(prefix))
+      .map(({ target, verdict, up, reasons }) => ({
+        name: shortTarget(target).slice(prefix.length),
+        site,
+        tone: verdict === "up" ? "fine" : verdict,
+        text: verdict === "up" ? `heard by ${listed(up)}` : (reasons[0]?.text ?? "no majority hears it"),
+        leases: ticket.status === "held" && ticket.site === site ? 1 : 0,
+      })),
+  );
+}

@@ -1,0 +1,337 @@
+/** The page of one group: what happens, where clients are sent, why, what each witness sees, and its past. Pure. */
+
+import type { Explanation, GroupReport } from "../../core/model/admin.js";
+import { findGroup, type GroupConfig } from "../../core/model/config.js";
+import { lookup, runningPlan } from "../../core/model/group.js";
+import type { SiteVerdict } from "../../core/model/observation.js";
+import type { GroupState, State } from "../../core/model/state.js";
+import { previewSteps } from "../../core/plan/preview.js";
+import { standing } from "../../core/policy/policy.js";
+import { resume } from "../../core/state-machine/apply-group.js";
+import { judgeAbort } from "../../core/witness/judge-write.js";
+import { policyInputOf } from "../../core/witness/policy-input.js";
+import { primaryOf } from "../../text/findings.js";
+import { listed, span } from "../../text/format.js";
+import { shortTarget } from "../../text/matrix.js";
+import { renderOutage } from "../../text/readiness.js";
+import { standingWords, withoutHold } from "../../text/status.js";
+import { groupFacts, INTERRUPTING } from "./group-facts.js";
+import { healthHistory } from "./health-history.js";
+import { lanesOf } from "./lanes.js";
+import { allMoves, moveLine, moveView } from "./move-view.js";
+import { TONE_OF_STATE } from "./overview.js";
+import type { Actions, GroupView, Point, SiteView } from "./view.js";
+import { recordView, sentence } from "./words.js";
+
+const RECORDS = 6;
+const MARKS = { down: "✕", approval: "!", moving: "→", warning: "!", hold: "!", fine: "✓" } as const;
+
+export interface GroupInput {
+  readonly state: State;
+  readonly explanation: Explanation;
+  /** Cluster time. */
+  readonly nowMs: number;
+  readonly nowWallMs: number;
+  /** The move that is asked for, or null. */
+  readonly epoch: number | null;
+}
+
+/** A text: why there is no such view. */
+export function groupView({ state, explanation, nowMs, nowWallMs, epoch }: GroupInput): GroupView | string {
+  const { group: id, report } = explanation;
+  const cluster = state.config;
+  const config = cluster === null ? undefined : findGroup(cluster, id);
+  const current = lookup(state.groups, id);
+  if (cluster === null || config === undefined || current === undefined)
+    return `group ${id} is not configured`;
+  const moves = allMoves(current, nowMs, nowWallMs);
+  const shown =
+    epoch === null
+      ? moves.slice(-1).find(({ status }) => status !== "done")
+      : moves.find((one) => one.epoch === epoch);
+  if (epoch !== null && shown === undefined)
+    return `${id} has no move ${epoch}; it keeps these: ${moves.map((one) => one.epoch).join(", ") || "none"}`;
+  const health = healthHistory(state, cluster, config);
+  const records = state.history.filter(({ group, kind }) => group === id || kind === "witness");
+  const past = { config, state: current, moves, records, health };
+  const move = shown === undefined ? null : moveView(past, shown);
+  const lanes = lanesOf(past, state.history);
+  const actions = actionsOf(state, config, current, report, nowMs);
+  const { row, headline, detail, advice, output } = groupFacts(report, state.history, nowMs);
+  return {
+    id,
+    epoch: current.lastEpoch,
+    answer: {
+      tone: TONE_OF_STATE[row.state],
+      title: `${MARKS[row.state]} ${id}`,
+      headline,
+      text: `${row.withoutService ? "Its clients are without service. " : ""}${detail}`,
+    },
+    advice,
+    output,
+    entry: entryOf(config, current),
+    sites: report.sites.map((site) => siteView(site, config, report, state, nowMs)),
+    actions,
+    why: whyOf(explanation, nowMs),
+    readiness: readinessPoints(report, moves.at(-1)?.steps ?? []),
+    witnesses: Object.keys(state.witnesses),
+    moves: moves.map(moveLine).reverse(),
+    longest: longestOf(config, current),
+    move,
+    lanes,
+    completeSinceWallMs: health.since?.wallMs ?? null,
+    records: records
+      .slice(-RECORDS)
+      .reverse()
+      .map((record) => recordView({ ...record, detail: [] })),
+  };
+}
+
+function addressesAt(config: GroupConfig, site: string): string {
+  const records = config.sites.find((one) => one.site === site)?.records ?? [];
+  return [...new Set(records.flatMap(({ type, values }) => (type === "TXT" ? [] : values)))].join(", ");
+}
+
+function entryOf(config: GroupConfig, state: GroupState): GroupView["entry"] {
+  const names = [...new Set(config.sites.flatMap(({ records }) => records.map(({ name }) => name)))];
+  const to = runningPlan(state)?.to;
+  const site = state.routed?.site ?? state.ticket.site;
+  const at = (site: string): string => addressesAt(config, site) || `site ${site}`;
+  const text =
+    to !== undefined && to !== site
+      ? `being pointed at ${at(to)}`
+      : site === null
+        ? "not pointed anywhere yet"
+        : `points at ${at(site)}`;
+  return { names: names.length === 0 ? [config.id] : names, text };
+}
+
+function siteView(
+  { site, verdict, sinceMs, targets }: SiteVerdict,
+  config: GroupConfig,
+  report: GroupReport,
+  state: State,
+  nowMs: number,
+): SiteView {
+  const { ticket, routed, plan } = report.group;
+  const health =
+    verdict === "unknown"
+      ? "no majority knows whether it is up"
+      : `${verdict} for ${span(nowMs - (sinceMs ?? nowMs))}`;
+  const isReached = (routed?.site ?? ticket.site) === site;
+  const hasFailed = plan?.status === "failed" && plan.to === site;
+  const [track, badge]: [SiteView["track"], string] =
+    runningPlan(report.group)?.to === site
+      ? ["move", "→ takes over"]
+      : verdict === "down"
+        ? [isReached || ticket.site === site ? "down" : "off", "✕ down"]
+        : hasFailed
+          ? ["down", "✕ failed to take over"]
+          : primaryOf(report) === site
+            ? ["held", "primary"]
+            : [isReached ? "held" : "off", verdict === "up" ? "standby" : "unknown"];
+  const failing = targets
+    .filter((target) => target.verdict === "down")
+    .map(({ target }) => shortTarget(target));
+  const facts = [
+    addressesAt(config, site),
+    health,
+    failing.length === 0 ? "" : `${listed(failing)} ${failing.length === 1 ? "fails" : "fail"}`,
+    primaryOf(report) === site ? `epoch ${ticket.epoch}` : "",
+    isReached && primaryOf(report) !== site ? "clients are still sent here" : "",
+  ];
+  return {
+    site,
+    verdict,
+    track,
+    badge,
+    text: facts.filter((fact) => fact !== "").join("; "),
+    targets: targets.map(({ target }) => ({
+      name: shortTarget(target),
+      opinions: Object.values(state.witnesses).map(({ stale, abstaining, observations }) =>
+        stale ? "no contact" : abstaining ? "abstains" : (lookup(observations, target)?.opinion ?? "unknown"),
+      ),
+    })),
+  };
+}
+
+function whyOf({ report, missing }: Explanation, nowMs: number): GroupView["why"] {
+  const { standing, group, sites } = report;
+  const plan = runningPlan(group);
+  const troubles = sites
+    .filter(({ targets }) => targets.some(({ down }) => down.length > 0))
+    .map(
+      ({ site, verdict, sinceMs, targets }): Point => ({
+        tone: verdict === "down" ? "down" : "care",
+        text:
+          verdict === "down"
+            ? `${site} has been down for ${span(nowMs - (sinceMs ?? nowMs))}`
+            : `Not every check of ${site} passes`,
+        notes: targets.flatMap(({ target, reasons }) =>
+          reasons.map(({ witness, text }) => `${shortTarget(target)}, seen by ${witness}: ${text}`),
+        ),
+      }),
+    );
+  if (plan !== null)
+    return {
+      title: "Why it moves",
+      points: [{ tone: "move", text: sentence(plan.reason), notes: [`decided by ${plan.by}`] }, ...troubles],
+    };
+  const now: Point = {
+    tone: standing.noteworthy ? "care" : "fine",
+    text: sentence(standingWords(report)),
+    notes: troubles.length > 0 || !standing.noteworthy ? [] : standing.evidence.slice(0, 6),
+  };
+  const needed: Point[] =
+    missing.length === 0
+      ? []
+      : [
+          {
+            tone: "wait",
+            text: "Before it would move",
+            notes: missing.map((line) => withoutHold(report, line)),
+          },
+        ];
+  return {
+    title: standing.action === "switch" ? "Why it moves" : "Why it stays",
+    points: [now, ...troubles, ...needed],
+  };
+}
+
+function readinessPoints(
+  { readiness, fence }: GroupReport,
+  lastSteps: readonly { readonly step: string; readonly attempt: number }[],
+): Point[] {
+  if (readiness === undefined) return [];
+  const { state, to, needsApproval, outage, obstacles, warnings } = readiness;
+  const found =
+    (tone: Point["tone"]) =>
+    ({ code, message, witnesses }: (typeof obstacles)[number]): Point => ({
+      tone,
+      text: sentence(message),
+      notes: [witnesses.length === 0 ? code : `${code}, found by ${listed(witnesses)}`],
+    });
+  const times = outage === null ? [] : renderOutage(outage);
+  return [
+    ...(state === "ready"
+      ? [
+          {
+            tone: "fine",
+            text: `Yes, to ${to}${needsApproval ? ", once you approve" : ""}`,
+            notes: times,
+          } as const,
+        ]
+      : []),
+    ...obstacles.map(found(state === "pending" ? "wait" : "down")),
+    ...warnings.map(found("care")),
+    ...lastSteps
+      .filter(({ attempt }) => attempt > 1)
+      .map(
+        ({ step, attempt }): Point => ({
+          tone: "care",
+          text: `${step} needed ${attempt} attempts last time`,
+          notes: [],
+        }),
+      ),
+    ...(fence === "none"
+      ? [
+          {
+            tone: "unknown",
+            text: "It is unfenced",
+            notes: ["nothing keeps the old primary from serving clients that still reach it"],
+          } as const,
+        ]
+      : []),
+  ];
+}
+
+/** The steps of a planned move to the first other site. */
+function plannedSteps(config: GroupConfig, state: GroupState): ReturnType<typeof previewSteps>["steps"] {
+  const other = config.sites.find(({ site }) => site !== state.ticket.site);
+  return other === undefined ? [] : previewSteps(config, state, other.site, []).steps;
+}
+
+function longestOf(config: GroupConfig, state: GroupState): string | null {
+  const steps = plannedSteps(config, state);
+  if (steps.length === 0) return null;
+  const total = steps.reduce((sum, { longestMs }) => sum + (longestMs ?? Number.POSITIVE_INFINITY), 0);
+  return Number.isFinite(total) ? `A move takes at most ${span(total)}` : "A move has no time limit";
+}
+
+function actionsOf(
+  state: State,
+  config: GroupConfig,
+  current: GroupState,
+  report: GroupReport,
+  nowMs: number,
+): Actions {
+  const { id, ticket, proposal, routed, mode } = current;
+  const plan = runningPlan(current);
+  const isSettled =
+    ticket.status === "held" &&
+    current.plan?.status !== "failed" &&
+    (routed?.site ?? ticket.site) === ticket.site;
+  const resumed = resume({ ...state, groups: { [id]: current } }, { kind: "resume", group: id, by: "" });
+  const after = resumed.kind === "changed" ? resumed.state.groups[id] : undefined;
+  const input = policyInputOf(state, id, { nowMs });
+  const then = after && input ? standing({ ...input, state: after, verdicts: report.sites }) : undefined;
+  const aborted = input && judgeAbort({ ...input, state: current, verdicts: report.sites }, "", "");
+  const refusal = aborted?.kind === "refused" ? aborted : null;
+  const isDown = report.sites.some(({ site, verdict }) => site === proposal?.from && verdict === "down");
+  return {
+    moveTo:
+      plan !== null
+        ? []
+        : config.sites.map(({ site }) => site).filter((site) => !isSettled || site !== ticket.site),
+    moveEffect: moveEffect(config, current, report),
+    hold:
+      mode === "hold"
+        ? null
+        : `${plan === null ? "" : `The move to ${plan.to} goes on. `}From now on ${id} is not moved by itself, even if ${plan?.to ?? ticket.site ?? "its site"} fails, until somebody resumes it.`,
+    resume:
+      then === undefined
+        ? null
+        : then.action === "switch"
+          ? `This would begin at once: ${then.message}.`
+          : `Nothing would begin at once: ${then.message}.`,
+    abort:
+      plan === null
+        ? null
+        : {
+            isPossible: refusal === null,
+            text:
+              refusal === null
+                ? `The ${plan.kind} to ${plan.to} is stopped, and ${id} goes back to ${plan.from ?? "having no primary"}.`
+                : sentence(refusal.message),
+          },
+    proposal: proposal && {
+      to: proposal.to,
+      text: `A ${proposal.plan} to ${proposal.to} is proposed, because ${proposal.reason}.`,
+      isPlanned: proposal.plan === "failback" || proposal.plan === "switchover",
+      evidence: proposal.evidence,
+      ifRejected: isDown
+        ? `${id} stays at ${proposal.from}, which is down: its clients stay without service.`
+        : `${id} stays where it is.`,
+      isRejected: proposal.rejected !== null,
+    },
+  };
+}
+
+function moveEffect(config: GroupConfig, state: GroupState, { readiness }: GroupReport): string {
+  const steps = plannedSteps(config, state).filter(({ step }) => step !== "verify" && step !== "announce");
+  const first = steps.findIndex(({ step }) => INTERRUPTING.has(step));
+  // As in `outageOf`: from the end of the drain, or else from the decision.
+  const counted = steps.slice(steps.findIndex(({ step }) => step === "drain") + 1);
+  const ms = counted.reduce((sum, { usualMs }) => sum + (usualMs ?? Number.NaN), 0);
+  const outage =
+    first < 0
+      ? "No step interrupts the service."
+      : Number.isNaN(ms)
+        ? `Clients may be without service from ${steps[first]?.step} on; no earlier move tells for how long.`
+        : `Expect about ${span(ms)} without service.`;
+  const ttls = config.route.map((route) => ("ttlSeconds" in route ? route.ttlSeconds * 1000 : 0));
+  const cacheMs = readiness?.outage?.cacheMs ?? Math.max(0, ...ttls);
+  return cacheMs === 0
+    ? outage
+    : `${outage} Some clients may use the old address for up to ${span(cacheMs)}.`;
+}

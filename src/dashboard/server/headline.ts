@@ -1,0 +1,168 @@
+/**
+ * The first line of the dashboard: is anything wrong, and is anything being done about it? Pure.
+ *
+ * The order: no leader; groups without service; approval needed; moves under way; groups that could not fail over;
+ * nothing wrong. That its data are old, only the page can know.
+ */
+import { listed, plural } from "../../text/format.js";
+import type { GroupFacts } from "./group-facts.js";
+import type { Answer, ClusterView, GroupCondition } from "./view.js";
+import { named } from "./words.js";
+
+export type AnswerGroup = Pick<GroupFacts, "row" | "headline" | "sites" | "origin">;
+export type AnswerCluster = Pick<ClusterView, "witness" | "leader" | "needed" | "warnings"> & {
+  readonly witnesses: readonly Pick<ClusterView["witnesses"][number], "id" | "votes" | "responds">[];
+};
+
+/** How one site is doing in all the groups that have targets there. */
+export interface SiteCount {
+  readonly site: string;
+  groups: number;
+  up: number;
+  down: number;
+  /** Since when the last of them is down. Cluster time. */
+  downSinceMs: number;
+}
+
+export function countSites(groups: readonly AnswerGroup[]): SiteCount[] {
+  const counts = new Map<string, SiteCount>();
+  for (const { sites } of groups) {
+    for (const { site, verdict, sinceMs } of sites) {
+      const count = counts.get(site) ?? { site, groups: 0, up: 0, down: 0, downSinceMs: 0 };
+      counts.set(site, count);
+      count.groups++;
+      if (verdict !== "unknown") count[verdict]++;
+      if (verdict === "down") count.downSinceMs = Math.max(count.downSinceMs, sinceMs ?? 0);
+    }
+  }
+  return [...counts.values()];
+}
+
+export function answerOf(
+  cluster: AnswerCluster,
+  groups: readonly AnswerGroup[],
+  sites = countSites(groups),
+): Answer {
+  if (cluster.leader === null) return noLeader(cluster);
+  if (groups.length === 0)
+    return { tone: "unknown", title: "? No groups", headline: "No group is configured yet.", text: "" };
+  const inState = (state: GroupCondition) => groups.filter(({ row }) => row.state === state);
+  const [stuck, waiting, moving] = [inState("down"), inState("approval"), inState("moving")];
+  const unserved = groups.filter(({ row }) => row.withoutService).map(({ row }) => row.id);
+  const lost = sites.filter(({ groups, down }) => down === groups).map(({ site }) => site);
+  const cause = causeOf(sites, lost);
+  const active = [...stuck, ...waiting, ...moving];
+  if (active.length === 0) return allServed(cluster, groups, cause);
+
+  const isFromLost = ({ origin }: AnswerGroup): boolean => origin !== null && lost.includes(origin);
+  const activeSet = new Set(active);
+  const moved = groups.filter((one) => one.row.justMoved && isFromLost(one) && !activeSet.has(one));
+  const counts = [
+    counted(moved.length, "has moved", "have moved"),
+    counted(moving.length, "is moving", "are moving"),
+    counted(waiting.length, "waits for you", "wait for you"),
+    counted(stuck.length, "is not being moved", "are not being moved"),
+  ].filter((text) => text !== null);
+  const all = active.length + moved.length;
+  const doing =
+    all === 1
+      ? active[0]?.headline
+      : lost.length === 1 && active.every(isFromLost)
+        ? `Of its ${all} groups, ${listed(counts)}`
+        : listed(counts).replace(/^\d+/, (count) => plural(Number(count), "group"));
+  const headline = `${cause}${doing}.`;
+  const served = groups.length - unserved.length;
+  if (unserved.length > 0) {
+    const rest =
+      served === 0
+        ? ""
+        : served === 1
+          ? " The other group is served."
+          : ` The other ${served} groups are served.`;
+    const text = `Clients of ${named(unserved)} are without service.${rest}`;
+    return { tone: "down", title: `✕ ${unserved.length} without service`, headline, text };
+  }
+  const text = "No group is known to be without service.";
+  if (stuck.length > 0) return { tone: "down", title: `✕ ${stuck.length} stuck`, headline, text };
+  if (waiting.length > 0) return { tone: "care", title: `! ${waiting.length} to approve`, headline, text };
+  return { tone: "move", title: `→ ${moving.length} moving`, headline, text };
+}
+
+function noLeader({ witness, witnesses, needed }: AnswerCluster): Answer {
+  const voters = witnesses.filter(({ votes }) => votes);
+  const silent = voters.filter(({ responds }) => !responds).map(({ id }) => id);
+  const count = voters.length - silent.length;
+  const advice =
+    count >= needed
+      ? "They should elect a leader within seconds."
+      : `Start ${listed(silent)}, or repair the network. Perhaps only ${witness} is cut off: look at another witness.`;
+  return {
+    tone: "down",
+    title: "✕ No leader",
+    headline: "No leader: nothing can fail over.",
+    text: `${count} of ${plural(voters.length, "witness", "witnesses")} ${count === 1 ? "responds" : "respond"}, and ${needed} ${needed === 1 ? "is" : "are"} needed. ${advice} What follows was true when there was a leader.`,
+  };
+}
+
+/** A sentence with a space after it; empty when no site is down for any group. */
+function causeOf(sites: readonly SiteCount[], lost: readonly string[]): string {
+  if (lost.length > 0)
+    return lost.length === 1 ? `Site ${lost[0]} is down. ` : `Sites ${listed(lost)} are down. `;
+  const [worst] = sites.toSorted((one, other) => other.down - one.down);
+  if (worst === undefined || worst.down === 0) return "";
+  return `${worst.down} of ${worst.groups} groups ${worst.down === 1 ? "has" : "have"} problems at ${worst.site}. `;
+}
+
+function allServed(cluster: AnswerCluster, groups: readonly AnswerGroup[], cause: string): Answer {
+  const [only] = groups.length === 1 ? groups : [];
+  const served =
+    only === undefined
+      ? `All ${groups.length} groups are served`
+      : `${only.row.id} is served from ${only.row.site}`;
+  const warned = groups.filter(({ row }) => row.state === "warning");
+  const unplaced = groups.filter(({ row }) => row.site === null).map(({ row }) => row.id);
+  const unready = warned.filter(({ row }) => row.readiness?.state === "not_ready");
+  const ready = groups.filter(({ row }) => row.readiness?.state === "ready").length;
+  const moved = groups.filter(({ row }) => row.justMoved).map(({ row }) => row.id);
+  const silent = cluster.witnesses.filter(({ responds }) => !responds).map(({ id }) => id);
+  const text = [
+    only === undefined
+      ? `${ready} could fail over now.`
+      : `Could it fail over now? ${capital(only.row.readiness?.text ?? "not known")}.`,
+    ...(moved.length === 0 ? [] : [`${named(moved)} moved in the last few minutes.`]),
+  ].join(" ");
+  const care = (title: string, headline: string): Answer => ({
+    tone: "care",
+    title: `! ${title}`,
+    headline: cause + headline,
+    text,
+  });
+  if (unplaced.length > 0)
+    return care(
+      "No primary yet",
+      `${named(unplaced)} ${unplaced.length === 1 ? "has" : "have"} no primary yet.`,
+    );
+  if (unready.length > 0)
+    return care(
+      `${unready.length} could not fail over`,
+      `${served}, but ${only === undefined ? `${unready.length} ` : ""}could not fail over.`,
+    );
+  if (silent.length > 0)
+    return care(
+      "Witness missing",
+      `${served}, but ${named(silent)} ${silent.length === 1 ? "does" : "do"} not respond.`,
+    );
+  const warnings = warned.length + cluster.warnings.length;
+  if (warnings > 0)
+    return care(plural(warnings, "warning"), `${served}, with ${plural(warnings, "warning")}.`);
+  if (cause !== "") return care("Site down", `${served}.`);
+  return { tone: "fine", title: "✓ Nothing is wrong", headline: `Nothing is wrong. ${served}.`, text };
+}
+
+function counted(count: number, one: string, many: string): string | null {
+  return count === 0 ? null : `${count} ${count === 1 ? one : many}`;
+}
+
+function capital(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}

@@ -1,0 +1,229 @@
+/**
+ * One move for somebody who was not there: what was seen by whom, what was done, and for how long clients were without
+ * service. Pure.
+ */
+
+import type { GroupConfig } from "../../core/model/config.js";
+import { type Move, movesOf, outageOf, readMove } from "../../core/model/move.js";
+import type { AuditRecord, GroupState, Plan, StepName } from "../../core/model/state.js";
+import { previewSteps } from "../../core/plan/preview.js";
+import { listed, span } from "../../text/format.js";
+import { INTERRUPTING } from "./group-facts.js";
+import { firstFailure, type HealthHistory } from "./health-history.js";
+import type { Bar, MoveLine, MoveView } from "./view.js";
+import { recordView } from "./words.js";
+
+const RECORDS_MAX = 100;
+
+/** A move that has ended, or the one that runs: that one ends now. */
+export type AnyMove = Omit<Move, "status"> & Pick<Plan, "status">;
+
+export interface GroupPast {
+  readonly config: GroupConfig;
+  readonly state: GroupState;
+  /** Oldest first. */
+  readonly moves: readonly AnyMove[];
+  /** Of this group and of the witnesses, oldest first. */
+  readonly records: readonly AuditRecord[];
+  readonly health: HealthHistory;
+}
+
+/** The group's moves, oldest first, with the plan that it has now. */
+export function allMoves(state: GroupState, nowMs: number, nowWallMs: number): AnyMove[] {
+  const { plan } = state;
+  const kept = movesOf(state);
+  if (plan === null || kept.at(-1)?.epoch === plan.epoch) return kept;
+  const { startedAtMs, startedWallMs = nowWallMs - (nowMs - startedAtMs) } = plan;
+  const endedAtMs = plan.endedAtMs ?? Math.max(nowMs, startedAtMs);
+  const steps = plan.steps.map((step) => ({
+    ...step,
+    code: step.outcome?.kind === "done" ? null : (step.outcome?.code ?? null),
+  }));
+  return [
+    ...kept,
+    { ...plan, startedWallMs, endedAtMs, endedWallMs: startedWallMs + endedAtMs - startedAtMs, steps },
+  ];
+}
+
+export function moveLine(move: AnyMove): MoveLine {
+  const { epoch, kind, from, to, status } = move;
+  const took = span(move.endedAtMs - move.startedAtMs);
+  const result = {
+    running: `running for ${took}`,
+    done: `done in ${took}`,
+    failed: `failed after ${took}`,
+    rolled_back: `rolled back after ${took}`,
+  }[status];
+  return {
+    epoch,
+    tone: status === "running" ? "move" : status === "done" ? "fine" : "down",
+    wallMs: move.startedWallMs,
+    text: `${kind === "initial" ? "start at" : `${kind} ${from === null ? "to" : `from ${from} to`}`} ${to}: ${result}`,
+  };
+}
+
+export function moveView(past: GroupPast, move: AnyMove): MoveView {
+  const { config, state, health } = past;
+  const failedAtMs = failureBefore(past, move);
+  const zeroMs = failedAtMs ?? move.startedAtMs;
+  const own = past.records.filter(({ epoch }) => epoch === move.epoch);
+  const during = past.records.filter(
+    ({ atMs, epoch }) =>
+      epoch === move.epoch || (epoch === null && atMs >= zeroMs - 1 && atMs <= move.endedAtMs),
+  );
+  const decision = own.find(({ kind }) => kind === "decision");
+  const plan = state.plan?.epoch === move.epoch ? state.plan : null;
+  const seen = health.sightings.filter(({ atMs }) => atMs >= zeroMs - 1 && atMs <= move.endedAtMs);
+  const bars = stepBars(past, move, own, zeroMs);
+  const witnesses = [
+    ...new Set(
+      seen
+        .filter((one) => one.opinion === "down" && one.atMs <= move.startedAtMs + 1)
+        .map(({ witness }) => witness),
+    ),
+  ];
+  const detectedMs = move.startedAtMs - zeroMs;
+  const detected: Bar = {
+    name: "detected",
+    state: "seen",
+    fromMs: 0,
+    lengthMs: detectedMs,
+    took: span(detectedMs),
+    usual: "",
+    text: `from the first failure, seen by ${listed(witnesses)}, until the decision`,
+  };
+  const lengthMs = move.endedAtMs - zeroMs;
+  const leftMs = Math.max(0, ...bars.map((bar) => bar.fromMs + bar.lengthMs)) - lengthMs;
+  const isRunning = move.status === "running";
+  // Once a step takes longer than usual, the usual times say nothing about the end.
+  const isOnTime = (bars.find(({ state }) => state === "waits")?.fromMs ?? 0) > lengthMs;
+  const estimate = isOnTime ? `; usually it ends in about ${span(leftMs)}` : "";
+  return {
+    ...moveLine(move),
+    group: config.id,
+    isRunning,
+    outage: outageWords(past, move),
+    timing: `${span(lengthMs)} ${isRunning ? "since" : "from"} the ${failedAtMs === null ? "decision" : "first failure"}${isRunning ? estimate : " to the end"}`,
+    by: move.by,
+    reason: plan?.reason ?? move.reason,
+    endReason: move.status === "done" ? null : (plan?.endReason ?? move.endReason),
+    evidence: plan?.evidence ?? decision?.detail ?? [],
+    zeroWallMs: move.startedWallMs - detectedMs,
+    lengthMs,
+    bars: failedAtMs === null ? bars : [detected, ...bars],
+    seen: seen.slice(0, RECORDS_MAX),
+    records: during
+      .filter(({ kind }) => kind !== "observation")
+      .slice(-RECORDS_MAX)
+      .map(recordView),
+    isComplete: decision !== undefined && (health.since?.atMs ?? 0) < zeroMs && during.length <= RECORDS_MAX,
+  };
+}
+
+/** When the site that the move leaves began to fail; null: it did not, or that is no longer known. */
+function failureBefore({ health, config }: GroupPast, move: AnyMove): number | null {
+  return move.from === null ? null : firstFailure(health, config, move.from, move.startedAtMs + 1);
+}
+
+/** `own`: the records of this move. */
+function stepBars(
+  { config, state }: GroupPast,
+  move: AnyMove,
+  own: readonly AuditRecord[],
+  zeroMs: number,
+): Bar[] {
+  const earlier = (state.moves ?? []).filter((text) => (readMove(text)?.epoch ?? move.epoch) < move.epoch);
+  const then = { ...state, moves: earlier, ticket: { ...state.ticket, site: move.from } };
+  const previews = previewSteps(config, then, move.to, []).steps;
+  let nextMs = move.endedAtMs - zeroMs;
+  return move.steps.map(({ step, status, attempt, begunAtMs, finishedAtMs, code }): Bar => {
+    const { what = "", usualMs = null } = previews.find((one) => one.step === step) ?? {};
+    const usual = usualMs === null ? "" : span(usualMs);
+    if (begunAtMs === null) {
+      const isComing = move.status === "running";
+      const [fromMs, lengthMs] = [nextMs, isComing ? (usualMs ?? 0) : 0];
+      nextMs += lengthMs;
+      return {
+        name: step,
+        state: isComing ? "waits" : "skipped",
+        fromMs,
+        lengthMs,
+        took: "",
+        usual,
+        text: isComing ? what : "not begun",
+      };
+    }
+    const firstMs = firstBegun(own, move, step) ?? begunAtMs;
+    const untilMs = finishedAtMs ?? move.endedAtMs;
+    const isRunning = status === "begun" && move.status === "running";
+    if (isRunning) nextMs = Math.max(nextMs, begunAtMs + (usualMs ?? 0) - zeroMs);
+    const result =
+      status === "done" || isRunning
+        ? ""
+        : `; ${status === "begun" ? "no outcome" : status}${code === null ? "" : ` [${code}]`}`;
+    return {
+      name: step,
+      state: isRunning ? "running" : status === "done" ? "done" : status === "skipped" ? "skipped" : "failed",
+      fromMs: firstMs - zeroMs,
+      lengthMs: untilMs - firstMs,
+      took: span(untilMs - begunAtMs),
+      usual,
+      text: `${what}${attempt > 1 ? `; ${attempt} attempts (the time is that of the last)` : ""}${result}`,
+    };
+  });
+}
+
+/** When the first attempt of the step began, if its record is still kept: a move remembers only the last. */
+export function firstBegun(
+  records: readonly AuditRecord[],
+  move: AnyMove,
+  step: StepName,
+): number | undefined {
+  return records.find((one) => one.epoch === move.epoch && one.step === step && one.kind === "step_begun")
+    ?.atMs;
+}
+
+/** An outage begins with the first of several moves that did not succeed, and ends with the one that did. */
+function outageWords(past: GroupPast, move: AnyMove): string {
+  const { moves } = past;
+  if (move.kind === "initial") return "This was the group's first start: no clients were moved.";
+  const at = moves.indexOf(move);
+  const first = moves.findLastIndex(({ status }, place) => place < at && status === "done") + 1;
+  const last = moves.find(({ status }, place) => place >= at && status === "done");
+  const [start] = moves.slice(first, at + 1).flatMap((one) => outageStart(past, one) ?? []);
+  if (start === undefined) return "No step interrupted the service.";
+  const { atMs, what, bound } = start;
+  if (last === undefined) {
+    return moves.at(-1)?.status === "running"
+      ? `The service has been interrupted for ${span((moves.at(-1)?.endedAtMs ?? atMs) - atMs)}, since ${what}.`
+      : `The service was interrupted at ${what}, and no move has restored it.`;
+  }
+  const until = `the traffic was moved${last === move ? "" : ` in move ${last.epoch}`}`;
+  // What `pointsman drill` and readiness count for a move, and the time before it.
+  const ms = switchStart(last).atMs - atMs + (outageOf({ ...last, status: "done" }) ?? 0);
+  return `Clients were without service for ${bound}${span(ms)}, from ${what} until ${until}.`;
+}
+
+function outageStart(
+  past: GroupPast,
+  move: AnyMove,
+): { readonly atMs: number; readonly what: string; readonly bound: string } | null {
+  const failedAtMs = failureBefore(past, move);
+  if (failedAtMs !== null)
+    return { atMs: failedAtMs, what: "the first failure that a witness saw", bound: "" };
+  if (move.kind === "failover") return { atMs: move.startedAtMs, what: "the decision", bound: "at least " };
+  if (move.steps.some(({ step, begunAtMs }) => INTERRUPTING.has(step) && begunAtMs !== null))
+    return { ...switchStart(move), bound: "" };
+  // The old site was never told to stop, so its clients may have noticed nothing.
+  return move.status === "done" && move.kind !== "rollback"
+    ? { ...switchStart(move), bound: "at most " }
+    : null;
+}
+
+/** Where `outageOf` begins to count. */
+function switchStart({ steps, startedAtMs }: AnyMove): { readonly atMs: number; readonly what: string } {
+  const drainedAtMs = steps.find(({ step }) => step === "drain")?.finishedAtMs ?? null;
+  return drainedAtMs === null
+    ? { atMs: startedAtMs, what: "the decision" }
+    : { atMs: drainedAtMs, what: "the end of drain" };
+}

@@ -1,0 +1,57 @@
+/** Small pieces of wording that the dashboard's views share. */
+
+import type { AuditRecord } from "../../core/model/state.js";
+import { STEPS } from "../../text/codes/steps.js";
+import { REMEDY } from "../../text/codes/table.js";
+import { listed } from "../../text/format.js";
+import type { RecordView } from "./view.js";
+
+const NAMED_MAX = 4;
+const DETAIL_LINES_MAX = 12;
+const LINE_MAX = 400;
+
+/** With a capital letter and a full stop. Not for a text that begins with a name. */
+export function sentence(text: string): string {
+  return stopped(text.charAt(0).toUpperCase() + text.slice(1));
+}
+
+/** With a full stop. */
+export function stopped(text: string): string {
+  return /[.?!]$/.test(text) ? text : `${text}.`;
+}
+
+/** Without what stands in brackets, which the group's page has in full. */
+export function brief(text: string): string {
+  return text.replace(/ \([^()]*\)/g, "");
+}
+
+/** "a, b and c", or "a, b, c and 7 more". */
+export function named(names: readonly string[]): string {
+  if (names.length <= NAMED_MAX) return listed(names);
+  return listed([...names.slice(0, NAMED_MAX - 1), `${names.length - NAMED_MAX + 1} more`]);
+}
+
+/** What docs/errors.md advises for the code of a step; null: nothing that helps on this page. */
+export function remedyOf(code: string): string | null {
+  for (const { columns, rows } of STEPS) {
+    const row = rows.find(([codes]) => (typeof codes === "string" ? codes === code : codes.includes(code)));
+    const cell = columns.includes(REMEDY) ? row?.[1 + columns.indexOf(REMEDY)] : undefined;
+    // The page shows what these commands would print.
+    if (typeof cell === "string")
+      return /^(`pointsman |see \[|nothing)/.test(cell) ? null : cell.replace(/\[([^\]]*)\]\([^)]*\)/g, "$1");
+  }
+  return null;
+}
+
+/** The end of a hook's output or of other evidence, short enough for a page. */
+export function lastLines(lines: readonly string[]): string[] {
+  const left = lines.length - DETAIL_LINES_MAX;
+  const kept = lines
+    .slice(-DETAIL_LINES_MAX)
+    .map((line) => (line.length > LINE_MAX ? `${line.slice(0, LINE_MAX)}…` : line));
+  return left > 0 ? [`(${left} earlier lines are left out)`, ...kept] : kept;
+}
+
+export function recordView({ index, seq, wallMs, kind, group, message, detail }: AuditRecord): RecordView {
+  return { index, seq, wallMs, kind, group, message, detail: lastLines(detail) };
+}

@@ -1,7 +1,0 @@
-/** What `--log-level` and `--log-format` take. Apart from log.ts, so that a verb that does not log loads no logger. */
-
-export const LOG_LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "silent"] as const;
-export type LogLevel = (typeof LOG_LEVELS)[number];
-
-export const LOG_FORMATS = ["auto", "json", "pretty"] as const;
-export type LogFormat = (typeof LOG_FORMATS)[number];

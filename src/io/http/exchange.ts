@@ -1,0 +1,304 @@
+/**
+ * One HTTP exchange with the API of a product: JSON there and back, one deadline for all of it, an answer of bounded
+ * length, a connection of its own.
+ *
+ * No redirects, no proxy, TLS verified. An exchange that is given up resets its connection, so that the kernel does not
+ * deliver the request after a cut line has healed; whether it was carried out nobody knows then, and the error says so.
+ * Questions change nothing, so a slow one is asked again beside the first (`askHedged`).
+ */
+import { request as httpRequest, type IncomingMessage, type RequestOptions } from "node:http";
+import { request as httpsRequest } from "node:https";
+import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
+import { HEADER_BYTES_MAX, INTERIM_ANSWERS_MAX } from "../limits/http.js";
+import { LIST_BYTES_MAX, LIST_HERE_MAX, LIST_MEMORY_MB, WORDS_BYTES_MAX } from "../limits/providers.js";
+import { BoundedBytes } from "../net/bounded-bytes.js";
+import { httpConnection } from "../net/http-connection.js";
+import { CaFileError, isTlsCode } from "../net/trust.js";
+import { TaskError, TaskThread } from "../worker/thread.js";
+import { type Budget, ProviderError } from "./error.js";
+import { dropSocket } from "./socket.js";
+
+export interface HttpRequest {
+  /** Who is asked, for messages: "PowerDNS at http://10.0.0.53:8081". */
+  readonly product: string;
+  readonly method: "GET" | "POST" | "PATCH" | "PUT";
+  readonly url: string;
+  /** Whose certificates are trusted; left out: those of the system's authorities. */
+  readonly caFile?: string | null | undefined;
+  readonly headers: Readonly<Record<string, string>>;
+  /** Sent as JSON; left out: no body. */
+  readonly body?: unknown;
+  /** The answer holds a list under that key, and only its items with these names are needed; they are canonical. */
+  readonly pick?: { readonly list: string; readonly names: readonly string[] };
+  /** Only the status counts: of the rest so many bytes are kept, and so long waited for. Unit: ms. */
+  readonly answerStart?: { readonly bytes: number; readonly ms: number };
+}
+
+export interface HttpAnswer {
+  readonly status: number;
+  /** All of it, or its beginning; of a long list what was picked. */
+  readonly text: string;
+  /** So long it wants to be left alone. Unit: ms. */
+  readonly retryAfterMs?: number;
+}
+
+/** Providers are asked while something moves, and then for a while not. Unit: ms. */
+const IDLE_MS = 5000;
+/** Reads long lists: whole zones of tens of thousands of names. */
+const thread = new TaskThread({ memoryMb: LIST_MEMORY_MB, idleMs: IDLE_MS });
+/** So long a question may be without an answer before it is asked once more. Unit: ms. */
+const PATIENCE_MS = 800;
+/** Questions under way at once. */
+const ASKED_MAX = 4;
+
+/** Sends it once. Rejects with `ProviderError`: `api_unreachable`, `api_timeout`, `api_broken`, `api_tls`. */
+export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<HttpAnswer> {
+  return new Promise((resolve, reject) => {
+    const { product, method } = request;
+    const startedAt = performance.now();
+    const url = new URL(request.url);
+    const isTls = url.protocol === "https:";
+    let raw: Socket | null = null;
+    let isConnected = false;
+    let isAnswered = false;
+    let isOver = false;
+    const end = (): boolean => {
+      if (isOver) return false;
+      isOver = true;
+      clearTimeout(timer);
+      connection.stop();
+      budget.signal.removeEventListener("abort", onAbort);
+      return true;
+    };
+    const fail = (code: string, what: string, retriable = true): void => {
+      if (!end()) return;
+      // In this order: the end of the request would close the connection in the plain way.
+      if (raw !== null) dropSocket(raw);
+      sent.destroy();
+      const maybeDone = isConnected && method !== "GET";
+      reject(new ProviderError(code, `${product} ${what}`, { maybeDone, retriable, isSilent: true }));
+    };
+    const onAbort = (): void => fail("cancelled", "had not answered when the step was stopped");
+    const timer = setTimeout(() => {
+      const what = isConnected ? "did not answer" : "could not be reached";
+      fail("api_timeout", `${what} within ${Math.round(budget.timeoutMs)} ms`);
+    }, budget.timeoutMs);
+    const payload = request.body === undefined ? null : Buffer.from(JSON.stringify(request.body));
+    const connection = httpConnection({
+      url,
+      caFile: request.caFile ?? null,
+      timeoutMs: budget.timeoutMs,
+      onTcp: (socket) => {
+        raw = socket;
+        isConnected = !isTls;
+      },
+    });
+    const options: RequestOptions = {
+      ...connection.options,
+      method,
+      maxHeaderSize: HEADER_BYTES_MAX,
+      headers: {
+        accept: "application/json",
+        "user-agent": "pointsman",
+        connection: "close",
+        ...(payload === null ? {} : { "content-type": "application/json", "content-length": payload.length }),
+        ...request.headers,
+      },
+    };
+    const sent = (isTls ? httpsRequest : httpRequest)(url, options);
+    sent.on("socket", (socket) => {
+      socket.once("secureConnect", () => {
+        isConnected = true;
+      });
+    });
+    sent.on("response", (response) => {
+      isAnswered = true;
+      const status = response.statusCode ?? 0;
+      const retryAfterMs = readRetryAfter(response.headers["retry-after"]);
+      const { answerStart } = request;
+      if (answerStart !== undefined) {
+        clearTimeout(timer);
+        void readStart(response, answerStart).then((text) => {
+          if (!end()) return;
+          sent.destroy();
+          resolve({ status, text, retryAfterMs });
+        });
+        return;
+      }
+      const pick = status >= 200 && status < 300 ? request.pick : undefined;
+      readUpTo(pick === undefined ? WORDS_BYTES_MAX : LIST_BYTES_MAX, response).then(
+        ({ bytes, isAll }) => {
+          if (pick !== undefined && !isAll) {
+            fail(
+              "api_rejected",
+              `sent a list of more than ${LIST_BYTES_MAX / 1024 / 1024} MiB, which is too long`,
+              false,
+            );
+            return;
+          }
+          if (!end()) return;
+          sent.destroy();
+          if (pick === undefined || bytes.length <= LIST_HERE_MAX) {
+            resolve({ status, text: bytes.toString("utf8"), retryAfterMs });
+            return;
+          }
+          const timeMs = startedAt + budget.timeoutMs - performance.now();
+          resolve(filterList(product, bytes, pick, timeMs).then((text) => ({ status, text })));
+        },
+        (error: Error) => fail("api_broken", `broke the connection during its answer (${error.message})`),
+      );
+    });
+    let interim = 0;
+    sent.on("information", () => {
+      if (++interim > INTERIM_ANSWERS_MAX) fail("api_broken", "sends interim answers (HTTP 1xx) without end");
+    });
+    sent.on("error", (error: NodeJS.ErrnoException) => {
+      fail(...describeFailure(error, isConnected));
+    });
+    // It changed the protocol, or just closed: then there is neither an answer nor an error.
+    sent.on("close", () => {
+      if (!isAnswered) fail("api_broken", "closed the connection without an answer");
+    });
+    budget.signal.addEventListener("abort", onAbort, { once: true });
+    if (budget.signal.aborted) onAbort();
+    else sent.end(payload ?? undefined);
+  });
+}
+
+/** The code of a failed connection, the rest of a sentence about the product, and whether time may cure it. */
+function describeFailure(error: NodeJS.ErrnoException, isConnected: boolean): [string, string, boolean] {
+  const code = error.code ?? "unknown error";
+  if (error instanceof CaFileError) return ["api_tls", `was not asked: this witness ${error.message}`, false];
+  if (isTlsCode(code))
+    return ["api_tls", `has no valid certificate (${code}): renew it, or correct the host in the URL`, false];
+  if (isConnected) return ["api_broken", `closed the connection without a valid answer (${code})`, true];
+  return ["api_unreachable", `could not be reached (${code})`, true];
+}
+
+/** Connects as `exchangeHttp` does, verifies the certificate, and sends no request. Rejects with `ProviderError`. */
+export function connectHttp(
+  { product, url, caFile = null }: Pick<HttpRequest, "product" | "url" | "caFile">,
+  { timeoutMs, signal }: Budget,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const connection = httpConnection({ url: new URL(url), caFile, timeoutMs });
+    let opened: Socket | null = null;
+    const end = (failure: [string, string, boolean] | null): void => {
+      clearTimeout(timer);
+      signal.removeEventListener("abort", onLate);
+      connection.stop();
+      opened?.destroy();
+      if (failure === null) resolve();
+      else {
+        const [code, what, retriable] = failure;
+        reject(
+          new ProviderError(code, `${product} ${what}`, { maybeDone: false, retriable, isSilent: true }),
+        );
+      }
+    };
+    const onLate = (): void => end(["api_timeout", `could not be reached within ${timeoutMs} ms`, true]);
+    const onError = (error: Error): void => end(describeFailure(error, false));
+    const timer = setTimeout(onLate, timeoutMs);
+    signal.addEventListener("abort", onLate);
+    connection.open().then((socket) => {
+      opened = socket.on("error", onError);
+      if (socket instanceof TLSSocket) socket.once("secureConnect", () => end(null));
+      else end(null);
+    }, onError);
+  });
+}
+
+/** What a `Retry-After` header asks for (RFC 9110 section 10.2.3): seconds, or a date. 0: nothing. Unit: ms. */
+export function readRetryAfter(header: string | undefined): number {
+  if (header === undefined) return 0;
+  const ms = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - Date.now();
+  return ms > 0 ? Math.min(ms, Number.MAX_SAFE_INTEGER) : 0;
+}
+
+async function readUpTo(
+  max: number,
+  response: IncomingMessage,
+): Promise<{ readonly bytes: Buffer; readonly isAll: boolean }> {
+  const received = new BoundedBytes(max);
+  for await (const chunk of response as AsyncIterable<Buffer>) {
+    if (!received.add(chunk)) return { bytes: received.bytes, isAll: false };
+  }
+  return { bytes: received.bytes, isAll: true };
+}
+
+/** The beginning of an answer, or what came of it in time; how it ends does not matter. */
+async function readStart(
+  response: IncomingMessage,
+  { bytes, ms }: NonNullable<HttpRequest["answerStart"]>,
+): Promise<string> {
+  const received = new BoundedBytes(bytes);
+  const timer = setTimeout(() => response.destroy(), ms);
+  try {
+    for await (const chunk of response as AsyncIterable<Buffer>) if (!received.add(chunk)) break;
+  } catch {
+    // The status is there, and nobody needs more.
+  }
+  clearTimeout(timer);
+  return received.bytes.toString("utf8");
+}
+
+/** The text of the answer with the items that are needed. Rejects with `ProviderError`. */
+async function filterList(
+  product: string,
+  bytes: Buffer,
+  { list, names }: NonNullable<HttpRequest["pick"]>,
+  timeMs: number,
+): Promise<string> {
+  const error = (code: string, why: string, retriable: boolean): ProviderError =>
+    new ProviderError(code, `${product} ${why}`, { maybeDone: false, retriable });
+  let text: string | null;
+  try {
+    const budget = { timeMs: Math.max(1, timeMs), waitMs: Math.max(1, timeMs) };
+    text = await thread.run("itemsNamed", [bytes, list, names], budget);
+  } catch (failure) {
+    if (!(failure instanceof TaskError)) throw failure;
+    const what = `sent a list of ${bytes.length} bytes that cannot be read: ${failure.message}`;
+    const isLate = failure.why === "late" || failure.why === "waited";
+    throw error(isLate ? "api_timeout" : "api_rejected", what, isLate);
+  }
+  if (text !== null && text.length > WORDS_BYTES_MAX)
+    throw error("api_rejected", "has too many records at the names that are moved", false);
+  // Nothing, which is no JSON.
+  return text ?? "";
+}
+
+/**
+ * Asks a question that changes nothing, and asks it again beside the first when no answer comes: a lost packet costs
+ * less than a retransmission. The first answer counts. Rejects when all that were asked have failed.
+ */
+export function askHedged<T>(ask: (budget: Budget) => Promise<T>, budget: Budget): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const enough = new AbortController();
+    const signal = AbortSignal.any([budget.signal, enough.signal]);
+    const endAt = performance.now() + budget.timeoutMs;
+    let asked = 0;
+    let open = 0;
+    const end = (conclude: () => void): void => {
+      clearInterval(timer);
+      conclude();
+      enough.abort();
+    };
+    const start = (): void => {
+      const timeoutMs = Math.max(1, endAt - performance.now());
+      // The first is asked in any case: its end is the end of all.
+      if (asked === ASKED_MAX || (asked > 0 && timeoutMs === 1)) return;
+      asked++;
+      open++;
+      ask({ timeoutMs, signal }).then(
+        (answer) => end(() => resolve(answer)),
+        (error: unknown) => {
+          open--;
+          if (open === 0 || !(error instanceof ProviderError) || !error.retriable) end(() => reject(error));
+        },
+      );
+    };
+    const timer = setInterval(start, PATIENCE_MS);
+    start();
+  });
+}

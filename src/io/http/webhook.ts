@@ -1,0 +1,81 @@
+/**
+ * One announcement by HTTP: POST JSON, once.
+ *
+ * The status of the answer counts, not its body, of which the first kilobyte is kept for people. A webhook that accepts
+ * and stays silent ends at its timeout, as unknown: it may have been delivered. Chat services put a secret into the
+ * path of the URL, so messages show scheme and host only.
+ */
+import type { StepOutcome } from "../../core/model/state.js";
+import { WEBHOOK_ANSWER_BYTES_MAX, WEBHOOK_ANSWER_MS_MAX } from "../limits/webhooks.js";
+import { oneLine } from "../log/printable.js";
+import { done, failed, outcomeOf } from "../outcome.js";
+import { ProviderError } from "./error.js";
+import { exchangeHttp } from "./exchange.js";
+
+export interface WebhookRequest {
+  /** `http:` or `https:`. */
+  readonly url: string;
+  /** Whose certificates are trusted; left out: those of the system's authorities. */
+  readonly caFile?: string | null | undefined;
+  /** The value of the header Authorization; left out: none. */
+  readonly authorization?: string;
+  /** Sent as JSON. */
+  readonly body: unknown;
+  /** Sent as the header Idempotency-Key. */
+  readonly idempotencyKey: string;
+  /** For connecting, sending and the answer's status. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** The codes of failed exchanges, as announcements have them. */
+const CODES: Readonly<Record<string, string>> = {
+  api_unreachable: "webhook_unreachable",
+  api_timeout: "webhook_timeout",
+  api_broken: "webhook_broken",
+  api_tls: "webhook_tls",
+};
+
+/** Scheme and host of a URL, for messages. */
+export function showUrl(url: string): string {
+  return URL.canParse(url) ? new URL(url).origin : "(no URL)";
+}
+
+/** Posts it. Never rejects. Besides `CODES` there are `ok`, `webhook_<status>` and `cancelled`. */
+export async function postWebhook(webhook: WebhookRequest): Promise<StepOutcome> {
+  const { url, caFile, body, idempotencyKey, timeoutMs, signal } = webhook;
+  const product = `webhook ${showUrl(url)}`;
+  if (!URL.canParse(url) || !/^https?:/i.test(url))
+    return failed(
+      "webhook_unreachable",
+      `${product} has a URL that cannot be used: write http:// or https://`,
+      false,
+    );
+  const headers = {
+    "content-type": "application/json; charset=utf-8",
+    accept: "*/*",
+    "idempotency-key": idempotencyKey,
+    ...(webhook.authorization === undefined ? {} : { authorization: webhook.authorization }),
+  };
+  const answerStart = { bytes: WEBHOOK_ANSWER_BYTES_MAX, ms: WEBHOOK_ANSWER_MS_MAX };
+  try {
+    const answer = await exchangeHttp(
+      { product, method: "POST", url, caFile, headers, body, answerStart },
+      { timeoutMs, signal },
+    );
+    return judge(product, answer.status, oneLine(answer.text, WEBHOOK_ANSWER_BYTES_MAX));
+  } catch (error) {
+    if (!(error instanceof ProviderError)) throw error;
+    return { ...outcomeOf(error), code: CODES[error.code] ?? error.code };
+  }
+}
+
+function judge(product: string, status: number, words: string): StepOutcome {
+  const message = `${product} answered ${status}`;
+  const code = `webhook_${status}`;
+  if (status >= 200 && status < 300) return done(message, words);
+  if (status >= 300 && status < 400)
+    return failed(code, `${message}: redirects are not followed, so write the final URL`, false, words);
+  // 408 and 429 ask for another try; a server's own trouble may pass, too.
+  return failed(code, message, status === 408 || status === 429 || status >= 500, words);
+}

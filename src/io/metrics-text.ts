@@ -1,0 +1,90 @@
+/**
+ * Prometheus' text format (prometheus.io, "Exposition formats", version 0.0.4), from figures that are read when asked.
+ *
+ * A witness knows all that it tells already: nothing is counted twice for the sake of metrics, so there is no registry
+ * to keep in step with the truth. Labels come from the configuration and from closed lists, never from what others
+ * send.
+ */
+import type { Histogram } from "../core/base/histogram.js";
+
+export type Labels = Readonly<Record<string, string>>;
+
+/** One number; `labels` tell it from the others of its family. */
+export interface Sample {
+  readonly labels?: Labels;
+  readonly value: number;
+}
+
+/** What is told under one name. By convention the unit ends the name, and `_total` that of a counter. */
+export type Family =
+  | {
+      readonly name: string;
+      readonly help: string;
+      readonly type: "counter" | "gauge";
+      readonly samples: readonly Sample[];
+    }
+  | {
+      readonly name: string;
+      readonly help: string;
+      readonly type: "histogram";
+      readonly histogram: Histogram;
+    };
+
+/** Counts by labels. */
+export class Tally {
+  private readonly counts = new Map<string, { readonly labels: Labels; value: number }>();
+
+  add(labels: Labels): void {
+    const key = Object.values(labels).join("\n");
+    const known = this.counts.get(key);
+    if (known === undefined) this.counts.set(key, { labels, value: 1 });
+    else known.value += 1;
+  }
+
+  get samples(): readonly Sample[] {
+    return [...this.counts.values()];
+  }
+}
+
+/** One sample for each word, 1 for the one that is true: so an alert can ask for it by name. */
+export function oneOf(
+  words: readonly string[],
+  current: string,
+  label: string,
+  labels: Labels = {},
+): Sample[] {
+  return words.map((word) => ({ labels: { ...labels, [label]: word }, value: word === current ? 1 : 0 }));
+}
+
+/** The whole answer to a scrape. Families without a sample are left out. */
+export function metricsText(families: readonly Family[]): string {
+  const lines = families.flatMap((family) => {
+    const { name, type, help } = family;
+    const samples =
+      type === "histogram" ? histogramLines(name, family.histogram) : plainLines(name, family.samples);
+    const words = help.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
+    return samples.length === 0 ? [] : [`# HELP ${name} ${words}`, `# TYPE ${name} ${type}`, ...samples];
+  });
+  return `${lines.join("\n")}\n`;
+}
+
+function plainLines(name: string, samples: readonly Sample[]): string[] {
+  return samples.map(({ labels, value }) => `${name}${labelText(labels)} ${value}`);
+}
+
+function histogramLines(name: string, { bounds, counts, count, sum }: Histogram): string[] {
+  let below = 0;
+  const buckets = bounds.map((bound, i) => {
+    below += counts[i] ?? 0;
+    return `${name}_bucket{le="${bound}"} ${below}`;
+  });
+  return [...buckets, `${name}_bucket{le="+Inf"} ${count}`, `${name}_sum ${sum}`, `${name}_count ${count}`];
+}
+
+function labelText(labels: Labels = {}): string {
+  const pairs = Object.entries(labels).map(([key, value]) => {
+    const text = value.replaceAll("\\", "\\\\").replaceAll("\n", "\\n").replaceAll('"', '\\"');
+    return `${key}="${text}"`;
+  });
+  return pairs.length === 0 ? "" : `{${pairs.join(",")}}`;
+}

@@ -1,0 +1,202 @@
+/**
+ * Secrets, fetched from where the configuration says they are: a file or the environment of the witness.
+ *
+ * A secret passes through here as bytes on the way to the one use that needs it. No error, log line or state ever holds
+ * one: messages name the place, never the content, and the cause of a failed read is reduced to its code.
+ *
+ * What was fetched is handed to the log's redaction first, so that even a careless line could not show it.
+ */
+import { constants } from "node:fs";
+import { open } from "node:fs/promises";
+import type { SecretRef } from "../../core/model/route.js";
+import { secretRefusal } from "../allow/guard.js";
+import { SECRET_FILE_BYTES_MAX } from "../limits/files.js";
+import { protectSecret } from "../log/redact.js";
+import { withoutSecrets } from "./detect.js";
+import { type PrintedKey, printedKey, secretMistake, tokenMistake } from "./secret-text.js";
+
+export type SecretErrorCode = "secret_unreadable" | "secret_missing" | "secret_malformed";
+
+/** A secret cannot be had. `retriable` is false: somebody has to change something. */
+export class SecretError extends Error {
+  override readonly name = "SecretError";
+  readonly code: SecretErrorCode;
+  readonly retriable = false;
+
+  constructor(code: SecretErrorCode, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** A secret and what was noticed while fetching it. */
+export interface ResolvedSecret {
+  readonly bytes: Buffer;
+  /** A sentence on a file that others may read, or null. */
+  readonly warning: string | null;
+  /** A sentence on a token that looks like a mistake and is used as it is, or null. */
+  readonly doubt: string | null;
+  /** It is a file that no other user than root can read. */
+  readonly isForRootOnly: boolean;
+  /** What a file says of its TSIG key, where a tool wrote it. */
+  readonly key?: Omit<PrintedKey, "secret">;
+}
+
+/** RFC 8945 section 6: shorter keys than 128 bits are no keys. Unit: bytes. */
+const SECRET_BYTES_MIN = 16;
+
+/** How a secret is written: a TSIG key as base64; an API's token or key, a URL and a password as they are. */
+export type SecretForm = "base64" | "text" | "url" | "password";
+
+/** Fetches a secret, by default a base64 one; rejects with `SecretError`. */
+export type Secrets = (ref: SecretRef, form?: SecretForm) => Promise<Buffer>;
+
+/** Throws `SecretError` unless this witness lets the secret go where the configuration sends it (io/allow/guard.ts). */
+export function requireAllowed(ref: object): void {
+  const refusal = secretRefusal(ref);
+  if (refusal !== null) throw new SecretError("secret_unreadable", refusal);
+}
+
+/**
+ * The bytes of a secret. Rejects with `SecretError`.
+ *
+ * A token may be any word, even one that looks like a mistake, such as `NAME=token`. A "check" refuses such a token.
+ * Whoever needs it for work asks for a "start", and gets it unchanged, with a `doubt`: the server may well accept it.
+ */
+export async function resolveSecret(
+  ref: SecretRef,
+  env: NodeJS.ProcessEnv = process.env,
+  form: SecretForm = "base64",
+  use: "check" | "start" = "check",
+): Promise<ResolvedSecret> {
+  requireAllowed(ref);
+  const decode = { base64: decodeBase64, text: decodeText, url: decodeUrl, password: decodePassword }[form];
+  const read = (text: string, where: string): Pick<ResolvedSecret, "bytes" | "doubt"> => {
+    const bytes = decode(text, where);
+    const mistake = form === "text" ? tokenMistake(text) : null;
+    if (mistake !== null && use === "check") throw new SecretError("secret_malformed", `${where} ${mistake}`);
+    return { bytes, doubt: mistake && `${where} is used as it is, although it ${mistake}` };
+  };
+  if (ref.kind === "env") {
+    const value = env[ref.name];
+    if (value === undefined || value.trim() === "") {
+      throw new SecretError(
+        "secret_missing",
+        `environment variable ${withoutSecrets(ref.name)} is not set; set it to the ${form === "base64" ? "base64 secret" : "secret"}`,
+      );
+    }
+    return { ...read(value, `environment variable ${ref.name}`), warning: null, isForRootOnly: false };
+  }
+  const { text, mode, uid, gid } = await readSecretFile(ref.path);
+  const warning =
+    (mode & 0o007) === 0
+      ? null
+      : `secret file ${ref.path} is open to every user (mode ${(mode & 0o777).toString(8)}); run chmod 600`;
+  const isForRootOnly = uid === 0 && (mode & (gid === 0 ? 0o004 : 0o044)) === 0;
+  const { name, algorithm } = (form === "base64" ? printedKey(text) : null) ?? {};
+  const key = name === undefined ? {} : { key: { name, algorithm } };
+  return { ...read(text, `secret file ${ref.path}`), warning, isForRootOnly, ...key };
+}
+
+async function readSecretFile(
+  path: string,
+): Promise<{ readonly text: string; readonly mode: number; readonly uid: number; readonly gid: number }> {
+  let file: Awaited<ReturnType<typeof open>> | null = null;
+  try {
+    // Non-blocking: opening a FIFO that nobody writes to would wait for ever.
+    file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+    const stat = await file.stat();
+    if (!stat.isFile())
+      throw new SecretError("secret_unreadable", `secret file ${path} is not a regular file`);
+    if (stat.size > SECRET_FILE_BYTES_MAX) {
+      throw new SecretError(
+        "secret_malformed",
+        `secret file ${path} is ${stat.size} bytes long; it must hold one line`,
+      );
+    }
+    const { mode, uid, gid } = stat;
+    return { text: await file.readFile("utf8"), mode, uid, gid };
+  } catch (error) {
+    if (error instanceof SecretError) throw error;
+    const code = (error as NodeJS.ErrnoException).code ?? "unknown error";
+    throw new SecretError(
+      "secret_unreadable",
+      `secret file ${path} cannot be read (${code}); check path, owner and mode`,
+    );
+  } finally {
+    await file?.close();
+  }
+}
+
+/** One line of printable text; what does not fit into a header would end in an error that repeats it. */
+function decodeText(text: string, where: string): Buffer {
+  const secret = text.trim();
+  if (!/^[\x21-\x7e]{8,}$/.test(secret)) {
+    refuseMistake(text, where);
+    throw new SecretError(
+      "secret_malformed",
+      `${where} does not hold one word of at least 8 printable characters; write the secret and nothing else`,
+    );
+  }
+  protectSecret(secret);
+  return Buffer.from(secret);
+}
+
+function refuseMistake(text: string, where: string): void {
+  const mistake = secretMistake(text);
+  if (mistake !== null) throw new SecretError("secret_malformed", `${where} ${mistake}`);
+}
+
+/** The address of a chat's webhook, whose path or query is all that it takes to write there. */
+function decodeUrl(text: string, where: string): Buffer {
+  const secret = text.trim();
+  if (!/^https?:\/\/\S+$/i.test(secret) || !URL.canParse(secret))
+    throw new SecretError(
+      "secret_malformed",
+      `${where} does not hold a URL; write the webhook's URL and nothing else`,
+    );
+  const { pathname, search } = new URL(secret);
+  protectSecret(secret);
+  protectSecret(pathname + search);
+  return Buffer.from(secret);
+}
+
+/** One line; unlike a token it may be short, and hold blanks. */
+function decodePassword(text: string, where: string): Buffer {
+  const secret = text.replace(/\r?\n$/, "");
+  if (!/^\P{Cc}+$/u.test(secret))
+    throw new SecretError(
+      "secret_malformed",
+      `${where} does not hold one line; write the password and nothing else`,
+    );
+  protectSecret(secret);
+  return Buffer.from(secret);
+}
+
+/**
+ * Strict base64, alone or as a tool prints the key: Buffer.from skips what it does not know, and a mangled key
+ * would only show as BADSIG at the server.
+ */
+function decodeBase64(text: string, where: string): Buffer {
+  const compact = printedKey(text)?.secret ?? "";
+  const bytes = Buffer.from(compact, "base64");
+  if (
+    !/^[A-Za-z0-9+/]+={0,2}$/.test(compact) ||
+    bytes.toString("base64").replace(/=+$/, "") !== compact.replace(/=+$/, "")
+  ) {
+    refuseMistake(text, where);
+    throw new SecretError(
+      "secret_malformed",
+      `${where} does not hold a key; write its base64 text and nothing else, or all that tsig-keygen prints`,
+    );
+  }
+  if (bytes.length < SECRET_BYTES_MIN) {
+    throw new SecretError(
+      "secret_malformed",
+      `${where} holds ${bytes.length} bytes; a TSIG key has at least ${SECRET_BYTES_MIN}`,
+    );
+  }
+  protectSecret(compact);
+  protectSecret(bytes);
+  return bytes;
+}

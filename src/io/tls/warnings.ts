@@ -1,0 +1,96 @@
+/** What people are told about TLS, in the same words by the checks, the log and `status`. */
+import { shortened } from "../../core/base/shortened.js";
+import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
+import { LOOPBACK, sourceOf } from "../listener/source.js";
+import { splitHostPort } from "../net/host-port.js";
+import { DAY_MS, formatDate, type Identity } from "./verify.js";
+
+export interface TlsWarning {
+  readonly code: "no_tls" | "tls_prefer" | "certificate_expires";
+  readonly message: string;
+  /** A whole sentence. */
+  readonly remedy: string;
+}
+
+/** How many days before a certificate expires the log has a warning, and an error. */
+export const EXPIRY_DAYS = { warning: 30, error: 7 } as const;
+
+/** How many days before a token expires there is a warning. */
+export const TOKEN_EXPIRY_DAYS = 14;
+
+/** The hosts of a witness's TCP ports. */
+export function hostsOf({ peers, admin, metrics, dashboard }: WitnessConfig): string[] {
+  const found = [...peers, admin, ...[metrics, dashboard].filter((one) => one !== undefined)].map((address) =>
+    splitHostPort(address),
+  );
+  // The zone of an IPv6 address has no place in a certificate.
+  return [...new Set(found.flatMap((one) => (typeof one === "string" ? [] : [one.host.replace(/%.*/, "")])))];
+}
+
+/** Whether only this machine can reach the host. */
+export function isLoopback(host: string): boolean {
+  return host === "localhost" || sourceOf(host) === LOOPBACK;
+}
+
+/** That the cluster is not protected; null: it is, or it cannot be reached from other machines. */
+export function modeWarning({ tls, witnesses }: ClusterConfig): TlsWarning | null {
+  if (tls?.mode === "prefer")
+    return {
+      code: "tls_prefer",
+      message: "TLS is only preferred: connections without it are accepted, so roles protect nothing yet",
+      remedy: "When `pointsman tls check` reports no problems, change to `mode: require`.",
+    };
+  if (tls !== undefined || witnesses.flatMap(hostsOf).every(isLoopback)) return null;
+  return {
+    code: "no_tls",
+    message: "there is no TLS: whoever reaches a port of a witness can vote and move production",
+    remedy: "Run `pointsman tls init`, and follow docs/tls.md.",
+  };
+}
+
+/** Those of the certificates that expire within so many days, or have. */
+export function expiringWithin<T extends Pick<Identity, "expiresWallMs">>(
+  days: number,
+  certificates: readonly T[],
+): T[] {
+  return certificates.filter(({ expiresWallMs }) => expiresWallMs - Date.now() < days * DAY_MS);
+}
+
+/** One warning for all, since certificates that were made on one day expire together; null: none is due. */
+export function expiryWarning(
+  certificates: readonly Pick<Identity, "name" | "expiresWallMs">[],
+): TlsWarning | null {
+  const [first, ...others] = expiringWithin(EXPIRY_DAYS.warning, certificates).sort(
+    (a, b) => a.expiresWallMs - b.expiresWallMs,
+  );
+  if (first === undefined) return null;
+  const verb = first.expiresWallMs < Date.now() ? "expired" : "expires";
+  const more = others.length === 0 ? "" : ` (also due: ${others.map(({ name }) => name).join(", ")})`;
+  return {
+    code: "certificate_expires",
+    message: `the certificate of ${first.name} ${verb} on ${formatDate(first.expiresWallMs)}${more}`,
+    remedy: "Run `pointsman tls renew`, and copy the new files.",
+  };
+}
+
+/** One warning for all tokens that expire soon; null: none does. One that has expired may have been meant to. */
+export function tokenWarning(
+  tokens: readonly Pick<Identity, "name" | "expiresWallMs">[],
+): (Omit<TlsWarning, "code"> & { readonly code: "token_expires" }) | null {
+  const [first, ...others] = expiringWithin(TOKEN_EXPIRY_DAYS, tokens)
+    .filter(({ expiresWallMs }) => expiresWallMs > Date.now())
+    .sort((a, b) => a.expiresWallMs - b.expiresWallMs);
+  if (first === undefined) return null;
+  const more =
+    others.length === 0
+      ? ""
+      : ` (also due: ${shortened(
+          others.map(({ name }) => name),
+          10,
+        )})`;
+  return {
+    code: "token_expires",
+    message: `token ${first.name} expires on ${formatDate(first.expiresWallMs)}${more}`,
+    remedy: "If it is still needed, make a new one with `pointsman access grant`; then revoke the old one.",
+  };
+}

@@ -1,0 +1,63 @@
+/** What nginx and IPVS share: the file whose first line records the last order, and how their programs are run. */
+import { readFile } from "node:fs/promises";
+import { baseEnvironment, runCommand } from "../../io/exec/run-command.js";
+import { replaceFile } from "../../io/files.js";
+import { BALANCER_OUTPUT_BYTES_MAX, BALANCER_TOOL_MS_MAX } from "../../io/limits/host.js";
+import { oneLine } from "../../io/log/printable.js";
+import { BalancerError, type Setting } from "./contract.js";
+
+/** No site has this name. */
+const DRAINED = "(drained)";
+
+export function settingLine({ epoch, site, group }: Setting): string {
+  return `# pointsman: epoch=${epoch} site=${site ?? DRAINED} group=${group}`;
+}
+
+/** Null: the text does not begin with such a line. */
+export function settingIn(text: string | null): Setting | null {
+  const [, epoch, site = "", group = ""] =
+    /^# pointsman: epoch=(\d{1,15}) site=(\S+) group=(\S+)/.exec(text ?? "") ?? [];
+  return epoch === undefined ? null : { group, epoch: Number(epoch), site: site === DRAINED ? null : site };
+}
+
+/** Null: there is no such file. */
+export function readText(file: string): Promise<string | null> {
+  return readFile(file, "utf8").catch((error: NodeJS.ErrnoException) => {
+    if (error.code === "ENOENT") return null;
+    throw new BalancerError(`cannot read ${file} (${error.code}): let the agent's user read it`);
+  });
+}
+
+export function writeText(file: string, text: string): Promise<void> {
+  return replaceFile(file, text).catch((error: NodeJS.ErrnoException) => {
+    throw unwritable(file, error);
+  });
+}
+
+export function unwritable(file: string, { code }: NodeJS.ErrnoException): BalancerError {
+  return new BalancerError(
+    `cannot write ${file} (${code}): create its directory, and let the agent write there (under systemd: ReadWritePaths)`,
+  );
+}
+
+/** What the program printed; null: too much. Rejects unless it ends with 0. */
+export async function runBalancerTool(command: readonly string[], stdinText = ""): Promise<string | null> {
+  const { exitCode, output, outputCut, spawnError, timedOut } = await runCommand({
+    command,
+    configured: null,
+    env: baseEnvironment({ LC_ALL: "C" }),
+    stdinText,
+    timeoutMs: BALANCER_TOOL_MS_MAX,
+    outputLimit: BALANCER_OUTPUT_BYTES_MAX,
+  });
+  if (exitCode === 0) return outputCut ? null : output;
+  if (spawnError !== null)
+    throw new BalancerError(
+      `${command[0]} could not be started (${spawnError.code}): install it, and put it into the agent's PATH`,
+    );
+  // nginx begins its lines with the time and its process id, which would make each message a new one.
+  const said = output.replaceAll(/^[\d/]+ [\d:]+ |\d+#\d+: /gm, "");
+  throw new BalancerError(
+    `\`${command.join(" ")}\` ${timedOut ? "did not end in time" : `failed: ${oneLine(said, 300)}`}`,
+  );
+}

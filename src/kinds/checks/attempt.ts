@@ -1,0 +1,123 @@
+/**
+ * One budget, one ending: what all network probes share. Whoever settles first wins; time, shutdown and errors compete
+ * with the answer, and the socket is torn down in any case.
+ *
+ * What a target sends decides which of our lines run, so any of them may throw. Wherever it happens, while the attempt
+ * starts or in one of its events, it ends that attempt as `failed` and nothing else: a probe listens through `on` and
+ * `guard` alone.
+ */
+import type { EventEmitter } from "node:events";
+import type { LookupFunction } from "node:net";
+import { memoize } from "../../core/base/memoize.js";
+import type { ProbeResult } from "../../core/model/observation.js";
+import { oneLine } from "../../io/log/printable.js";
+
+/** What every network probe is given. */
+export interface ProbeOptions {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  readonly lookup: LookupFunction;
+}
+
+/** What an attempt may call; all calls after the first ending are ignored. */
+export interface Attempt {
+  /**
+   * Ends the attempt. A promise: the target has said all, and its word is judged; that is no longer the target's time.
+   */
+  end(result: ProbeResult | Promise<ProbeResult>): void;
+  /** What `listener` throws ends the attempt. */
+  guard<Args extends unknown[]>(listener: (...args: Args) => void): (...args: Args) => void;
+  /** Listens, guarded. */
+  on<Args extends unknown[]>(emitter: EventEmitter, event: string, listener: (...args: Args) => void): void;
+  /** Registers what tears it down; called at once when it has ended already. */
+  onEnd(cleanup: () => void): void;
+  readonly ended: boolean;
+  /** Time since the start. Unit: ms. */
+  elapsedMs(): number;
+}
+
+export interface AttemptOptions {
+  /** Host and port, for people. */
+  readonly where: string;
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** How far it came, when time runs out: the text of the silence. */
+  readonly stage: () => string;
+}
+
+/** What ends each attempt under way. One listener for all: a signal looks through its listeners for each new one. */
+const attemptsOf = memoize((signal: AbortSignal) => {
+  const ends = new Set<() => void>();
+  signal.addEventListener("abort", () => {
+    for (const end of ends) end();
+  });
+  return ends;
+});
+
+/**
+ * Runs `start` within the time. Never rejects.
+ * Answers that already lie in the kernel when the timer fires are read first: the timer of a busy process is no judge.
+ */
+export function attempt(
+  { where, timeoutMs, signal, stage }: AttemptOptions,
+  start: (attempt: Attempt) => void | Promise<void>,
+): Promise<ProbeResult> {
+  return new Promise((resolve) => {
+    const startedAt = performance.now();
+    const cleanups: (() => void)[] = [];
+    const underWay = attemptsOf(signal);
+    let ended = false;
+    const brokenBy = (error: unknown): ProbeResult => ({
+      kind: "failed",
+      text: `cannot probe ${where}: ${oneLine(error instanceof Error ? error.message : String(error))}`,
+    });
+    const guarded = (act: () => void): void => {
+      try {
+        act();
+      } catch (error) {
+        self.end(brokenBy(error));
+      }
+    };
+    const self: Attempt = {
+      end(result) {
+        if (ended) return;
+        ended = true;
+        clearTimeout(timer);
+        underWay.delete(onAbort);
+        resolve(result instanceof Promise ? result.catch(brokenBy) : result);
+        // Taken out, not only called: V8 keeps some of what has ended until its next full collection, and each request
+        // that hung on it was 10 KB.
+        for (const cleanup of cleanups.splice(0)) guarded(cleanup);
+      },
+      guard: (listener) => {
+        // Without a function for each event: a target may send its page in thousands of pieces.
+        return (...args) => {
+          try {
+            listener(...args);
+          } catch (error) {
+            self.end(brokenBy(error));
+          }
+        };
+      },
+      on(emitter, event, listener) {
+        emitter.on(event, self.guard(listener) as (...args: unknown[]) => void);
+      },
+      onEnd(cleanup) {
+        if (ended) cleanup();
+        else cleanups.push(cleanup);
+      },
+      get ended() {
+        return ended;
+      },
+      elapsedMs: () => performance.now() - startedAt,
+    };
+    const onAbort = (): void => self.end({ kind: "failed", text: "this witness is stopping" });
+    const timer = setTimeout(() => {
+      setImmediate(() => self.end({ kind: "ambiguous", text: `${stage()} in ${timeoutMs} ms` }));
+    }, timeoutMs);
+    underWay.add(onAbort);
+    guarded(() => {
+      start(self)?.catch((error: unknown) => self.end(brokenBy(error)));
+    });
+  });
+}

@@ -1,0 +1,72 @@
+/**
+ * The one funnel for errors of sockets, names and TLS: what each says about the target.
+ *
+ *   definite   someone at the target's address answered: refused, reset, spoke no TLS or HTTP, showed a bad certificate
+ *   ambiguous  nobody did: timeouts, no route, a name server that does not answer (the site's own may be down with it)
+ *   failed     it never left this machine: out of sockets, no local address, refused by the local firewall. And a
+ *              name that does not exist: the name server spoke, about a name; of the target that says nothing.
+ *              Unknown codes, too: what we do not understand is no reason to move traffic.
+ */
+
+import type { ProbeResult } from "../../core/model/observation.js";
+import { oneLine } from "../../io/log/printable.js";
+import { isTlsCode } from "../../io/net/trust.js";
+
+const DEFINITE = new Set(["ECONNREFUSED", "ECONNRESET", "EPIPE", "EPROTO", "ECONNABORTED"]);
+const AMBIGUOUS = new Set([
+  "ETIMEDOUT",
+  "EHOSTUNREACH",
+  "ENETUNREACH",
+  "EHOSTDOWN",
+  "EAI_AGAIN",
+  "ESERVFAIL",
+  "ETIMEOUT",
+]);
+
+const WORDS: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "connection refused by",
+  ECONNRESET: "connection reset by",
+  EPIPE: "connection closed by",
+  ECONNABORTED: "connection aborted by",
+  EPROTO: "TLS handshake failed with",
+  ETIMEDOUT: "connection timed out to",
+  EHOSTUNREACH: "no route to host",
+  ENETUNREACH: "no route to the network of",
+  EHOSTDOWN: "host is down:",
+  EAI_AGAIN: "no name server answers for",
+  ESERVFAIL: "name server failed to resolve",
+  ETIMEOUT: "no name server answers for",
+  ENOTFOUND: "this name does not exist:",
+  EMFILE: "this witness has too many open files to probe",
+  ENFILE: "this machine has too many open files to probe",
+  EADDRNOTAVAIL: "this machine has no free local address to reach",
+  ENOBUFS: "this machine has no network buffers left to probe",
+  EACCES: "this machine's firewall blocks",
+  EPERM: "this machine's firewall blocks",
+  ENETDOWN: "this machine's network is down, so it cannot probe",
+};
+
+/** How a probe of `where` (host and port, for people) ended that raised `error` after `rttMs`. */
+export function classify(error: unknown, where: string, rttMs: number): ProbeResult {
+  // Several addresses were tried. Where one is silent, a refusal by another says nothing of it; an address to which no
+  // way leads from here (IPv6, as a rule) is not one of the target's for us.
+  if (error instanceof AggregateError && error.errors.length > 0) {
+    const hasWay = (inner: NodeJS.ErrnoException): boolean => inner.code !== "ENETUNREACH";
+    const errors = error.errors.some(hasWay) ? error.errors.filter(hasWay) : error.errors;
+    const results = errors.map((inner) => classify(inner, where, rttMs));
+    const found = (kind: ProbeResult["kind"]) => results.find((result) => result.kind === kind);
+    return (
+      found("ambiguous") ??
+      found("definite") ??
+      results[0] ?? { kind: "failed", text: `cannot reach ${where}` }
+    );
+  }
+  const code = String((error as NodeJS.ErrnoException)?.code ?? "");
+  const message = error instanceof Error ? error.message : String(error);
+  const words = WORDS[code];
+  const text =
+    words === undefined ? `${oneLine(message)} (${code || "no code"}), ${where}` : `${words} ${where}`;
+  if (DEFINITE.has(code) || isTlsCode(code) || code.startsWith("HPE_"))
+    return { kind: "definite", rttMs, text };
+  return { kind: AMBIGUOUS.has(code) ? "ambiguous" : "failed", text };
+}

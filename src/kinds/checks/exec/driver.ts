@@ -1,0 +1,73 @@
+/**
+ * Exec probe: the operator's own check. The exit code is the target's word; a check that does not end in time
+ * is silence.
+ *
+ * A check that could not run says nothing of the target: no such program, a crash by a signal, or the exit codes 126
+ * and 127 by which shells say the same. Monitoring plugins say it with 3 (UNKNOWN), and with 1 (WARNING) that the
+ * service works, but badly. Many a plain script and `systemctl is-active` mean "not running" by these codes, so they
+ * are read so only where the first line of the output has that word, as a plugin's does, or where the operator expects
+ * both 0 and 1. It sees PATH, HOME and the like, POINTSMAN_TARGET and POINTSMAN_TIMEOUT_MS, and nothing else of the
+ * witness's environment. What it leaves running is killed.
+ */
+import type { ExecProbe, TargetKey } from "../../../core/model/config.js";
+import type { ProbeResult } from "../../../core/model/observation.js";
+import { baseEnvironment, runCommand } from "../../../io/exec/run-command.js";
+import { startFault } from "../../../io/exec/start-fault.js";
+import { oneLine } from "../../../io/log/printable.js";
+
+/** Of shells: not executable, not found. */
+const NOT_RUN: readonly number[] = [126, 127];
+
+/** Runs the check. Never rejects. */
+export async function probeExec(
+  spec: ExecProbe,
+  options: {
+    readonly timeoutMs: number;
+    readonly signal: AbortSignal;
+    readonly target: TargetKey;
+    readonly env: Readonly<Record<string, string>>;
+  },
+): Promise<ProbeResult> {
+  const { timeoutMs, signal, target } = options;
+  const program = oneLine(spec.command[0] ?? "", 80);
+  const result = await runCommand({
+    command: spec.command,
+    env: baseEnvironment({
+      ...options.env,
+      POINTSMAN_TARGET: target,
+      POINTSMAN_TIMEOUT_MS: String(timeoutMs),
+    }),
+    timeoutMs,
+    signal,
+    leftovers: "kill",
+  });
+  const said = oneLine(result.output.trimEnd().split("\n").at(-1) ?? "", 160);
+  const tail = said === "" ? "" : `: ${said}`;
+  if (result.spawnError !== null) {
+    const fault = await startFault(spec.command[0] ?? "");
+    const why = fault === null ? result.spawnError.message : `${fault.message}: ${fault.remedy}`;
+    return { kind: "failed", text: `cannot run ${program}: ${oneLine(why)} (${result.spawnError.code})` };
+  }
+  if (result.aborted) return { kind: "failed", text: "this witness is stopping" };
+  if (result.timedOut) return { kind: "ambiguous", text: `${program} did not end in ${timeoutMs} ms${tail}` };
+  const { exitCode, durationMs: rttMs } = result;
+  if (exitCode === null) return { kind: "failed", text: `${program} was killed by ${result.signal}${tail}` };
+  const expected = [spec.expectExit, ...(spec.alsoExpectExit ?? [])];
+  if (expected.includes(exitCode)) return { kind: "ok", rttMs, text: `${program} exit ${exitCode}${tail}` };
+  const problem = problemOf(exitCode, result.output, expected);
+  if (problem !== null) {
+    const ran = NOT_RUN.includes(exitCode) ? {} : ({ ran: true } as const);
+    return { kind: "failed", text: `${program} exit ${exitCode}, ${problem}${tail}`, ...ran };
+  }
+  const text = `${program} exit ${exitCode}, expected ${expected.join(" or ")}${tail}`;
+  return { kind: "definite", rttMs, text };
+}
+
+/** Why the check's end says nothing of the target; null: it says that the target is down. */
+function problemOf(exitCode: number, output: string, expected: readonly number[]): string | null {
+  if (NOT_RUN.includes(exitCode)) return "could not run";
+  const [firstLine = ""] = output.split("\n", 1);
+  if (exitCode === 1 && /\bWARNING\b/.test(firstLine)) return "WARNING";
+  const isPlugin = /\bUNKNOWN\b/.test(firstLine) || (expected.includes(0) && expected.includes(1));
+  return exitCode === 3 && isPlugin ? "UNKNOWN" : null;
+}

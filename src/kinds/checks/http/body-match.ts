@@ -1,0 +1,84 @@
+/**
+ * Asks of an answer what the operator wants to know, in a time that the target does not decide: what may take longer
+ * than some milliseconds is asked in a thread that can be ended.
+ *
+ * A pattern that takes long on one target's page is tried seldom there and waits behind the others, so that neither
+ * they nor the processor suffer. It is remembered by target: the page of another one, or a much shorter one, may be
+ * easy.
+ */
+import {
+  JSON_HERE_MAX,
+  JUDGE_MEMORY_MB,
+  JUDGE_MS,
+  JUDGE_WAIT_MS,
+  PART_HERE_MAX,
+  SLOW_REST_MS,
+} from "../../../io/limits/probes.js";
+import { type Found, type Queried, tasks } from "../../../io/worker/tasks.js";
+import { TaskError, TaskThread } from "../../../io/worker/thread.js";
+import { withoutFirstLoop } from "./pattern.js";
+
+/** Longer than any interval at which health is usually asked. Unit: ms. */
+const IDLE_MS = 60_000;
+/** What was slow so long ago is tried as if it were new. Unit: ms. */
+const FORGOTTEN_MS = 600_000;
+/** One for all probes of the process. */
+const thread = new TaskThread({ memoryMb: JUDGE_MEMORY_MB, idleMs: IDLE_MS });
+const BUDGET = { timeMs: JUDGE_MS, waitMs: JUDGE_WAIT_MS };
+
+interface Slow {
+  /** How often in a row it did not end. */
+  readonly times: number;
+  /** Of the page. Unit: characters. */
+  readonly length: number;
+  /** When it last did not. */
+  readonly atMs: number;
+}
+
+/** By target and pattern. */
+const slow = new Map<string, Slow>();
+
+export async function contains(body: string, part: string): Promise<boolean> {
+  return part.length <= PART_HERE_MAX
+    ? tasks.contains(part, body)
+    : thread.run("contains", [part, body], BUDGET);
+}
+
+export async function valueAt(body: string, steps: readonly (string | number)[]): Promise<Found> {
+  return body.length <= JSON_HERE_MAX
+    ? tasks.valueAt(body, steps)
+    : thread.run("valueAt", [body, steps], BUDGET);
+}
+
+/** What an answer of Prometheus holds. Rejects with `TaskError`. */
+export async function queried(body: string): Promise<Queried> {
+  return body.length <= JSON_HERE_MAX ? tasks.queried(body) : thread.run("queried", [body], BUDGET);
+}
+
+/**
+ * Whether the pattern is found in the body of `target` (whose name is used for nothing else). Rejects with `TaskError`.
+ */
+export async function matches(body: string, pattern: string, target: string): Promise<boolean> {
+  const key = `${target} ${pattern}`;
+  const known = slow.get(key);
+  // Much shorter than the page on which it was slow: nothing is known of that.
+  const isKnown = known !== undefined && body.length > known.length / 2;
+  const ageMs = ({ atMs }: Slow): number => performance.now() - atMs;
+  // Once may be our own machine's fault.
+  if (isKnown && known.times > 1 && ageMs(known) < SLOW_REST_MS)
+    throw new TaskError("late", "it took too long before");
+  try {
+    const quick = withoutFirstLoop(pattern);
+    const found = await thread.run("matches", [quick, body], { ...BUDGET, isSlow: isKnown });
+    if (isKnown) slow.delete(key);
+    return found;
+  } catch (error) {
+    if (error instanceof TaskError && error.why === "late") {
+      // Some are asked no more, or have another pattern.
+      for (const [old, one] of slow) if (ageMs(one) > FORGOTTEN_MS) slow.delete(old);
+      const times = isKnown ? known.times + 1 : 1;
+      slow.set(key, { times, length: body.length, atMs: performance.now() });
+    }
+    throw error;
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * Undoes the compression of a body. The probe asks for none, and some servers and proxies compress all the same.
+ *
+ * Node does it outside the thread that votes, piece by piece, and no more of it than is read of a plain body: a small
+ * answer that would unpack to gigabytes costs as much as a page of 64 KiB.
+ */
+import type { IncomingHttpHeaders } from "node:http";
+import type { Transform } from "node:stream";
+import { constants, createBrotliDecompress, createGunzip, createInflate, createInflateRaw } from "node:zlib";
+import { BODY_MAX, JUDGE_WAIT_MS } from "../../../io/limits/probes.js";
+import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
+
+/** A body that was cut off is unpacked as far as it goes. */
+const AS_FAR_AS_IT_GOES = { finishFlush: constants.Z_SYNC_FLUSH };
+
+const gunzip = (): Transform => createGunzip(AS_FAR_AS_IT_GOES);
+
+const DECODERS: Readonly<Record<string, (bytes: Buffer) => Transform>> = {
+  gzip: gunzip,
+  "x-gzip": gunzip,
+  // The standard means zlib's format; some servers send the bare data.
+  deflate: (bytes) => (hasZlibHeader(bytes) ? createInflate : createInflateRaw)(AS_FAR_AS_IT_GOES),
+  br: () => createBrotliDecompress({ finishFlush: constants.BROTLI_OPERATION_FLUSH }),
+};
+
+/** How the body is coded, as its server names it; "" for a plain one. */
+export function codingOf(headers: IncomingHttpHeaders): string {
+  return `${headers["content-encoding"] ?? ""},${headers["transfer-encoding"] ?? ""}`
+    .toLowerCase()
+    .split(",")
+    .map((coding) => coding.trim())
+    .filter((coding) => !["", "identity", "chunked"].includes(coding))
+    .join(", ");
+}
+
+/** The first `BODY_MAX` bytes of what was coded; null: the coding is unknown, or the bytes are not in it. */
+export async function decode(
+  bytes: Buffer,
+  coding: string,
+): Promise<{ readonly bytes: Buffer; readonly cut: boolean } | null> {
+  const decoder = Object.hasOwn(DECODERS, coding) ? DECODERS[coding]?.(bytes) : undefined;
+  if (decoder === undefined) return null;
+  const text = new BoundedBytes(BODY_MAX);
+  // Node's threads may be busy with other work.
+  const timer = setTimeout(() => decoder.destroy(new Error("it took too long")), JUDGE_WAIT_MS);
+  try {
+    decoder.end(bytes);
+    for await (const piece of decoder) if (!text.add(piece)) return { bytes: text.bytes, cut: true };
+    return { bytes: text.bytes, cut: false };
+  } catch {
+    return null;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** RFC 1950: the method in the first byte, and both bytes as a number are a multiple of 31. */
+function hasZlibHeader(bytes: Buffer): boolean {
+  return bytes.length >= 2 && ((bytes[0] ?? 0) & 0x0f) === 8 && bytes.readUInt16BE(0) % 31 === 0;
+}

@@ -1,0 +1,204 @@
+/**
+ * HTTP probe: one request on a connection of its own, one budget over lookup, connect, TLS, headers and body.
+ *
+ * Redirects are judged by their status and not followed: the probe is about this target. Certificates are
+ * verified unless the operator says otherwise; a bad one is the target's word and definite.
+ *
+ * An answer that is whole counts, however its connection ends. A body that stops midway is silence if the connection
+ * stays (loss can do that), and definite if the target hung up.
+ */
+import * as http from "node:http";
+import * as https from "node:https";
+import { isIP, type LookupFunction, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import type { HttpProbe } from "../../../core/model/config.js";
+import type { ProbeResult } from "../../../core/model/observation.js";
+import { INTERIM_ANSWERS_MAX } from "../../../io/limits/http.js";
+import { BODY_MAX, BODY_PIECES_MAX } from "../../../io/limits/probes.js";
+import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
+import { formatHostPort, hostPortOf } from "../../../io/net/host-port.js";
+import { httpConnection } from "../../../io/net/http-connection.js";
+import { type Attempt, attempt } from "../attempt.js";
+import { classify } from "../classify.js";
+import { codingOf } from "./decode.js";
+import { type Answer, isExpectedStatus, judgeAnswer, wrongStatus } from "./response.js";
+
+/** Unless the operator says otherwise. Without the last one a server may compress as it likes. */
+const HEADERS: readonly (readonly [string, string[]])[] = [
+  ["user-agent", ["pointsman"]],
+  ["accept", ["*/*"]],
+  ["accept-encoding", ["identity"]],
+];
+const KEEP_ALIVE: readonly [string, string[]] = ["connection", ["keep-alive"]];
+
+type Judge = (answer: Answer) => Promise<ProbeResult>;
+type Keep = (socket: Socket) => void;
+type Asked = HttpProbe & { readonly judge: Judge | undefined; readonly keep: Keep | undefined };
+
+export class HttpProber {
+  readonly #lookup: LookupFunction;
+
+  constructor(lookup: LookupFunction) {
+    this.#lookup = lookup;
+  }
+
+  /**
+   * Sends one request. Never rejects. `judge`: reads the whole answer, in place of `spec.expectBody`. `keep`: is given
+   * the connection after a whole answer with the expected status, if the server keeps it alive.
+   */
+  run(
+    spec: HttpProbe,
+    timeoutMs: number,
+    signal: AbortSignal,
+    judge?: Judge,
+    keep?: Keep,
+  ): Promise<ProbeResult> {
+    let url: URL;
+    try {
+      url = new URL(spec.url);
+    } catch {
+      return Promise.resolve({
+        kind: "failed",
+        text: "the probe's url is not valid: correct it in the configuration",
+      });
+    }
+    const where = formatHostPort(hostPortOf(url));
+    const progress = { stage: `no connection to ${where}` };
+    const stage = () => progress.stage;
+    return attempt({ where, timeoutMs, signal, stage }, (self) => {
+      const { caFile, verify } = spec.tls;
+      const serverName = serverNameOf(spec, url);
+      const connection = httpConnection({ url, caFile, verify, serverName, timeoutMs, lookup: this.#lookup });
+      self.onEnd(() => connection.stop());
+      const { request } = url.protocol === "https:" ? https : http;
+      const options = { ...connection.options, ...requestOptions(spec, url, keep !== undefined) };
+      exchange(self, { ...spec, judge, keep }, request(options), where, progress);
+    });
+  }
+}
+
+function requestOptions(spec: HttpProbe, url: URL, keepsAlive: boolean): http.RequestOptions {
+  const own = new Map<string, string[]>();
+  // node refuses names and values with line breaks when the request is made: no header can smuggle in another.
+  for (const [name, value] of spec.headers) {
+    const key = name.toLowerCase();
+    own.set(key, [...(own.get(key) ?? []), value]);
+  }
+  return {
+    ...hostPortOf(url),
+    path: `${url.pathname}${url.search}`,
+    method: spec.method,
+    headers: joinSingles(new Map([...HEADERS, ...(keepsAlive ? [KEEP_ALIVE] : []), ...own])),
+    // Scripts that answer with bare line feeds, and the like: other clients take that, too. What is strict protects
+    // those that pass answers on, or read a second one from the connection.
+    insecureHTTPParser: true,
+  };
+}
+
+/** The name in the certificate. A server that is asked by its address may still serve under a name. */
+function serverNameOf(spec: HttpProbe, url: URL): string {
+  const name = spec.tls.serverName ?? hostPortOf(url).host;
+  const host = spec.headers.find(([header]) => header.toLowerCase() === "host")?.[1];
+  return isIP(name) === 0 || host === undefined || host.startsWith("[") ? name : (host.split(":")[0] ?? name);
+}
+
+/** One value as such: node joins lists for most names, but would send `host` twice. */
+function joinSingles(headers: ReadonlyMap<string, string[]>): http.OutgoingHttpHeaders {
+  const entries = [...headers].map(([name, values]) => [name, values.length === 1 ? values[0] : values]);
+  return Object.fromEntries(entries) as http.OutgoingHttpHeaders;
+}
+
+function exchange(
+  self: Attempt,
+  spec: Asked,
+  request: http.ClientRequest,
+  where: string,
+  progress: { stage: string },
+): void {
+  let isKept = false;
+  self.onEnd(() => isKept || request.destroy());
+  let broken: Error | null = null;
+  let hasAnswer = false;
+  const fail = (error: Error): void => self.end(classify(broken ?? error, where, self.elapsedMs()));
+  self.on(request, "error", (error: Error) => {
+    // An answer that has begun ends as a whole one, or with an error of its own that knows less.
+    if (hasAnswer) broken = error;
+    else fail(error);
+  });
+  self.on(request, "socket", (socket: Socket) => {
+    progress.stage = `connected to ${where}, but no ${spec.url.startsWith("https") ? "TLS or HTTP " : ""}answer`;
+    self.on(socket, "secureConnect", () => {
+      progress.stage = `TLS connection to ${where}, but no HTTP answer`;
+    });
+  });
+  let interim = 0;
+  self.on(request, "information", () => {
+    if (++interim <= INTERIM_ANSWERS_MAX) return;
+    const text = `${where} sends interim answers (HTTP 1xx) without end`;
+    self.end({ kind: "definite", rttMs: self.elapsedMs(), text });
+  });
+  self.on(request, "upgrade", (response: http.IncomingMessage, socket: Duplex) => {
+    // The connection is no longer HTTP and has no body to wait for.
+    socket.destroy();
+    const status = response.statusCode ?? 0;
+    const rttMs = self.elapsedMs();
+    self.end(
+      isExpectedStatus(spec, status)
+        ? { kind: "ok", rttMs, text: `HTTP ${status} from ${where}` }
+        : wrongStatus(spec, status, where, rttMs),
+    );
+  });
+  self.on(request, "response", (response: http.IncomingMessage) => {
+    hasAnswer = true;
+    self.on(response, "error", fail);
+    const { socket } = response;
+    if (spec.keep !== undefined)
+      self.on(response, "end", () => {
+        isKept = !self.ended && request.shouldKeepAlive && !socket.destroyed;
+        if (isKept) spec.keep?.(socket);
+      });
+    onResponse(self, spec, response, where, progress);
+  });
+  request.end();
+}
+
+function onResponse(
+  self: Attempt,
+  spec: Asked,
+  response: http.IncomingMessage,
+  where: string,
+  progress: { stage: string },
+): void {
+  const status = response.statusCode ?? 0;
+  if (!isExpectedStatus(spec, status)) {
+    self.end(wrongStatus(spec, status, where, self.elapsedMs()));
+    return;
+  }
+  const coding = codingOf(response.headers);
+  const received = new BoundedBytes(BODY_MAX);
+  const judge = (cut: boolean): void => {
+    const answer = { status, bytes: received.bytes, coding, cut, rttMs: self.elapsedMs(), where };
+    self.end(spec.judge?.(answer) ?? judgeAnswer(spec, answer));
+  };
+  if (spec.expectBody === null && spec.judge === undefined && !hasLength(response)) {
+    // Only the end of the connection would end the body, and nobody asked for that.
+    judge(false);
+    return;
+  }
+  progress.stage = `HTTP ${status} from ${where}, but its body did not end`;
+  let pieces = 0;
+  self.on(response, "data", (chunk: Buffer) => {
+    if (self.ended) return;
+    if (!received.add(chunk)) judge(true);
+    else if (++pieces > BODY_PIECES_MAX) {
+      const text = `the body from ${where} came in more than ${BODY_PIECES_MAX} pieces and was not checked`;
+      self.end({ kind: "failed", text, ran: true });
+    }
+  });
+  self.on(response, "end", () => judge(false));
+}
+
+/** Whether the answer itself says where its body ends. */
+function hasLength({ headers }: http.IncomingMessage): boolean {
+  return headers["content-length"] !== undefined || /chunked/i.test(headers["transfer-encoding"] ?? "");
+}

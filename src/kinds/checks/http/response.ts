@@ -1,0 +1,134 @@
+/**
+ * Judges an HTTP response against what the operator expects: status ranges, and what the body must say.
+ *
+ * At most 64 KiB of a body are read. A text that is searched for is searched in that much, and the evidence
+ * says so. JSON that was cut cannot be judged, nor can a body in a coding that we cannot undo: that is our limit
+ * and not the target's fault.
+ */
+import type { HttpProbe } from "../../../core/model/config.js";
+import type { ProbeResult } from "../../../core/model/observation.js";
+import { BODY_MAX } from "../../../io/limits/probes.js";
+import { oneLine } from "../../../io/log/printable.js";
+import { TaskError } from "../../../io/worker/thread.js";
+import { contains, matches, valueAt } from "./body-match.js";
+import { decode } from "./decode.js";
+import { parseJsonPath } from "./json-path.js";
+
+export interface Response {
+  readonly status: number;
+  /** The body, or its first `BODY_MAX` bytes. */
+  readonly body: string;
+  readonly cut: boolean;
+  readonly rttMs: number;
+  /** Host and port, for people. */
+  readonly where: string;
+}
+
+/** Whether the status is one of those expected; a redirect is a status like others. */
+export function isExpectedStatus(spec: HttpProbe, status: number): boolean {
+  return spec.expectStatus.some(([low, high]) => status >= low && status <= high);
+}
+
+/** What an unexpected status says. */
+export function wrongStatus(spec: HttpProbe, status: number, where: string, rttMs: number): ProbeResult {
+  const ranges = spec.expectStatus
+    .map(([low, high]) => (low === high ? `${low}` : `${low}-${high}`))
+    .join(", ");
+  return { kind: "definite", rttMs, text: `HTTP ${status} from ${where}, expected ${ranges}` };
+}
+
+/** An answer as it came: its body, or the first `BODY_MAX` bytes, still in that coding ("" for none). */
+export interface Answer extends Omit<Response, "body"> {
+  readonly bytes: Buffer;
+  readonly coding: string;
+}
+
+/** The verdict on an answer whose status was expected. */
+export async function judgeAnswer(spec: HttpProbe, answer: Answer): Promise<ProbeResult> {
+  const { bytes, coding, ...rest } = answer;
+  const isPlain = coding === "" || spec.expectBody === null;
+  const decoded = isPlain ? null : await decode(bytes, coding);
+  // .NET and others begin with a byte order mark, which is no part of the text.
+  const body = (decoded?.bytes ?? bytes).toString("utf8").replace(/^\uFEFF/, "");
+  const result = await judgeBody(spec, { ...rest, body, cut: rest.cut || decoded?.cut === true });
+  if (isPlain || decoded !== null || result.kind !== "definite") return result;
+  // Some servers name a coding and send plain text, in which what was looked for may well be found.
+  const text = `HTTP ${rest.status} from ${rest.where}, but its body was not checked: it cannot be read as ${quote(coding)}, its Content-Encoding`;
+  return { kind: "failed", text, ran: true };
+}
+
+/** The verdict on a whole response whose status was expected. Never rejects. */
+export async function judgeBody(spec: HttpProbe, response: Response): Promise<ProbeResult> {
+  const { status, body, cut, rttMs, where } = response;
+  const good: ProbeResult = { kind: "ok", rttMs, text: `HTTP ${status} from ${where}` };
+  const bad = (why: string): ProbeResult => {
+    const limit = cut ? ` in its first ${BODY_MAX / 1024} KiB` : "";
+    return { kind: "definite", rttMs, text: `HTTP ${status} from ${where}, but the body ${why}${limit}` };
+  };
+  const expected = spec.expectBody;
+  try {
+    switch (expected?.kind) {
+      case undefined:
+        return good;
+      case "contains":
+        return (await contains(body, expected.text)) ? good : bad(`lacks ${quote(expected.text)}`);
+      case "matches": {
+        const problem = patternProblem(expected.pattern);
+        if (problem !== null)
+          return { kind: "failed", text: `the pattern in expectBody is not valid: ${problem}` };
+        const isFound = await matches(body, expected.pattern, spec.url);
+        return isFound ? good : bad(`does not match ${quote(expected.pattern)}`);
+      }
+      case "json": {
+        const steps = parseJsonPath(expected.path);
+        if (steps === null) {
+          return { kind: "failed", text: `the path in expectBody is not valid: ${quote(expected.path)}` };
+        }
+        if (cut) {
+          const text = `the JSON body from ${where} is longer than ${BODY_MAX / 1024} KiB and was not checked`;
+          return { kind: "failed", text, ran: true };
+        }
+        const found = await valueAt(body, steps);
+        if (found.is === "no JSON") return bad(`is not JSON: ${quote(body)}`);
+        if (found.is === "a value" && found.value === expected.equals) return good;
+        const said = found.is === "a value" ? show(found.value) : found.is;
+        return bad(`says ${said} at ${oneLine(expected.path, 60)}, expected ${show(expected.equals)}`);
+      }
+    }
+  } catch (error) {
+    if (error instanceof TaskError) return notJudged(spec, response, error);
+    throw error;
+  }
+}
+
+/** The target has answered, and this witness cannot say what: no word for it, and none against it. */
+function notJudged({ expectBody }: HttpProbe, { body, where }: Response, error: TaskError): ProbeResult {
+  const page = `${body.length} characters from ${where} were not checked`;
+  if (expectBody?.kind !== "matches" || error.why !== "late") {
+    return { kind: "failed", text: `${page}: ${error.message}`, ran: true };
+  }
+  const remedy = "use fewer repetitions (* and +), or `contains`";
+  return {
+    kind: "failed",
+    text: `${page}: the pattern ${quote(expectBody.pattern)} takes too long on them; ${remedy}`,
+    ran: true,
+  };
+}
+
+function patternProblem(pattern: string): string | null {
+  try {
+    new RegExp(pattern, "u");
+    return null;
+  } catch (error) {
+    return (error as Error).message;
+  }
+}
+
+function show(value: string | number | boolean | null): string {
+  return typeof value === "string" ? quote(value) : String(value);
+}
+
+/** The beginning of a target's text, fit for one line of evidence. */
+export function quote(text: string): string {
+  return JSON.stringify(oneLine(text, 60));
+}

@@ -1,0 +1,119 @@
+/**
+ * Runs one probe and says how it ended. It has no memory and no opinion; the detector has.
+ *
+ * Every probe ends within its one budget, from name lookup to the last byte, and its end is one of four:
+ *
+ *   ok         the target answered as expected
+ *   definite   the target or its host said no: refused, reset, wrong status or body, bad certificate, exit code
+ *   ambiguous  silence: no answer in time, no route
+ *   failed     this witness could not probe: out of sockets, no such program or name, was itself stopped
+ *
+ * A silence is believed only if our own clock kept time: a timer that fires late is evidence about this process.
+ */
+import { setMaxListeners } from "node:events";
+import { assertNever } from "../../core/base/assert.js";
+import type { ProbeSpec, TargetKey } from "../../core/model/config.js";
+import type { ProbeResult } from "../../core/model/observation.js";
+import { oneLine } from "../../io/log/printable.js";
+import { CachedLookup, TARGET_NAMES } from "../../io/net/cached-lookup.js";
+import { type KeepOpen, KeptConnections } from "../../io/net/kept-connections.js";
+import { CombinedProber } from "./combined.js";
+import { probeDns } from "./dns/driver.js";
+import { probeExec } from "./exec/driver.js";
+import { probeGrpc } from "./grpc/driver.js";
+import { HttpProber } from "./http/driver.js";
+import { probeIcmp } from "./icmp/driver.js";
+import { probeMonitor } from "./monitors.js";
+import { probeTcp } from "./tcp/driver.js";
+
+export interface ProberOptions {
+  /** Added to the environment of exec probes. Default: nothing. */
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+export interface Prober {
+  /**
+   * Runs one probe; never rejects. `target` is told to exec probes as POINTSMAN_TARGET. `keepOpen` concerns only HTTP,
+   * where a server says whether it allows an idle connection.
+   */
+  run(spec: ProbeSpec, timeoutMs: number, target?: TargetKey, keepOpen?: KeepOpen): Promise<ProbeResult>;
+  /** Ends all probes under way as `failed`; later ones fail at once. */
+  close(): void;
+}
+
+/** A silence that comes so much later than its timeout is our own fault. Covers the killing of a command (400 ms). */
+const LATE_MS = 500;
+
+/** A prober with its own caches of names and certificates. */
+export function createProber(options: ProberOptions = {}): Prober {
+  const closing = new AbortController();
+  // Each probe under way listens; that is no leak.
+  setMaxListeners(0, closing.signal);
+  const { lookup } = new CachedLookup(TARGET_NAMES);
+  const http = new HttpProber(lookup);
+  const combined = new CombinedProber();
+  const kept = new KeptConnections();
+
+  const dispatch = (
+    spec: ProbeSpec,
+    timeoutMs: number,
+    target: TargetKey,
+    keepOpen?: KeepOpen,
+  ): Promise<ProbeResult> => {
+    const net = { timeoutMs, signal: closing.signal, lookup };
+    switch (spec.kind) {
+      case "tcp":
+        return probeTcp(spec, net);
+      case "grpc":
+        return probeGrpc(spec, net);
+      case "dns":
+        return probeDns(spec, net);
+      case "icmp":
+        return probeIcmp(spec, net);
+      case "prometheus":
+      case "alertmanager":
+        return probeMonitor(spec, http, timeoutMs, closing.signal);
+      case "http":
+        // First, so that a server which serves one connection at a time can take the next.
+        kept.close(target);
+        return keepOpen === undefined || !kept.hasRoom
+          ? http.run(spec, timeoutMs, closing.signal)
+          : http.run(spec, timeoutMs, closing.signal, undefined, (socket) =>
+              kept.keep(target, socket, keepOpen),
+            );
+      case "exec":
+        return probeExec(spec, { timeoutMs, signal: closing.signal, target, env: options.env ?? {} });
+      case "heartbeat":
+        return Promise.resolve({ kind: "failed", text: "a heartbeat cannot be probed" });
+      case "combined":
+        return combined.run(spec, (part) => prober.run(part, timeoutMs, target));
+      default:
+        return assertNever(spec, "probe");
+    }
+  };
+
+  const prober: Prober = {
+    async run(spec, timeoutMs, target = "", keepOpen) {
+      if (closing.signal.aborted) return { kind: "failed", text: "this witness is stopping" };
+      const startedAt = performance.now();
+      let result: ProbeResult;
+      try {
+        result = await dispatch(spec, timeoutMs, target, keepOpen);
+      } catch (error) {
+        const cause = oneLine(error instanceof Error ? error.message : String(error));
+        result = { kind: "failed", text: `cannot probe ${target} (${spec.kind}): ${cause}` };
+      }
+      const lateMs = performance.now() - startedAt - timeoutMs;
+      if (result.kind === "ambiguous" && lateMs > LATE_MS) {
+        const text = `this witness itself stood still: its timeout of ${timeoutMs} ms came ${Math.round(lateMs)} ms late`;
+        return { kind: "failed", text };
+      }
+      return result;
+    },
+    close() {
+      closing.abort();
+      kept.closeAll();
+    },
+  };
+  return prober;
+}

@@ -1,0 +1,50 @@
+/**
+ * TCP probe: a completed handshake means that somebody listens. With `expect`, the target also has to say that text.
+ *
+ * Another answer is definite only when the target hangs up after it. While the connection stays, the expected part may
+ * be in a lost packet, so that is silence.
+ */
+import type { Socket } from "node:net";
+import type { TcpProbe } from "../../../core/model/config.js";
+import type { ProbeResult } from "../../../core/model/observation.js";
+import { TCP_ANSWER_MAX } from "../../../io/limits/probes.js";
+import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
+import { formatHostPort } from "../../../io/net/host-port.js";
+import { type Attempt, attempt, type ProbeOptions } from "../attempt.js";
+import { connect } from "../connect.js";
+import { quote } from "../http/response.js";
+
+/** Connects, talks if it is told to, and hangs up. Never rejects. */
+export function probeTcp(spec: TcpProbe, options: ProbeOptions): Promise<ProbeResult> {
+  const where = formatHostPort(spec);
+  let stage = (): string => `no ${spec.tls === undefined ? "" : "TLS "}connection to ${where}`;
+  return attempt({ ...options, where, stage: () => stage() }, (self) =>
+    connect(self, spec, options, (socket) => {
+      const { send, expect } = spec;
+      if (expect === undefined)
+        return self.end({ kind: "ok", rttMs: self.elapsedMs(), text: `connected to ${where}` });
+      stage = awaitAnswer(self, socket, expect, where);
+      if (send !== undefined) socket.write(send);
+    }),
+  );
+}
+
+/** Ends the attempt when the answer is clear. Returns what describes the answer so far. */
+function awaitAnswer(self: Attempt, socket: Socket, expect: string, where: string): () => string {
+  const received = new BoundedBytes(TCP_ANSWER_MAX);
+  const expected = Buffer.from(expect);
+  const said = (): string =>
+    received.bytes.length === 0
+      ? `connected to ${where}, but no answer`
+      : `${where} said ${quote(received.bytes.toString())}, but not ${quote(expect)}`;
+  const end = (kind: "ok" | "definite", text: string): void =>
+    self.end({ kind, rttMs: self.elapsedMs(), text });
+  self.on(socket, "data", (chunk: Buffer) => {
+    const from = Math.max(0, received.bytes.length - expected.length);
+    const hasRoom = received.add(chunk);
+    if (received.bytes.includes(expected, from)) end("ok", `${where} said ${quote(expect)}`);
+    else if (!hasRoom) end("definite", `${said()} in its first ${TCP_ANSWER_MAX} bytes`);
+  });
+  self.on(socket, "end", () => end("definite", `${said()} before it hung up`));
+  return said;
+}

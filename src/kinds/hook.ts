@@ -1,0 +1,167 @@
+/**
+ * Exec hooks of a plan: drain, fence, promote, and announcements by command.
+ *
+ * The hook gets the facts as environment and as one line of JSON on its standard input. Its exit code is its
+ * word: 0 is done, 75 (EX_TEMPFAIL) is "ask me again", anything else failed. A hook that was stopped, by its
+ * timeout or by a signal, may have done its work: unknown. It must be idempotent by
+ * POINTSMAN_IDEMPOTENCY_KEY, because a step is run again after a lost leader.
+ */
+import type { ExecHook } from "../core/model/config.js";
+import type { StepOutcome } from "../core/model/state.js";
+import { commandRefusal } from "../io/allow/guard.js";
+import { baseEnvironment, type CommandResult, runCommand } from "../io/exec/run-command.js";
+import { type StartFault, startFault } from "../io/exec/start-fault.js";
+import { HOOK_OUTPUT_BYTES_MAX } from "../io/limits/host.js";
+import { done, failed, unknown } from "../io/outcome.js";
+import { describeStep, type StepContext, type StepDescription } from "./step-context.js";
+
+/** EX_TEMPFAIL of sysexits.h. */
+const EXIT_TEMPFAIL = 75;
+/** The clock of its own lets this process end the hook first, which knows more of it. Unit: ms. */
+const SLACK_MS = 500;
+/** 128 and SIGKILL. */
+const EXIT_KILLED = 137;
+/** Failures to start that time may cure: out of processes, memory or descriptors, or the program is being replaced. */
+const PASSING_SPAWN_ERRORS: readonly string[] = ["EAGAIN", "ENOMEM", "EMFILE", "ENFILE", "ETXTBSY"];
+
+/** Runs the hook of a witness. `more` stands beside the facts in its JSON, `result` in both. Never rejects. */
+export function runHook(
+  hook: ExecHook,
+  context: StepContext,
+  more: { readonly result?: string; readonly records?: unknown } = {},
+): Promise<StepOutcome> {
+  const facts = describeStep(context);
+  return runHookProgram(hook, {
+    facts: { ...facts, ...more },
+    environment: {
+      ...hookEnvironment(facts),
+      ...(more.result === undefined ? {} : { POINTSMAN_RESULT: more.result }),
+    },
+    whose: "every witness",
+    deadlineMs: context.deadlineMs,
+    signal: context.signal,
+  });
+}
+
+/** What a hook is told, and how long it may take. */
+export interface HookCall {
+  /** One line of JSON on its standard input. */
+  readonly facts: unknown;
+  readonly environment: Readonly<Record<string, string>>;
+  /** Where it has to be installed, for the message when it is not. */
+  readonly whose: string;
+  /** It comes from an agent's own file, which needs no allowance. */
+  readonly isOfAgent?: true;
+  readonly deadlineMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** Runs a hook of a witness or an agent, and says what its end means. Never rejects. */
+export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<StepOutcome> {
+  const timeoutMs = Math.max(1, Math.min(hook.timeoutMs, call.deadlineMs));
+  const result = await runCommand({
+    command: await bounded(hook.command, timeoutMs),
+    configured: call.isOfAgent === true ? null : hook.command,
+    env: baseEnvironment(call.environment),
+    stdinJson: call.facts,
+    timeoutMs,
+    // Time to tidy up: the last quarter, two seconds at most.
+    graceMs: Math.min(2000, Math.floor(timeoutMs / 4)),
+    signal: call.signal,
+    outputLimit: HOOK_OUTPUT_BYTES_MAX,
+  });
+  const program = hook.command[0] ?? "";
+  const refusal = result.spawnError === null || call.isOfAgent === true ? null : commandRefusal(hook.command);
+  if (refusal !== null) return failed("hook_not_started", refusal, true);
+  const fault = result.spawnError === null ? null : await startFault(program);
+  return judgeHook(program, { ...result, fault }, timeoutMs, call.whose);
+}
+
+/**
+ * The command under a clock of its own, so that its time also ends when whoever started it was killed or stands still:
+ * the next leader counts on that. Without coreutils' `timeout` it is as it was.
+ */
+async function bounded(command: readonly string[], timeoutMs: number): Promise<readonly string[]> {
+  const isThere = (await startFault("timeout")) === null && (await startFault(command[0] ?? "")) === null;
+  return isThere
+    ? ["timeout", "-s", "KILL", String(Math.ceil((timeoutMs + SLACK_MS) / 1000)), ...command]
+    : command;
+}
+
+/** The facts as environment; what may be long or free text is in the JSON only. */
+export function hookEnvironment(facts: StepDescription): Record<string, string> {
+  return {
+    POINTSMAN_CLUSTER: facts.cluster,
+    POINTSMAN_GROUP: facts.group,
+    POINTSMAN_FROM: facts.from ?? "",
+    POINTSMAN_TO: facts.to,
+    POINTSMAN_EPOCH: String(facts.epoch),
+    POINTSMAN_STEP: facts.step,
+    POINTSMAN_ATTEMPT: String(facts.attempt),
+    POINTSMAN_KIND: facts.kind,
+    POINTSMAN_IDEMPOTENCY_KEY: facts.idempotencyKey,
+    POINTSMAN_WITNESS: facts.witness,
+  };
+}
+
+/** `fault`: why it could not be started, where that is known. */
+function judgeHook(
+  program: string,
+  result: CommandResult & { readonly fault: StartFault | null },
+  timeoutMs: number,
+  whose: string,
+): StepOutcome {
+  const tookMs = Math.round(result.durationMs);
+  const detail = outputDetail(result);
+  const { exitCode, signal, spawnError, fault } = result;
+  if (spawnError !== null) {
+    const message =
+      fault === null
+        ? `${program} could not be started (${spawnError.code})`
+        : `${fault.message} (${spawnError.code}): ${fault.remedy}, on ${whose}`;
+    return failed("hook_not_started", message, PASSING_SPAWN_ERRORS.includes(spawnError.code), detail);
+  }
+  // Whatever code a command gives that was told to end, it was told in the midst of its work.
+  if (result.timedOut) {
+    return unknown(
+      "hook_timeout",
+      `${program} did not end within ${timeoutMs} ms and was stopped; it may have done its work`,
+      detail,
+    );
+  }
+  if (result.aborted)
+    return unknown(
+      "cancelled",
+      `${program} was stopped after ${tookMs} ms, and may have done its work`,
+      detail,
+    );
+  if (exitCode === 0) return done(`${program} succeeded in ${tookMs} ms`, detail);
+  if (exitCode === EXIT_TEMPFAIL) {
+    return unknown("hook_tempfail", `${program} asks to be run again (exit code ${EXIT_TEMPFAIL})`, detail);
+  }
+  // By its own clock, or for want of memory: a shell tells it so of what it ran.
+  if (exitCode === EXIT_KILLED)
+    return unknown(
+      "hook_killed",
+      `${program} was killed while it worked: see what it printed, and whether the machine ran out of memory`,
+      detail,
+    );
+  if (exitCode === null)
+    return unknown(
+      "hook_killed",
+      `${program} was killed by ${signal ?? "an unknown signal"}; it may have done its work`,
+      detail,
+    );
+  return failed(
+    "hook_failed",
+    `${program} failed with exit code ${exitCode}: see what it printed`,
+    true,
+    detail,
+  );
+}
+
+function outputDetail({ output, outputBytes, outputCut }: CommandResult): string {
+  if (!outputCut) return output.trimEnd();
+  const lost = outputBytes - Buffer.byteLength(output);
+  return `(the first ${lost} of ${outputBytes} bytes of output were not kept)\n${output.trimEnd()}`;
+}

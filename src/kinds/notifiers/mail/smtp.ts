@@ -1,0 +1,72 @@
+/**
+ * One notification by SMTP. nodemailer speaks the protocol; the connection is dialled, and its certificate judged, like
+ * every other one. STARTTLS is required, never just tried: else whoever hides the server's offer gets the password.
+ */
+import type { Socket } from "node:net";
+import { createTransport } from "nodemailer";
+import type { MailChannel } from "../../../core/model/notify.js";
+import { dial } from "../../../io/net/dial.js";
+import { formatHostPort } from "../../../io/net/host-port.js";
+import { trustOf } from "../../../io/net/trust.js";
+import { linesOf, type Message } from "../message.js";
+
+/**
+ * Resolves with a sentence once the server has accepted the mail for at least one address; `refused` are the others.
+ * Rejects with an error whose message is for people. `signal` ends it at once.
+ */
+export async function sendMail(
+  channel: MailChannel,
+  password: string,
+  message: Message,
+  budget: { readonly timeoutMs: number; readonly signal: AbortSignal },
+): Promise<{ readonly text: string; readonly refused: readonly string[] }> {
+  const { host, port, security, from, to, login, caFile } = channel;
+  const server = `mail server ${formatHostPort({ host, port })}`;
+  let connection: Socket | null = null;
+  try {
+    const tls = security === "none" ? {} : { secureContext: await trustOf(caFile) };
+    connection = await connect(channel, budget);
+    const { rejected = [] } = await createTransport({
+      host,
+      port,
+      connection,
+      tls,
+      secure: security === "tls",
+      requireTLS: security === "starttls",
+      ignoreTLS: security === "none",
+      ...(login === null ? {} : { auth: { user: login.user, pass: password } }),
+    }).sendMail({
+      from,
+      to: [...to],
+      subject: message.title,
+      text: `${linesOf(message).join("\n\n")}\n`,
+      messageId: `<${message.id}@${from.slice(from.indexOf("@") + 1)}>`,
+      date: new Date(message.wallMs),
+      // Keeps out-of-office replies away (RFC 3834).
+      headers: { "Auto-Submitted": "auto-generated" },
+      signal: budget.signal,
+    });
+    return { text: `${server} accepted the mail`, refused: rejected };
+  } catch (error) {
+    const why = budget.signal.aborted ? `no answer within ${budget.timeoutMs} ms` : (error as Error).message;
+    throw new Error(`${server}: ${why}`);
+  } finally {
+    connection?.destroy();
+  }
+}
+
+function connect(
+  { host, port }: MailChannel,
+  { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal },
+): Promise<Socket> {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const stop = dial({ to: { host, port }, timeoutMs }, (end) =>
+      end instanceof Error ? reject(end) : resolve(end),
+    );
+    signal.addEventListener("abort", () => {
+      stop();
+      reject(signal.reason);
+    });
+  });
+}

@@ -1,0 +1,221 @@
+/**
+ * The runtime API of one HAProxy: text over a socket, one connection a line, the server closes when it has answered.
+ *
+ * All that one call asks for goes as one line of commands, so it arrives whole or not at all, and its last commands
+ * show what stands after it. HAProxy has no codes: success is an empty line, anything else is a complaint in words.
+ *
+ * A process variable carries the mark of whoever changed the backend last (`get var proc.pointsman_BACKEND`). HAProxy
+ * forgets it at a restart together with the servers' states, which is how a restart is noticed.
+ */
+import type { Socket } from "node:net";
+import { parseEndpoint } from "../../../io/dns-client/endpoint.js";
+import { type Budget, ProviderError } from "../../../io/http/error.js";
+import { dropSocket } from "../../../io/http/socket.js";
+import { HAPROXY_BYTES_MAX, HAPROXY_LINES_MAX } from "../../../io/limits/providers.js";
+import { oneLine } from "../../../io/log/printable.js";
+import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
+import { dial } from "../../../io/net/dial.js";
+
+/** A server of a backend. */
+export interface HaproxyServer {
+  /** What the runtime API or haproxy.cfg ordered. What HAProxy concluded by itself stands in `status` alone. */
+  readonly ordered: "ready" | "drain" | "maint";
+  /**
+   * `UP`, `DOWN`, `MAINT`, `DRAIN`, `no check`, and what HAProxy adds to them: `UP 1/3` while not every check of late
+   * has passed, `MAINT (resolution)` without an address in DNS.
+   */
+  readonly status: string;
+  /** Since then it has been up, or down. Unit: s. */
+  readonly statusAgeS: number;
+  /** What its last health check found, such as `L7OK`; empty without checks, `INI` before the first. */
+  readonly check: string;
+  /** So many failed checks make it DOWN; 0 without checks. */
+  readonly fall: number;
+  /** Sessions at this moment. */
+  readonly sessions: number;
+}
+
+/** What stands at one instance. */
+export interface HaproxyView {
+  /** The mark of the last change, or null: never changed, or restarted since. */
+  readonly mark: string | null;
+  readonly servers: ReadonlyMap<string, HaproxyServer>;
+}
+
+/** One change of a backend; all of it goes in one line. */
+export interface HaproxyOrder {
+  readonly drain?: readonly string[];
+  /** Out of service at once; open sessions are cut. */
+  readonly maint?: readonly string[];
+  readonly ready?: readonly string[];
+  /** Words of letters, digits, `=` and `-`; left out: the mark stays. */
+  readonly mark?: string;
+  /** Sends a command that needs the level `admin`, and has no effect beyond this connection. */
+  readonly provesLevel?: boolean;
+}
+
+/** In `srv_admin_state`: forced into maintenance, and forced to drain. */
+const FORCED_MAINT = 0x01;
+const FORCED_DRAIN = 0x08;
+/** Stands before the table of `show servers state`. */
+const STATE_VERSION = "1";
+/** Of one word in its answer; what is longer is not HAProxy's. Unit: characters. */
+const WORD_MAX = 300;
+
+/** Carries out the order (an empty one only looks) and tells what stands after it. Rejects with `ProviderError`. */
+export async function askHaproxy(
+  socket: string,
+  backend: string,
+  order: HaproxyOrder,
+  budget: Budget,
+): Promise<HaproxyView> {
+  const variable = `proc.pointsman_${backend.replace(/[^A-Za-z0-9]/g, (char) => `_${char.charCodeAt(0).toString(16)}`)}`;
+  const set = (names: readonly string[] = [], state: string): string[] =>
+    names.map((name) => `set server ${backend}/${name} state ${state}`);
+  const changes = [
+    // First the mark, then what takes away, then what gives: cut short anywhere, no two sites serve.
+    ...(order.mark === undefined
+      ? []
+      : // HAProxy 2.4 knows no other form of a text.
+        ["experimental-mode on", `set var ${variable} str(${order.mark.replaceAll(" ", "\\ ")})`]),
+    ...set(order.drain, "drain"),
+    ...set(order.maint, "maint"),
+    ...(order.maint ?? []).map((name) => `shutdown sessions server ${backend}/${name}`),
+    ...set(order.ready, "ready"),
+  ];
+  const questions = [`get var ${variable}`, `show servers state ${backend}`, `show stat ${backend} 4 -1`];
+  const proof = order.provesLevel === true ? ["experimental-mode on"] : [];
+  const line = [...proof, ...changes, ...questions].join("; ");
+  const answer = await exchange(socket, `${line}\n`, changes.length > 0, budget);
+  return readAnswer(socket, backend, answer, changes.length > 0);
+}
+
+/** A cell of a line by the name of its column; empty where the table has no such column. */
+type Cells = (name: string) => string;
+
+/** Reads the lines of a table by its header. */
+function readTable(header: string): (line: string) => Cells {
+  const separator = header.includes(",") ? "," : " ";
+  const columns = new Map(header.split(separator).map((name, at) => [name, at]));
+  return (line) => {
+    const cells = line.split(separator);
+    return (name) => (cells[columns.get(name) ?? -1] ?? "").slice(0, WORD_MAX);
+  };
+}
+
+function readServer(cell: Cells, adminState: number): HaproxyServer {
+  return {
+    ordered: adminState & FORCED_MAINT ? "maint" : adminState & FORCED_DRAIN ? "drain" : "ready",
+    status: cell("status"),
+    statusAgeS: Number(cell("lastchg")),
+    check: cell("check_status"),
+    fall: Number(cell("check_fall")),
+    sessions: Number(cell("scur")),
+  };
+}
+
+/** `proc.NAME: type=str value=<TEXT>` */
+function readVariable(line: string): string {
+  const sign = "value=<";
+  const at = line.indexOf(sign);
+  return at < 0 || !line.endsWith(">") ? "" : line.slice(at + sign.length, -1).slice(0, WORD_MAX);
+}
+
+function readAnswer(socket: string, backend: string, answer: string, isChange: boolean): HaproxyView {
+  const servers = new Map<string, HaproxyServer>();
+  const adminStates = new Map<string, number>();
+  const complaints: string[] = [];
+  let mark: string | null = null;
+  let table: ReturnType<typeof readTable> | null = null;
+  const lines = answer.split("\n", HAPROXY_LINES_MAX + 1);
+  if (lines.length > HAPROXY_LINES_MAX) {
+    const message = `HAProxy at ${socket} sent more than ${HAPROXY_LINES_MAX} lines: check that this is HAProxy's stats socket`;
+    throw new ProviderError("haproxy_no_answer", message, { maybeDone: isChange, retriable: true });
+  }
+  for (const line of lines) {
+    if (line.startsWith("# ")) {
+      table = readTable(line.slice(2));
+    } else if (line.trim() === "") {
+      table = null;
+    } else if (table !== null) {
+      const cell = table(line);
+      if (cell("be_name") === backend) adminStates.set(cell("srv_name"), Number(cell("srv_admin_state")));
+      if (cell("pxname") === backend)
+        servers.set(cell("svname"), readServer(cell, adminStates.get(cell("svname")) ?? 0));
+    } else if (line.startsWith("proc.")) {
+      mark = readVariable(line);
+    } else if (line !== "Variable not found." && line !== STATE_VERSION) {
+      complaints.push(line.trim());
+    }
+  }
+  const [first] = complaints;
+  if (first === undefined && answer.includes("# pxname,")) return { mark, servers };
+  if (first === undefined) {
+    const message = `HAProxy at ${socket} closed the connection without an answer`;
+    throw new ProviderError("haproxy_no_answer", message, { maybeDone: isChange, retriable: true });
+  }
+  const remedy = /permission denied/i.test(first)
+    ? 'its stats socket needs "level admin"'
+    : "check that backend and servers are named as in haproxy.cfg, and that HAProxy is 2.4 or newer";
+  throw new ProviderError(
+    "haproxy_refused",
+    `HAProxy at ${socket}, backend ${backend}: ${oneLine(first)} (${remedy})`,
+    // Of several commands in the line some may have been taken.
+    { maybeDone: isChange, retriable: false },
+  );
+}
+
+/** Sends one line and reads until the server closes. */
+function exchange(address: string, line: string, isChange: boolean, budget: Budget): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const received = new BoundedBytes(HAPROXY_BYTES_MAX);
+    let socket: Socket | null = null;
+    const fail = (code: string, what: string): void => {
+      end();
+      if (socket !== null) dropSocket(socket);
+      const facts = {
+        maybeDone: isChange && socket !== null,
+        retriable: true,
+        isSilent: received.bytes.length === 0,
+      };
+      reject(new ProviderError(code, `HAProxy at ${address} ${what}`, facts));
+    };
+    const onAbort = (): void => fail("cancelled", "had not answered when the step was stopped");
+    const end = (): void => {
+      clearTimeout(timer);
+      stopDialling();
+      budget.signal.removeEventListener("abort", onAbort);
+    };
+    const timer = setTimeout(() => {
+      const what = socket === null ? "could not be reached" : "did not answer";
+      fail("haproxy_timeout", `${what} within ${Math.round(budget.timeoutMs)} ms`);
+    }, budget.timeoutMs);
+    budget.signal.addEventListener("abort", onAbort, { once: true });
+    const converse = (connected: Socket): void => {
+      socket = connected;
+      connected.write(line);
+      connected.on("data", (chunk: Buffer) => {
+        if (!received.add(chunk))
+          fail("haproxy_no_answer", "sent an endless answer: check that this is HAProxy's stats socket");
+      });
+      connected.on("error", (error: NodeJS.ErrnoException) =>
+        fail("haproxy_no_answer", `closed the connection (${error.code ?? "error"})`),
+      );
+      connected.on("end", () => {
+        end();
+        connected.destroy();
+        resolve(received.bytes.toString("utf8"));
+      });
+    };
+    const to = address.startsWith("/") ? { path: address } : parseEndpoint(address);
+    const stopDialling = dial({ to, timeoutMs: budget.timeoutMs }, (result) => {
+      if (!(result instanceof Error)) converse(result);
+      else
+        fail(
+          "haproxy_unreachable",
+          `could not be reached (${(result as NodeJS.ErrnoException).code ?? "error"})`,
+        );
+    });
+    if (budget.signal.aborted) onAbort();
+  });
+}

@@ -1,0 +1,124 @@
+/** The preflight check of a `haproxy` route: at each instance the socket, its level, the backend and its servers. */
+import type { Fault } from "../../../core/model/readiness.js";
+import type { BalancerRoute, HaproxyRoute } from "../../../core/model/route.js";
+import { ProviderError } from "../../../io/http/error.js";
+import { unreachableText } from "../balancer/steps.js";
+import { type Check, EXCHANGE_MS, findingOf, ONE_ROUND, standbysOf } from "../preflight-context.js";
+import { asForecast } from "../zone/judge-names.js";
+import { askHaproxy, type HaproxyServer, type HaproxyView } from "./api.js";
+import { judgeBackend } from "./steps.js";
+
+/** Never rejects for what the world does. */
+export async function checkBalancers(route: HaproxyRoute, check: Check): Promise<Fault[]> {
+  const views = await Promise.all(route.sockets.map((socket) => look(socket, route, check)));
+  const isSilent = (view: HaproxyView | ProviderError): boolean =>
+    view instanceof ProviderError && view.isSilent;
+  return views.flatMap((view, at): Fault[] => {
+    if (!(view instanceof ProviderError)) return judgeView(route.sockets[at] ?? "", route, view, check);
+    const finding = findingOf(view);
+    if (!view.isSilent) return [finding];
+    const message = `${finding.message}: check that it runs, and its stats socket in haproxy.cfg`;
+    return [
+      views.every(isSilent)
+        ? { ...finding, message }
+        : { ...finding, message, stops: "nobody", stopsPlannedMove: true },
+    ];
+  });
+}
+
+async function look(socket: string, route: HaproxyRoute, check: Check): Promise<HaproxyView | ProviderError> {
+  const { cache, pacer, maxAgeMs, signal } = check;
+  const askOnce = (): Promise<HaproxyView | ProviderError> =>
+    askHaproxy(socket, route.backend, { provesLevel: true }, { timeoutMs: EXCHANGE_MS / 2, signal }).catch(
+      (error: unknown) => {
+        if (error instanceof ProviderError) return error;
+        throw error;
+      },
+    );
+  const ask = async (): Promise<HaproxyView | ProviderError> => {
+    const first = await askOnce();
+    return first instanceof ProviderError && first.retriable ? askOnce() : first;
+  };
+  // One group finds out for all whether the instance answers, so that the others do not each wait for a dead one.
+  let own: HaproxyView | ProviderError | null = null;
+  const silence = await cache.recall<ProviderError | null>(
+    { key: ["socket", socket], lifetime: ONE_ROUND, maxAgeMs, isFailure: (error) => error !== null },
+    async () => {
+      const view = await ask();
+      own = view;
+      return view instanceof ProviderError && view.isSilent ? view : null;
+    },
+  );
+  return silence ?? own ?? pacer.runAt(route, ask);
+}
+
+function judgeView(socket: string, route: HaproxyRoute, view: HaproxyView, check: Check): Fault[] {
+  const standbys = standbysOf(check).map(({ site }) => site);
+  const mark = { epoch: check.epoch + 1, site: standbys[0] ?? "", group: check.group.id };
+  const problem = judgeBackend(route, mark, view);
+  if (problem !== null) {
+    const { code } = problem;
+    const text =
+      code === "stale_epoch"
+        ? `backend ${route.backend} was switched in a newer epoch ("${view.mark}") than the group's (${check.epoch}): if no other cluster moves it, restart HAProxy`
+        : asForecast(problem.message);
+    return [
+      { step: "route", site: null, stops: "any_witness", code, message: `HAProxy at ${socket}: ${text}` },
+    ];
+  }
+  return route.servers
+    .filter(
+      ({ site, names }) => standbys.includes(site) && names.every((name) => isLost(view.servers.get(name))),
+    )
+    .map(({ site, names }) => {
+      const shown = names.map(
+        (name) => `${name} is ${view.servers.get(name)?.status.replace(/ \d+\/\d+$/, "")}`,
+      );
+      const message = `HAProxy at ${socket}, backend ${route.backend}, has no working server of site ${site} (${shown.join(", ")}): check their addresses and health checks`;
+      return { step: "verify", site, stops: "any_witness", code: "haproxy_not_ready", message };
+    });
+}
+
+/** It would not be up after it is made ready. HAProxy checks no server in maintenance, so little is known of those. */
+function isLost(server: HaproxyServer | undefined): boolean {
+  return /^(DOWN|MAINT \((resolution|via ))/.test(server?.status ?? "");
+}
+
+/** Has the agent on each balancer's host check a switch to each standby. Never rejects. */
+export async function checkAgentBalancers({ agents }: BalancerRoute, check: Check): Promise<Fault[]> {
+  const { askBalancer, group, epoch, signal } = check;
+  if (askBalancer === undefined) return [];
+  const faultsAt = async (agent: string): Promise<Fault[] | null> => {
+    const faults: Fault[] = [];
+    for (const { site } of standbysOf(check)) {
+      const order = { action: "check", group: group.id, site, epoch: epoch + 1 } as const;
+      const { answer } = await askBalancer(agent, order, { timeoutMs: EXCHANGE_MS, signal });
+      if (answer === null) return null;
+      const { code } = answer;
+      if (code === "ok") continue;
+      const isOfSite = code === "balancer_not_configured";
+      const message = `agent ${agent}: ${answer.message}`;
+      faults.push({ step: "route", site: isOfSite ? site : null, stops: "any_witness", code, message });
+      if (!isOfSite) break;
+    }
+    return faults;
+  };
+  const found = await Promise.all(agents.map(faultsAt));
+  const isAway = (faults: readonly Fault[] | null): boolean =>
+    faults === null || faults[0]?.code === "balancer_down";
+  return agents.flatMap((agent, at) => {
+    const own = found[at] ?? null;
+    const faults = own ?? [
+      {
+        step: "route",
+        site: null,
+        stops: "this_witness",
+        code: "balancer_unreachable",
+        message: unreachableText(agent),
+      },
+    ];
+    // A failover passes over a balancer that is away, if there is another one.
+    if (!isAway(own) || found.every(isAway)) return faults;
+    return faults.map((fault): Fault => ({ ...fault, stops: "nobody", stopsPlannedMove: true }));
+  });
+}

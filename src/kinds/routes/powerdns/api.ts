@@ -1,0 +1,180 @@
+/**
+ * A zone of PowerDNS through its HTTP API (4.x and newer).
+ *
+ * One PATCH is one transaction, but it asserts nothing: PowerDNS compares only by dynamic update (`rfc2136`).
+ *
+ * Nor does it tell the secondaries: they would learn of the change when PowerDNS next looks at its serial numbers, up
+ * to a minute later. So a notification is ordered after each change.
+ */
+import { z } from "zod";
+import { type Budget, ProviderError } from "../../../io/http/error.js";
+import { askHedged, exchangeHttp, type HttpRequest } from "../../../io/http/exchange.js";
+import {
+  isMovedType,
+  isNamed,
+  presentValue,
+  readJson,
+  readValues,
+  refusalOf,
+  type ZoneApi,
+  type ZoneReading,
+  type ZoneSet,
+} from "../zone/zone-api.js";
+
+const zoneSchema = z.object({
+  /** "Master" or "Primary": secondaries transfer the zone. */
+  kind: z.string().optional(),
+  /** How a change through the API raises the serial number; empty: it does not. */
+  soa_edit_api: z.string().optional(),
+  serial: z.number().optional(),
+  rrsets: z.array(
+    z.object({
+      name: z.string(),
+      type: z.string(),
+      records: z.array(z.object({ content: z.string(), disabled: z.boolean().default(false) })),
+    }),
+  ),
+});
+
+/** A zone, and the server whose API answers at `url`. */
+export interface PowerdnsOptions {
+  readonly url: string;
+  readonly zone: string;
+  readonly key: string;
+  /** Whose certificates are trusted; left out: those of the system's authorities. */
+  readonly caFile?: string | undefined;
+}
+
+/** An order to notify takes a moment; who does not take it has other troubles. Unit: ms. */
+const NOTIFY_MS = 1000;
+
+/** How one zone is spoken of and asked for. */
+function talkTo({ url, zone, key, caFile }: PowerdnsOptions) {
+  const product = `PowerDNS at ${url}`;
+  const place = `${url}/api/v1/servers/localhost/zones/${zone}.`;
+  const request = (facts: Pick<HttpRequest, "method" | "url" | "body" | "pick">): HttpRequest => ({
+    product,
+    caFile,
+    headers: { "x-api-key": key },
+    ...facts,
+  });
+  /** The zone with at least the sets at `name`, and of the others those at `names`. */
+  const get = async (name: string, names: readonly string[], budget: Budget) => {
+    const rrsets = `${place}?rrset_name=${encodeURIComponent(`${name}.`)}`;
+    // The zone's own name: it is there when the answer is the whole zone.
+    const pick = { list: "rrsets", names: [zone, ...names] };
+    const answer = await exchangeHttp(request({ method: "GET", url: rrsets, pick }), budget);
+    const refusal = refusalOf(product, answer, false, answer.text);
+    if (refusal !== null) throw refusal;
+    const found = readJson(product, answer, zoneSchema);
+    return { ...found, isTransferred: /^(master|primary)$/i.test(found.kind ?? "") };
+  };
+  return { product, place, request, get };
+}
+
+/**
+ * Why secondaries would not follow a change through the API, with the remedy; null: they would, or there are none.
+ * Rejects with `ProviderError`.
+ */
+export async function findSerialFault(options: PowerdnsOptions, budget: Budget): Promise<string | null> {
+  const { zone } = options;
+  const { product, get } = talkTo(options);
+  const found = await askHedged((part) => get(zone, [], part), budget);
+  const servers = found.rrsets.filter(({ name, type }) => type === "NS" && isNamed(name, zone));
+  const hasOthers = servers.some(({ records }) => records.length > 1);
+  if (!found.isTransferred || found.soa_edit_api !== "" || !hasOthers) return null;
+  return (
+    `${product} does not raise the serial number of zone ${zone} when the API changes it, so secondaries keep the old ` +
+    `records: run \`pdnsutil set-meta ${zone} SOA-EDIT-API DEFAULT\` there, and \`pdnsutil increase-serial ${zone}\` if ` +
+    "they are behind already"
+  );
+}
+
+/** The zone as one that can be read and changed. */
+export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
+  const { product, place, request, get } = talkTo(options);
+
+  /** What stands at `names`, as far as PowerDNS tells when it is asked for `name`. */
+  const ask = async (name: string, names: readonly string[], budget: Budget) => {
+    const { rrsets, isTransferred } = await get(name, names, budget);
+    const sets = names.flatMap((wanted) =>
+      rrsets.flatMap(({ name: shown, type, records }): ZoneSet[] => {
+        if (!isMovedType(type) || !isNamed(shown, wanted)) return [];
+        const active = records.filter(({ disabled }) => !disabled).map(({ content }) => content);
+        return [{ name: wanted, type, rdata: readValues(product, wanted, type, active) }];
+      }),
+    );
+    return { sets, isTransferred, isAll: rrsets.some((set) => !isNamed(set.name, name)) };
+  };
+
+  /** Sends the secondaries for the change. That none could be told is no reason to call the change failed. */
+  const notify = async ({ signal }: Budget): Promise<void> => {
+    const order = request({ method: "PUT", url: `${place}/notify` });
+    try {
+      await askHedged((part) => exchangeHttp(order, part), { timeoutMs: NOTIFY_MS, signal });
+    } catch (error) {
+      if (!(error instanceof ProviderError)) throw error;
+    }
+  };
+
+  const change = async (sets: readonly ZoneSet[], ttlSeconds: number, budget: Budget): Promise<void> => {
+    const rrsets = sets.map(({ name, type, rdata }) => ({
+      name: `${name}.`,
+      type,
+      ttl: ttlSeconds,
+      changetype: rdata.length === 0 ? "DELETE" : "REPLACE",
+      records: rdata.map((one) => ({ content: contentOf(type, one), disabled: false })),
+    }));
+    // Deletions first: a CNAME is refused while an address stands beside it.
+    rrsets.sort((a, b) => a.records.length - b.records.length);
+    const answer = await exchangeHttp(request({ method: "PATCH", url: place, body: { rrsets } }), budget);
+    const refusal = refusalOf(product, answer, true, answer.text);
+    if (refusal !== null) throw refusal;
+  };
+
+  return {
+    product,
+    compares: false,
+    settles: false,
+    async read(names, budget): Promise<ZoneReading> {
+      const endAt = performance.now() + budget.timeoutMs;
+      // Releases that do not know the filter give the whole zone, of tens of thousands of names perhaps: once is
+      // enough.
+      const first = names.find((name) => name !== options.zone) ?? options.zone;
+      const answer = await askHedged((part) => ask(first, names, part), budget);
+      const replace: ZoneReading["replace"] = async (sets, ttlSeconds, limit) => {
+        try {
+          await change(sets, ttlSeconds, limit);
+        } finally {
+          // Also when the answer was lost: the change may have been made.
+          if (answer.isTransferred) await notify(limit);
+        }
+      };
+      if (answer.isAll) return { sets: answer.sets, replace };
+      const rest = { ...budget, timeoutMs: Math.max(1, endAt - performance.now()) };
+      const others = names.filter((name) => name !== first);
+      const found = await Promise.all(
+        others.map((name) => askHedged((part) => ask(name, [name], part), rest)),
+      );
+      return { sets: [...answer.sets, ...found.flatMap(({ sets }) => sets)], replace };
+    },
+    async proveRight(_sets, _ttlSeconds, budget) {
+      // An unknown kind of change: even an empty PATCH would raise the serial number.
+      const rrsets = [{ name: `${options.zone}.`, type: "TXT", changetype: "PREFLIGHT" }];
+      const answer = await exchangeHttp(request({ method: "PATCH", url: place, body: { rrsets } }), budget);
+      const refusal = answer.status === 422 ? null : refusalOf(product, answer, false, answer.text);
+      if (refusal !== null) throw refusal;
+    },
+    async serial(budget) {
+      const { serial = null, soa_edit_api } = await askHedged((part) => get(options.zone, [], part), budget);
+      return soa_edit_api === "" ? null : serial;
+    },
+    close: () => {},
+  };
+}
+
+/** Host names must end with a dot there, or they would be refused. */
+function contentOf(type: ZoneSet["type"], rdata: Buffer): string {
+  const text = presentValue(type, rdata);
+  return type === "CNAME" && !text.endsWith(".") ? `${text}.` : text;
+}

@@ -1,0 +1,73 @@
+/** What the parts of a preflight check work with, and what they report. */
+import type { Epoch, SiteId } from "../../core/base/ids.js";
+import type { ClusterConfig, GroupConfig, GroupSite } from "../../core/model/config.js";
+import type { Fault } from "../../core/model/readiness.js";
+import type { FormerRecords } from "../../core/model/records.js";
+import type { Routed } from "../../core/model/state.js";
+import { DnsError, DnsFormatError } from "../../io/dns/error.js";
+import { ProviderError } from "../../io/http/error.js";
+import { SecretError, type Secrets } from "../../io/secrets/secret.js";
+import type { AskBalancer } from "../balancers/contract.js";
+import type { Pacer } from "./pacer.js";
+import type { RequestBudget } from "./request-budget.js";
+import type { Lifetime, ResultCache } from "./result-cache.js";
+
+/** A group, and the state for which it is checked. */
+export interface Subject {
+  readonly config: ClusterConfig;
+  readonly group: GroupConfig;
+  /** The site that a switch would leave. */
+  readonly primary: SiteId | null;
+  /** What the group's names should say. */
+  readonly routed: Routed | null;
+  /** What else they may say, from earlier configurations. */
+  readonly formerRecords?: readonly FormerRecords[];
+  /** The group's last epoch; the next switch gets the one after it. */
+  readonly epoch: Epoch;
+}
+
+/** One running check. */
+export interface Check extends Subject {
+  readonly witness: string;
+  readonly secrets: Secrets;
+  readonly cache: ResultCache;
+  readonly pacer: Pacer;
+  readonly budget: RequestBudget;
+  /** Absent: agents do not connect to this process, and their balancers are not checked. */
+  readonly askBalancer?: AskBalancer | undefined;
+  /** Remembered results count only up to this age; infinite in a routine check. Unit: ms. */
+  readonly maxAgeMs: number;
+  /** The witness is stopping. */
+  readonly signal: AbortSignal;
+}
+
+/** A server has so long for one exchange: as long as a step waits before it passes over a silent one. Unit: ms. */
+export const EXCHANGE_MS = 3000;
+
+/** A result that the groups share, or that is renewed in each round of about 30 s. */
+export const ONE_ROUND: Lifetime = { okMs: 20_000, failedMs: 4000 };
+/** Records can change while the serial number stays, for example by an edit of the server's database. */
+export const UNTIL_SERIAL_CHANGES: Lifetime = { okMs: 600_000, failedMs: 0 };
+/** The server logs each proof of the right to write. */
+export const PROOF: Lifetime = { okMs: 6 * 3_600_000, failedMs: 30_000 };
+
+/** The sites that the group could move to. */
+export function standbysOf({ group, primary }: Subject): readonly GroupSite[] {
+  return group.sites.filter(({ site }) => site !== primary);
+}
+
+/** A failure of a server, a line or a key, as the route step would report it. Throws any other error again. */
+export function findingOf(error: unknown, where = ""): Fault {
+  const isKnown =
+    error instanceof DnsError ||
+    error instanceof DnsFormatError ||
+    error instanceof ProviderError ||
+    error instanceof SecretError;
+  if (!isKnown) throw error;
+  const message = where === "" ? error.message : `${where}: ${error.message}`;
+  if (error instanceof DnsFormatError)
+    return { step: "route", site: null, stops: "any_witness", code: "dns_invalid_request", message };
+  // The step waits for a provider that is busy, and has priority over checks there.
+  const stops = error.code === "api_busy" ? "nobody" : "this_witness";
+  return { step: "route", site: null, stops, code: error.code, message };
+}

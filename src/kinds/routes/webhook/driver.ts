@@ -1,0 +1,68 @@
+/**
+ * Routes through a company's own API: a webhook or a command gets the facts, and what the names of the site shall say.
+ *
+ * Only that API can refuse an order from the past: it gets the epoch, and answers 409 to one lower than the highest
+ * that it has seen. A command keeps it in the same way.
+ */
+
+import type { GroupSite } from "../../../core/model/config.js";
+import type { ExecRoute, WebhookRoute } from "../../../core/model/route.js";
+import type { StepOutcome } from "../../../core/model/state.js";
+import { ProviderError } from "../../../io/http/error.js";
+import { exchangeHttp, type HttpAnswer } from "../../../io/http/exchange.js";
+import { showUrl } from "../../../io/http/webhook.js";
+import { oneLine } from "../../../io/log/printable.js";
+import { done, failed, outcomeOf, unknown } from "../../../io/outcome.js";
+import type { Secrets } from "../../../io/secrets/secret.js";
+import { runHook } from "../../hook.js";
+import { describeStep, type StepContext } from "../../step-context.js";
+
+/** Posts the order. Rejects with `SecretError` only. */
+export async function callWebhook(
+  route: WebhookRoute,
+  target: GroupSite,
+  context: StepContext,
+  secrets: Secrets,
+): Promise<StepOutcome> {
+  const facts = describeStep(context);
+  const token = route.secret === null ? null : (await secrets(route.secret, "text")).toString("utf8");
+  const product = `webhook ${showUrl(route.url)}`;
+  const headers = {
+    "idempotency-key": facts.idempotencyKey,
+    ...(token === null ? {} : { authorization: `Bearer ${token}` }),
+  };
+  const body = { ...facts, records: target.records };
+  const timeoutMs = Math.min(route.timeoutMs, context.deadlineMs);
+  try {
+    const answer = await exchangeHttp(
+      { product, method: "POST", url: route.url, caFile: route.caFile, headers, body },
+      { timeoutMs, signal: context.signal },
+    );
+    return judgeStatus(product, answer, facts.epoch);
+  } catch (error) {
+    if (!(error instanceof ProviderError)) throw error;
+    return outcomeOf(error);
+  }
+}
+
+function judgeStatus(product: string, { status, text }: HttpAnswer, epoch: number): StepOutcome {
+  const code = `webhook_${status}`;
+  const words = oneLine(text, 1000);
+  const message = `${product} answered ${status}`;
+  if (status >= 200 && status < 300) return done(message, words);
+  if (status === 409)
+    return failed(
+      "stale_epoch",
+      `${message}: it knows of a newer switch than this one (epoch ${epoch}), so nothing was changed`,
+      false,
+      words,
+    );
+  // A gateway in front may have given up on what goes on behind it.
+  if (status >= 500) return unknown(code, message, words);
+  return failed(code, message, status === 408 || status === 429, words);
+}
+
+/** Runs the command. Never rejects. */
+export function callExec(route: ExecRoute, target: GroupSite, context: StepContext): Promise<StepOutcome> {
+  return runHook(route, context, { records: target.records });
+}

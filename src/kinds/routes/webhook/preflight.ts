@@ -1,0 +1,20 @@
+/** The preflight check of a `webhook` route: it connects, and sends no request, which could be taken for an order. */
+import type { Fault } from "../../../core/model/readiness.js";
+import type { WebhookRoute } from "../../../core/model/route.js";
+import { connectHttp } from "../../../io/http/exchange.js";
+import { showUrl } from "../../../io/http/webhook.js";
+import { type Check, EXCHANGE_MS, findingOf, ONE_ROUND } from "../preflight-context.js";
+
+/** Never rejects for what the world does. */
+export async function checkWebhook({ url, caFile }: WebhookRoute, check: Check): Promise<Fault[]> {
+  const { cache, maxAgeMs, signal } = check;
+  const product = `webhook ${showUrl(url)}`;
+  try {
+    await cache.recall({ key: [product, caFile], lifetime: ONE_ROUND, maxAgeMs }, () =>
+      connectHttp({ product, url, caFile }, { timeoutMs: EXCHANGE_MS, signal }),
+    );
+    return [];
+  } catch (error) {
+    return [findingOf(error)];
+  }
+}

@@ -1,0 +1,182 @@
+/**
+ * Who serves a zone: the name servers that have to agree after a move, and their addresses.
+ *
+ * The list comes from the zone's own NS records, asked at its primary, or at resolvers where nobody here knows a server
+ * of the zone. What one source says is not followed when it cannot be true; then the next is asked.
+ */
+
+import { DnsError } from "../../../io/dns/error.js";
+import { canonicalName } from "../../../io/dns/name.js";
+import { endpoint, parseEndpoint } from "../../../io/dns-client/endpoint.js";
+import type { QueryAnswer, QueryType } from "../../../io/dns-client/query.js";
+import { hasRoute } from "../../../io/dns-client/udp.js";
+import { ZONE_SERVERS_MAX } from "../../../io/limits/dns.js";
+import { mapInBatches } from "../../../io/map-in-batches.js";
+import type { Deadline } from "../../../io/net/deadline.js";
+import { pause } from "../../../io/net/pause.js";
+import { askOnce, QUESTION_TIMEOUT_MS, type ZoneQuestions } from "./ask.js";
+
+/** Between two questions to one server. Unit: ms. */
+export const DEFAULT_INTERVAL_MS = 250;
+
+/** Where the name servers of a zone are looked for. */
+export interface ZoneServersRequest {
+  readonly zone: string;
+  /** "host:port" of the primary server(s), in order: asked for the zone's NS records. */
+  readonly servers: readonly string[];
+  /**
+   * "host:port" of resolvers that are asked last for the addresses of name servers, and for the NS records where
+   * `servers` is empty.
+   */
+  readonly finders?: readonly string[];
+  /** "host:port" of the authoritative servers; empty: `servers` and all that the zone's NS records name. */
+  readonly authoritative: readonly string[];
+  /** "host:port" of resolvers that must follow too. */
+  readonly resolvers: readonly string[];
+  /** Only resolvers answer for the zone, and who keeps it has said that it has the change. */
+  readonly isPrivate?: boolean;
+  /** Pause between two questions to one server. Default 250. */
+  readonly intervalMs?: number;
+  /** Port of the servers that NS records name. Default 53. */
+  readonly nameServerPort?: number;
+}
+
+/** Asks somebody who may know the address of a name. */
+type Asker = (name: string, type: QueryType) => Promise<readonly (QueryAnswer | DnsError)[]>;
+
+/** Addresses by their names, as an answer brings them along. */
+function glueOf(answers: readonly QueryAnswer[]): ReadonlyMap<string, string[]> {
+  const glue = new Map<string, string[]>();
+  for (const { name, type, value } of answers.flatMap((one) => [...one.additionals, ...one.answers])) {
+    if (type !== "A" && type !== "AAAA") continue;
+    const owner = name.toLowerCase();
+    const addresses = glue.get(owner) ?? [];
+    glue.set(owner, addresses);
+    if (!addresses.includes(value)) addresses.push(value);
+  }
+  return glue;
+}
+
+/** What looking for a name server's address came to. */
+interface Lookup {
+  readonly addresses: readonly string[];
+  /** Nobody who could have known it gave an answer. */
+  readonly isSilent: boolean;
+}
+
+/** Addresses of a name server's name, from the first asker that knows any. */
+async function addressesOf(name: string, askers: readonly Asker[]): Promise<Lookup> {
+  let isSilent = true;
+  for (const ask of askers) {
+    const answers = (await Promise.all([ask(name, "A"), ask(name, "AAAA")])).flat();
+    const found = answers.flatMap((answer) => (answer instanceof DnsError ? [] : answer.answers));
+    const addresses = found.filter(({ type }) => type === "A" || type === "AAAA").map(({ value }) => value);
+    if (addresses.length > 0) return { addresses: [...new Set(addresses)], isSilent: false };
+    // A server that refuses to speak of other zones than its own has said nothing.
+    if (answers.some((answer) => !(answer instanceof DnsError) && answer.rcode !== "REFUSED"))
+      isSilent = false;
+  }
+  return { addresses: [], isSilent };
+}
+
+/** Those to which this host has a way, if there are any. */
+async function nearOf(addresses: readonly string[]): Promise<readonly string[]> {
+  const isNear = await mapInBatches(addresses, hasRoute);
+  const near = addresses.filter((_, at) => isNear[at]);
+  return near.length > 0 ? near : addresses;
+}
+
+/** Servers to ask, and those that cannot be asked. */
+export interface ZoneServers {
+  readonly servers: readonly string[];
+  readonly lost: readonly LostServer[];
+}
+
+/** A name server that should be asked and cannot be. */
+export interface LostServer {
+  /** "host:port", or the NS name where no address was found. */
+  readonly server: string;
+  readonly why: string;
+  /** Nobody gave an answer that could have told more. */
+  readonly isSilent: boolean;
+}
+
+/** The servers that the NS records in those answers name, or why they are of no use. */
+async function serversIn(
+  answers: readonly QueryAnswer[],
+  request: ZoneServersRequest,
+  askers: readonly Asker[],
+): Promise<ZoneServers | string> {
+  const own = answers.flatMap((answer) => answer.answers).filter((record) => record.type === "NS");
+  const names = [...new Set(own.map((record) => record.value))];
+  if (names.length === 0) return `it has no NS records of ${request.zone} (${answers[0]?.rcode})`;
+  const tooMany = (count: number): string =>
+    `its NS records of ${request.zone} name ${count} servers, more than the ${ZONE_SERVERS_MAX} that can be asked: list the servers to check in \`verify.servers\``;
+  if (names.length > ZONE_SERVERS_MAX) return tooMany(names.length);
+  const glue = glueOf(answers);
+  const found = await mapInBatches(names, async (name) => {
+    const addresses = glue.get(canonicalName(name));
+    return {
+      name,
+      ...(addresses === undefined ? await addressesOf(name, askers) : { addresses, isSilent: false }),
+    };
+  });
+  const count = new Set(found.flatMap(({ addresses }) => addresses)).size;
+  if (count > ZONE_SERVERS_MAX) return tooMany(count);
+  // A server with an IPv6 address is no riddle to a host without IPv6: its other address speaks for it.
+  const near = await mapInBatches(found, ({ addresses }) => nearOf(addresses));
+  const why =
+    "an NS record names this server, but its address was not found: list the servers to check in `verify.servers`, " +
+    "or resolvers that know it in `verify.resolvers`";
+  return {
+    servers: near.flat().map((address) => endpoint(address, request.nameServerPort ?? 53).text),
+    lost: found
+      .filter(({ addresses }) => addresses.length === 0)
+      .map(({ name, isSilent }) => ({ server: name, why, isSilent })),
+  };
+}
+
+/** Who is authoritative: the listed servers, or the primary and all that the zone's NS records name. */
+export async function discover(
+  request: ZoneServersRequest,
+  questions: ZoneQuestions,
+  deadline: Deadline,
+  signal: AbortSignal,
+): Promise<ZoneServers> {
+  if (request.isPrivate === true) return { servers: [], lost: [] };
+  if (request.authoritative.length > 0) return { servers: [...request.authoritative], lost: [] };
+  const { zone, resolvers, finders = [] } = request;
+  const servers = request.servers.map((server) => parseEndpoint(server).text);
+  const toServer =
+    (server: string): Asker =>
+    (name, type) =>
+      questions.ask(server, name, type);
+  const toResolver =
+    (server: string): Asker =>
+    async (name, type) => [await askOnce(server, name, type, { recursion: true, deadline, signal })];
+  // What the primary has itself counts before what others say of the same name.
+  const askers = [...servers.map(toServer), ...[...new Set([...resolvers, ...finders])].map(toResolver)];
+  const sources = servers.length > 0 ? servers : finders;
+  const askSource = servers.length > 0 ? toServer : toResolver;
+  // Without the list nobody can say that all agree, so the list is asked for until it comes.
+  const reasons = new Map<string, string>();
+  for (;;) {
+    for (const source of sources) {
+      const { leftMs } = deadline;
+      const said = await askSource(source)(zone, "NS");
+      const answers = said.flatMap((answer) => (answer instanceof DnsError ? [] : [answer]));
+      const [failure] = said.flatMap((answer) => (answer instanceof DnsError ? [answer.message] : []));
+      const found =
+        answers.length === 0 ? (failure ?? "it said nothing") : await serversIn(answers, request, askers);
+      if (typeof found !== "string")
+        return { servers: [...new Set([...servers, ...found.servers])], lost: found.lost };
+      // The last question is cut short by the end of time; the reason before it tells more.
+      if (leftMs >= QUESTION_TIMEOUT_MS || !reasons.has(source)) reasons.set(source, found);
+    }
+    if (signal.aborted || deadline.leftMs === 0) {
+      const why = (server: string): string => reasons.get(server) ?? "was not asked";
+      return { servers: [], lost: sources.map((server) => ({ server, why: why(server), isSilent: false })) };
+    }
+    await pause(Math.min(request.intervalMs ?? DEFAULT_INTERVAL_MS, deadline.leftMs), signal);
+  }
+}

@@ -1,0 +1,78 @@
+/** What the records of a group mean for its next switch, whichever server or provider they were read from. */
+
+import type { GroupSite } from "../../../core/model/config.js";
+import type { Fault } from "../../../core/model/readiness.js";
+import type { ProviderRoute, Rfc2136Route } from "../../../core/model/route.js";
+import { type Check, standbysOf } from "../preflight-context.js";
+import { knownRecords, recordsOf } from "../route-step.js";
+import { epochRecordName } from "./epoch.js";
+import {
+  findDifference,
+  judgeState,
+  type NameState,
+  planSwitch,
+  type Switch,
+  showFound,
+  showSets,
+} from "./switch.js";
+
+type WrittenRoute = Rfc2136Route | ProviderRoute;
+
+/** What the check of one route found. */
+export interface RouteResult {
+  readonly findings: readonly Fault[];
+  /** Null: the names could not be read. */
+  readonly states: readonly NameState[] | null;
+}
+
+/** The order of the next switch, if it goes to `target`. Throws `DnsFormatError`. */
+export function nextOrder(
+  route: WrittenRoute,
+  check: Check,
+  target: (Pick<GroupSite, "site"> & Partial<Pick<GroupSite, "records">>) | undefined = standbysOf(check)[0],
+): Switch {
+  const { group, epoch } = check;
+  return planSwitch({
+    zone: route.zone,
+    ttlSeconds: route.ttlSeconds,
+    mark: { epoch: epoch + 1, site: target?.site ?? "", group: group.id },
+    records: recordsOf(target ?? {}, route, group.route),
+    known: knownRecords(route, check),
+    adopts: group.adoptRecords,
+  });
+}
+
+/** What the route step would refuse to overwrite; or a warning if the names are not as they were written last. */
+export function judgeNames(route: WrittenRoute, check: Check, states: readonly NameState[]): Fault[] {
+  const { group, routed, epoch, formerRecords = [] } = check;
+  const stop = (code: string, message: string): Fault[] => [
+    { step: "route", site: null, stops: "any_witness", code, message },
+  ];
+  const judgement = judgeState(nextOrder(route, check), states);
+  if (judgement.kind === "foreign") return stop("foreign_change", asForecast(judgement.message));
+  if (judgement.kind === "stale") {
+    const record = `${epochRecordName(judgement.name)} TXT`;
+    return stop(
+      "stale_epoch",
+      `${record} has epoch ${judgement.found.epoch}, but the group is at epoch ${epoch}, so a switch would be refused ` +
+        "as outdated: if no other cluster moves this name, delete that record",
+    );
+  }
+  const configured = group.sites.find(({ site }) => site === routed?.site);
+  // With former records the names are being brought up to a new document.
+  if (routed === null || configured === undefined || formerRecords.length > 0) return [];
+  const written = nextOrder(route, check, { ...configured, ...routed });
+  const state = findDifference(written, states);
+  if (state === null) return [];
+  const message =
+    `${state.name} has ${showFound(state.sets)}, but the primary ${routed.site} has ` +
+    `${showSets(written.wanted.get(state.name))}: the next switch corrects it`;
+  return [{ step: "route", site: null, stops: "nobody", code: "names_differ", message }];
+}
+
+/** A step's message about somebody else's change, for a switch that has not begun. */
+export function asForecast(message: string): string {
+  return message
+    .replace("so nothing was overwritten", "so a switch would not overwrite it")
+    .replace(/,? and repeat the switch$/, "");
+}

@@ -1,0 +1,124 @@
+/** The preflight check of a zone that is changed through an API: the group's names, and the right to change them. */
+
+import type { ClusterConfig } from "../../../core/model/config.js";
+import type { Fault } from "../../../core/model/readiness.js";
+import { type ProviderRoute, secretOf } from "../../../core/model/route.js";
+import { type Budget, ProviderError } from "../../../io/http/error.js";
+import { findSecondariesFault } from "../powerdns/secondaries.js";
+import {
+  type Check,
+  EXCHANGE_MS,
+  findingOf,
+  ONE_ROUND,
+  PROOF,
+  standbysOf,
+  UNTIL_SERIAL_CHANGES,
+} from "../preflight-context.js";
+import { REQUEST_INTERVAL_MS } from "../request-budget.js";
+import { fingerprint, type Lifetime, type Question } from "../result-cache.js";
+import { openZone } from "../route-step.js";
+import { epochRecordName } from "./epoch.js";
+import { judgeNames, nextOrder, type RouteResult } from "./judge-names.js";
+import { setsOf, statesOf } from "./provider-route.js";
+import type { NameState } from "./switch.js";
+import type { ZoneApi } from "./zone-api.js";
+
+/** Rejects with `SecretError`, and with `Postponed` when the provider's budget is used up. */
+export async function checkProvider(route: ProviderRoute, check: Check): Promise<RouteResult> {
+  const { group, cache, maxAgeMs } = check;
+  const place = secretOf(route);
+  const secret = place === null ? undefined : await check.secrets(place, "text");
+  const id = [route, fingerprint(secret)];
+  const provider = providerOf(route);
+  const isMetered = route.kind !== "powerdns";
+  const recall = <T>(
+    question: Omit<Question<T>, "maxAgeMs">,
+    work: (api: ZoneApi, budget: Budget) => Promise<T>,
+  ): Promise<T> => {
+    const beforeWork = (): void => {
+      const refusal = check.budget.refusalOf(provider);
+      if (refusal !== null) throw refusal;
+      if (isMetered) check.budget.spend(provider, maxAgeMs === Number.POSITIVE_INFINITY);
+    };
+    return cache.recall({ ...question, maxAgeMs, beforeWork }, () => request(route, check, work));
+  };
+  let states: readonly NameState[] | null = null;
+  const findings: Fault[] = [];
+  try {
+    const order = nextOrder(route, check);
+    const names = order.names.flatMap(({ name }) => [name, epochRecordName(name)]);
+    const serial = isMetered
+      ? null
+      : await recall({ key: ["serial", id], lifetime: ONE_ROUND }, async (api, budget) => {
+          return (await api.serial?.(budget)) ?? null;
+        });
+    const paced = pacedLifetime(route, check.config);
+    states = await recall<readonly NameState[]>(
+      {
+        key: ["names", id, group.id],
+        version: [serial, check.epoch, check.config.version, check.routed, order.names],
+        lifetime: isMetered ? paced : serial === null ? ONE_ROUND : UNTIL_SERIAL_CHANGES,
+        isFailure: (read) => judgeNames(route, check, read).length > 0,
+      },
+      async (api, budget) => statesOf(order, (await api.read(names, budget)).sets),
+    );
+    findings.push(...judgeNames(route, check, states));
+    const sets = standbysOf(check).flatMap((target) => setsOf(nextOrder(route, check, target)));
+    // Only AWS grants rights for single names.
+    const scope = route.kind === "route53" ? order.names : null;
+    const lifetime = {
+      ...PROOF,
+      failedMs: isMetered ? Math.max(PROOF.failedMs, paced.failedMs) : PROOF.failedMs,
+    };
+    await recall({ key: ["proof", id, scope], lifetime }, (api, budget) =>
+      api.proveRight(sets, route.ttlSeconds, budget),
+    );
+    if (route.kind === "powerdns") findings.push(...(await checkSecondaries(route, id, check)));
+  } catch (error) {
+    findings.push(findingOf(error, `zone ${route.zone}${states === null ? "" : " cannot be changed"}`));
+  }
+  return { states, findings };
+}
+
+function providerOf({ kind, url }: ProviderRoute): string {
+  return `${kind} ${url}`;
+}
+
+async function request<T>(
+  route: ProviderRoute,
+  { pacer, secrets, signal, budget }: Check,
+  work: (api: ZoneApi, budget: Budget) => Promise<T>,
+): Promise<T> {
+  const api = await openZone(route, secrets);
+  try {
+    return await pacer.runAt(route, () => work(api, { timeoutMs: EXCHANGE_MS, signal, isBackground: true }));
+  } catch (error) {
+    if (error instanceof ProviderError) budget.onError(providerOf(route), error);
+    throw error;
+  } finally {
+    api.close();
+  }
+}
+
+/** The more groups a provider has, the less often each is read: together they use half of the budget. */
+function pacedLifetime(route: ProviderRoute, { groups }: ClusterConfig): Lifetime {
+  const count = groups.filter((group) => group.route.some(({ kind }) => kind === route.kind)).length;
+  const ms = 2 * REQUEST_INTERVAL_MS * count;
+  return { okMs: Math.max(ONE_ROUND.okMs, ms), failedMs: ms };
+}
+
+async function checkSecondaries(route: ProviderRoute, id: unknown, check: Check): Promise<Fault[]> {
+  const { group, cache, maxAgeMs, secrets, signal } = check;
+  const message = await cache.recall<string | null>(
+    {
+      key: ["secondaries", id, group.id],
+      version: [check.epoch],
+      lifetime: { ...UNTIL_SERIAL_CHANGES, failedMs: ONE_ROUND.okMs },
+      maxAgeMs,
+      isFailure: (fault) => fault !== null,
+    },
+    () => findSecondariesFault(route, group, secrets, { timeoutMs: EXCHANGE_MS, signal }),
+  );
+  if (message === null) return [];
+  return [{ step: "verify", site: null, stops: "any_witness", code: "serial_not_raised", message }];
+}

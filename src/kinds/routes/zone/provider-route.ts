@@ -1,0 +1,177 @@
+/**
+ * The route step through the API of a product that keeps the zone: read, judge as for every zone, change, read again.
+ *
+ * The judgement is that of switch.ts: the epoch record beside each name says who moved it last. Some products make
+ * the change only when everything is as it was read; for the others the time between reading and changing is all that
+ * an order from the past has, and it is kept short: what was read longer ago is read again.
+ *
+ * A change without an answer is looked up, not assumed. While one may still be on its way the outcome is `unknown`.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { StepOutcome } from "../../../core/model/state.js";
+import { TYPE, typeName } from "../../../io/dns/rdata.js";
+import { ProviderError } from "../../../io/http/error.js";
+import { oneLine } from "../../../io/log/printable.js";
+import { Deadline } from "../../../io/net/deadline.js";
+import { pause } from "../../../io/net/pause.js";
+import { done, failed, unknown } from "../../../io/outcome.js";
+import { encodeEpochMark, epochRecordName, formatEpochMark, staleSwitch } from "./epoch.js";
+import { describeSwitch, isSameState, judgeState, type NameState, type Switch, showSets } from "./switch.js";
+import { isMovedType, type ZoneApi, type ZoneSet } from "./zone-api.js";
+
+/** What was asked for longer ago is no ground for a change where nothing compares. Unit: ms. */
+const FRESH_MS = 2000;
+/** After the first failure; doubled while the provider answers and still does not do it. Unit: ms. */
+const PAUSE_MS = 250;
+const PAUSE_MAX_MS = 4000;
+/** With less time than this nothing is asked any more: a pause until the end may be over a moment early. Unit: ms. */
+const LEAST_MS = 10;
+/** With less time than this no answer means nothing. Unit: ms. */
+const FAIR_MS = 1000;
+/** Of what others wrote into the zone so much stands in a message. Unit: characters. */
+const SHOWN_MAX = 1000;
+/** One exchange; a provider whose changes take their time has all that is left, and limits its exchanges itself. */
+const EXCHANGE_MS = 5000;
+
+/** The longest `Retry-After` that is obeyed: Cloudflare's. Unit: ms. */
+const RETRY_AFTER_MAX_MS = 300_000;
+
+/** A provider's last request to wait, which holds for later attempts and for other groups too. */
+export interface Throttle {
+  asked?: { readonly until: Deadline; readonly error: ProviderError };
+}
+
+/** Points the names of the order at its site. Never rejects for what the world does. */
+export async function routeByProvider(
+  order: Switch,
+  api: ZoneApi,
+  timeoutMs: number,
+  signal: AbortSignal,
+  throttle: Throttle = {},
+): Promise<StepOutcome> {
+  const deadline = Deadline.in(timeoutMs);
+  const names = order.names.flatMap(({ name }) => [name, epochRecordName(name)]);
+  const budget = () => ({
+    timeoutMs: Math.max(1, Math.min(api.settles ? timeoutMs : EXCHANGE_MS, deadline.leftMs)),
+    signal,
+  });
+  let maybeDone: ProviderError | null = null;
+  let last: ProviderError | null = null;
+  let before: readonly NameState[] | null = null;
+  let suspect: readonly NameState[] | null = null;
+  // The last change was answered with a yes, and nothing was read since.
+  let isAccepted = false;
+  // What stood when the provider refused the change because something else stands.
+  let refusedAt: readonly NameState[] | null = null;
+  let pauseMs = PAUSE_MS;
+  const rest = async (error?: ProviderError): Promise<void> => {
+    if (error?.retryAfterMs)
+      throttle.asked = { until: Deadline.in(Math.min(error.retryAfterMs, RETRY_AFTER_MAX_MS)), error };
+    await pause(Math.min(Math.max(pauseMs, throttle.asked?.until.leftMs ?? 0), deadline.leftMs), signal);
+    if (error?.isSilent !== true) pauseMs = Math.min(PAUSE_MAX_MS, pauseMs * 2);
+  };
+  if (throttle.asked !== undefined && throttle.asked.until.leftMs > 0) {
+    last = throttle.asked.error;
+    await rest();
+  }
+  while (!signal.aborted && deadline.leftMs > LEAST_MS) {
+    const { leftMs } = deadline;
+    let states: readonly NameState[] | null = null;
+    try {
+      const askedAt = performance.now();
+      const reading = await api.read(names, budget());
+      states = statesOf(order, reading.sets);
+      const judgement = judgeState(order, states);
+      if (judgement.kind === "stale") return staleSwitch(judgement.name, judgement.found, order.mark);
+      if (judgement.kind === "foreign") {
+        // Where names are read one by one, what another order changes meanwhile can look like a stranger's hand.
+        if (api.compares || (suspect !== null && isSameState(suspect, states)))
+          return failed("foreign_change", shorten(judgement.message), false);
+        suspect = states;
+        continue;
+      }
+      if (judgement.kind === "already" && !api.settles) return switched(order, before, api);
+      before ??= states;
+      if (isAccepted) {
+        // What was accepted does not stand: not yet, or somebody else writes there too.
+        isAccepted = false;
+        await rest();
+        continue;
+      }
+      if (!api.compares && performance.now() - askedAt > FRESH_MS) continue;
+      await reading.replace(setsOf(order), order.ttlSeconds, budget());
+      // It compared every record, and all servers have the change: a look would only cost the account a request.
+      if (api.settles) return switched(order, before, api);
+      isAccepted = true;
+      last = null;
+    } catch (error) {
+      if (!(error instanceof ProviderError)) throw error;
+      // A question that is cut short by the end of time says nothing; the reason before it does.
+      if (last === null || !error.retriable || leftMs > FAIR_MS) last = error;
+      if (error.maybeDone) maybeDone = error;
+      // What is only on its way to all servers has had its time: another change would begin anew.
+      if (!error.retriable || error.code === "api_pending") break;
+      if (error.code === "api_changed") {
+        if (refusedAt !== null && isDeepStrictEqual(states, refusedAt)) {
+          const message = `${api.product} refuses the change, and nobody has changed the records meanwhile: ${error.words}`;
+          last = new ProviderError("api_rejected", message, { maybeDone: false, retriable: false });
+          break;
+        }
+        refusedAt = states;
+      }
+      await rest(error);
+    }
+  }
+  // Silence afterwards does not take the yes back.
+  if (isAccepted) return switched(order, before, api, ", but could not be read back");
+  if (last !== null && !last.retriable) {
+    const outcome = failed(last.code, last.message, false);
+    return maybeDone === null ? outcome : { ...outcome, kind: "unknown" };
+  }
+  if (maybeDone !== null)
+    return unknown(maybeDone.code, `${maybeDone.message}; it may have been carried out`);
+  if (last !== null) return failed(last.code, last.message, true);
+  return unknown(
+    "api_contended",
+    `${api.product}: the records kept changing: check whether another program writes to them`,
+  );
+}
+
+/** A message that repeats what others wrote: of a long one the beginning, and the end, where the remedy stands. */
+function shorten(message: string): string {
+  if (message.length <= SHOWN_MAX) return oneLine(message, SHOWN_MAX);
+  const [start, end] = [message.slice(0, SHOWN_MAX / 2), message.slice(-SHOWN_MAX / 2)];
+  return `${oneLine(start, SHOWN_MAX)} … ${oneLine(end, SHOWN_MAX)}`;
+}
+
+/** What stands at each name, in the form that the judgement needs. */
+export function statesOf(order: Switch, sets: readonly ZoneSet[]): NameState[] {
+  const find = (name: string, type: number): readonly Buffer[] =>
+    sets.find((set) => set.name === name && TYPE[set.type] === type)?.rdata ?? [];
+  return order.names.map(({ name, types }) => ({
+    name,
+    epochData: find(epochRecordName(name), TYPE.TXT),
+    sets: new Map(types.map((type) => [type, find(name, type)])),
+  }));
+}
+
+/** All sets that the order owns, as they shall be; those without data shall not exist. */
+export function setsOf(order: Switch): ZoneSet[] {
+  return order.names.flatMap(({ name, types }) => [
+    { name: epochRecordName(name), type: "TXT", rdata: [encodeEpochMark(order.mark)], isMark: true },
+    ...types.flatMap((type): ZoneSet[] => {
+      const word = typeName(type);
+      return isMovedType(word) ? [{ name, type: word, rdata: order.wanted.get(name)?.get(type) ?? [] }] : [];
+    }),
+  ]);
+}
+
+function switched(order: Switch, before: readonly NameState[] | null, api: ZoneApi, doubt = ""): StepOutcome {
+  const { names, mark } = order;
+  const detail = names.map(({ name }) => {
+    const was = oneLine(showSets(before?.find((state) => state.name === name)?.sets), SHOWN_MAX);
+    const is = showSets(order.wanted.get(name));
+    return `${name}: ${before === null ? "" : `${was} -> `}${is} (${formatEpochMark(mark)}, at ${api.product})`;
+  });
+  return done(`${describeSwitch(order)}${doubt}`, detail.join("\n"));
+}

@@ -1,0 +1,340 @@
+/**
+ * The verify step: ask every authoritative server of the zone, and every resolver that the operator listed,
+ * until all say what was ordered or time runs out.
+ *
+ * Each server is asked on its own, again and again, with short patience a question, so that one dead server neither
+ * delays nor hides the others. Authoritative servers are asked for what they have themselves (AA bit, no recursion). A
+ * resolver may honestly keep the old record until its TTL ends: that is said with the seconds left, because waiting
+ * is the remedy and nothing is broken.
+ *
+ * What a server sends decides about that server alone: an answer that cannot be read, or judged, is one that disagrees.
+ */
+import type { DnsRecordSet } from "../../../core/model/config.js";
+import type { StepOutcome } from "../../../core/model/state.js";
+import { DnsError, DnsFormatError } from "../../../io/dns/error.js";
+import { canonicalName } from "../../../io/dns/name.js";
+import { encodeValue, rdataKey, showValue, TYPE } from "../../../io/dns/rdata.js";
+import type { TsigKey } from "../../../io/dns/tsig.js";
+import { parseEndpoint } from "../../../io/dns-client/endpoint.js";
+import { type QueryAnswer, recordSet } from "../../../io/dns-client/query.js";
+import { ZONE_QUESTION_MS } from "../../../io/limits/dns.js";
+import { oneLine } from "../../../io/log/printable.js";
+import { mapInBatches } from "../../../io/map-in-batches.js";
+import { Deadline } from "../../../io/net/deadline.js";
+import { pause } from "../../../io/net/pause.js";
+import { askOnce, isSilence, QUESTION_TIMEOUT_MS, ZoneQuestions } from "./ask.js";
+import { DEFAULT_INTERVAL_MS, discover, type LostServer, type ZoneServersRequest } from "./discover.js";
+
+/** Records that must be seen. */
+export interface ExpectedSet extends DnsRecordSet {
+  /** What counts instead at a server that shows no such record: it may answer with what a CNAME leads to. */
+  readonly orElse?: DnsRecordSet;
+}
+
+/** What must be seen, and by whom. */
+export interface DnsVerifyRequest extends ZoneServersRequest {
+  /** The keys that the zone is written with; a server that knows one is asked with it. Default none. */
+  readonly keys?: readonly TsigKey[];
+  /** A set without values must not exist. */
+  readonly records: readonly ExpectedSet[];
+  readonly timeoutMs: number;
+}
+
+/** What one server said last. */
+export interface DnsVerifyReport {
+  /** "host:port", or the NS name where no address was found. */
+  readonly server: string;
+  readonly role: "authoritative" | "resolver";
+  /** Milliseconds from the start to the first agreement; null while it disagrees. */
+  readonly agreedAfterMs: number | null;
+  /** What it said last, or why it said nothing. One line. */
+  readonly answer: string;
+  /** It gave no answer at all when it was asked last: it may be down, or cut off from here. */
+  readonly isSilent: boolean;
+  /** It was never asked: nobody knows where it is, or who serves the zone. */
+  readonly isLost?: boolean;
+  /** Seconds for which a resolver may keep its old answer; null when unknown. */
+  readonly oldTtlSeconds: number | null;
+  /**
+   * When the old answer that it gave first runs out, in milliseconds from the start; null: it gave none. Whoever still
+   * gives it afterwards follows somebody else.
+   */
+  readonly oldEndsAtMs: number | null;
+}
+
+/** The outcome of a step, and what each server said. */
+export interface DnsVerifyOutcome extends StepOutcome {
+  readonly reports: readonly DnsVerifyReport[];
+}
+
+/** TTLs are whole seconds, and a resolver may be slow to ask anew. Unit: ms. */
+const CACHE_SLACK_MS = 2_000;
+/** So much of a server's answer is repeated in a report. Unit: characters. */
+const ANSWER_SHOWN_MAX = 500;
+/** So many servers are named in an outcome, those that disagree first. */
+const REPORTS_SHOWN_MAX = 50;
+
+interface Expectation {
+  readonly name: string;
+  readonly type: DnsRecordSet["type"];
+  readonly keys: string;
+  readonly orElse: readonly Expectation[];
+}
+
+function expectations(records: readonly ExpectedSet[]): Expectation[] {
+  return records.map(({ name, type, values, orElse }) => ({
+    name: canonicalName(name),
+    type,
+    keys: [...new Set(values.map((value) => rdataKey(TYPE[type], encodeValue(type, value))))]
+      .sort()
+      .join(" "),
+    orElse: orElse === undefined ? [] : expectations([orElse]),
+  }));
+}
+
+/** One look at one server: true with what it said, or false with what is wrong. */
+interface Look {
+  readonly isAgreed: boolean;
+  readonly isSilent: boolean;
+  readonly text: string;
+  readonly ttlSeconds: number | null;
+}
+
+function judgeAnswer(expected: Expectation, answer: QueryAnswer, role: DnsVerifyReport["role"]): Look {
+  const what = `${expected.name} ${expected.type}`;
+  const wrong = (text: string, ttlSeconds: number | null = null): Look => ({
+    isAgreed: false,
+    isSilent: false,
+    text: `${what}: ${text}`,
+    ttlSeconds,
+  });
+  if (answer.rcode !== "NOERROR" && answer.rcode !== "NXDOMAIN") return wrong(answer.rcode);
+  if (role === "authoritative" && !answer.authoritative)
+    return wrong("this server is not authoritative for the zone");
+  const set = recordSet(answer.message, expected.name, TYPE[expected.type]);
+  const keys = set
+    .map((record) => rdataKey(record.type, record.rdata))
+    .sort()
+    .join(" ");
+  const shown = set.map((record) => showValue(record.type, record.rdata)).join(", ");
+  const text = set.length === 0 ? `no such record (${answer.rcode})` : oneLine(shown, ANSWER_SHOWN_MAX);
+  if (keys === expected.keys)
+    return { isAgreed: true, isSilent: false, text: `${what}: ${text}`, ttlSeconds: null };
+  // How long a resolver may repeat this: the TTL of the set, or of the SOA that came with "no such record".
+  const ttls = (set.length > 0 ? answer.answers : answer.authorities).map((record) => record.ttl);
+  return wrong(text, ttls.length === 0 ? null : Math.max(...ttls));
+}
+
+async function look(
+  expected: readonly Expectation[],
+  role: DnsVerifyReport["role"],
+  ask: (one: Expectation) => Promise<readonly (QueryAnswer | DnsError)[]>,
+): Promise<Look> {
+  const texts = new Set<string>();
+  const open = [...expected];
+  for (let one = open.shift(); one !== undefined; one = open.shift()) {
+    for (const answer of await ask(one)) {
+      if (answer instanceof DnsError) {
+        const text = oneLine(answer.message, ANSWER_SHOWN_MAX);
+        return { isAgreed: false, isSilent: isSilence(answer), text, ttlSeconds: null };
+      }
+      const isShown =
+        answer.rcode !== "NOERROR" || recordSet(answer.message, one.name, TYPE[one.type]).length > 0;
+      if (one.orElse.length > 0 && !isShown) {
+        open.unshift(...one.orElse);
+        continue;
+      }
+      const result = judgeAnswer(one, answer, role);
+      if (!result.isAgreed) return result;
+      texts.add(result.text);
+    }
+  }
+  return { isAgreed: true, isSilent: false, text: [...texts].join("; "), ttlSeconds: null };
+}
+
+/** A server that could not be asked, as one that disagrees. */
+function reportOf({ server, why, isSilent }: LostServer): DnsVerifyReport {
+  const old = { oldTtlSeconds: null, oldEndsAtMs: null };
+  return { server, role: "authoritative", agreedAfterMs: null, answer: why, isSilent, isLost: true, ...old };
+}
+
+/** Of many the first, and how many more there are: what is told goes into the log of every witness. */
+function few(lines: readonly string[], separator: string): string {
+  const more = lines.length - REPORTS_SHOWN_MAX;
+  return more <= 0
+    ? lines.join(separator)
+    : [...lines.slice(0, REPORTS_SHOWN_MAX), `and ${more} more`].join(separator);
+}
+
+/** One line a server, for the audit record. */
+function showReport(report: DnsVerifyReport): string {
+  const when =
+    report.agreedAfterMs === null ? "disagrees" : `agreed after ${Math.round(report.agreedAfterMs)} ms`;
+  return `${report.role} ${report.server}: ${when}: ${report.answer}`;
+}
+
+/** "all 3 authoritative servers agree after 120 ms". */
+function announcedWords(reports: readonly DnsVerifyReport[]): string {
+  const own = reports.filter((report) => report.role === "authoritative");
+  if (own.length === 0) return "the provider says that all servers of this private zone have the change";
+  const afterMs = Math.round(Math.max(0, ...own.map((report) => report.agreedAfterMs ?? 0)));
+  const who =
+    own.length === 1 ? "the authoritative server agrees" : `all ${own.length} authoritative servers agree`;
+  return `${who} after ${afterMs} ms`;
+}
+
+function conclude(reports: readonly DnsVerifyReport[], tookMs: number, isAborted: boolean): DnsVerifyOutcome {
+  const open = reports.filter((report) => report.agreedAfterMs === null);
+  const isMany = reports.length > REPORTS_SHOWN_MAX;
+  const agreed = isMany ? reports.filter((report) => report.agreedAfterMs !== null) : [];
+  const detail = few((isMany ? [...open, ...agreed] : reports).map(showReport), "\n");
+  const count = `${reports.length} ${reports.length === 1 ? "server" : "servers"}`;
+  const resolvers = reports.filter((report) => report.role === "resolver");
+  const isAnnounced = open.every((report) => report.role === "resolver");
+  const announced = `announced: ${announcedWords(reports)}`;
+  const done = (reached: "announced" | "observed", message: string): DnsVerifyOutcome => {
+    return { kind: "done", code: "ok", message, retriable: false, detail, reached, reports };
+  };
+  if (open.length === 0) {
+    if (resolvers.length === 0) return done("announced", announced);
+    return done(
+      "observed",
+      `observed by all ${resolvers.length} listed resolvers after ${Math.round(tookMs)} ms; ${announced}`,
+    );
+  }
+  const failed = (code: string, message: string): DnsVerifyOutcome => ({
+    kind: "failed",
+    code,
+    message,
+    retriable: true,
+    detail,
+    reports,
+  });
+  if (isAborted)
+    return failed(
+      "dns_aborted",
+      `the check was stopped after ${Math.round(tookMs)} ms, before all servers had the new records`,
+    );
+  const who = few(
+    open.map((report) => `${report.server} (${report.answer})`),
+    "; ",
+  );
+  if (isAnnounced && open.every((report) => report.oldEndsAtMs !== null)) {
+    const leftMs = Math.max(...open.map((report) => (report.oldEndsAtMs ?? 0) - tookMs));
+    if (leftMs > -CACHE_SLACK_MS) {
+      const left = Math.max(1, Math.ceil(leftMs / 1000));
+      return done(
+        "announced",
+        `${announced}; ${open.length} of ${resolvers.length} listed resolvers still have the old answer in their cache, for up to ${left} s: ${who}; nothing to do but wait`,
+      );
+    }
+    return failed(
+      "dns_resolver_cached",
+      `${announced}; but ${open.length} of ${resolvers.length} listed resolvers still give the old answer although its TTL is over: ${who}; ` +
+        "check which servers they ask",
+    );
+  }
+  const remedy = open.every(({ isLost }) => isLost === true)
+    ? ""
+    : ". If one is a secondary, check that the primary notifies it at once (PowerDNS: NOTIFY-DNSUPDATE) and lets it " +
+      "transfer the zone; if one is gone for good, remove it from the zone's NS records";
+  return failed(
+    "dns_not_converged",
+    `${open.length} of ${count} do not have the new records after ${Math.round(tookMs)} ms: ${who}${remedy}`,
+  );
+}
+
+/** Servers that are waited for at this moment, counted for each group of this process that waits for them. */
+let pausing = 0;
+
+/**
+ * The more groups wait, for a late secondary or a resolver's cache, the less often each asks. Not so for a silent
+ * server, which is passed over soon and must have had its questions by then.
+ */
+async function pauseAmongOthers(
+  leastMs: number,
+  isSilent: boolean,
+  deadline: Deadline,
+  signal: AbortSignal,
+): Promise<void> {
+  pausing++;
+  const sharedMs = isSilent ? 0 : Math.min(pausing * ZONE_QUESTION_MS, deadline.leftMs / 2);
+  await pause(Math.min(Math.max(leastMs, sharedMs), deadline.leftMs), signal);
+  pausing--;
+}
+
+/**
+ * Asks all servers until they agree. `onProgress` is told of each change of what a server says. The outcome
+ * is `done`, or `failed` with `dns_not_converged`, `dns_resolver_cached`, `dns_aborted` or
+ * `dns_invalid_request`; never throws for what the world does.
+ */
+export async function verifyDns(
+  request: DnsVerifyRequest,
+  signal: AbortSignal,
+  onProgress: (report: DnsVerifyReport) => void = () => {},
+): Promise<DnsVerifyOutcome> {
+  const startedAt = performance.now();
+  const deadline = Deadline.in(request.timeoutMs);
+  const tookMs = (): number => performance.now() - startedAt;
+  try {
+    const expected = expectations(request.records);
+    const resolvers = request.resolvers.map((server) => parseEndpoint(server).text);
+    for (const server of [...request.servers, ...request.authoritative, ...(request.finders ?? [])])
+      parseEndpoint(server);
+    const questions = new ZoneQuestions(request.keys ?? [], deadline, signal);
+    const { servers, lost } = await discover(request, questions, deadline, signal);
+    const pauseMs = Math.max(request.intervalMs ?? DEFAULT_INTERVAL_MS, servers.length * ZONE_QUESTION_MS);
+    const watch = async (server: string, role: DnsVerifyReport["role"]): Promise<DnsVerifyReport> => {
+      let report: DnsVerifyReport = {
+        server,
+        role,
+        agreedAfterMs: null,
+        answer: "not asked yet",
+        isSilent: true,
+        oldTtlSeconds: null,
+        oldEndsAtMs: null,
+      };
+      for (;;) {
+        const { leftMs } = deadline;
+        const seen = await look(expected, role, async ({ name, type }) =>
+          role === "authoritative"
+            ? questions.ask(server, name, type)
+            : [await askOnce(server, name, type, { recursion: true, deadline, signal })],
+        );
+        // The last question is cut short by the end of time, by a timer that may be a moment early; what the server
+        // said before tells more.
+        const isLast = deadline.leftMs === 0 || (seen.isSilent && leftMs < QUESTION_TIMEOUT_MS);
+        const isCut = isLast && !seen.isAgreed && report.answer !== "not asked yet";
+        if (!isCut) {
+          const isNews = seen.isAgreed || seen.text !== report.answer;
+          const agreedAfterMs = seen.isAgreed ? tookMs() : null;
+          const { isSilent, ttlSeconds } = seen;
+          const oldEndsAtMs =
+            report.oldEndsAtMs ?? (ttlSeconds === null ? null : tookMs() + ttlSeconds * 1000);
+          const old = { oldTtlSeconds: ttlSeconds, oldEndsAtMs };
+          report = { server, role, agreedAfterMs, answer: seen.text, isSilent, ...old };
+          if (isNews) onProgress(report);
+        }
+        if (seen.isAgreed || signal.aborted || deadline.leftMs === 0) return report;
+        await pauseAmongOthers(pauseMs, seen.isSilent, deadline, signal);
+      }
+    };
+    const asked = [
+      ...servers.map((server) => ({ server, role: "authoritative" as const })),
+      ...resolvers.map((server) => ({ server, role: "resolver" as const })),
+    ];
+    const reports = await mapInBatches(asked, ({ server, role }) => watch(server, role));
+    return conclude([...reports, ...lost.map(reportOf)], tookMs(), signal.aborted);
+  } catch (error) {
+    if (!(error instanceof DnsFormatError)) throw error;
+    const message = `verify step: ${error.message}`;
+    return {
+      kind: "failed",
+      code: "dns_invalid_request",
+      message,
+      retriable: false,
+      detail: "",
+      reports: [],
+    };
+  }
+}

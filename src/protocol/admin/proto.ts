@@ -1,0 +1,73 @@
+/** The methods of admin.proto. */
+import type { MethodDefinition, ServiceDefinition } from "@grpc/grpc-js";
+import type { PackageDefinition } from "@grpc/proto-loader";
+import { assert } from "../../core/base/assert.js";
+import type { WireObject } from "../protobuf/codec.js";
+import { loadProto } from "../protobuf/loader.js";
+
+/** Full name of the service; also its name for the health service. */
+export const ADMIN_SERVICE = "pointsman.v1.Admin";
+
+/** One method: takes and gives plain objects, for protocol/protobuf/codec.ts. */
+export type AdminMethod = MethodDefinition<WireObject, WireObject>;
+
+export type AdminMethodName =
+  | "Status"
+  | "Explain"
+  | "History"
+  | "Moves"
+  | "Watch"
+  | "Backup"
+  | "Switchover"
+  | "Hold"
+  | "Resume"
+  | "SetMaintenance"
+  | "Plan"
+  | "Approve"
+  | "Reject"
+  | "Abort"
+  | "TransferLeader"
+  | "Exercise"
+  | "TestNotify"
+  | "Beat"
+  | "Members"
+  | "AddMember"
+  | "PromoteMember"
+  | "RemoveMember"
+  | "ReplaceMember"
+  | "GetConfig"
+  | "TryConfig"
+  | "ApplyConfig"
+  | "AdoptConfig"
+  | "ListAccess"
+  | "GrantAccess"
+  | "RevokeAccess";
+
+let loaded: PackageDefinition | null = null;
+
+/**
+ * Everything that admin.proto defines; loaded once a process. Programs that call these methods themselves get int64 as
+ * text and every field that was not sent.
+ */
+export function adminPackage(): PackageDefinition {
+  loaded ??= loadProto(["pointsman/v1/admin.proto"], { longs: String, defaults: true });
+  return loaded;
+}
+
+/** The service as grpc-js wants it. */
+export function adminService(): ServiceDefinition {
+  const definition = adminPackage()[ADMIN_SERVICE];
+  // A message or enum definition carries `format`; a service does not.
+  assert(
+    definition !== undefined && !("format" in definition),
+    `admin.proto defines no service ${ADMIN_SERVICE}`,
+  );
+  return definition as ServiceDefinition;
+}
+
+/** One method of the service. */
+export function adminMethod(name: AdminMethodName): AdminMethod {
+  const method = adminService()[name];
+  assert(method !== undefined, `admin.proto defines no method ${name}`);
+  return method as AdminMethod;
+}

@@ -1,0 +1,309 @@
+/**
+ * What clients ask at the admin port: one table for the client that writes it and the witness that reads it.
+ *
+ * The protocol buffers say only "a string". Who reaches the port can put anything in it: a name of a megabyte, a reason
+ * with line breaks that forges a second line in a log, text that turns the direction of what follows on a terminal.
+ * What passes here goes into the replicated log and onto the screens of all operators. So it is checked when it is
+ * read, and refused with the code `invalid`. A client writes what it was given and leaves the judgement to the witness.
+ */
+
+import { assert } from "../../core/base/assert.js";
+import { siteId } from "../../core/base/ids.js";
+import { IDENTITY_KINDS } from "../../core/model/access.js";
+import type { AdminRequest, ConfigWrite, Refusal, StatusFilter } from "../../core/model/admin.js";
+import { RECEIVERS_MAX } from "../../core/model/notify.js";
+import type { SessionKey } from "../../core/model/state.js";
+import { STATUS_PATTERNS_MAX } from "../../io/limits/tcp-ports.js";
+import { formatHostPort, readHostPort } from "../../io/net/host-port.js";
+import {
+  branded,
+  type Codec,
+  checked,
+  count,
+  FieldError,
+  flag,
+  inline,
+  list,
+  type MessageCodec,
+  message,
+  nullable,
+  optional,
+  show,
+  string,
+  type WireObject,
+  zeroIfMissing,
+} from "../protobuf/codec.js";
+import { type WriteTables, writeTables } from "../protobuf/writes.js";
+import type { AdminMethodName } from "./proto.js";
+
+/** Longest name of a group, site or witness. */
+export const NAME_MAX = 63;
+/** Longest `by` and `reason`, in UTF-16 units. */
+export const TEXT_MAX = 500;
+/** Most records of one history answer. */
+export const HISTORY_LIMIT_MAX = 2000;
+const HISTORY_LIMIT_DEFAULT = 100;
+/** Most peer addresses of one witness. */
+const PEERS_MAX = 16;
+
+/** How a name looks. */
+export const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
+/** Whether it is a name, or a pattern for names: `*` stands for any characters, `?` for one. */
+export function isGlob(text: string): boolean {
+  return text.length <= NAME_MAX && /^[A-Za-z0-9*?][A-Za-z0-9._*?-]*$/.test(text);
+}
+
+/** How the id of a session looks: long enough that two clients do not choose the same. */
+const SESSION_PATTERN = /^[A-Za-z0-9_-]{16,64}$/;
+/** Control characters, line and paragraph separators, and the marks that reorder text on a screen. */
+const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069\ufffd]|\p{Cs}/u;
+
+/** A place in the audit history: everything up to it is seen. `seq` null: all of `index`. */
+export interface Place {
+  readonly index: number;
+  readonly seq: number | null;
+}
+
+export interface HistoryQuery {
+  /** Null: records of all groups and of none. */
+  readonly group: string | null;
+  readonly since: Place | null;
+  readonly limit: number;
+}
+
+export interface WatchQuery {
+  readonly group: string | null;
+  readonly since: Place | null;
+}
+
+/** Written as it is, and read by `read`. */
+function strict(read: (value: string) => string): Codec<string> {
+  return { encode: string.encode, decode: (wire) => read(string.decode(wire)) };
+}
+
+const name = strict((value) => {
+  if (value.length <= NAME_MAX && NAME_PATTERN.test(value)) return value;
+  throw new FieldError(
+    `is ${show(value)}: give a name of 1 to ${NAME_MAX} letters, digits, dots, dashes and underscores`,
+  );
+});
+
+/** One line of a person's words. `missing`: what to say when there are none; null: they may be missing. */
+function line(missing: string | null): Codec<string> {
+  return strict((value) => {
+    if (value.length > TEXT_MAX)
+      throw new FieldError(`is ${value.length} characters long: give at most ${TEXT_MAX}`);
+    if (UNPRINTABLE.test(value))
+      throw new FieldError(`is ${show(value)}: give one line of plain text without control characters`);
+    const trimmed = value.trim();
+    if (trimmed === "" && missing !== null) throw new FieldError(`is empty: ${missing}`);
+    return trimmed;
+  });
+}
+
+/** By the document's own rule for an address, so that what joins here can stand there. */
+const address = strict((value) => {
+  const found = readHostPort(value);
+  if (typeof found !== "string") return formatHostPort(found);
+  throw new FieldError(`is ${show(value)}, which ${found}: give host:port, such as 10.1.0.5:7400`);
+});
+
+function addresses(least: number): Codec<readonly string[]> {
+  return checked(list(address, PEERS_MAX), (given) => {
+    if (given.length < least)
+      return `has ${given.length} addresses: give ${least} to ${PEERS_MAX} of the form host:port, one a carrier`;
+    const twice = given.find((one, at) => given.indexOf(one) !== at);
+    return twice === undefined ? null : `has ${twice} twice: give each address once`;
+  });
+}
+
+const tables = writeTables({
+  name,
+  accessName: strict((value) => {
+    const kind = IDENTITY_KINDS.find((one) => value.startsWith(`${one}/`));
+    if (kind !== undefined) return `${kind}/${name.decode(value.slice(kind.length + 1))}`;
+    if (!value.includes("/")) return name.decode(value);
+    throw new FieldError(`is ${show(value)}: before the slash give one of ${IDENTITY_KINDS.join(", ")}`);
+  }),
+  sha256: strict((value) => {
+    if (/^[0-9a-f]{64}$/.test(value)) return value;
+    // Not shown: it may be the token itself.
+    throw new FieldError("is not a hash: give the SHA-256 of the token as 64 lower-case hexadecimal digits");
+  }),
+  by: line("say who asks"),
+  reason: line(null),
+  requiredReason: line("say why"),
+  option: { encode: (value) => value, decode: (wire) => flag.decode(wire) || undefined },
+  address,
+  addresses: addresses(1),
+  anyAddresses: addresses(0),
+});
+
+/** The client's own name for a write, if it gives one. */
+const session = optional(
+  message<SessionKey>({
+    id: strict((value) => {
+      if (SESSION_PATTERN.test(value)) return value;
+      throw new FieldError(
+        `is ${show(value)}: give 16 to 64 letters, digits, dashes and underscores, chosen at random`,
+      );
+    }),
+    sequence: checked(count, (value) => (value > 0 ? null : "is 0: count the writes of a session from 1")),
+  }),
+);
+
+/** Who asks for a write and why, in calls that have no table. */
+export const AUTHOR_FIELDS = { by: line("say who asks"), reason: line(null), session };
+
+const globs = list(
+  strict((value) => {
+    if (isGlob(value)) return value;
+    throw new FieldError(
+      `is ${show(value)}: give a name or a pattern of 1 to ${NAME_MAX} letters, digits, dots, dashes, underscores, * and ?`,
+    );
+  }),
+  STATUS_PATTERNS_MAX,
+);
+
+const statusFilter = message<StatusFilter>({
+  groups: {
+    encode: (value) => globs.encode(value ?? []),
+    decode: (wire) => {
+      const given = globs.decode(wire);
+      return given.length === 0 ? undefined : given;
+    },
+  },
+  site: optional(name),
+  problems: zeroIfMissing(false, flag),
+  briefAbove: optional(count),
+});
+
+/** A client sends a configuration as text, in calls of its own. */
+type Kind = Exclude<AdminRequest, ConfigWrite>["kind"];
+type Fields<K extends Kind> = Omit<Extract<AdminRequest, { kind: K }>, "kind">;
+/** The calls of the service that carry an `AdminRequest`. */
+export type RequestMethod = Exclude<
+  AdminMethodName,
+  "History" | "Watch" | "Backup" | "Exercise" | `${string}Config`
+>;
+
+function write<K extends Exclude<keyof WriteTables, "transfer">>(kind: K): MessageCodec<Fields<K>> {
+  return message({ ...tables[kind], session } as never);
+}
+
+/** By kind of request: the method that carries it, and its message. */
+const requests: { readonly [K in Kind]: readonly [RequestMethod, MessageCodec<Fields<K>>] } = {
+  status: ["Status", message<Fields<"status">>({ linearizable: flag, filter: optional(statusFilter) })],
+  moves: ["Moves", message<Fields<"moves">>({ group: name })],
+  explain: ["Explain", message<Fields<"explain">>({ group: name })],
+  members: ["Members", message<Fields<"members">>({})],
+  plan: ["Plan", message<Fields<"plan">>({ group: name, to: branded(siteId, name) })],
+  switchover: ["Switchover", write("switchover")],
+  hold: ["Hold", write("hold")],
+  resume: ["Resume", write("resume")],
+  approve: ["Approve", write("approve")],
+  reject: ["Reject", write("reject")],
+  abort: ["Abort", write("abort")],
+  maintenance: ["SetMaintenance", write("maintenance")],
+  transfer: ["TransferLeader", message(tables.transfer)],
+  access: ["ListAccess", message<Fields<"access">>({})],
+  access_grant: ["GrantAccess", write("access_grant")],
+  access_revoke: ["RevokeAccess", write("access_revoke")],
+  member_add: ["AddMember", write("member_add")],
+  member_promote: ["PromoteMember", write("member_promote")],
+  member_remove: ["RemoveMember", write("member_remove")],
+  member_replace: ["ReplaceMember", write("member_replace")],
+};
+const kinds = new Map(Object.entries(requests).map(([kind, [method]]) => [method, kind as Kind]));
+
+/** The request as its method wants it. */
+export function writeRequest(request: AdminRequest): {
+  readonly method: RequestMethod;
+  readonly wire: WireObject;
+} {
+  assert(
+    request.kind !== "config_apply" && request.kind !== "config_adopt",
+    "only witnesses make this request",
+  );
+  const [method, codec] = requests[request.kind];
+  return { method, wire: (codec as unknown as MessageCodec<AdminRequest>).encode(request) };
+}
+
+/** The request of a unary call, or why it is refused. */
+export function readRequest(method: RequestMethod, wire: WireObject): AdminRequest | Refusal {
+  const kind = kinds.get(method) as Kind;
+  return judged(() => ({ kind, ...requests[kind][1].decode(wire) }) as AdminRequest);
+}
+
+/** Null is every group, or none. */
+const group: Codec<string | null> = {
+  encode: (value) => value ?? "",
+  decode: (wire) => (wire === undefined || wire === "" ? null : name.decode(wire)),
+};
+
+const place = message<{ readonly sinceIndex: number | null; readonly sinceSeq: number | null }>({
+  sinceIndex: nullable(count),
+  sinceSeq: nullable(count),
+});
+const since: MessageCodec<Place | null> = {
+  encode: (value) => place.encode({ sinceIndex: value?.index ?? null, sinceSeq: value?.seq ?? null }),
+  decode: (wire) => {
+    const { sinceIndex: index, sinceSeq: seq } = place.decode(wire);
+    if (index !== null) return { index, seq };
+    if (seq === null) return null;
+    throw new FieldError("since_seq is set without since_index: give both, or since_index alone");
+  },
+};
+
+const limit: Codec<number> = {
+  encode: count.encode,
+  decode: (wire) => {
+    const value = count.decode(wire);
+    if (value > HISTORY_LIMIT_MAX)
+      throw new FieldError(`is ${value}: ask for 1 to ${HISTORY_LIMIT_MAX} records, and for more in pages`);
+    return value === 0 ? HISTORY_LIMIT_DEFAULT : value;
+  },
+};
+
+export const watchQuery: MessageCodec<WatchQuery> = message<WatchQuery>({ group, since: inline(since) });
+export const historyQuery: MessageCodec<HistoryQuery> = message<HistoryQuery>({
+  group,
+  since: inline(since),
+  limit,
+});
+
+export interface NotifyTestQuery {
+  /** Empty: all. */
+  readonly receivers: readonly string[];
+  readonly by: string;
+}
+
+/** TestNotifyRequest. */
+export const notifyTestQuery: MessageCodec<NotifyTestQuery> = message<NotifyTestQuery>({
+  receivers: list(name, RECEIVERS_MAX),
+  by: tables.resume.by,
+});
+
+/** BeatRequest. */
+export const beatQuery: MessageCodec<{ readonly name: string }> = message<{ readonly name: string }>({
+  name,
+});
+
+/** The query, or why it is refused. */
+export function readQuery<T extends object>(codec: Codec<T>, wire: WireObject): T | Refusal {
+  return judged(() => codec.decode(wire));
+}
+
+/** Is it a refusal and not what was asked for? */
+export function isRefusal(value: object): value is Refusal {
+  return "kind" in value && value.kind === "refused";
+}
+
+function judged<T>(read: () => T): T | Refusal {
+  try {
+    return read();
+  } catch (error) {
+    if (!(error instanceof FieldError)) throw error;
+    return { kind: "refused", code: "invalid", message: error.message, leader: null };
+  }
+}

@@ -1,0 +1,408 @@
+/**
+ * How our types look as protobuf messages: one table for both directions.
+ *
+ * `message` builds a codec from a table with a row for every property of a type, so the compiler refuses a table that
+ * lacks one. The other functions here make the rows. They write and read the plain objects of proto-loader
+ * (loader.ts), which cannot be trusted with values: it turns a string in a number field into 0, and drops a misspelt
+ * field in silence.
+ *
+ * What arrives may come from anybody. Decoding checks every value and throws a `FieldError` that names the field;
+ * nothing else is thrown, whatever the input. Encoding asserts: a value that must not be sent is a bug of this program.
+ * Invariant: what `encode` gives, `decode` takes.
+ */
+import { assert } from "../../core/base/assert.js";
+import { epoch, isCount, logIndex, term } from "../../core/base/ids.js";
+
+/** The client that an answer is encoded for; see protocol/admin/vocabulary.ts. */
+export interface Reader {
+  readonly vocabulary: number;
+}
+
+/** How a T is written as a field, and read. */
+export interface Codec<T> {
+  /** Hands `reader` on to inner codecs. Without one, an answer is encoded for the oldest clients. */
+  readonly encode: (value: T, reader?: Reader) => unknown;
+  /** Takes anything. A field that was not sent is undefined or null. */
+  readonly decode: (wire: unknown) => T;
+  /** The name in the proto file, where it is not the property's: names there never change. */
+  readonly field?: string;
+  /** What a field that is not sent stands for: a property with this value is left out. */
+  readonly zero?: T;
+}
+
+/** As `Codec`, of what is a message and not a single value. */
+export interface MessageCodec<T> extends Codec<T> {
+  readonly encode: (value: T, reader?: Reader) => WireObject;
+}
+
+/** A message as proto-loader gives it, still to be doubted. */
+export type WireObject = Readonly<Record<string, unknown>>;
+
+/** A field that is not what it has to be. The message begins with its place, as the proto file names it. */
+export class FieldError extends Error {
+  override readonly name = "FieldError";
+  private readonly problem: string;
+  private path = "";
+
+  /** `problem` follows the name of the field: "is 7: give at most 5". */
+  constructor(problem: string) {
+    super(problem);
+    this.problem = problem;
+  }
+
+  /** The same error, now that it is known in which field, or which item of a list, the value stood. */
+  within(place: string | number): this {
+    const name =
+      typeof place === "number" ? `[${place}]` : place.replace(/[A-Z]/g, (big) => `_${big.toLowerCase()}`);
+    this.path = this.path === "" || this.path.startsWith("[") ? name + this.path : `${name}.${this.path}`;
+    this.message = `${this.path} ${this.problem}`;
+    return this;
+  }
+}
+
+/** The value as a message. */
+export function wireObject(wire: unknown): WireObject {
+  if (wire === undefined || wire === null) throw new FieldError("is missing");
+  if (typeof wire !== "object" || Array.isArray(wire))
+    throw new FieldError(`is ${show(wire)}, not a message`);
+  return wire as WireObject;
+}
+
+/** Any text, as it is. */
+export const string: Codec<string> = {
+  zero: "",
+  encode: (value) => value,
+  decode: (wire) => {
+    const value = wire ?? "";
+    if (typeof value !== "string") throw new FieldError(`is ${show(wire)}, not text`);
+    return value;
+  },
+};
+
+export const flag: Codec<boolean> = {
+  zero: false,
+  encode: (value) => value,
+  decode: (wire) => {
+    const value = wire ?? false;
+    if (typeof value !== "boolean") throw new FieldError(`is ${show(wire)}, not true or false`);
+    return value;
+  },
+};
+
+/** At most `max` bytes, copied out of the message that they came in. */
+export function bytes(max: number = Number.MAX_SAFE_INTEGER): Codec<Uint8Array> {
+  return {
+    encode: (value) => value,
+    decode: (wire) => {
+      const value = wire ?? new Uint8Array(0);
+      if (!(value instanceof Uint8Array)) throw new FieldError(`is ${show(wire)}, not bytes`);
+      if (value.length > max) throw new FieldError(`has ${value.length} bytes, at most ${max} are allowed`);
+      return new Uint8Array(value);
+    },
+  };
+}
+
+/** A number from `min` to `max`. One that rounding has pushed over the edge is written as the edge. */
+export function real(min = -Number.MAX_VALUE, max = Number.MAX_VALUE): Codec<number> {
+  return {
+    encode: (value) => {
+      if (value >= min && value <= max) return value;
+      assert(!Number.isNaN(value), "NaN cannot be sent");
+      return value < min ? min : max;
+    },
+    decode: (wire) => {
+      const value = wire ?? 0;
+      if (typeof value !== "number" || !(value >= min && value <= max))
+        throw new FieldError(`is ${show(wire)}, not a number from ${min} to ${max}`);
+      return value;
+    },
+  };
+}
+
+/** An integer from 0 to `max`; `brand` gives it its type. */
+export function counted<T extends number>(
+  brand: (value: number) => T,
+  max: number = Number.MAX_SAFE_INTEGER,
+): Codec<T> {
+  return {
+    zero: brand(0),
+    encode: (value) => {
+      assert(isCount(value), () => `not a count that can be sent: ${value}`);
+      return value;
+    },
+    decode: (wire) => {
+      // An int64 may come as text. The pattern keeps "1e3", " 7" and "0x7" out of Number().
+      const value = typeof wire === "string" && /^\d{1,16}$/.test(wire) ? Number(wire) : (wire ?? 0);
+      if (!isCount(value) || value > max)
+        throw new FieldError(`is ${show(wire)}, not an integer from 0 to ${max}`);
+      return brand(value);
+    },
+  };
+}
+
+export const count: Codec<number> = counted((value) => value);
+export const termCount = counted(term);
+export const indexCount = counted(logIndex);
+export const epochCount = counted(epoch);
+
+/** Milliseconds; a fraction is rounded away, nobody reads it. */
+export const millis: Codec<number> = {
+  encode: (value) => count.encode(Math.round(value)),
+  decode: count.decode,
+};
+
+/** A text whose type has a brand. */
+export function branded<T extends string>(brand: (value: string) => T, codec: Codec<string>): Codec<T> {
+  return { encode: codec.encode, decode: (wire) => brand(codec.decode(wire)) };
+}
+
+/** A closed set of words, each with its name on the wire. */
+export function choice<T extends string>(names: Readonly<Record<T, string>>): Codec<T> {
+  const toWire = new Map(Object.entries(names) as [T, string][]);
+  const fromWire = new Map([...toWire].map(([word, name]) => [name, word]));
+  return {
+    encode: (value) => {
+      const name = toWire.get(value);
+      assert(name !== undefined, () => `${value} cannot be sent, only ${[...toWire.keys()].join(", ")}`);
+      return name;
+    },
+    decode: (wire) => {
+      const word = typeof wire === "string" ? fromWire.get(wire) : undefined;
+      if (word === undefined) throw new FieldError(`is ${show(wire)}, which this version does not know`);
+      return word;
+    },
+  };
+}
+
+/** "rolled_back" is ROLLED_BACK in a proto enum, and with the prefix PLAN_STATUS, PLAN_STATUS_ROLLED_BACK. */
+export function enumName(word: string, prefix?: string): string {
+  const name = word.toUpperCase().replaceAll("-", "_");
+  return prefix === undefined ? name : `${prefix}_${name}`;
+}
+
+/** Words as a proto enum, read strictly. Answers to clients use protocol/admin/open-sets.ts instead. */
+export function oneOf<const T extends string>(words: readonly T[], prefix?: string): Codec<T> {
+  return choice(Object.fromEntries(words.map((word) => [word, enumName(word, prefix)])) as Record<T, string>);
+}
+
+/** null is a field that is not sent. */
+export function nullable<T>(codec: Codec<T>): Codec<T | null> {
+  return {
+    encode: (value, reader) => (value === null ? undefined : codec.encode(value, reader)),
+    decode: (wire) => (wire === undefined || wire === null ? null : codec.decode(wire)),
+  };
+}
+
+/** A property that may be missing is a field that is not sent. */
+export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
+  return {
+    encode: (value, reader) => (value === undefined ? undefined : codec.encode(value, reader)),
+    decode: (wire) => (wire === undefined || wire === null ? undefined : codec.decode(wire)),
+  };
+}
+
+/** A property that may be missing is sent as `zero`. */
+export function zeroIfMissing<T>(zero: T, codec: Codec<T>): Codec<T | undefined> {
+  return {
+    encode: (value, reader) => codec.encode(value ?? zero, reader),
+    decode: (wire) => {
+      const value = codec.decode(wire);
+      return value === zero ? undefined : value;
+    },
+  };
+}
+
+/** A list of at most `max` items. */
+export function list<T>(codec: Codec<T>, max: number = Number.MAX_SAFE_INTEGER): Codec<readonly T[]> {
+  return {
+    encode: (value, reader) => value.map((item) => codec.encode(item, reader)),
+    decode: (wire) => {
+      const items = wire ?? [];
+      if (!Array.isArray(items)) throw new FieldError(`is ${show(wire)}, not a list`);
+      if (items.length > max) throw new FieldError(`has ${items.length} items, at most ${max} are allowed`);
+      return items.map((item: unknown, at) => decodeAt(at, codec, item));
+    },
+  };
+}
+
+/** A list that is missing where it would be empty. */
+export function missingIfEmpty<T>(codec: Codec<readonly T[]>): Codec<readonly T[] | undefined> {
+  return {
+    encode: (value, reader) => (value === undefined ? undefined : codec.encode(value, reader)),
+    decode: (wire) => {
+      const value = wire === undefined ? undefined : codec.decode(wire);
+      return value?.length === 0 ? undefined : value;
+    },
+  };
+}
+
+/** A record as a list of messages that carry their key in the field `key`; the order is kept. */
+export function keyed<T>(key: string, codec: MessageCodec<T>): Codec<Readonly<Record<string, T>>> {
+  const entries = list<readonly [string, T]>({
+    encode: ([name, value], reader) => ({ [key]: name, ...codec.encode(value, reader) }),
+    decode: (wire) => [decodeAt(key, string, wireObject(wire)[key]), codec.decode(wire)],
+  });
+  return {
+    encode: (value, reader) => entries.encode(Object.entries(value), reader),
+    // Makes a name such as "__proto__" a property, not a prototype.
+    decode: (wire) => Object.fromEntries(entries.decode(wire)),
+  };
+}
+
+/** As `codec`, if it makes sense as a whole: `flaw` says what is wrong with it, or null. */
+export function checked<T, C extends Codec<T>>(codec: C & Codec<T>, flaw: (value: T) => string | null): C {
+  return {
+    ...codec,
+    decode: (wire) => {
+      const value = codec.decode(wire);
+      const found = flaw(value);
+      if (found !== null) throw new FieldError(found);
+      return value;
+    },
+  } as C;
+}
+
+/** A row whose own fields stand in the message itself, and not in one of their own. */
+export interface Inline<T> {
+  readonly inline: MessageCodec<T>;
+}
+
+export function inline<T>(codec: MessageCodec<T>): Inline<T> {
+  return { inline: codec };
+}
+
+/** One row for every property. */
+export type Table<T> = { readonly [Name in keyof T & string]-?: Codec<T[Name]> | Inline<T[Name]> };
+
+/** A message, one row a property. */
+export function message<T extends object>(table: Table<T>): MessageCodec<T> {
+  const rows = Object.entries(table as Readonly<Record<string, Codec<unknown> | Inline<unknown>>>);
+  const fields = rows.flatMap(([name, row]) =>
+    "inline" in row ? [] : [{ name, field: row.field ?? name, codec: row }],
+  );
+  const inlined = rows.flatMap(([name, row]) => ("inline" in row ? [{ name, codec: row.inline }] : []));
+  const encodeFields = forEachField(
+    fields,
+    (name, field, codec) =>
+      `if (from.${name} !== ${codec}.zero) to.${field} = ${codec}.encode(from.${name}, reader);`,
+  );
+  const decodeFields = forEachField(
+    fields,
+    (name, field, codec) =>
+      `value = ${codec}.decode(from.${field}); if (value !== undefined) to.${name} = value;`,
+  );
+  return {
+    encode: (value, reader) => {
+      const wire: Record<string, unknown> = {};
+      encodeFields(value as WireObject, wire, reader);
+      for (const { name, codec } of inlined)
+        Object.assign(wire, codec.encode((value as WireObject)[name], reader));
+      return wire;
+    },
+    decode: (wire) => {
+      const from = wireObject(wire);
+      const value: Record<string, unknown> = {};
+      try {
+        decodeFields(from, value);
+      } catch (error) {
+        // Once more, now to know in which field.
+        for (const { field, codec } of fields) decodeAt(field, codec, from[field]);
+        throw error;
+      }
+      for (const { name, codec } of inlined) value[name] = codec.decode(from);
+      // Every row of the table was filled in, and the table has a row for every property.
+      return value as T;
+    },
+  };
+}
+
+interface Field {
+  readonly name: string;
+  readonly field: string;
+  readonly codec: Codec<unknown>;
+}
+
+/**
+ * A function that does `statement` for each field, written out: where each line reads and writes one property of its
+ * own, the engine makes it several times as quick as a loop.
+ */
+function forEachField(
+  fields: readonly Field[],
+  statement: (name: string, field: string, codec: string) => string,
+): (from: WireObject, to: Record<string, unknown>, reader?: Reader) => void {
+  const lines = fields.map(({ name, field }, i) => statement(name, field, `codec${i}`));
+  const build = new Function(
+    ...fields.map((_, i) => `codec${i}`),
+    `return (from, to, reader) => { let value; ${lines.join("\n")} };`,
+  );
+  return build(...fields.map(({ codec }) => codec));
+}
+
+/** A property on its own, whose value is the whole message. */
+export function only<Name extends string, T>(
+  name: Name,
+  codec: MessageCodec<T>,
+): MessageCodec<{ readonly [Key in Name]: T }> {
+  return {
+    encode: (value, reader) => codec.encode(value[name], reader),
+    decode: (wire) => ({ [name]: codec.decode(wire) }) as { readonly [Key in Name]: T },
+  };
+}
+
+/** The members of a union, by kind. */
+export type Cases<T extends { readonly kind: string }> = {
+  readonly [Kind in T["kind"]]: MessageCodec<Omit<Extract<T, { readonly kind: Kind }>, "kind">>;
+};
+
+/**
+ * A union as the `oneof` of that name: the kind "agent_report" stands in the field `agentReport`, unless `fields` names
+ * another one.
+ */
+export function union<T extends { readonly kind: string }>(
+  oneof: string,
+  cases: Cases<T>,
+  fields: { readonly [Kind in T["kind"]]?: string } = {},
+): MessageCodec<T> {
+  const byKind = new Map<string, { kind: string; field: string; codec: Codec<unknown> }>();
+  for (const [kind, codec] of Object.entries(cases)) {
+    const camel = kind.replace(/_(.)/g, (_, next: string) => next.toUpperCase());
+    const field = fields[kind as T["kind"]] ?? camel;
+    byKind.set(kind, { kind, field, codec: codec as Codec<unknown> });
+  }
+  const byField = new Map([...byKind.values()].map((one) => [one.field, one]));
+  return {
+    encode: (value, reader) => {
+      const found = byKind.get(value.kind);
+      assert(found !== undefined, () => `a ${oneof} is never ${value.kind}`);
+      return { [found.field]: found.codec.encode(value, reader) };
+    },
+    decode: (wire) => {
+      const from = wireObject(wire);
+      const found = byField.get(from[oneof] as string);
+      if (found === undefined) throw new FieldError(`holds no ${oneof} that this version knows`);
+      const { kind, field, codec } = found;
+      return { kind, ...(decodeAt(field, codec, from[field]) as object) } as T;
+    },
+  };
+}
+
+/** What the codec makes of the value, which stood in that place. */
+export function decodeAt<T>(place: string | number, codec: Codec<T>, wire: unknown): T {
+  try {
+    return codec.decode(wire);
+  } catch (error) {
+    throw error instanceof FieldError ? error.within(place) : error;
+  }
+}
+
+/** A value as it may stand in a message: short, and without anything that a terminal obeys. */
+export function show(value: unknown): string {
+  if (value === undefined || value === null) return "missing";
+  if (typeof value === "object") return Array.isArray(value) ? "a list" : "a message";
+  if (typeof value !== "string") return String(value);
+  const short = value.length > 40 ? `${value.slice(0, 40)}…` : value;
+  return JSON.stringify(short).replace(
+    /[\p{Cc}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/gu,
+    (mark) => `\\u${mark.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}

@@ -1,0 +1,146 @@
+/**
+ * The connections to one other side, kept going while its addresses come and go.
+ *
+ * One connection is not enough on a bad line: TCP's own back-off silences it for seconds. One address gets two
+ * connections; with several addresses each gets one, and one more goes wherever it works best, so that two are up
+ * while any address works at all. What travels on them is the owner's.
+ */
+import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
+import { GONE, type Path, Slot, type SlotHost } from "./connection-slot.js";
+import { Connection, type ConnectionEnd, type ConnectionOptions } from "./grpc/connection.js";
+import { RoundTrips } from "./statistics.js";
+import type { TransportTiming } from "./timing.js";
+
+export interface ConnectionPoolOptions {
+  readonly method: ConnectionOptions["method"];
+  readonly hello: ConnectionOptions["hello"];
+  readonly lookup: ConnectionOptions["lookup"];
+  readonly secure: ConnectionOptions["secure"];
+  readonly timing: TransportTiming;
+  readonly nowMs: () => number;
+  /** The frame that a quiet connection writes, so that its death is noticed. */
+  readonly ping: (nowMs: number) => Buffer;
+  readonly onAck: () => void;
+  readonly onWritable: () => void;
+  /** A connection ended, of whatever cause. */
+  readonly onLost: (connection: Connection, path: Path, end: ConnectionEnd) => void;
+}
+
+export class ConnectionPool {
+  /** Connections dialled so far. */
+  dials = 0;
+  private readonly options: ConnectionPoolOptions;
+  /** One for each path. */
+  private readonly slots: { readonly path: Path; readonly slot: Slot }[] = [];
+  /** The one more, which goes wherever it works best. */
+  private readonly extra: Slot;
+  private lastDialMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ConnectionPoolOptions, addresses: readonly HostPort[]) {
+    this.options = options;
+    this.extra = new Slot(
+      this.slotHost((failures) => this.pickPath(failures)),
+      true,
+    );
+    this.updateAddresses(addresses);
+  }
+
+  /** Connections to addresses that are gone end, new addresses are dialled, all else goes on. */
+  updateAddresses(addresses: readonly HostPort[]): void {
+    const wanted = new Map(addresses.map((address) => [formatHostPort(address), address]));
+    for (const gone of this.slots.filter(({ path }) => !wanted.has(formatHostPort(path.address)))) {
+      this.slots.splice(this.slots.indexOf(gone), 1);
+      gone.slot.close(GONE);
+      this.extra.leave(gone.path);
+    }
+    for (const { path } of this.slots) wanted.delete(formatHostPort(path.address));
+    for (const address of wanted.values()) {
+      const path = { address, roundTrips: new RoundTrips() };
+      this.slots.push({
+        path,
+        slot: new Slot(
+          this.slotHost(() => path),
+          false,
+        ),
+      });
+    }
+  }
+
+  /** Replaces what stalls, dials what is missing, pings what is quiet. */
+  sweep(nowMs: number): void {
+    for (const slot of this.allSlots()) slot.sweep(nowMs);
+    for (const connection of this.connections()) {
+      const isQuiet = nowMs - connection.lastWriteMs >= this.options.timing.pingMs;
+      if (isQuiet && connection.canTake(16)) connection.write(this.options.ping(nowMs), null);
+    }
+  }
+
+  /** Those that may be written to, if they can take more. */
+  connections(): Connection[] {
+    return this.allSlots().flatMap((slot) => slot.connections());
+  }
+
+  /** How many work, of how many there shall be. */
+  up(nowMs: number): number {
+    return this.allSlots().filter((slot) => slot.isHealthy(nowMs)).length;
+  }
+
+  get wanted(): number {
+    return this.allSlots().length;
+  }
+
+  /** The best path's figures: its smoothed round trip in ms and its loss. */
+  roundTrips(): { rttMs: number | null; lossEstimate: number } {
+    const known = this.slots.map(({ path }) => path.roundTrips).filter((trips) => trips.rttMs !== null);
+    const best = known.sort((a, b) => (a.rttMs ?? 0) - (b.rttMs ?? 0))[0];
+    return { rttMs: best?.rttMs ?? null, lossEstimate: best?.lossEstimate ?? 0 };
+  }
+
+  /** For good: every connection ends. */
+  close(reason: string): void {
+    for (const slot of this.allSlots()) slot.close(reason);
+  }
+
+  private allSlots(): Slot[] {
+    return [...this.slots.map(({ slot }) => slot), this.extra];
+  }
+
+  private slotHost(pickPath: SlotHost["pickPath"]): SlotHost {
+    const { timing, nowMs, method, hello, lookup, secure, onWritable } = this.options;
+    return {
+      timing,
+      pickPath,
+      mayDial: (now) => now - this.lastDialMs >= timing.dialMs / (this.slots.length + 1),
+      open: (path, onAck, onClosed) => {
+        this.lastDialMs = nowMs();
+        this.dials += 1;
+        return new Connection({
+          method,
+          address: path.address,
+          hello,
+          lookup,
+          dialMs: timing.dialMs,
+          secure,
+          roundTrips: path.roundTrips,
+          nowMs,
+          onAck: () => {
+            this.options.onAck();
+            onAck();
+          },
+          onWritable,
+          onClosed,
+        });
+      },
+      onLost: (connection, path, end) => this.options.onLost(connection, path, end),
+    };
+  }
+
+  /** Where the roaming connection goes: where it works best, else round. */
+  private pickPath(failures: number): Path | null {
+    const nowMs = this.options.nowMs();
+    const working = this.slots
+      .flatMap(({ path, slot }) => (slot.isHealthy(nowMs) ? [path] : []))
+      .sort((a, b) => (a.roundTrips.rttMs ?? 0) - (b.roundTrips.rttMs ?? 0))[0];
+    return working ?? this.slots[failures % this.slots.length]?.path ?? null;
+  }
+}

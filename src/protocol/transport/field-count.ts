@@ -1,0 +1,123 @@
+/**
+ * Counts the fields of a frame before protobuf unpacks it.
+ *
+ * An empty nested message costs two bytes on the wire and a hundred times that as an object, so a frame of
+ * the allowed size could still take a gigabyte. This walks the tags of a message and of every message in it (wire
+ * format: protobuf.dev, "Encoding") without building anything. It judges only quantity; what the values mean is the
+ * decoder's business. But it has to read as the decoder does, which takes each field for what the proto file says,
+ * whatever its tag says: bytes in which the two differ, or that end too soon, are refused here.
+ */
+import { FRAME_FIELDS_MAX } from "../../io/limits/tcp-ports.js";
+import { FRAME, messageType, type WireType } from "./wire/types.js";
+
+/** How a field stands on the wire. */
+interface Field {
+  /** 0: a varint, 1: eight bytes, 2: behind its length, 5: four bytes. */
+  readonly wire: number;
+  /** A varint of which the decoder reads five bytes, or ten. */
+  readonly isShort: boolean;
+  /** Numbers one after the other, each of which becomes a value. */
+  readonly isPacked: boolean;
+  /** The fields of a nested message, by number; null for everything else. */
+  readonly inner: Shape | null;
+}
+
+type Shape = readonly (Field | undefined)[];
+
+/** What proto-loader tells of a message (google/protobuf/descriptor.proto). */
+interface Descriptor {
+  readonly field: readonly {
+    readonly number: number;
+    readonly label: string;
+    readonly type: string;
+    readonly typeName: string;
+  }[];
+}
+
+const SHORT = ["TYPE_INT32", "TYPE_UINT32", "TYPE_SINT32", "TYPE_BOOL", "TYPE_ENUM"];
+const WIRE: Readonly<Record<string, number>> = {
+  TYPE_MESSAGE: 2,
+  TYPE_STRING: 2,
+  TYPE_BYTES: 2,
+  TYPE_DOUBLE: 1,
+  TYPE_FIXED64: 1,
+  TYPE_SFIXED64: 1,
+  TYPE_FLOAT: 5,
+  TYPE_FIXED32: 5,
+  TYPE_SFIXED32: 5,
+};
+
+const shapes = new Map<object, Shape>();
+
+function shapeOf(type: WireType): Shape {
+  const known = shapes.get(type.type);
+  if (known !== undefined) return known;
+  const shape: (Field | undefined)[] = [];
+  shapes.set(type.type, shape);
+  for (const { number, label, type: kind, typeName } of (type.type as Descriptor).field) {
+    const wire = WIRE[kind] ?? 0;
+    const isPacked = wire !== 2 && label === "LABEL_REPEATED";
+    const inner = kind === "TYPE_MESSAGE" ? shapeOf(messageType(typeName)) : null;
+    shape[number] = { wire: isPacked ? 2 : wire, isShort: SHORT.includes(kind), isPacked, inner };
+  }
+  return shape;
+}
+
+/**
+ * True when the message has more than `FRAME_FIELDS_MAX` fields, at all depths together, or none that can be counted.
+ */
+export function hasTooManyFields(bytes: Uint8Array, type: WireType = FRAME): boolean {
+  // A field has at least two bytes, so nearly every honest frame is done here.
+  return bytes.length > 2 * FRAME_FIELDS_MAX && !new Walk(bytes).isWithin(shapeOf(type), bytes.length);
+}
+
+class Walk {
+  private readonly bytes: Uint8Array;
+  private at = 0;
+  private fieldsLeft = FRAME_FIELDS_MAX;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+
+  /** Counts the fields from here to `end`. */
+  isWithin(shape: Shape, end: number): boolean {
+    while (this.at < end) {
+      const tag = this.varint();
+      const field = shape[Math.floor(tag / 8)];
+      const wire = tag & 7;
+      if (--this.fieldsLeft < 0 || tag < 8 || tag > 0xffff_ffff) return false;
+      if (field !== undefined && field.wire !== wire) return false;
+      if (wire === 0) {
+        const from = this.at;
+        if (this.varint(10) < 0) return false;
+        const length = this.at - from;
+        if (field?.isShort === true && length > 5 && length < 10) return false;
+      } else if (wire === 1) this.at += 8;
+      else if (wire === 5) this.at += 4;
+      else if (wire === 2) {
+        const length = this.varint();
+        const next = this.at + length;
+        if (length < 0 || next > end) return false;
+        if (field?.isPacked === true) this.fieldsLeft -= length;
+        if (field?.inner && !this.isWithin(field.inner, next)) return false;
+        this.at = next;
+      } else return false;
+    }
+    return this.at === end && this.fieldsLeft >= 0;
+  }
+
+  /** The next number; -1 when it has more than `most` bytes. Those of tags and lengths have five. */
+  private varint(most = 5): number {
+    let value = 0;
+    let unit = 1;
+    for (let count = 0; count < most; count++) {
+      // Beyond the end there are zeros; the caller sees that it has come too far.
+      const byte = this.bytes[this.at++] ?? 0;
+      value += (byte & 0x7f) * unit;
+      if (byte < 0x80) return value;
+      unit *= 128;
+    }
+    return -1;
+  }
+}

@@ -1,0 +1,312 @@
+/**
+ * One outgoing connection: a TCP connection, on it one HTTP/2 session, on it one gRPC stream to a witness.
+ *
+ * It speaks gRPC over node:http2 and does not use grpc-js's client, because that one cannot give up: it has no connect
+ * timeout, and when it is closed, the socket of a dial that got no answer stays open. Here `close` frees the socket at
+ * once (docs/decisions.md, "gRPC over node:http2").
+ *
+ * Nothing is buffered: when the socket is full or too much is unacknowledged, `canTake` says no, and the caller's
+ * bounded queue decides what to drop. States: connecting -> open (TCP is up, the certificate is verified, frames may
+ * be written) -> proven (the first acknowledgement has come) -> closed, with exactly one `onClosed`.
+ */
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect as connectHttp2,
+  constants,
+} from "node:http2";
+import type { LookupFunction, Socket } from "node:net";
+import { oneLine } from "../../../io/log/printable.js";
+import { dial } from "../../../io/net/dial.js";
+import { frameMessage, MessageReader } from "../../../io/net/grpc-frames.js";
+import type { HostPort } from "../../../io/net/host-port.js";
+import type { Proof } from "../../../io/tls/certificate-policy.js";
+import type { Credentials } from "../../../io/tls/credentials.js";
+import type { TlsDialer } from "../../../io/tls/dialer.js";
+import { shakeHands } from "../../../io/tls/handshake.js";
+import { refusalReason } from "../errors.js";
+import type { Outgoing } from "../queue.js";
+import type { RoundTrips } from "../statistics.js";
+import { type Ack, type Decoded, decodeAck, STREAM_PATH } from "../wire/frame.js";
+
+/**
+ * How a connection ended. `refused`: the peer said why. `distrusted`: this side refused the peer. `spared`: a better
+ * one took its place.
+ */
+export type ConnectionEnd =
+  | { readonly kind: "lost" | "spared" | "distrusted"; readonly reason: string }
+  | { readonly kind: "refused"; readonly details: string };
+
+/** What is spoken on the stream: the method that is called, and how its answers are read. */
+export interface StreamMethod {
+  readonly path: string;
+  /** Longer answers end the connection. Unit: bytes. */
+  readonly answerBytes: number;
+  /** The acknowledgement in an answer; what else stands in it the reader hands on by itself. Never throws. */
+  readonly readAnswer: (bytes: Uint8Array, isTls: boolean) => Decoded<Ack>;
+}
+
+/** Between witnesses: an answer is an acknowledgement of some twenty bytes and nothing else. */
+export const PEER_METHOD: StreamMethod = { path: STREAM_PATH, answerBytes: 256, readAnswer: decodeAck };
+
+export interface ConnectionOptions {
+  readonly method: StreamMethod;
+  readonly address: HostPort;
+  readonly lookup: LookupFunction;
+  /** How long a dial is given as a rule. Unit: ms. */
+  readonly dialMs: number;
+  /** The first frame, made when TCP is up. */
+  readonly hello: () => Buffer;
+  /** Null: this process has no TLS. */
+  readonly secure: TlsDialer | null;
+  /** Lives longer than the connection: one a peer and address. */
+  readonly roundTrips: RoundTrips;
+  readonly nowMs: () => number;
+  readonly onAck: () => void;
+  readonly onWritable: () => void;
+  readonly onClosed: (end: ConnectionEnd) => void;
+}
+
+/** A written frame that the peer has not acknowledged. */
+export interface InFlight {
+  readonly frame: Buffer;
+  /** The message in it; null for hello and ping. */
+  readonly item: Outgoing | null;
+  readonly writtenMs: number;
+}
+
+/** Unacknowledged frames and bytes at which a connection takes no more. */
+const WINDOW_FRAMES = 256;
+const WINDOW_BYTES = 256 * 1024;
+/** What a line must carry at least, so that a large frame is given time to get through. Unit: bytes per ms. */
+const SLOWEST_LINE = 125;
+
+export class Connection {
+  readonly dialledAtMs: number;
+  readonly address: HostPort;
+  state: "connecting" | "open" | "proven" | "closed" = "connecting";
+  /** When the dial began its present stage. TLS takes more round trips, so each stage gets the whole time. */
+  stageMs: number;
+  closedAtMs = 0;
+  lastAckMs: number | null = null;
+  lastWriteMs: number;
+  private readonly options: ConnectionOptions;
+  private readonly stopDialling: () => void;
+  private readonly credentials: Credentials | null;
+  /** What the other side has shown; null while connecting. */
+  private proof: Proof | null = null;
+  private socket: Socket | null = null;
+  private session: ClientHttp2Session | null = null;
+  private stream: ClientHttp2Stream | null = null;
+  private blocked = false;
+  private inFlight: InFlight[] = [];
+  private inFlightBytes = 0;
+  private ackedFrames = 0;
+  private readonly reader: MessageReader;
+
+  constructor(options: ConnectionOptions) {
+    this.options = options;
+    this.address = options.address;
+    this.reader = new MessageReader(options.method.answerBytes);
+    this.dialledAtMs = options.nowMs();
+    this.lastWriteMs = this.dialledAtMs;
+    this.stageMs = this.dialledAtMs;
+    this.credentials = options.secure?.credentials ?? null;
+    const { address, lookup, dialMs } = options;
+    this.stopDialling = dial({ to: address, lookup, timeoutMs: dialMs }, (result) => {
+      if (result instanceof Error) this.lose(result.message);
+      else this.onTcp(result);
+    });
+  }
+
+  /** True when a new connection would have newer credentials, or TLS where this one has none. */
+  get isOutdated(): boolean {
+    return this.options.secure?.isOutdated(this.credentials) ?? false;
+  }
+
+  /** Ends the connection unless what the other side has shown still counts; true if it goes on. */
+  checkPeer(): boolean {
+    const reason = this.proof === null ? null : (this.options.secure?.refusalOf(this.proof) ?? null);
+    if (reason !== null) this.end({ kind: "distrusted", reason });
+    return this.state !== "closed";
+  }
+
+  /**
+   * True when a frame of that size would be taken now. A frame larger than the window is taken when nothing
+   * is in flight.
+   */
+  canTake(bytes: number): boolean {
+    if (this.stream === null || this.state === "closed" || this.blocked) return false;
+    if (this.inFlight.length === 0) return true;
+    return this.inFlight.length < WINDOW_FRAMES && this.inFlightBytes + bytes <= WINDOW_BYTES;
+  }
+
+  /** Writes one frame; only after `canTake`. */
+  write(frame: Buffer, item: Outgoing | null): void {
+    if (this.stream === null || this.state === "closed") return;
+    const nowMs = this.options.nowMs();
+    this.inFlight.push({ frame, item, writtenMs: nowMs });
+    this.inFlightBytes += frame.length;
+    this.lastWriteMs = nowMs;
+    this.blocked = !this.stream.write(frameMessage(frame));
+  }
+
+  /**
+   * How long the oldest unacknowledged frame has waited beyond what its size excuses; 0 when all is
+   * acknowledged. Unit: ms.
+   */
+  waitedMs(nowMs: number): number {
+    const oldest = this.inFlight[0];
+    if (oldest === undefined) return 0;
+    return Math.max(0, nowMs - oldest.writtenMs - this.inFlightBytes / SLOWEST_LINE);
+  }
+
+  /** What was written and never acknowledged, oldest first. */
+  unacknowledged(): readonly InFlight[] {
+    return this.inFlight;
+  }
+
+  /**
+   * Ends the connection and frees the socket at once; reports `reason` to `onClosed`. Does nothing when
+   * closed already.
+   */
+  close(reason: string, kind: "lost" | "spared" = "lost"): void {
+    this.end({ kind, reason });
+  }
+
+  private onTcp(tcp: Socket): void {
+    const { secure, nowMs } = this.options;
+    this.socket = tcp;
+    if (this.credentials === null) return this.open(tcp, { kind: "plain" });
+    this.stageMs = nowMs();
+    const socket = shakeHands(tcp, this.credentials, (result) => {
+      if (this.state === "closed") return;
+      this.stageMs = nowMs();
+      if (result.kind !== "failed") return this.open(socket, result);
+      secure?.onHandshakeFailed();
+      this.lose(result.what);
+    });
+    this.socket = socket;
+  }
+
+  private open(socket: Socket, proof: Proof): void {
+    this.proof = proof;
+    if (!this.checkPeer()) return;
+    socket.on("error", (error) => this.lose(error.message));
+    socket.on("close", () => this.lose("connection closed"));
+    // The address was dialled already. As a URL it might not even be one: names that end in a number are not.
+    const session = connectHttp2("http://pointsman", {
+      createConnection: () => socket,
+      settings: { enablePush: false },
+    });
+    session.on("error", (error) => this.lose(error.message));
+    session.on("close", () => this.lose("session closed"));
+    session.on("goaway", (_code: number, _last: number, data?: Buffer) => {
+      const details = oneLine(data?.toString() ?? "", 1000);
+      if (refusalReason(details) === null) this.lose("the peer closes the connection");
+      else this.end({ kind: "refused", details });
+    });
+    const stream = session.request({
+      ":method": "POST",
+      ":path": this.options.method.path,
+      "content-type": "application/grpc+proto",
+      te: "trailers",
+      "user-agent": "pointsman",
+    });
+    stream.on("response", (headers) => {
+      if (headers[":status"] !== 200) this.lose(`HTTP status ${String(headers[":status"])}: not a witness`);
+      // An answer without a body carries its status in the headers.
+      else this.onStatus(headers["grpc-status"], headers["grpc-message"]);
+    });
+    stream.on("trailers", (headers) => this.onStatus(headers["grpc-status"], headers["grpc-message"]));
+    stream.on("data", (chunk: Buffer) => {
+      try {
+        this.onData(chunk);
+      } catch (thrown) {
+        this.lose(`its answer could not be processed: ${String(thrown)}`);
+      }
+    });
+    stream.on("drain", () => this.onDrain());
+    stream.on("error", (error) => this.lose(error.message));
+    stream.on("close", () => this.lose("stream closed"));
+    this.session = session;
+    this.stream = stream;
+    this.state = "open";
+    this.write(this.options.hello(), null);
+    if (!this.blocked) this.options.onWritable();
+  }
+
+  private onDrain(): void {
+    this.blocked = false;
+    if (this.state !== "closed") this.options.onWritable();
+  }
+
+  /** The peer's last word. It comes while our half of the stream is still open, so nothing else would end it. */
+  private onStatus(code: unknown, message: unknown): void {
+    if (code === undefined) return;
+    const details = percentDecoded(typeof message === "string" ? message : "");
+    if (Number(code) === GRPC_OK || Number(code) === GRPC_UNAVAILABLE)
+      this.lose(`the peer ends the stream: ${details}`);
+    else this.end({ kind: "refused", details: details === "" ? `gRPC status ${String(code)}` : details });
+  }
+
+  private onData(chunk: Buffer): void {
+    this.reader.read(chunk, (answer) => {
+      if (this.state === "closed") return;
+      const ack = this.options.method.readAnswer(answer, this.credentials !== null);
+      if (ack.kind === "ok") this.onAck(ack.value.frames, ack.value.heldMs);
+      else this.lose(`not an acknowledgement: ${ack.reason}`);
+    });
+    if (this.reader.flaw !== null) this.lose("not an acknowledgement");
+  }
+
+  private onAck(frames: number, heldMs: number): void {
+    const count = frames - this.ackedFrames;
+    // A peer may only acknowledge what was written to it.
+    if (count < 0 || count > this.inFlight.length) {
+      this.lose("acknowledgement of frames never sent");
+      return;
+    }
+    const nowMs = this.options.nowMs();
+    for (const { frame, writtenMs } of this.inFlight.splice(0, count)) {
+      this.inFlightBytes -= frame.length;
+      this.options.roundTrips.add(Math.max(0, nowMs - writtenMs - heldMs));
+    }
+    this.ackedFrames = frames;
+    this.lastAckMs = nowMs;
+    if (this.state === "open") this.options.secure?.onAccepted(this.credentials);
+    this.state = "proven";
+    this.options.onAck();
+    this.options.onWritable();
+  }
+
+  private lose(reason: string): void {
+    this.end({ kind: "lost", reason });
+  }
+
+  private end(end: ConnectionEnd): void {
+    if (this.state === "closed") return;
+    if (this.state !== "proven" && end.kind !== "spared")
+      this.options.secure?.onFailed(this.credentials, end.kind === "refused" ? end.details : end.reason);
+    this.state = "closed";
+    this.closedAtMs = this.options.nowMs();
+    // The error listeners stay: what dies may still speak.
+    this.stream?.close(constants.NGHTTP2_CANCEL);
+    this.session?.destroy();
+    this.stopDialling();
+    this.socket?.destroy();
+    this.options.onClosed(end);
+  }
+}
+
+/** Statuses of a peer that is going away: nothing to mend. */
+const GRPC_OK = 0;
+const GRPC_UNAVAILABLE = 14;
+
+function percentDecoded(text: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}

@@ -1,0 +1,250 @@
+/**
+ * The receiving half of gRPC for streams of bytes, over node:http2: all that a witness needs of it on its peer port.
+ *
+ * grpc-js serves any method with interceptors, compression and metadata; for messages that are bytes both ways all of
+ * it is work for nothing, done for each of the hundreds that witnesses exchange every minute. The protocol is the
+ * same (gRPC over HTTP/2): any gRPC client can open a stream, and reads in its status how it ended. Sockets are the
+ * caller's. Invariants: a stream ends once, with one status; after that its owner hears nothing of it. Whatever is
+ * thrown while the other side's bytes are read ends their stream and nothing else.
+ */
+import { createServer, type Http2Server, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
+import type { Socket } from "node:net";
+import {
+  FIRST_FRAME_BYTES,
+  HEADERS_MAX,
+  SESSION_MB,
+  STRANGER_STREAMS_MAX,
+} from "../../../io/limits/tcp-ports.js";
+import { type FrameFlaw, frameMessage, MessageReader } from "../../../io/net/grpc-frames.js";
+
+/** Statuses that we give (grpc.io, "Status codes"). */
+export const GRPC_STATUS = {
+  ok: 0,
+  invalidArgument: 3,
+  resourceExhausted: 8,
+  failedPrecondition: 9,
+  unimplemented: 12,
+  internal: 13,
+  unavailable: 14,
+} as const;
+
+/** How a stream ends; `details` is for people. */
+export interface StreamStatus {
+  readonly code: number;
+  readonly details: string;
+}
+
+/** What the owner of a stream hears. */
+export interface StreamListener {
+  readonly onMessage: (message: Buffer) => void;
+  /** The other side has ended, or the connection is gone; not called when the owner ended it. Called once. */
+  readonly onEnd: () => void;
+  /** `write` takes messages again. */
+  readonly onDrain?: () => void;
+}
+
+/** One stream of messages in both directions, opened by the other side. */
+export interface ByteStream {
+  /** `address:port` of the other side. */
+  readonly remote: string;
+  /** True while what was written waits for the other side: whoever has newer news later need not write now. */
+  readonly isFull: boolean;
+  /** Begins to read. To be called once, before the event loop turns. */
+  listen(listener: StreamListener): void;
+  write(message: Uint8Array): void;
+  /** Ends it; without a status it ended well. */
+  end(status?: StreamStatus): void;
+}
+
+export interface GrpcServerOptions {
+  /** By path (`/package.Service/Method`): who takes its streams. */
+  readonly methods: Readonly<Record<string, (stream: ByteStream) => void>>;
+  /**
+   * Largest message that is taken, once the owner of the stream has let the first one pass; that one has at most
+   * `FIRST_FRAME_BYTES`. Unit: bytes.
+   */
+  readonly messageBytes: number;
+  /** Streams of one connection that may be open at once. */
+  readonly streamsPerConnection: number;
+  /** Something was thrown while what came from that address was read; its stream has ended. */
+  readonly onFault: (remote: string, thrown: unknown) => void;
+}
+
+/** So long the other side may take to read how the stream ended, and to end its half. */
+const LAST_WORD_MS = 2000;
+const CONTENT_TYPE = "application/grpc+proto";
+
+/** Serves the sockets that are handed to it. */
+export class GrpcServer {
+  private readonly options: GrpcServerOptions;
+  private readonly http: Http2Server;
+  /** Sessions on which a first message was let pass. */
+  private readonly known = new WeakSet<object>();
+
+  constructor(options: GrpcServerOptions) {
+    this.options = options;
+    const http = {
+      maxSessionMemory: SESSION_MB,
+      maxHeaderListPairs: HEADERS_MAX,
+      settings: {
+        maxConcurrentStreams: options.streamsPerConnection,
+        enablePush: false,
+      },
+    };
+    this.http = createServer(http);
+    this.http.on("stream", (stream, headers) => {
+      stream.on("error", () => {});
+      try {
+        this.onStream(stream, headers);
+      } catch (thrown) {
+        // A stream that the other side has reset by now takes no answer, and says so by throwing.
+        if (!stream.destroyed && !stream.closed) options.onFault(remoteOf(stream), thrown);
+        stream.destroy();
+      }
+    });
+    // Whatever a stranger sends ends his connection and nothing else.
+    this.http.on("sessionError", () => {});
+    this.http.on("session", (session) => session.on("error", () => {}));
+  }
+
+  /** Speaks gRPC on a connection that was accepted. Closing it is the caller's. */
+  serve(socket: Socket): void {
+    this.http.emit("connection", socket);
+  }
+
+  private onStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    const { session } = stream;
+    if (session === undefined) return;
+    // A client's streams have odd numbers, each higher than the last.
+    if ((stream.id ?? 0) >= 2 * STRANGER_STREAMS_MAX && !this.known.has(session)) return session.destroy();
+    const path = headers[":path"] ?? "";
+    const method = Object.hasOwn(this.options.methods, path) ? this.options.methods[path] : undefined;
+    if (!headers["content-type"]?.startsWith("application/grpc")) {
+      stream.respond({ ":status": 415 }, { endStream: true });
+    } else if (method === undefined) {
+      const status = { code: GRPC_STATUS.unimplemented, details: `there is no method ${path.slice(0, 200)}` };
+      stream.respond(
+        { ":status": 200, "content-type": CONTENT_TYPE, ...trailersOf(status) },
+        { endStream: true },
+      );
+    } else method(new ServedStream(stream, this.options, () => this.known.add(session)));
+  }
+}
+
+/**
+ * Ends a connection and tells its HTTP/2 client why, without reading a byte of it as HTTP/2: an empty SETTINGS frame,
+ * then GOAWAY with the words as its debug data (RFC 9113, sections 6.5 and 6.8).
+ */
+export function turnAway(socket: Socket, why: string): void {
+  const frame = (type: number, payload: Buffer): Buffer => {
+    const header = Buffer.alloc(9);
+    header.writeUIntBE(payload.length, 0, 3);
+    header[3] = type;
+    return Buffer.concat([header, payload]);
+  };
+  socket.end(
+    Buffer.concat([frame(4, Buffer.alloc(0)), frame(7, Buffer.concat([Buffer.alloc(8), Buffer.from(why)]))]),
+  );
+}
+
+class ServedStream implements ByteStream {
+  readonly remote: string;
+  private readonly stream: ServerHttp2Stream;
+  private readonly options: GrpcServerOptions;
+  private readonly onFirst: () => void;
+  private readonly reader = new MessageReader(FIRST_FRAME_BYTES);
+  private listener: StreamListener | null = null;
+  private status: StreamStatus = { code: GRPC_STATUS.ok, details: "" };
+
+  constructor(stream: ServerHttp2Stream, options: GrpcServerOptions, onFirst: () => void) {
+    this.stream = stream;
+    this.options = options;
+    this.onFirst = onFirst;
+    this.remote = remoteOf(stream);
+    stream.respond({ ":status": 200, "content-type": CONTENT_TYPE }, { waitForTrailers: true });
+    stream.on("wantTrailers", () => this.guard(() => stream.sendTrailers(trailersOf(this.status))));
+  }
+
+  get isFull(): boolean {
+    return this.stream.writableNeedDrain;
+  }
+
+  listen(listener: StreamListener): void {
+    this.listener = listener;
+    const onEnd = (): void => this.guard(() => this.leave());
+    this.stream.on("data", (piece: Buffer) => this.guard(() => this.onData(piece)));
+    this.stream.on("drain", () => this.guard(() => this.listener?.onDrain?.()));
+    this.stream.on("end", onEnd);
+    this.stream.on("close", onEnd);
+  }
+
+  write(message: Uint8Array): void {
+    if (!this.stream.writableEnded && !this.stream.destroyed) this.stream.write(frameMessage(message));
+  }
+
+  end(status?: StreamStatus): void {
+    this.listener = null;
+    if (status !== undefined) this.status = status;
+    if (this.stream.writableEnded || this.stream.destroyed) return;
+    this.stream.end();
+    // Whatever else the other side has to say stays with it, but for what its window allows.
+    this.stream.pause();
+    // Its own half may still be open. A reset at once would overtake the status.
+    const timer = setTimeout(() => this.stream.destroy(), LAST_WORD_MS).unref();
+    this.stream.once("close", () => clearTimeout(timer));
+  }
+
+  private onData(piece: Buffer): void {
+    this.reader.read(piece, (message) => {
+      this.listener?.onMessage(message);
+      // Whoever says the wrong thing first is let go by the owner of the stream.
+      if (this.listener === null || this.reader.limit !== FIRST_FRAME_BYTES) return;
+      this.reader.limit = this.options.messageBytes;
+      this.onFirst();
+    });
+    const { flaw } = this.reader;
+    if (flaw !== null && this.listener !== null) this.leave(statusOf(flaw));
+  }
+
+  /** Tells the owner that the stream is over. With a status, we end it. */
+  private leave(status?: StreamStatus): void {
+    const { listener } = this;
+    this.listener = null;
+    if (status !== undefined) this.end(status);
+    listener?.onEnd();
+  }
+
+  /**
+   * Does what the other side's bytes ask for. Nothing else would catch what is thrown there, and the process would end.
+   */
+  private guard(action: () => void): void {
+    try {
+      action();
+    } catch (thrown) {
+      this.options.onFault(this.remote, thrown);
+      this.leave({ code: GRPC_STATUS.internal, details: "internal error; see the witness's log" });
+    }
+  }
+}
+
+function remoteOf({ session }: ServerHttp2Stream): string {
+  return `${session?.socket?.remoteAddress}:${session?.socket?.remotePort}`;
+}
+
+function statusOf(flaw: FrameFlaw): StreamStatus {
+  return flaw === "too_large"
+    ? { code: GRPC_STATUS.resourceExhausted, details: "the message is larger than max" }
+    : {
+        code: GRPC_STATUS.unimplemented,
+        details: "compressed messages are not taken; send them as they are",
+      };
+}
+
+/**
+ * The status as HTTP/2 fields. gRPC wants percent-encoding for what is not printable ASCII, and for the per cent
+ * sign.
+ */
+function trailersOf({ code, details }: StreamStatus): Record<string, string> {
+  const text = details.replace(/\p{Surrogate}/gu, "\ufffd");
+  return { "grpc-status": String(code), "grpc-message": encodeURI(text).replaceAll("%20", " ") };
+}

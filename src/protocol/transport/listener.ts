@@ -1,0 +1,190 @@
+/**
+ * The peer port: its front (io/listener/listener.ts) lets connections in, a gRPC server (grpc/server.ts) speaks with them.
+ *
+ * A connection counts from the first hello that is taken. Invariants: whoever says none is let go after `helloMs`; a
+ * peer's connection that brings nothing for `idleMs` is closed, and so is one whose certificate no longer counts.
+ */
+import { isIP, type LookupFunction, type Socket } from "node:net";
+import { PEER_CONNECTIONS_MAX } from "../../io/limits/tcp-ports.js";
+import { Front } from "../../io/listener/listener.js";
+import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
+import {
+  type Proof,
+  refusalOfMachine,
+  type TlsEndpoint,
+  type TlsRefusal,
+} from "../../io/tls/certificate-policy.js";
+import { listenError, REFUSAL_REASONS } from "./errors.js";
+import { GrpcServer, type GrpcServerOptions, turnAway } from "./grpc/server.js";
+import type { TransportLog } from "./log.js";
+import type { TransportTiming } from "./timing.js";
+
+/** The other side opens one; a few more are let pass. */
+const STREAMS_PER_CONNECTION = 4;
+/** The names of witnesses are looked up anew so often. Unit: ms. */
+const LOOKUP_MS = 10_000;
+
+/** A witness or an agent that is connected. */
+export interface ConnectedMachine {
+  /** `KIND/NAME`. */
+  readonly name: string;
+  readonly proof: Proof;
+}
+
+interface Incoming {
+  readonly socket: Socket;
+  readonly proof: Proof;
+  /** The `KIND/NAME` that it may speak for; null before its hello. */
+  name: string | null;
+  /** Null until a hello that is taken came over it. */
+  lastFrameMs: number | null;
+}
+
+export interface ListenerOptions {
+  /** Absent: plain TCP. */
+  readonly tls?: TlsEndpoint | undefined;
+  readonly frameBytes: number;
+  readonly timing: TransportTiming;
+  readonly nowMs: () => number;
+  /** By path: who takes the streams of that gRPC method. */
+  readonly methods: GrpcServerOptions["methods"];
+  readonly log: TransportLog;
+  /** For the names of witnesses. */
+  readonly lookup: LookupFunction;
+}
+
+export class Listener {
+  private readonly options: ListenerOptions;
+  private readonly front: Front;
+  private readonly incoming = new Map<string, Incoming>();
+  private readonly listening: number[] = [];
+  /** By host of a witness: the addresses that it had last. */
+  private hosts: Map<string, readonly string[]> = new Map();
+  private lookedUpMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: ListenerOptions) {
+    this.options = options;
+    const { tls, frameBytes, methods, log, nowMs, timing } = options;
+    const grpc = new GrpcServer({
+      methods,
+      messageBytes: frameBytes,
+      streamsPerConnection: STREAMS_PER_CONNECTION,
+      onFault: (remote, thrown) =>
+        log.error(
+          { code: "peer_fault", remote, err: thrown },
+          `data from ${remote} could not be processed, and its stream was ended: ${String(thrown)}`,
+        ),
+    });
+    this.front = new Front({
+      port: "peer",
+      connectionsMax: PEER_CONNECTIONS_MAX,
+      strangerMs: timing.helloMs,
+      remembers: true,
+      log,
+      nowMs,
+      tls: tls && { files: tls.files, protocol: "h2", minVersion: "TLSv1.3" },
+      serve: (socket, proof) => {
+        const refusal = this.refusalOf(proof, proof.kind === "verified" ? proof.identity.name : "");
+        if (refusal !== null) return turnAway(socket, this.logRefusal(socket, refusal));
+        const remote = `${socket.remoteAddress}:${socket.remotePort}`;
+        this.incoming.set(remote, { socket, proof, name: null, lastFrameMs: null });
+        socket.once("close", () => {
+          if (this.incoming.get(remote)?.socket === socket) this.incoming.delete(remote);
+        });
+        grpc.serve(socket);
+      },
+    });
+  }
+
+  /** Listens on every address or on none. Throws `TransportError`. */
+  async open(addresses: readonly HostPort[]): Promise<void> {
+    for (const address of addresses) {
+      try {
+        this.listening.push(await this.front.listen(address));
+      } catch (error) {
+        await this.close();
+        throw listenError(formatHostPort(address), error);
+      }
+    }
+  }
+
+  /** The ports that are listened on, in the order of the addresses. */
+  get ports(): readonly number[] {
+    return this.listening;
+  }
+
+  /** A peer's or an agent's frame came over the connection from that remote address. */
+  onAlive(remote: string): void {
+    const incoming = this.incoming.get(remote);
+    if (incoming === undefined) return;
+    if (incoming.lastFrameMs === null) this.front.identified(remote);
+    incoming.lastFrameMs = this.options.nowMs();
+  }
+
+  /** Why the connection from that remote address may not speak for `name` (`KIND/NAME`); null: it may. */
+  authorize(remote: string, name: string): TlsRefusal | null {
+    const incoming = this.incoming.get(remote);
+    const refusal = this.refusalOf(incoming?.proof ?? { kind: "anonymous" }, name);
+    if (refusal === null && incoming !== undefined) incoming.name = name;
+    return refusal;
+  }
+
+  /** One for each connection whose hello was accepted. */
+  get machines(): ConnectedMachine[] {
+    return [...this.incoming.values()].flatMap(({ name, proof, lastFrameMs }) =>
+      name === null || lastFrameMs === null ? [] : [{ name, proof }],
+    );
+  }
+
+  /** Closes what went silent or was revoked, and looks where the witnesses are. */
+  sweep(nowMs: number): void {
+    const { idleMs } = this.options.timing;
+    for (const { socket, proof, name, lastFrameMs } of this.incoming.values()) {
+      const refusal = name === null ? null : this.refusalOf(proof, name);
+      if (refusal !== null) this.logRefusal(socket, refusal);
+      if (refusal !== null || (lastFrameMs !== null && nowMs - lastFrameMs > idleMs)) socket.destroy();
+    }
+    if (nowMs - this.lookedUpMs > LOOKUP_MS) this.lookUp(nowMs);
+  }
+
+  /** Where the other witnesses are from now on: no flood from elsewhere delays what comes from there. */
+  updateWitnesses(addresses: readonly HostPort[]): void {
+    this.hosts = new Map(addresses.map(({ host }) => [host, this.hosts.get(host) ?? []]));
+    this.lookUp(this.options.nowMs());
+  }
+
+  close(): Promise<void> {
+    return this.front.close();
+  }
+
+  private refusalOf(proof: Proof, name: string): TlsRefusal | null {
+    const { tls } = this.options;
+    return tls === undefined ? null : refusalOfMachine(tls, proof, name);
+  }
+
+  /** Gives the words for the other side. */
+  private logRefusal(socket: Socket, { reason, what }: TlsRefusal): string {
+    const why = `${what}; ${REFUSAL_REASONS[reason]}`;
+    this.front.refusals.tell(socket.remoteAddress ?? "", reason, reason, why);
+    return `${reason}: ${why}`;
+  }
+
+  private lookUp(nowMs: number): void {
+    this.lookedUpMs = nowMs;
+    const { hosts, front } = this;
+    const tell = (): void => front.reserve([...hosts.values()].flat());
+    for (const host of hosts.keys()) {
+      if (isIP(host) !== 0) hosts.set(host, [host]);
+      else
+        this.options.lookup(host, { all: true }, (error, found) => {
+          if (error !== null || !Array.isArray(found) || hosts !== this.hosts) return;
+          hosts.set(
+            host,
+            found.map(({ address }) => address),
+          );
+          tell();
+        });
+    }
+    tell();
+  }
+}

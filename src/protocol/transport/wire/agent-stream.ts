@@ -1,0 +1,137 @@
+/**
+ * What travels on the stream between an agent and a witness, as bytes and back: agents speak in `AgentFrame`s, a
+ * witness answers each with a `WitnessFrame`, which may carry a reply. Both readers take any bytes at all and never
+ * throw.
+ */
+import type { AgentReply, AgentReport } from "../../../core/model/agent.js";
+import type { BalancerAnswer, BalancerOrder } from "../../../kinds/balancers/contract.js";
+import {
+  count,
+  flag,
+  inline,
+  type MessageCodec,
+  message,
+  nullable,
+  oneOf,
+  only,
+  optional,
+  union,
+  wireObject,
+} from "../../protobuf/codec.js";
+import { hasTooManyFields } from "../field-count.js";
+import { agentReply, agentReport } from "./agent.js";
+import { type Ack, clockMs, type Decoded, decodeWire } from "./frame.js";
+import { incarnation, name, text } from "./text.js";
+import { AGENT_FRAME, pack, WITNESS_FRAME } from "./types.js";
+
+/** Full name of the stream method. */
+export const AGENT_STREAM_PATH = "/pointsman.v1.AgentTransport/Stream";
+/** The oldest reader that understands what this version of an agent writes. */
+export const AGENT_PROTOCOL = 1;
+
+/** Who speaks to whom: the first frame of each stream. */
+export interface AgentHello {
+  readonly protocol: number;
+  readonly cluster: string;
+  readonly agent: string;
+  readonly site: string;
+  /** The witness that the agent takes this one for. */
+  readonly to: string;
+  /** Random number of the agent's incarnation. */
+  readonly incarnation: number;
+}
+
+/** An order, or the answer to the order with that number. */
+export type Numbered<T> = T & { readonly id: number };
+
+export interface AgentFrame {
+  /** The agent's monotonic clock. Unit: ms. */
+  readonly sentMs: number;
+  readonly body:
+    | { readonly kind: "hello"; readonly hello: AgentHello }
+    | { readonly kind: "report"; readonly report: AgentReport }
+    | { readonly kind: "answer"; readonly answer: Numbered<BalancerAnswer> }
+    /** A sign of life. */
+    | { readonly kind: "ping" };
+}
+
+export interface WitnessFrame extends Ack {
+  readonly reply: AgentReply | null;
+  /** In the answer to the hello: whether this witness may only be reached with TLS (io/tls/pins.ts). */
+  readonly tlsRequired?: boolean;
+  readonly order?: Numbered<BalancerOrder>;
+}
+
+const FLOOD = { kind: "refused", unreadable: true, reason: "too many fields in one message" } as const;
+
+const hello = message<AgentHello>({
+  protocol: count,
+  cluster: name,
+  agent: name,
+  site: name,
+  to: name,
+  incarnation,
+});
+
+type Body = AgentFrame["body"];
+const spoken = union<Exclude<Body, { kind: "ping" }>>("body", {
+  hello: only("hello", hello),
+  report: only("report", agentReport),
+  answer: only(
+    "answer",
+    message<Numbered<BalancerAnswer>>({
+      id: count,
+      code: name,
+      message: text,
+      changed: flag,
+      sessions: count,
+    }),
+  ),
+});
+const body: MessageCodec<Body> = {
+  encode: (value) => (value.kind === "ping" ? {} : spoken.encode(value)),
+  decode: (wire) => {
+    const kind = wireObject(wire)["body"];
+    // What a newer agent says and this version does not know is a sign of life, too.
+    return kind === "hello" || kind === "report" || kind === "answer"
+      ? spoken.decode(wire)
+      : { kind: "ping" };
+  },
+};
+
+const agentFrame = message<AgentFrame>({ sentMs: clockMs, body: inline(body) });
+const witnessFrame = message<WitnessFrame>({
+  frames: count,
+  heldMs: clockMs,
+  reply: nullable(agentReply),
+  tlsRequired: optional(flag),
+  order: optional(
+    message<Numbered<BalancerOrder>>({
+      id: count,
+      action: oneOf(["check", "drain", "switch", "verify"]),
+      group: name,
+      site: name,
+      epoch: count,
+    }),
+  ),
+});
+
+/** The bytes of a frame. */
+export function encodeAgentFrame(frame: AgentFrame): Buffer {
+  return pack(AGENT_FRAME, agentFrame, frame);
+}
+
+/** The frame in `bytes`. */
+export function decodeAgentFrame(bytes: Uint8Array): Decoded<AgentFrame> {
+  return hasTooManyFields(bytes, AGENT_FRAME) ? FLOOD : decodeWire(AGENT_FRAME, bytes, agentFrame);
+}
+
+/** The bytes of an answer. */
+export function encodeWitnessFrame(frame: WitnessFrame): Buffer {
+  return pack(WITNESS_FRAME, witnessFrame, frame);
+}
+
+/** The answer in `bytes`. */
+export function decodeWitnessFrame(bytes: Uint8Array): Decoded<WitnessFrame> {
+  return hasTooManyFields(bytes, WITNESS_FRAME) ? FLOOD : decodeWire(WITNESS_FRAME, bytes, witnessFrame);
+}

@@ -1,0 +1,144 @@
+/**
+ * Reports of agents and replies to them: on the agents' own streams, and between witnesses that pass them on.
+ *
+ * An agent is less trusted than a witness: whatever it claims is range-checked here, and judged by the grantor of
+ * leases.
+ */
+import type {
+  AgentGroupReply,
+  AgentGroupReport,
+  AgentReply,
+  AgentReport,
+  LeaseRequest,
+  Order,
+  OrderOutcome,
+} from "../../../core/model/agent.js";
+import type { LeaseTerms } from "../../../core/model/lease.js";
+import { FAULTS_MAX, type HostFault } from "../../../core/model/readiness.js";
+import type { StepKey, StepName, StepOutcome } from "../../../core/model/state.js";
+import { AGENT_GROUPS_MAX, GROUP_ORDERS_MAX } from "../../../io/limits/peers.js";
+import {
+  type Codec,
+  checked,
+  count,
+  epochCount,
+  flag,
+  indexCount,
+  inline,
+  list,
+  type MessageCodec,
+  message,
+  missingIfEmpty,
+  nullable,
+  oneOf,
+  optional,
+  real,
+} from "../../protobuf/codec.js";
+import { incarnation, name, site, text } from "./text.js";
+
+/** No lease and no hook takes longer than a day. */
+const millis = real(0, 86_400_000);
+
+const keyWithoutGroup = message<Omit<StepKey, "group">>({
+  epoch: epochCount,
+  // An agent runs no other steps.
+  step: oneOf<StepName>(["drain", "promote"]),
+  attempt: count,
+});
+/** OrderKey. The group stands once, in the message around it, from which `inGroup` takes it. */
+const key: Codec<StepKey> = {
+  encode: keyWithoutGroup.encode,
+  decode: (wire) => ({ group: "", ...keyWithoutGroup.decode(wire) }),
+};
+
+function inGroup<T extends { readonly key: StepKey }>(group: string, items: readonly T[]): readonly T[] {
+  return items.map((item) => ({ ...item, key: { ...item.key, group } }));
+}
+
+const outcome = message<OrderOutcome>({
+  key,
+  outcome: inline(
+    message<Omit<StepOutcome, "reached">>({
+      kind: oneOf(["done", "failed", "unknown"]),
+      code: text,
+      message: text,
+      retriable: flag,
+      detail: text,
+    }),
+  ),
+});
+
+/** It stands in the replicated log, and in the labels of metrics. */
+const faultCode = checked(text, (code) => (/^\w{1,64}$/.test(code) ? null : "is not a code"));
+
+const claim = message<AgentGroupReport>({
+  group: name,
+  seen: epochCount,
+  renew: nullable(message<LeaseRequest>({ ask: count, epoch: epochCount, leaseMs: millis })),
+  serving: nullable(epochCount),
+  released: epochCount,
+  trouble: nullable(text),
+  outcomes: list(outcome, GROUP_ORDERS_MAX),
+  found: optional(text),
+  faults: missingIfEmpty(
+    list(message<HostFault>({ code: faultCode, message: text, blocks: flag }), FAULTS_MAX),
+  ),
+});
+
+/** AgentReport. */
+export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
+  agent: name,
+  incarnation,
+  seq: count,
+  groups: list(
+    {
+      encode: claim.encode,
+      decode: (wire) => {
+        const value = claim.decode(wire);
+        return { ...value, outcomes: inGroup(value.group, value.outcomes) };
+      },
+    },
+    AGENT_GROUPS_MAX,
+  ),
+  hardware: optional(text),
+});
+
+const order = message<Order>({
+  key,
+  plan: oneOf(["initial", "failover", "failback", "switchover", "rollback"]),
+  from: nullable(site),
+  to: site,
+  reason: text,
+  deadlineMs: millis,
+});
+
+const word = message<AgentGroupReply>({
+  group: name,
+  held: nullable(epochCount),
+  over: epochCount,
+  renewed: nullable(count),
+  serve: flag,
+  coming: nullable(epochCount),
+  primary: nullable(site),
+  orders: list(order, GROUP_ORDERS_MAX),
+});
+
+/** AgentReply. */
+export const agentReply: MessageCodec<AgentReply> = message<AgentReply>({
+  agent: name,
+  incarnation,
+  seq: count,
+  index: indexCount,
+  terms: inline(message<LeaseTerms>({ leaseMs: millis, renewEveryMs: millis, maxClockDrift: real(0, 1) })),
+  groups: list(
+    {
+      encode: word.encode,
+      decode: (wire) => {
+        const value = word.decode(wire);
+        return { ...value, orders: inGroup(value.group, value.orders) };
+      },
+    },
+    AGENT_GROUPS_MAX,
+  ),
+  holderHardware: optional(text),
+});

@@ -1,0 +1,53 @@
+/**
+ * How a witness or an agent is asked to stop, and closes what it opened.
+ */
+import type { Log } from "../io/log/log.js";
+
+/** Ends something that was opened. */
+export type Closer = () => Promise<void> | void;
+
+/** What does not close within this time is left to the end of the process. */
+const CLOSE_MS = 5000;
+
+/** SIGHUP: the terminal was closed. */
+const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+
+/**
+ * The first signal, or the end of the parent that started us over IPC, calls `stop`; each later one calls `stopAtOnce`.
+ * Gives the function that ends this.
+ */
+export function onStopSignal(log: Log, stop: () => void, stopAtOnce: () => void): () => void {
+  let wasAsked = false;
+  const onSignal = (why: string): void => {
+    if (wasAsked) return stopAtOnce();
+    wasAsked = true;
+    log.info({}, `stopping: ${why}`);
+    stop();
+  };
+  const onDisconnect = (): void => onSignal("the parent process is gone");
+  for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
+  if (process.connected) process.on("disconnect", onDisconnect);
+  return () => {
+    for (const signal of STOP_SIGNALS) process.off(signal, onSignal);
+    process.off("disconnect", onDisconnect);
+  };
+}
+
+/** Closes everything, what was opened last first. Never rejects. */
+export async function closeAll(closers: readonly Closer[], log: Log): Promise<void> {
+  for (const close of closers.toReversed()) {
+    const late = new Promise<"late">((resolve) => setTimeout(() => resolve("late"), CLOSE_MS).unref());
+    try {
+      if ((await Promise.race([close(), late])) === "late")
+        log.warn(
+          { code: "close" },
+          `a part of this witness did not close within ${CLOSE_MS / 1000} s; it stops all the same`,
+        );
+    } catch (thrown) {
+      log.warn(
+        { code: "close", err: thrown },
+        "a part of this witness failed to close; it stops all the same",
+      );
+    }
+  }
+}

@@ -1,0 +1,134 @@
+/**
+ * What is wrong according to a status report and how bad that is, in a few words each: for the summary of
+ * `pointsman status`, and for `--check`, whose reader is a pager. What to do about it is said by warnings.ts. Pure.
+ */
+
+import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import type { SiteVerdict } from "../core/model/observation.js";
+import { hasProblem } from "../core/model/status-filter.js";
+import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
+import { listed, span } from "./format.js";
+import { obstacleWords } from "./readiness.js";
+import { clusterWarnings, UNRECOGNIZED_WARNING } from "./warnings.js";
+
+/** `critical`: a group does not serve, or would not fail over although it should. */
+export interface Finding {
+  readonly level: "warning" | "critical";
+  readonly text: string;
+}
+
+/** A switch that runs for longer waits for something that does not come. Unit: ms. */
+const SWITCH_LONG_MS = 300_000;
+
+/** A cluster without a leader for a shorter time is about to elect one. Unit: ms. */
+const ELECTION_MS = 10_000;
+
+/** All that is wrong, the worst first. */
+export function findingsOf(status: StatusReport): Finding[] {
+  if (status.raft.leader === null) {
+    const { witness, leaderContactAgeMs } = status;
+    const heard = leaderContactAgeMs === null ? "never" : `${span(leaderContactAgeMs)} ago`;
+    const text = `no witness leads, so nothing fails over (${witness} last heard from a leader: ${heard})`;
+    const isElection = leaderContactAgeMs !== null && leaderContactAgeMs < ELECTION_MS;
+    return [isElection ? warning(text) : critical(text)];
+  }
+  const all = [
+    ...status.groups.flatMap((report) =>
+      groupFindings(report, status.clusterTimeMs).map(({ level, text }) => ({
+        level,
+        text: `${report.group.id}: ${text}`,
+      })),
+    ),
+    ...clusterWarnings(status).map((text) => warning(text)),
+    ...(isEmpty(status) ? [warning("no group is configured")] : []),
+  ];
+  return [
+    ...all.filter(({ level }) => level === "critical"),
+    ...all.filter(({ level }) => level === "warning"),
+  ];
+}
+
+/** The cluster has no groups; a filter may let none pass although it has. */
+export function isEmpty({ selection, groups }: StatusReport): boolean {
+  return (selection?.configured ?? groups.length) === 0;
+}
+
+/** What is wrong with one group. */
+export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
+  const { group, sites, standing } = report;
+  const { failedSites, plan, proposal, routed } = group;
+  const primary = primaryOf(report);
+  const verdict = sites.find(({ site }) => site === primary)?.verdict;
+  const isMoving = plan?.status === "running" || standing.action === "switch";
+  const found: Finding[] = [];
+
+  if (sites.length > 0 && sites.every((site) => site.verdict === "down"))
+    found.push(critical("all sites are down"));
+  else if (!isMoving && primary === null) found.push(critical(`no site is primary [${standing.code}]`));
+  else if (!isMoving && verdict === "down")
+    found.push(critical(`${primary} is primary and down, and no site takes over [${standing.code}]`));
+  if (plan?.status === "failed")
+    found.push(critical(`the ${plan.kind} to ${plan.to} failed: ${withoutSentence(plan.endReason)}`));
+  if (!isMoving && primary !== null && routed !== null && routed.site !== primary)
+    found.push(critical(`the names point to ${routed.site}, and ${primary} is primary`));
+
+  if (plan?.status === "running") {
+    const forMs = nowMs - plan.startedAtMs;
+    const text = `${plan.kind === "initial" ? "the first switch" : `a ${plan.kind}`} to ${plan.to} has been running for ${span(forMs)}`;
+    found.push(forMs > SWITCH_LONG_MS ? critical(text) : warning(text));
+  } else if (standing.action === "switch") found.push(warning(standing.message));
+  if (group.mode === "hold") found.push(warning(`on hold: ${group.holdReason ?? "no reason was kept"}`));
+  if (proposal !== null && proposal.rejected === null)
+    found.push(warning(`a ${proposal.plan} to ${proposal.to} waits for approval`));
+  if (primary !== null && verdict !== "down" && verdict !== "up")
+    found.push(warning(`no majority knows whether ${primary}, which is primary, is up`));
+  const { site, obstacles } = successorOf(report);
+  if (primary !== null && site === null && obstacles.length > 0)
+    found.push(warning(`no site could take over: ${obstacles.join(", ")}`));
+  else if (failedSites.length > 0) found.push(warning(`${listed(failedSites)} failed to take over`));
+  if (standing.noteworthy && found.length === 0) found.push(warning(standing.message));
+  const { state, obstacles: [stopper] = [], warnings: [fault] = [] } = report.readiness ?? {};
+  if (state === "not_ready" && stopper !== undefined && (found.length === 0 || stopper.witnesses.length > 0))
+    found.push(warning(`not ready for a failover: ${obstacleWords(stopper)}`));
+  else if (fault !== undefined) found.push(warning(obstacleWords(fault)));
+  if (hasUnrecognized(report)) found.push(warning(UNRECOGNIZED_WARNING));
+  return found;
+}
+
+/** The group has a problem, or a state that this release cannot judge. */
+export function isTroubled(report: GroupReport): boolean {
+  return hasProblem(report) || hasUnrecognized(report);
+}
+
+/** "route failed after 1 attempt [foreign_change]", without the long sentence after the code. */
+function withoutSentence(reason: string | null): string {
+  return reason?.replace(/(\[\w+\]): .*/, "$1") ?? "no reason was kept";
+}
+
+/** The site that has the ticket, or null. */
+export function primaryOf({ group: { ticket } }: GroupReport): string | null {
+  return ticket.status === "held" ? ticket.site : null;
+}
+
+/** The site that would take over next, as far as a status tells; null: none, and what stands in the way of each. */
+export function successorOf(report: GroupReport): {
+  readonly site: SiteVerdict | null;
+  readonly obstacles: readonly string[];
+} {
+  const obstacles: string[] = [];
+  for (const site of report.sites) {
+    if (site.site === primaryOf(report)) continue;
+    const isUnfit = site.targets.some(
+      ({ forPromotion, verdict }) => forPromotion === true && verdict !== "up",
+    );
+    if (report.group.failedSites.includes(site.site)) obstacles.push(`${site.site} failed to take over`);
+    else if (site.verdict === "unknown") obstacles.push(`${site.site} is neither up nor down for a majority`);
+    else if (site.verdict !== "up") obstacles.push(`${site.site} is ${site.verdict}`);
+    else if (isUnfit) obstacles.push(`${site.site} fails its checks for promotion`);
+    else return { site, obstacles: [] };
+  }
+  return { site: null, obstacles };
+}
+
+const warning = (text: string): Finding => ({ level: "warning", text });
+const critical = (text: string): Finding => ({ level: "critical", text });

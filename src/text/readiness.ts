@@ -1,0 +1,62 @@
+/** A group's readiness in words. Pure. */
+
+import type { Obstacle, Outage, Readiness } from "../core/model/readiness.js";
+import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
+import { plural, span } from "./format.js";
+import type { Paint } from "./terminal.js";
+
+/** "ready: b in about 4 s", or the worst that stops it. */
+function readinessWords({ state, to, needsApproval, outage, obstacles: [worst] }: Readiness): string {
+  if (worst !== undefined)
+    return `${state === "pending" ? "not ready yet" : "NOT READY"}: ${obstacleWords(worst)}`;
+  if (hasUnrecognized(state)) return `readiness: ${state}`;
+  if (needsApproval || outage === null) return `ready: ${to}, after your approval`;
+  return `ready: ${to} in about ${roughly(outage.serviceMs)}`;
+}
+
+/** The same in a few words, which many groups have in common. */
+export function readinessInBrief(readiness: Readiness): string {
+  const [worst] = readiness.obstacles;
+  if (worst === undefined) return readinessWords(readiness);
+  return `${readiness.state === "pending" ? "not ready yet" : "NOT READY"} [${worst.code}]`;
+}
+
+/** The sentence, who found it, and the code. */
+export function obstacleWords({ code, message, witnesses }: Obstacle): string {
+  return `${message}${witnesses.length === 0 ? "" : ` (found by ${witnesses.join(", ")})`} [${code}]`;
+}
+
+/** The answer, then each further obstacle and each warning in a line of its own. */
+export function renderReadiness(readiness: Readiness, paint: Paint): string[] {
+  const colour =
+    readiness.state === "not_ready" || hasUnrecognized(readiness.state)
+      ? paint.yellow
+      : (text: string): string => text;
+  return [
+    colour(readinessWords(readiness)),
+    ...readiness.obstacles.slice(1).map((one) => colour(`  also: ${obstacleWords(one)}`)),
+    ...readiness.warnings.map((one) => paint.yellow(`  warning: ${obstacleWords(one)}`)),
+  ];
+}
+
+/** How the expected time without service comes about. */
+export function renderOutage({
+  serviceMs,
+  siteMs,
+  switchMs,
+  measuredMoves: moves,
+  cacheMs,
+}: Outage): string[] {
+  return [
+    `without service for about ${roughly(serviceMs)} if a service fails, or ${roughly(siteMs)} if the whole site does`,
+    moves === 0
+      ? "the time of the switch itself is not included: measure it with `pointsman drill`"
+      : `the switch itself takes ${span(switchMs)} of that, going by the last ${moves === 1 ? "move" : plural(moves, "move")}`,
+    ...(cacheMs === 0 ? [] : [`DNS caches may keep the old answer for up to ${span(cacheMs)} longer`]),
+  ];
+}
+
+/** Whole seconds: the estimate is no better than that. */
+export function roughly(ms: number): string {
+  return ms < 60_000 ? `${Math.max(1, Math.round(ms / 1000))} s` : span(ms);
+}

@@ -1,0 +1,124 @@
+/**
+ * The state of the cluster in one to three lines: who is primary, whether it could fail over now, and what is wrong.
+ * Pure.
+ */
+import { shortened } from "../core/base/shortened.js";
+import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { PROFILES } from "../schema/defaults.js";
+import { findingsOf, isTroubled, primaryOf, successorOf } from "./findings.js";
+import { plural, span } from "./format.js";
+import { FEW_GROUPS } from "./overview.js";
+import { readinessInBrief } from "./readiness.js";
+import { type Paint, printable } from "./terminal.js";
+
+/** A witness of an older release tells no readiness, nor the times that it depends on: these are usual. */
+const { stabilityMs: STABILITY_MS, holdDownMs: HOLD_DOWN_MS } = PROFILES.wan;
+/** More groups than these are counted. */
+const NAMED_MAX = 5;
+/** Of many groups, so many different things are said in one line. */
+const SAYINGS_MAX = 4;
+
+/** Stands above everything else in `pointsman status`. */
+export function renderSummary(report: StatusReport, paint: Paint): string[] {
+  const status = printable(report);
+  const [worst, ...others] = findingsOf(status);
+  const lines: string[] = [];
+  const isLed = status.raft.leader !== null;
+  const isMany = status.groups.length > FEW_GROUPS;
+  const { matching = status.groups.length, configured = matching } = status.selection ?? {};
+  if (isMany || matching > status.groups.length) {
+    const troubled = status.groups.filter(isTroubled).length;
+    const left = configured === matching ? "" : ` (of ${configured} in all)`;
+    const counts = `${matching - troubled} fine, ${troubled} not${left}`;
+    lines.push(`groups    ${isLed ? "" : "when there was a leader: "}${counts}`);
+  }
+  if (status.groups.length > 0) {
+    const primary = byWords(status.groups, (one) => primaryOf(one) ?? "NONE");
+    lines.push(isLed ? `primary   ${primary}` : `primary   when there was a leader: ${primary}`);
+    if (isLed)
+      lines.push(
+        `failover  ${byWords(status.groups, (one) => failoverWords(one, status.clusterTimeMs, isMany))}`,
+      );
+  }
+  if (worst !== undefined) {
+    const colour = worst.level === "critical" ? paint.red : paint.yellow;
+    lines.push(colour(`${worst.level.padEnd(8)}  ${worst.text}${more(others.length)}`));
+  }
+  return lines;
+}
+
+/** What a monitoring plugin prints and how it exits. */
+export interface CheckResult {
+  readonly state: "ok" | "warning" | "critical" | "unknown";
+  readonly exit: number;
+  readonly message: string;
+}
+
+/** The exit codes that monitoring systems give a meaning to. */
+const CHECK_EXIT = { ok: 0, warning: 1, critical: 2, unknown: 3 } as const;
+
+/** The worst that is wrong, or who is primary. */
+export function checkStatus(report: StatusReport): CheckResult {
+  const status = printable(report);
+  const [worst, ...others] = findingsOf(status);
+  if (worst === undefined && status.groups.length === 0) return checkResult("ok", "no group matches");
+  if (worst === undefined)
+    return checkResult("ok", `primary ${byWords(status.groups, (one) => primaryOf(one) ?? "")}`);
+  return checkResult(worst.level, `${worst.text}${more(others.length)}`);
+}
+
+/** A result with its exit code. */
+export function checkResult(state: CheckResult["state"], message: string): CheckResult {
+  return { state, exit: CHECK_EXIT[state], message };
+}
+
+function more(count: number): string {
+  return count === 0 ? "" : ` (and ${count} more)`;
+}
+
+/** Whether the group would move by itself if its primary failed now. `isMany`: without times, which all differ. */
+function failoverWords(report: GroupReport, nowMs: number, isMany: boolean): string {
+  const { group, fence } = report;
+  if (group.plan?.status === "running") return `under way to ${group.plan.to}`;
+  if (report.readiness !== undefined) return readinessInBrief(report.readiness);
+  if (group.ticket.site === null) return "impossible, there is no primary yet";
+  const { site, obstacles } = successorOf(report);
+  if (site === null) return `impossible, ${obstacles.join(", ") || "there is no other site"}`;
+  if (group.mode === "hold") return "impossible, on hold";
+  if (fence === "agent" && group.ticket.ungated !== undefined)
+    return `impossible before all agents at ${group.ticket.site} have run`;
+  const approval = group.mode === "approve" ? ", after your approval" : "";
+  const upMs = nowMs - (site.sinceMs ?? nowMs);
+  const switchMs = group.lastSwitchAtMs === null ? HOLD_DOWN_MS : nowMs - group.lastSwitchAtMs;
+  const recent =
+    switchMs < HOLD_DOWN_MS
+      ? `, perhaps not yet: the last switch was ${isMany ? "recent" : `${span(switchMs)} ago`}`
+      : upMs < STABILITY_MS
+        ? `, perhaps not yet: up for only ${isMany ? "a short time" : span(upMs)}`
+        : "";
+  return `possible to ${site.site}${approval}${recent}`;
+}
+
+/** "shop, files: lyon; mail: paris": groups of which the same is said stand together. */
+function byWords(groups: readonly GroupReport[], words: (report: GroupReport) => string): string {
+  const together = new Map<string, string[]>();
+  for (const report of groups) {
+    const said = words(report);
+    const names = together.get(said) ?? [];
+    names.push(report.group.id);
+    together.set(said, names);
+  }
+  const sayings = [...together];
+  const isMany = groups.length > FEW_GROUPS;
+  if (isMany) sayings.sort(([, one], [, other]) => other.length - one.length);
+  const left = isMany ? sayings.splice(SAYINGS_MAX).flatMap(([, names]) => names) : [];
+  const parts = sayings.map(([said, names]) =>
+    isMany && names.length > NAMED_MAX ? `${names.length} groups: ${said}` : `${someNames(names)}: ${said}`,
+  );
+  return [...parts, ...(left.length === 0 ? [] : [`and ${plural(left.length, "other group")}`])].join("; ");
+}
+
+/** "a, b, c, d, e and 7 more". */
+export function someNames(names: readonly string[]): string {
+  return shortened(names, NAMED_MAX);
+}

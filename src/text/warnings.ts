@@ -1,0 +1,150 @@
+/**
+ * What is wrong according to a status report, and what to do about it: whole cluster first, then each group. Pure.
+ */
+
+import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
+import { instant, listed, span } from "./format.js";
+import { memberWarnings } from "./members.js";
+import { tlsWarnings } from "./tls.js";
+
+/** Contact with the leader older than this makes the whole report doubtful. Unit: ms. */
+const CONTACT_OLD_MS = 5_000;
+/** Committed and not yet applied: a witness that is this far behind shows the past. */
+const APPLY_LAG = 100;
+
+/** A state that this release cannot judge never counts as fine. */
+export const UNRECOGNIZED_WARNING =
+  "the witness reports a state that this command does not know: use the command of the witness's release";
+
+/** Warnings about the cluster and the answering witness. */
+export function clusterWarnings(status: StatusReport): string[] {
+  const { raft, witness } = status;
+  const warnings: string[] = [];
+  const heard =
+    status.leaderContactAgeMs === null
+      ? "has never heard from one"
+      : `last heard from one ${span(status.leaderContactAgeMs)} ago`;
+  if (raft.leader === null) {
+    warnings.push(
+      `${witness} knows no leader (${heard}): nothing can be decided, and what follows may be old. Check that most witnesses are running and can reach each other`,
+    );
+  } else if (status.leaderContactAgeMs !== null && status.leaderContactAgeMs > CONTACT_OLD_MS) {
+    warnings.push(
+      `${witness} last heard from the leader ${span(status.leaderContactAgeMs)} ago: this report may be old. Ask another witness (--address)`,
+    );
+  }
+  if (hasUnrecognized({ ...status, groups: [] })) warnings.push(UNRECOGNIZED_WARNING);
+  if (raft.noVoice !== null) warnings.push(raft.noVoice);
+  if (raft.recovering) {
+    warnings.push(
+      `${witness} has lost part of its log, and does not vote until it has it back. Check its disk`,
+    );
+  }
+  if (raft.disk.stalledMs !== null) {
+    warnings.push(
+      `the disk of ${witness} has not finished a write for ${span(raft.disk.stalledMs)}: ${witness} does not vote meanwhile, and cannot lead. Check the disk`,
+    );
+  }
+  if (raft.commit - raft.applied > APPLY_LAG) {
+    warnings.push(
+      `this report is old: ${witness} has applied the log only up to ${raft.applied} of ${raft.commit}. Ask another witness (--address)`,
+    );
+  }
+  if (status.configRefusal !== null) {
+    warnings.push(refusedConfigWarning(status.configRefusal));
+  } else if (status.configVersion === null) {
+    warnings.push("no configuration is replicated yet: the first leader does that");
+  } else if (status.configDiffers) {
+    warnings.push(
+      `the configuration file of ${witness} differs from version ${status.configVersion}, which the cluster uses. Copy the right file to all witnesses, with a higher "version" if it is new, and restart them one by one. After a change of members, list the witnesses in it as \`pointsman members\` shows them`,
+    );
+  }
+  for (const { site, by, reason, sinceWallMs } of status.maintenance ?? []) {
+    warnings.push(
+      `site ${site} has been under maintenance since ${instant(sinceWallMs)} (${by}${reason === "" ? "" : `: ${reason}`}): no group fails over to it. When the work is done: pointsman drain-site ${site} --back`,
+    );
+  }
+  warnings.push(...memberWarnings(status.members, status.clusterTimeMs));
+  for (const record of status.witnesses) {
+    const age = span(status.clusterTimeMs - record.sinceMs);
+    if (record.stale) {
+      warnings.push(
+        `${record.witness} is stale: nothing was heard from it for ${age}, so what it sees counts as unknown. Is it running and connected?`,
+      );
+    } else if (record.abstaining) {
+      warnings.push(
+        `${record.witness} has abstained for ${age}: it stood still for a while, and what it saw before does not count`,
+      );
+    }
+  }
+  for (const { witness: peer, slowMs } of raft.peers) {
+    if (slowMs !== null)
+      warnings.push(`${peer} answers, but has written nothing for ${span(slowMs)}. Check its disk`);
+  }
+  const silent = raft.peers
+    .filter((peer) => (!peer.active || peer.silentMs !== null) && peer.witness !== witness)
+    .map((peer) => (peer.silentMs === null ? peer.witness : `${peer.witness} for ${span(peer.silentMs)}`));
+  if (silent.length > 0) warnings.push(`the leader hears nothing from ${listed(silent)}`);
+  for (const { receiver, owed, failing } of status.receivers ?? []) {
+    if (failing !== null)
+      warnings.push(
+        `receiver ${receiver} has not been notified since ${instant(failing.sinceWallMs)}, and ${owed === 1 ? "1 event waits" : `${owed} events wait`} for it (${failing.error}). The witnesses keep trying; test it with \`pointsman notify test ${receiver}\``,
+      );
+  }
+  return [...warnings, ...tlsWarnings(status.tls)];
+}
+
+/** That the newer configuration file of the answering witness is not used. `refusal`: why, and what to do. */
+export function refusedConfigWarning(refusal: string): string {
+  return `the new configuration file is not used yet: ${refusal}. The leader applies the file automatically once nothing blocks it`;
+}
+
+/** Warnings about one group, beside its standing, which has a line of its own. */
+export function groupWarnings(report: GroupReport): string[] {
+  const { group } = report;
+  const warnings: string[] = [];
+  if (hasUnrecognized(report)) warnings.push(UNRECOGNIZED_WARNING);
+  if (group.mode === "hold") {
+    warnings.push(
+      `on hold, no automatic switch before \`pointsman resume ${group.id}\`: ${group.holdReason ?? "no reason was kept"}`,
+    );
+  }
+  const { proposal } = group;
+  if (proposal !== null && proposal.rejected === null) {
+    warnings.push(
+      `a switch to ${proposal.to} waits for your answer: pointsman approve ${group.id} --to ${proposal.to}, or pointsman reject ${group.id} --reason WHY`,
+    );
+  }
+  if (group.ticket.status === "revoked") {
+    warnings.push(
+      `no site is primary: the ticket was taken from ${group.ticket.site ?? "nobody"}, and no site has it yet`,
+    );
+  }
+  const { routed, ticket } = group;
+  if (ticket.status === "held" && routed !== null && routed.site !== ticket.site) {
+    warnings.push(
+      `the names were last pointed to ${routed.site} (epoch ${routed.epoch}), not to the primary ${ticket.site}`,
+    );
+  }
+  const problem = group.outdated?.problem;
+  if (problem !== undefined) {
+    warnings.push(
+      `the changed records are not written yet, and the leader keeps trying [${problem.code}]: ${problem.message}`,
+    );
+  }
+  const failingNew = report.sites.flatMap(({ targets }) =>
+    targets.filter(({ isNew, verdict }) => isNew === true && verdict === "down"),
+  );
+  if (failingNew.length > 0) {
+    warnings.push(
+      `${failingNew.length === 1 ? "a new check has" : "new checks have"} not passed yet: ${listed(failingNew.map(({ target }) => target))}. The primary site does not count as down because of that, but a site that fails one cannot take over. Is the address right?`,
+    );
+  }
+  if (group.failedSites.length > 0) {
+    warnings.push(
+      `${listed(group.failedSites)} failed to take over. To let the group move there again: pointsman resume ${group.id}`,
+    );
+  }
+  return warnings;
+}

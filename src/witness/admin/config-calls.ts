@@ -1,0 +1,114 @@
+/**
+ * The calls about the configuration. A document comes as a stream, because a single request may have only 64 KiB.
+ */
+import { isUtf8 } from "node:buffer";
+import { type AdminResponse, type Refusal, refuse } from "../../core/model/admin.js";
+import { DOCUMENT_BYTES_MAX } from "../../io/limits/files.js";
+import { isRefusal, readQuery } from "../../protocol/admin/requests.js";
+import { answerCodec } from "../../protocol/admin/wire.js";
+import {
+  type ConfigBackend,
+  type ConfigProposal,
+  configAdoption,
+  configProposal,
+  configQuery,
+  configReport,
+  configTrial,
+  documentPiece,
+} from "../../protocol/admin/wire-config.js";
+import type { Reader, WireObject } from "../../protocol/protobuf/codec.js";
+import { askedBy } from "./roles.js";
+
+type Answer = Promise<WireObject | Refusal>;
+
+/** Each takes the request, a signal that nobody waits any more, the name of the caller, and what it reads. */
+export interface ConfigCalls {
+  get(wire: WireObject, signal: AbortSignal, caller: string, reader?: Reader): Answer;
+  try(stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string, reader?: Reader): Answer;
+  apply(stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string, reader?: Reader): Answer;
+  adopt(wire: WireObject, signal: AbortSignal, caller: string, reader?: Reader): Answer;
+}
+
+const NO_BACKEND = refuse("not_ready", "this server keeps no configuration");
+
+/** `isOpen`: callers without a login are let in. */
+export function configCalls(
+  backend: ConfigBackend | undefined,
+  hasTls: boolean,
+  isOpen: boolean,
+): ConfigCalls {
+  const proposalOf = async (stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string) => {
+    const read = refusalOfCaller(caller, isOpen) ?? (await readProposal(stream, signal));
+    return isRefusal(read) ? read : { ...read, by: askedBy(caller, read.by, hasTls) };
+  };
+  return {
+    async get(wire, signal, _caller, reader) {
+      const query = readQuery(configQuery, wire);
+      const report = isRefusal(query) ? query : ((await backend?.get(query, signal)) ?? NO_BACKEND);
+      return isRefusal(report) ? report : configReport.encode(report, reader);
+    },
+    async try(stream, signal, caller, reader) {
+      const proposal = await proposalOf(stream, signal, caller);
+      const trial = isRefusal(proposal) ? proposal : ((await backend?.try(proposal, signal)) ?? NO_BACKEND);
+      return isRefusal(trial) ? trial : configTrial.encode(trial, reader);
+    },
+    async apply(stream, signal, caller, reader) {
+      const proposal = await proposalOf(stream, signal, caller);
+      return isRefusal(proposal) ? proposal : encoded(reader, await backend?.apply(proposal, signal));
+    },
+    async adopt(wire, signal, caller, reader) {
+      const read = refusalOfCaller(caller, isOpen) ?? readQuery(configAdoption, wire);
+      if (isRefusal(read)) return read;
+      return encoded(reader, await backend?.adopt({ ...read, by: askedBy(caller, read.by, hasTls) }, signal));
+    },
+  };
+}
+
+function encoded(reader: Reader | undefined, response: AdminResponse = NO_BACKEND): WireObject | Refusal {
+  return response.kind === "refused" ? response : answerCodec(response.kind).encode(response, reader);
+}
+
+/** A document names programs to run. Without TLS, whoever reaches the port could do everything else, but not this. */
+function refusalOfCaller(caller: string, isOpen: boolean): Refusal | null {
+  if (isOpen && caller.startsWith("token "))
+    return refuse(
+      "not_allowed",
+      "in TLS mode prefer anybody can create a token, so a token cannot change the configuration: use the certificate of an admin, or run the command with sudo on the machine of a witness",
+    );
+  if (!caller.startsWith("unproven from ")) return null;
+  return refuse(
+    "not_allowed",
+    "changing the configuration needs the certificate of an admin or, without TLS, the local socket: run the command with sudo on the machine of a witness, or give --address with the path of admin.sock in its data directory",
+  );
+}
+
+async function readProposal(
+  stream: AsyncIterable<WireObject>,
+  signal: AbortSignal,
+): Promise<ConfigProposal | Refusal> {
+  const pieces: Uint8Array[] = [];
+  let first: WireObject | null = null;
+  let length = 0;
+  const messages = stream[Symbol.asyncIterator]();
+  const gone = new Promise<null>((resolve) =>
+    signal.addEventListener("abort", () => resolve(null), { once: true }),
+  );
+  for (;;) {
+    // A stream that is cancelled ends too, and half a document must not pass for a whole one.
+    const next = await Promise.race([messages.next().catch(() => null), gone]);
+    if (next === null || signal.aborted) return refuse("invalid", "the configuration did not arrive whole");
+    if (next.done === true) break;
+    first ??= next.value;
+    const piece = readQuery(documentPiece, next.value);
+    if (isRefusal(piece)) return piece;
+    // An empty piece counts, so that a stream of them ends.
+    length += piece.document?.length || 1024;
+    if (length > DOCUMENT_BYTES_MAX)
+      return refuse("invalid", `document is longer than ${DOCUMENT_BYTES_MAX} bytes`);
+    pieces.push(piece.document ?? new Uint8Array());
+  }
+  const document = Buffer.concat(pieces);
+  if (!isUtf8(document)) return refuse("invalid", "document is not UTF-8");
+  const rest = readQuery(configProposal, first ?? {});
+  return isRefusal(rest) ? rest : { ...rest, document: document.toString("utf8") };
+}

@@ -1,0 +1,66 @@
+/**
+ * Which role each call at the admin port needs, and who the history says asked.
+ *
+ * The witness that takes a call checks it before it passes a write on: the leader would only see that witness.
+ */
+import type { CallerRole } from "../../core/model/access.js";
+import { ADMIN_SERVICE, type AdminMethodName } from "../../protocol/admin/proto.js";
+import { TEXT_MAX } from "../../protocol/admin/requests.js";
+
+const NEEDED: Readonly<Record<AdminMethodName, CallerRole>> = {
+  Status: "viewer",
+  Explain: "viewer",
+  History: "viewer",
+  Moves: "viewer",
+  Watch: "viewer",
+  Plan: "viewer",
+  Members: "viewer",
+  // A nightly job must not be able to move traffic.
+  Backup: "viewer",
+  Switchover: "operator",
+  Hold: "operator",
+  Resume: "operator",
+  SetMaintenance: "operator",
+  Approve: "operator",
+  Reject: "operator",
+  Abort: "operator",
+  TransferLeader: "operator",
+  // It pages people.
+  TestNotify: "operator",
+  Beat: "heartbeat",
+  AddMember: "admin",
+  PromoteMember: "admin",
+  RemoveMember: "admin",
+  ReplaceMember: "admin",
+  Exercise: "admin",
+  GetConfig: "viewer",
+  TryConfig: "admin",
+  ApplyConfig: "admin",
+  AdoptConfig: "admin",
+  ListAccess: "admin",
+  GrantAccess: "admin",
+  RevokeAccess: "admin",
+};
+
+/** `path`: `/package.Service/Method`. Null: anybody may call it. */
+export function roleFor(path: string): CallerRole | null {
+  const [, service = "", method] = path.split("/");
+  // Load balancers have no certificate.
+  if (service === "grpc.health.v1.Health") return null;
+  if (service.startsWith("grpc.reflection.")) return "viewer";
+  return (service === ADMIN_SERVICE ? NEEDED[method as AdminMethodName] : undefined) ?? "admin";
+}
+
+/** What would pass for the policy's own decision, or for a proven name. */
+const RESERVED = /^(policy(?![\w.-])|(viewer|operator|admin)\/|token |local at |unproven from )/i;
+
+/**
+ * The `by` of a write: the name of the caller, then what it claimed. A cluster without TLS has no names to prove, and
+ * its programs read back what they wrote, so there the claim stands alone unless it is reserved.
+ */
+export function askedBy(caller: string, claimed: string, hasTls: boolean): string {
+  if (!hasTls && !RESERVED.test(claimed)) return claimed;
+  if (caller.endsWith(`/${claimed}`)) return caller;
+  const room = TEXT_MAX - `${caller} (says: )`.length;
+  return `${caller} (says: ${claimed.slice(0, room).replace(/\p{Surrogate}$/u, "")})`;
+}

@@ -1,0 +1,249 @@
+/**
+ * The admin server of a witness: the service pointsman.v1.Admin, the standard health service, and reflection,
+ * on one port and on the local socket.
+ *
+ * It knows nothing of Raft or policy: requests go to an `AdminBackend`, answers come back as data
+ * (core/model/admin.ts). calls.ts holds the handlers, watch.ts the stream, requests.ts the border,
+ * wire.ts the messages, grpc-status.ts the refusals, client/connection.ts the other end.
+ *
+ * Health: "" (the process) and "pointsman.v1.Admin" follow `setServing`, for load balancers and orchestrators.
+ */
+import { lookup } from "node:dns/promises";
+import type { Socket } from "node:net";
+import {
+  logVerbosity,
+  type Server,
+  ServerCredentials,
+  type ServerDuplexStream,
+  type ServerOptions,
+  type ServerWritableStream,
+  setLogVerbosity,
+  type UntypedServiceImplementation,
+} from "@grpc/grpc-js";
+import { loadSync } from "@grpc/proto-loader";
+import { ReflectionService } from "@grpc/reflection";
+import { HealthImplementation, protoPath as healthProtoPath } from "grpc-health-check";
+import {
+  ADMIN_ANSWER_BYTES,
+  ADMIN_CONNECTIONS_MAX,
+  ADMIN_REQUEST_BYTES,
+  FIRST_REQUEST_MS,
+} from "../../io/limits/tcp-ports.js";
+import { Front } from "../../io/listener/listener.js";
+import type { AdminLog } from "../../io/log/levels.js";
+import { Logins } from "../../io/tls/logins.js";
+import { ADMIN_SERVICE, adminPackage, adminService } from "../../protocol/admin/proto.js";
+import { parseAddress } from "../../protocol/transport/address.js";
+import { authorizing, type CheckCaller } from "./authorize.js";
+import { GuardedServer } from "./call-limits.js";
+import { type AdminBackend, AdminCalls } from "./calls.js";
+import { listenError } from "./error.js";
+import { listenLocally } from "./local-socket.js";
+import { describedFiles } from "./reflection.js";
+
+export type { AdminLog } from "../../io/log/levels.js";
+export type { AdminBackend } from "./calls.js";
+
+const OPTIONS: ServerOptions = {
+  "grpc.max_receive_message_length": ADMIN_REQUEST_BYTES,
+  "grpc.max_send_message_length": ADMIN_ANSWER_BYTES,
+  "grpc.max_concurrent_streams": 256,
+  // Finds clients that vanished without a word within half a minute, so that their watches end.
+  "grpc.keepalive_time_ms": 20_000,
+  "grpc.keepalive_timeout_ms": 10_000,
+};
+
+const LAST_BYTES_MS = 100;
+
+/** A running admin server. */
+export interface AdminServer {
+  /** The port that it listens on (the one given, or the one chosen for port 0). */
+  readonly port: number;
+  /** What the health service answers from now on. */
+  setServing(healthy: boolean): void;
+  /**
+   * Refuses new calls, ends the watches with `stopping`, waits up to `graceMs` for the calls in work, then closes all
+   * connections. Never rejects; a second call waits for the first.
+   */
+  close(graceMs: number): Promise<void>;
+}
+
+/** Starts to listen on `address` ("host:port"); throws `AdminServerError` when that fails. */
+export async function startAdminServer(options: {
+  readonly address: string;
+  readonly backend: AdminBackend;
+  readonly log: AdminLog;
+  readonly version: string;
+  /** Absent: there is no TLS, and everybody may do everything. */
+  readonly logins?: Logins;
+  /** The local socket, and the name of whoever calls there; absent: there is none. */
+  readonly local?: { readonly path: string; readonly name: string };
+}): Promise<AdminServer> {
+  const { address, backend, log, version, local, logins = new Logins(null, log) } = options;
+  const { endpoint } = logins;
+  quietGrpc();
+  const front: Front = new Front({
+    port: "admin",
+    connectionsMax: ADMIN_CONNECTIONS_MAX,
+    strangerMs: FIRST_REQUEST_MS,
+    // Anybody can make a request.
+    remembers: false,
+    log,
+    nowMs: () => performance.now(),
+    tls: endpoint === null ? undefined : { files: endpoint.files, protocol: "h2", minVersion: "TLSv1.2" },
+    serve: (socket) => serveRemote(socket),
+  });
+  const calls = new AdminCalls(backend, log, version, endpoint?.mode ?? null);
+  const health = new HealthImplementation({ "": "NOT_SERVING", [ADMIN_SERVICE]: "NOT_SERVING" });
+  const reflection = new ReflectionService(describedFiles(adminPackage(), loadSync(healthProtoPath)));
+  const servers: Server[] = [];
+
+  /** Gives the function that hands it a connection. */
+  function addServer(check: CheckCaller): (socket: Socket) => void {
+    const server = new GuardedServer(
+      { ...OPTIONS, interceptors: [authorizing(check)] },
+      {
+        onRequest: (remote) => front.identified(remote),
+        drop: (remote) => front.drop(remote),
+        onFault: (remote, thrown) =>
+          log.error(
+            { err: thrown, remote },
+            `a request from ${remote} could not be processed: ${String(thrown)}`,
+          ),
+      },
+    );
+    server.addService(adminService(), calls.handlers);
+    addHealth(health, server);
+    addReflection(reflection, server);
+    servers.push(server);
+    const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
+    return (socket) => injector.injectConnection(socket);
+  }
+
+  const serveRemote = addServer((remote, authorization, needed) =>
+    logins.check(
+      { port: "admin", address: remote.replace(/:\d+$/, ""), proof: front.proofOf(remote), authorization },
+      needed,
+    ),
+  );
+  const port = await listenAt(front, address);
+  log.info({ address, port }, "admin API listens");
+  // It has a server of its own: gRPC calls its clients "unknown", as it does those at the port that have just left.
+  const localListener =
+    local &&
+    (await listenLocally(
+      local.path,
+      addServer(() => ({ kind: "caller", name: local.name, role: "admin" })),
+    ).catch((error: Error) =>
+      log.warn(
+        { code: "admin_socket" },
+        `there is no local socket at ${local.path} (${error.message}): this witness can only be asked at ${address}`,
+      ),
+    ));
+  let closing: Promise<void> | null = null;
+
+  function setServing(healthy: boolean): void {
+    const status = healthy && closing === null ? "SERVING" : "NOT_SERVING";
+    health.setStatus("", status);
+    health.setStatus(ADMIN_SERVICE, status);
+  }
+
+  async function shutDown(graceMs: number): Promise<void> {
+    let timer: NodeJS.Timeout | undefined;
+    void front.stop();
+    localListener?.close();
+    await new Promise<void>((resolve) => {
+      timer = setTimeout(resolve, graceMs);
+      // When it calls back says nothing: with Node 24 at once, and never while a client watches the health. So our own
+      // calls decide, with a moment for their last bytes.
+      for (const server of servers) server.tryShutdown(() => {});
+      void calls.drain().then(() => setTimeout(resolve, LAST_BYTES_MS));
+    });
+    clearTimeout(timer);
+    for (const server of servers) server.forceShutdown();
+    await front.close();
+  }
+
+  return {
+    port,
+    setServing,
+    close(graceMs) {
+      closing ??= shutDown(graceMs);
+      setServing(false);
+      return closing;
+    },
+  };
+}
+
+/**
+ * grpc-js writes failures to stderr in a form of its own, among our JSON lines; whatever it says there also
+ * comes back as an error with a code. GRPC_VERBOSITY brings it back for those who debug.
+ */
+function quietGrpc(): void {
+  if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
+}
+
+/**
+ * The health service remembers each name that was ever watched. All that it does not know are one and the same to it,
+ * so that nobody fills the memory with names.
+ */
+function addHealth(health: HealthImplementation, server: Server): void {
+  addWith(health, server, "watch", (call: ServerWritableStream<{ service: string }, unknown>) => {
+    const { request } = call;
+    if (request.service !== "" && request.service !== ADMIN_SERVICE) request.service = "?";
+  });
+}
+
+/**
+ * The reflection service answers without end what nobody reads. Its streams are read on while their answers are read.
+ */
+function addReflection(reflection: ReflectionService, server: Server): void {
+  addWith(reflection, server, "ServerReflectionInfo", (call: ServerDuplexStream<unknown, unknown>) => {
+    call.on("data", () => {
+      if (call.writableNeedDrain) call.pause();
+    });
+    call.on("drain", () => call.resume());
+  });
+}
+
+/** Adds a library's service, one method of which does something more with each call before it serves it. */
+function addWith<Call>(
+  service: { addToServer(server: Server): void },
+  server: Server,
+  method: string,
+  first: (call: Call) => void,
+): void {
+  const addService: Server["addService"] = (definition, handlers) => {
+    const serve = handlers[method] as unknown as (call: Call) => void;
+    server.addService(definition, {
+      ...handlers,
+      [method]: (call: Call) => {
+        first(call);
+        serve(call);
+      },
+    } as unknown as UntypedServiceImplementation);
+  };
+  service.addToServer({ addService } as Server);
+}
+
+/** Listens on every address that the host has, as a client may try any of them; resolves with the port. */
+async function listenAt(front: Front, address: string): Promise<number> {
+  try {
+    const { host, port } = parseAddress(address, "admin", true);
+    let chosen = port;
+    let failure: unknown = null;
+    let isOpen = false;
+    for (const found of await lookup(host, { all: true })) {
+      try {
+        chosen = await front.listen({ host: found.address, port: chosen });
+        isOpen = true;
+      } catch (thrown) {
+        failure ??= thrown;
+      }
+    }
+    if (!isOpen) throw failure;
+    return chosen;
+  } catch (thrown) {
+    throw listenError(thrown, address);
+  }
+}

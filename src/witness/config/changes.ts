@@ -1,0 +1,281 @@
+/**
+ * Serves the calls about the configuration. The witness that is asked reads the document in a child process, has every
+ * witness try it, and only then puts the change to the core.
+ */
+
+import type { ConfigResult } from "../../config/config.js";
+import { differencesOf, summarize } from "../../config/difference.js";
+import { parseInChild } from "../../config/load-in-child.js";
+import { packText, unpackText, withVersionLine } from "../../config/stored-text.js";
+import { type AdminResponse, type ConfigWrite, type Refusal, refuse } from "../../core/model/admin.js";
+import type { ClusterConfig } from "../../core/model/config.js";
+import { configSourceOf, SUMMARY_LINES_MAX } from "../../core/model/config-change.js";
+import { logVersionOf } from "../../core/model/log-version.js";
+import { siteToUpdate } from "../../core/model/records.js";
+import type { SessionKey, State } from "../../core/model/state.js";
+import { NO_GROUPS } from "../../core/model/status-filter.js";
+import { newConfigRefusal } from "../../core/state-machine/apply-config.js";
+import { adoptRefusal, changeRefusal } from "../../core/state-machine/config-versions.js";
+import { recall } from "../../core/state-machine/sessions.js";
+import { responseOf } from "../../core/witness/pending-requests.js";
+import { FRAME_BYTES_MAX, TRIALS_MAX } from "../../io/limits/peers.js";
+import { oneLine } from "../../io/log/printable.js";
+import { isRefusal } from "../../protocol/admin/requests.js";
+import type {
+  ConfigAdoption,
+  ConfigBackend,
+  ConfigProposal,
+  ConfigQuery,
+  ConfigReport,
+  ConfigTrial,
+} from "../../protocol/admin/wire-config.js";
+import { sumUpWarnings } from "../../schema/merge-warnings.js";
+import { formatPath, formatProblem } from "../../schema/problem.js";
+import type { Runtime } from "../runtime.js";
+import { itemsOf, refusalOfItems, restartSettings, runningRefusal } from "./judge.js";
+import type { TrialResults, Trials } from "./trials.js";
+import type { Versions } from "./versions.js";
+
+export interface ChangesOptions {
+  readonly self: string;
+  /** This witness's configuration file as it was at the start; null: it has none. */
+  readonly own: { readonly config: ClusterConfig; readonly text: string } | null;
+  readonly runtime: Pick<Runtime, "request" | "state">;
+  readonly versions: Pick<Versions, "ofAll">;
+  readonly trials: Pick<Trials, "everywhere">;
+}
+
+type Configured = State & { readonly config: ClusterConfig };
+
+/** A document that was read as the successor of one version. */
+interface Prepared {
+  readonly document: string;
+  readonly baseVersion: number;
+  readonly read: ConfigResult;
+  /** Null: it has not been tried. */
+  results: TrialResults | null;
+}
+
+/** For so long after its trial a document is applied without another one. Unit: ms. */
+const PREPARED_MS = 60_000;
+/** Room for what stands around the document in its entry of the log. Unit: bytes. */
+const ENVELOPE_BYTES = 64 * 1024;
+
+export class ConfigChanges implements ConfigBackend {
+  readonly #options: ChangesOptions;
+  #prepared: Prepared | null = null;
+  #forget: NodeJS.Timeout | undefined;
+  #preparing = 0;
+
+  constructor(options: ChangesOptions) {
+    this.#options = options;
+  }
+
+  async get(
+    { version, withDocument, linearizable }: ConfigQuery,
+    signal: AbortSignal,
+  ): Promise<ConfigReport | Refusal> {
+    const state = await this.#stateNow(linearizable, signal);
+    if (isRefusal(state)) return state;
+    const { config, configVersions = [] } = state;
+    const { self, versions } = this.#options;
+    return {
+      witness: self,
+      version: config.version,
+      source: configSourceOf(state),
+      versions: configVersions.map(({ text, ...rest }) => ({ ...rest, hasDocument: text !== null })),
+      witnesses: await versions.ofAll(),
+      outdated: Object.values(state.groups)
+        .filter((group) => siteToUpdate(group) !== null)
+        .map(({ id, outdated }) => ({ group: id, problem: outdated?.problem?.message ?? null })),
+      document: withDocument ? this.#documentOf(state, version ?? config.version) : null,
+      settings: withDocument ? JSON.stringify(config) : null,
+    };
+  }
+
+  async try(proposal: ConfigProposal, signal: AbortSignal): Promise<ConfigTrial | Refusal> {
+    const state = await this.#stateNow(true, signal);
+    if (isRefusal(state)) return state;
+    // What was wrong may have been repaired since.
+    if (this.#prepared !== null) this.#prepared.results = null;
+    const judged = await this.#judge(state, proposal);
+    return isRefusal(judged) ? judged : judged.trial;
+  }
+
+  async apply(proposal: ConfigProposal, signal: AbortSignal): Promise<AdminResponse> {
+    const { document, by, reason, session } = proposal;
+    const state = await this.#stateNow(true, signal);
+    if (isRefusal(state)) return state;
+    const early =
+      this.#answerOf(session) ?? changeRefusal(state, proposal.baseVersion ?? state.config.version);
+    if (early !== null) return early;
+    const judged = await this.#judge(state, proposal);
+    if (isRefusal(judged)) return judged;
+    const { trial, read } = judged;
+    if (trial.refusal !== null || read.kind === "refused")
+      return (
+        this.#answerOf(session) ?? refuse(trial.refusal?.code ?? "invalid", trial.refusal?.message ?? "")
+      );
+    const summary = summarize(trial.differences, SUMMARY_LINES_MAX).map((line) => oneLine(line, 300));
+    const change = { by, reason, text: packText(document), summary };
+    if (
+      Buffer.byteLength(JSON.stringify(read.config)) + change.text.length >
+      FRAME_BYTES_MAX - ENVELOPE_BYTES
+    )
+      return refuse(
+        "invalid",
+        "the configuration is too large, counting both its text and its settings: split the groups between clusters",
+      );
+    return this.#write(
+      { kind: "config_apply", config: read.config, hash: read.hash, change },
+      session,
+      signal,
+    );
+  }
+
+  async adopt({ source, by, reason, session }: ConfigAdoption, signal: AbortSignal): Promise<AdminResponse> {
+    const state = await this.#stateNow(true, signal);
+    if (isRefusal(state)) return state;
+    const { version } = state.config;
+    const write = { kind: "config_adopt", source, version, text: "", by, reason } as const;
+    const early = this.#answerOf(session) ?? adoptRefusal(state, write);
+    if (early !== null) return early;
+    // The core says which members have to be upgraded first.
+    if (source === "files" || logVersionOf(state) < 5) return this.#write(write, session, signal);
+    const document = this.#documentOf(state, version);
+    if (document === null)
+      return refuse(
+        "config_conflict",
+        `the file of ${this.#options.self} is not the configuration in force (version ${version}): ask a witness that has it, or put the same file at every witness first`,
+      );
+    // From now on each witness runs only what it allows, so all of them have to allow what is in force.
+    const results = await this.#options.trials.everywhere(state.config);
+    const refusal = refusalOfItems(itemsOf(state, state.config, results), true);
+    if (refusal !== null) return refuse(refusal.code, refusal.message);
+    return this.#write({ ...write, text: packText(document) }, session, signal);
+  }
+
+  async #stateNow(linearizable: boolean, signal: AbortSignal): Promise<Configured | Refusal> {
+    const answer = await this.#ask({ kind: "status", linearizable, filter: NO_GROUPS }, signal);
+    if (answer.kind === "refused") return answer;
+    const state = this.#options.runtime.state();
+    const { config } = state;
+    return config === null
+      ? refuse("not_ready", "no configuration is replicated yet; try again")
+      : { ...state, config };
+  }
+
+  /** What became of an earlier copy of the write; null: there was none. */
+  #answerOf(session: SessionKey | undefined): AdminResponse | null {
+    const known = session === undefined ? null : recall(this.#options.runtime.state().sessions, session);
+    return known === null ? null : responseOf(known);
+  }
+
+  #write(write: ConfigWrite, session: SessionKey | undefined, signal: AbortSignal): Promise<AdminResponse> {
+    return this.#ask(session === undefined ? write : { ...write, session }, signal);
+  }
+
+  /** The runtime gives no answer to whoever has stopped waiting. */
+  #ask(request: Parameters<Runtime["request"]>[0], signal: AbortSignal): Promise<AdminResponse> {
+    const late = refuse(
+      request.kind === "status" ? "no_leader" : "unknown_outcome",
+      "the cluster gave no answer in time",
+    );
+    if (signal.aborted) return Promise.resolve(refuse("busy", "it took too long; nothing was done"));
+    return new Promise((resolve) => {
+      signal.addEventListener("abort", () => resolve(late), { once: true });
+      void this.#options.runtime.request(request, signal).then(resolve);
+    });
+  }
+
+  /** As it was applied, or this witness's own file if that is the version in force. */
+  #documentOf({ config, configVersions }: Configured, version: number): string | null {
+    const kept = unpackText(configVersions?.find((one) => one.version === version)?.text ?? null);
+    const { own } = this.#options;
+    if (kept !== null || own === null || version !== config.version) return kept;
+    return differencesOf(own.config, config).length === 0 ? own.text : null;
+  }
+
+  async #judge(
+    state: Configured,
+    proposal: ConfigProposal,
+  ): Promise<{ readonly trial: ConfigTrial; readonly read: ConfigResult } | Refusal> {
+    if (this.#preparing >= TRIALS_MAX)
+      return refuse("busy", "other configurations are being tried; try again");
+    this.#preparing++;
+    try {
+      const prepared = await this.#prepare(proposal.document, state.config.version);
+      return { trial: await this.#trialOf(state, prepared, proposal), read: prepared.read };
+    } finally {
+      this.#preparing--;
+    }
+  }
+
+  async #prepare(document: string, baseVersion: number): Promise<Prepared> {
+    if (this.#prepared?.document === document && this.#prepared.baseVersion === baseVersion)
+      return this.#prepared;
+    const read = await parseInChild("change", document, "the configuration", { version: baseVersion + 1 });
+    this.#prepared = { document, baseVersion, read, results: null };
+    this.#keep();
+    return this.#prepared;
+  }
+
+  #keep(): void {
+    clearTimeout(this.#forget);
+    this.#forget = setTimeout(() => {
+      this.#prepared = null;
+    }, PREPARED_MS).unref();
+  }
+
+  async #trialOf(state: Configured, prepared: Prepared, proposal: ConfigProposal): Promise<ConfigTrial> {
+    const { read, baseVersion, document } = prepared;
+    const untried = {
+      baseVersion,
+      errors: [],
+      warnings: [],
+      differences: [],
+      unchanged: false,
+      items: [],
+      silent: [],
+      needsRestart: [],
+    };
+    if (read.kind === "refused") {
+      const [first] = read.errors;
+      const message = first === undefined ? "the configuration has errors" : formatProblem(first);
+      return { ...untried, errors: read.errors, refusal: { code: "invalid", message } };
+    }
+    const { config } = read;
+    const differences = differencesOf(state.config, config);
+    const plain = (text: string): string => withVersionLine(text, 1) ?? text;
+    const described = {
+      ...untried,
+      warnings: sumUpWarnings(read.warnings).map(
+        ({ warning: { code, line, path, message, remedy }, more }) => {
+          return { code, line, column: 0, path: `${formatPath(path)}${more}`, message, remedy, value: null };
+        },
+      ),
+      differences,
+      unchanged:
+        differences.length === 0 && plain(document) === plain(this.#documentOf(state, baseVersion) ?? ""),
+      needsRestart: restartSettings(state.config, config),
+    };
+    const conflict = newConfigRefusal(state, config) ?? runningRefusal(state.config, config);
+    if (conflict !== null) return { ...described, refusal: { code: "config_conflict", message: conflict } };
+    if (prepared.results === null) {
+      prepared.results = differences.length === 0 ? new Map() : await this.#options.trials.everywhere(config);
+      this.#keep();
+    }
+    const { results } = prepared;
+    const items = itemsOf(state, config, results);
+    const refusal =
+      refusalOfItems(items, proposal.despiteTrial) ??
+      changeRefusal(state, proposal.baseVersion ?? baseVersion);
+    const silent = [...results].flatMap(([witness, findings]) => (findings === null ? [witness] : []));
+    return {
+      ...described,
+      items,
+      silent,
+      refusal: refusal && { code: refusal.code, message: refusal.message },
+    };
+  }
+}

@@ -1,0 +1,113 @@
+/** What speaks against a new configuration beyond what the core refuses: the trial, and what needs a restart. */
+
+import { isSame } from "../../config/difference.js";
+import { allTargets, type ClusterConfig, majority } from "../../core/model/config.js";
+import { lookup } from "../../core/model/group.js";
+import type { State } from "../../core/model/state.js";
+import type { ConfigTrial, TrialItem } from "../../protocol/admin/wire-config.js";
+import type { Started } from "./own-settings.js";
+import type { TrialResults } from "./trials.js";
+
+/** The subject of a finding by `startedRefusal`. */
+export const RUNNING_SUBJECT = "settings that need a restart first";
+
+/** The subject of a check's findings. */
+export function checkSubject(key: string): string {
+  return `check ${key}`;
+}
+
+/**
+ * The findings by subject, what blocks first. A check blocks as it would count later: when it fails, no majority sees
+ * it pass, and its site needs it. Everything else blocks when it fails at one witness, since any of them may lead.
+ */
+export function itemsOf(state: State, config: ClusterConfig, results: TrialResults): readonly TrialItem[] {
+  const bySubject = new Map<string, TrialItem["results"][number][]>();
+  for (const [witness, findings] of results)
+    for (const { subject, outcome, text } of findings ?? [])
+      bySubject.set(subject, [...(bySubject.get(subject) ?? []), { witness, outcome, text }]);
+  const checks = new Map(allTargets(config).map((check) => [checkSubject(check.key), check]));
+  // Who reports nothing of a check has seen it pass, unless it has tried nothing.
+  const tried = [...results.values()].filter((all) =>
+    all?.every(({ outcome }) => outcome !== "forbidden"),
+  ).length;
+  const items = [...bySubject].map(([subject, found]) => {
+    const failed = found.filter(({ outcome }) => outcome !== "passed").length;
+    const check = checks.get(subject);
+    if (check === undefined || failed === 0) return { subject, blocks: failed > 0, results: found };
+    const isPrimary = lookup(state.groups, check.group.id)?.ticket.site === check.site;
+    const isNeeded = check.target.required || (check.target.forPromotion === true && !isPrimary);
+    return { subject, blocks: isNeeded && tried - failed < majority(config), results: found };
+  });
+  const rank = ({ blocks, results: found }: TrialItem): number =>
+    blocks ? 0 : found.some(({ outcome }) => outcome !== "passed") ? 1 : 2;
+  return items.sort((one, other) => rank(one) - rank(other));
+}
+
+/** Null: nothing blocks. */
+export function refusalOfItems(items: readonly TrialItem[], despiteTrial: boolean): ConfigTrial["refusal"] {
+  for (const { subject, results } of items) {
+    const forbidden = results.find(({ outcome }) => outcome === "forbidden");
+    const code = subject === RUNNING_SUBJECT ? "config_conflict" : "config_forbidden";
+    if (forbidden !== undefined) return { code, message: `at ${forbidden.witness}, ${forbidden.text}` };
+  }
+  const [first, ...others] = items.filter(({ blocks }) => blocks);
+  if (first === undefined || despiteTrial) return null;
+  const failed = first.results.filter(({ outcome }) => outcome === "failed");
+  const more = others.length === 0 ? "" : `, and ${others.length} more`;
+  const message = `${first.subject} fails at ${failed.map(({ witness }) => witness).join(", ")} (${failed[0]?.text})${more}`;
+  return { code: "trial_failed", message };
+}
+
+/** The settings that differ, and that a witness reads only when it starts. */
+export function restartSettings(before: ClusterConfig, after: ClusterConfig): readonly string[] {
+  const timings = ["tickMs", "heartbeatMs", "electionMinMs", "electionMaxMs", "viewIntervalMs"] as const;
+  return [
+    ...timings
+      .filter((key) => before.timings[key] !== after.timings[key])
+      .map((key) => `timings.${key.slice(0, -2)}`),
+    ...(isSame(before.tls, after.tls) ? [] : ["tls"]),
+    ...after.witnesses.flatMap((witness) => {
+      const old = before.witnesses.find(({ id }) => id === witness.id);
+      const isKept = isSame({ ...old, site: null }, { ...witness, site: null });
+      return isKept ? [] : [`the addresses of ${witness.id}`];
+    }),
+  ];
+}
+
+/** Why witnesses that have not been restarted yet could not work by `after`; null: they could. */
+export function runningRefusal(before: ClusterConfig, after: ClusterConfig): string | null {
+  for (const { id, peers } of before.witnesses) {
+    const next = after.witnesses.find((witness) => witness.id === id);
+    if (next !== undefined && !next.peers.some((address) => peers.includes(address)))
+      return `nobody could reach ${id} at its new peer address before it restarts: add the new address beside the old one first, or use \`pointsman members replace\``;
+  }
+  return isTooShort(after, before)
+    ? "the new viewTimeout is too short for witnesses that still send their views at the old pace: lower timings.viewInterval first, and restart them"
+    : null;
+}
+
+/**
+ * Why this witness, which still runs with the settings of its start, could not work by `after`; null: it could. What
+ * `after` leaves as it is `inForce` is not held against it.
+ */
+export function startedRefusal(
+  { config, self }: Started,
+  inForce: ClusterConfig,
+  after: ClusterConfig,
+): string | null {
+  const peersIn = ({ witnesses }: ClusterConfig): readonly string[] =>
+    witnesses.find(({ id }) => id === self.id)?.peers ?? [];
+  const isReached = (by: ClusterConfig): boolean =>
+    peersIn(by).some((address) => peersIn(config).includes(address));
+  if (isReached(inForce) && !isReached(after))
+    return `the witness still listens only at ${peersIn(config).join(", ")}: restart it before you remove that address`;
+  const isShorter = after.timings.viewTimeoutMs < inForce.timings.viewTimeoutMs;
+  return isShorter && isTooShort(after, config)
+    ? `the witness still sends its view every ${config.timings.viewIntervalMs} ms: restart it before you lower timings.viewTimeout`
+    : null;
+}
+
+/** Whether the `viewTimeout` of `after` is too short for a witness that was started with `started`. */
+function isTooShort(after: ClusterConfig, { timings: started }: ClusterConfig): boolean {
+  return after.timings.viewTimeoutMs < Math.min(started.viewTimeoutMs, 2 * started.viewIntervalMs);
+}

@@ -1,0 +1,131 @@
+/** The local file of this witness, and what it allows a replicated configuration to do. */
+import { dirname, join, resolve } from "node:path";
+import { parseInChild } from "../../config/load-in-child.js";
+import type { LocalConfig, LocalConfigResult } from "../../config/local-file.js";
+import { isMissing, readConfigText } from "../../config/read-file.js";
+import type { ClusterConfig } from "../../core/model/config.js";
+import { configSourceOf } from "../../core/model/config-change.js";
+import type { State } from "../../core/model/state.js";
+import { Allowance, type AllowLists } from "../../io/allow/allowance.js";
+import type { Guard } from "../../io/allow/guard.js";
+import { type Use, usesIn } from "../../io/allow/uses.js";
+import type { Log } from "../../io/log/log.js";
+import { formatProblem } from "../../schema/problem.js";
+
+/** Where it is looked for without `--local`: beside the configuration, so that lists can be added without a restart. */
+export function defaultLocalFile(configFile: string): string {
+  return join(dirname(resolve(configFile)), "pointsman-local.yaml");
+}
+
+export class LocalFile {
+  readonly path: string;
+  readonly #isOptional: boolean;
+  #last: { readonly text: string; readonly result: Promise<LocalConfigResult> } | null = null;
+
+  constructor(path: string, isOptional: boolean) {
+    this.path = path;
+    this.#isOptional = isOptional;
+  }
+
+  /** What it says now; the same object for as long as its text is the same. Never rejects. */
+  async read(): Promise<LocalConfigResult> {
+    if (this.#isOptional && (await isMissing(this.path))) return ABSENT;
+    const text = await readConfigText(this.path);
+    if (typeof text !== "string") return { kind: "refused", errors: [text] };
+    if (this.#last?.text !== text) this.#last = { text, result: parseInChild("local", text, this.path) };
+    return this.#last.result;
+  }
+}
+
+const ABSENT: LocalConfigResult = { kind: "accepted", config: { allow: null } };
+
+export class LocalRules implements Guard {
+  readonly #file: LocalFile;
+  readonly #own: readonly Use[];
+  readonly #state: () => State | null;
+  readonly #log: Log;
+  #local: LocalConfig;
+  #lists: AllowLists | null;
+  #allowance: Allowance;
+  /** What is wrong with the file, as it was last logged; empty: nothing. */
+  #problem = "";
+  /** Where each secret of the configurations that were seen is sent. */
+  readonly #secrets = new WeakMap<object, Use>();
+
+  /** `own`: this witness's configuration file, or null. `state`: null until the disk is read. */
+  constructor(
+    file: LocalFile,
+    first: LocalConfig,
+    own: ClusterConfig | null,
+    state: () => State | null,
+    log: Log,
+  ) {
+    this.#file = file;
+    this.#own = own === null ? [] : usesIn(own);
+    this.#state = state;
+    this.#log = log;
+    this.#local = first;
+    this.#lists = first.allow;
+    this.#allowance = new Allowance(first.allow, this.#own, file.path);
+  }
+
+  /** The file as it was last read without errors. */
+  get local(): LocalConfig {
+    return this.#local;
+  }
+
+  /** Takes up the lists as the file has them now. If it has errors, the old lists stay. Never rejects. */
+  async refresh(): Promise<void> {
+    const read = await this.#file.read();
+    const problem = read.kind === "refused" ? read.errors.map(formatProblem).join(" ") : "";
+    if (problem !== "" && problem !== this.#problem)
+      this.#log.error({ code: "local_file" }, `the lists that were read before stay in use: ${problem}`);
+    this.#problem = problem;
+    if (read.kind === "accepted") this.#local = read.config;
+    if (read.kind === "refused" || read.config.allow === this.#lists) return;
+    this.#lists = read.config.allow;
+    this.#allowance = new Allowance(this.#lists, this.#own, this.#file.path);
+    this.#log.info({ file: this.#file.path }, "the lists of the local file have changed");
+    this.warnOfForbidden();
+  }
+
+  /** Why this witness does not allow that part of a configuration, each reason once. */
+  forbiddenIn(part: object): readonly string[] {
+    const refusals = new Set<string>();
+    for (const use of usesIn(part)) {
+      if (use.kind === "secret") this.#secrets.set(use.ref, use);
+      const refusal = this.#allowance.refusalOf(use);
+      if (refusal !== null)
+        refusals.add(this.#problem === "" ? refusal : `${refusal}. That file has errors: ${this.#problem}`);
+    }
+    return [...refusals];
+  }
+
+  /** Logs what the configuration in force wants and this witness will not do. */
+  warnOfForbidden(): void {
+    const config = this.#state()?.config ?? null;
+    if (config === null || !this.#isEnforced) return;
+    for (const refusal of this.forbiddenIn(config).slice(0, 10))
+      this.#log.error({ code: "config_forbidden" }, refusal);
+  }
+
+  ofCommand(command: readonly string[]): string | null {
+    return this.#isEnforced ? this.#allowance.refusalOf({ kind: "program", command }) : null;
+  }
+
+  ofSecret(ref: object): string | null {
+    if (!this.#isEnforced) return null;
+    if (!this.#secrets.has(ref)) this.forbiddenIn(this.#state()?.config ?? {});
+    const use = this.#secrets.get(ref);
+    return use === undefined
+      ? "it is not known where this secret would be sent, so it is not read"
+      : this.#allowance.refusalOf(use);
+  }
+
+  /** A cluster that only ever ran by files, without lists, runs whatever the leader's file says. */
+  get #isEnforced(): boolean {
+    const state = this.#state();
+    if (this.#lists !== null || state === null) return this.#lists !== null;
+    return configSourceOf(state) === "cluster" || (state.configVersions?.at(-1)?.text ?? null) !== null;
+  }
+}

@@ -1,0 +1,236 @@
+/**
+ * One witness tries what is new in a configuration, and changes nothing: it runs each new check, and the preflight
+ * check of each group whose way of switching differs. What its local file does not allow is not tried.
+ */
+
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { isSame, isSameGroup } from "../../config/difference.js";
+import { singleProbes } from "../../config/single-probes.js";
+import {
+  allTargets,
+  type ClusterConfig,
+  findGroup,
+  type GroupConfig,
+  type TargetConfig,
+} from "../../core/model/config.js";
+import type { TrialFinding } from "../../core/model/config-change.js";
+import { lookup, runningPlan } from "../../core/model/group.js";
+import type { ProbeResult } from "../../core/model/observation.js";
+import type { State } from "../../core/model/state.js";
+import { withChangedRecords } from "../../core/state-machine/apply-records.js";
+import { usesIn } from "../../io/allow/uses.js";
+import { startFault } from "../../io/exec/start-fault.js";
+import { TRIAL_FINDINGS_MAX, TRIAL_MS_MAX } from "../../io/limits/peers.js";
+import { oneLine } from "../../io/log/printable.js";
+import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
+import type { Prober } from "../../kinds/checks/prober.js";
+import { secretOfReceiver } from "../../kinds/notifiers/secret.js";
+import { Preflights, subjectOf } from "../preflight/preflight.js";
+import { checkSubject, RUNNING_SUBJECT, startedRefusal } from "./judge.js";
+import type { LocalRules } from "./local.js";
+import { type Started, trialsOfOwnSettings } from "./own-settings.js";
+
+export interface TrialTools {
+  readonly witness: string;
+  readonly rules: Pick<LocalRules, "refresh" | "forbiddenIn" | "local">;
+  readonly started: Started;
+  readonly prober: Pick<Prober, "run">;
+}
+
+/** The witness has its own work to do meanwhile. */
+const AT_ONCE = 16;
+/** A probe without an answer is repeated: one lost packet, or a pause of this witness, must not refuse a change. */
+const PROBE_TRIES = 3;
+/** A group that moved during its check is checked again, after a pause and without remembered results. */
+const GROUP_TRIES = 4;
+const SETTLE_MS = 500;
+const FRESH = { maxAgeMs: 0, waitMs: 10_000 };
+/** Of what passed so much is reported. */
+const PASSED_MAX = 50;
+const TEXT_MAX = 500;
+
+/** What is forbidden first, then what failed, then some of what passed. Never rejects for what the world does. */
+export async function tryHere(
+  state: () => State,
+  config: ClusterConfig,
+  tools: TrialTools,
+): Promise<readonly TrialFinding[]> {
+  await tools.rules.refresh();
+  const forbidden = tools.rules.forbiddenIn(config);
+  if (forbidden.length > 0)
+    return forbidden
+      .slice(0, TRIAL_FINDINGS_MAX)
+      .map((text) => finding("programs and secrets", "forbidden", text));
+  const before = state().config ?? { ...config, groups: [] };
+  const conflict = startedRefusal(tools.started, before, config);
+  if (conflict !== null) return [finding(RUNNING_SUBJECT, "forbidden", conflict)];
+  // Its own, so that nothing is remembered from before, or afterwards.
+  const preflights = new Preflights({ witness: tools.witness });
+  const changed = config.groups.filter((group) => {
+    const old = findGroup(before, group.id);
+    return old === undefined || !isSameGroup(old, group);
+  });
+  const jobs = [
+    ...trialsOfOwnSettings(before, config, tools.started, tools.rules.local).map((run) => async () => {
+      const { subject, outcome, text } = await run();
+      return finding(subject, outcome, text);
+    }),
+    ...ofChecks(before, { ...config, groups: changed }, tools),
+    ...ofGroups(before, config, changed, state, preflights),
+    ...ofOthers(before, config),
+    ...ofReceivers(before, config),
+  ];
+  const findings: TrialFinding[] = [];
+  let [begun, ended] = [0, 0];
+  let timer: NodeJS.Timeout | undefined;
+  const work = async (): Promise<void> => {
+    for (let job = jobs[begun++]; job !== undefined; job = jobs[begun++]) {
+      findings.push(await job());
+      ended++;
+      // Many jobs end without any I/O. Thousands in a row would hold up heartbeats, and the probes of this trial.
+      await nextTurn();
+    }
+  };
+  await Promise.race([
+    Promise.all(Array.from({ length: AT_ONCE }, work)),
+    new Promise((resolve) => {
+      timer = setTimeout(resolve, TRIAL_MS_MAX);
+    }),
+  ]).finally(() => clearTimeout(timer));
+  begun = jobs.length;
+  preflights.close();
+  const failed = findings.filter(({ outcome }) => outcome !== "passed");
+  const room = TRIAL_FINDINGS_MAX - PASSED_MAX - 1;
+  const open = jobs.length - ended + Math.max(0, failed.length - room);
+  return [
+    ...failed.slice(0, room),
+    ...(open === 0
+      ? []
+      : [finding("the rest", "failed", `${open} more things failed, or were not tried in time`)]),
+    ...findings.filter(({ outcome }) => outcome === "passed").slice(0, PASSED_MAX),
+  ];
+}
+
+type Job = () => Promise<TrialFinding>;
+
+function finding(subject: string, outcome: TrialFinding["outcome"], text: string): TrialFinding {
+  return { subject, outcome, text: oneLine(text, TEXT_MAX) };
+}
+
+/** Checks that ask something else, have less time for it, or count for something else. */
+function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: TrialTools): Job[] {
+  const meaning = ({ probe, required, forPromotion, passesAt, weight }: TargetConfig) => [
+    probe,
+    required,
+    forPromotion,
+    passesAt,
+    weight,
+  ];
+  const known = new Map(allTargets(before).map(({ key, target }) => [key, target]));
+  // Many groups often ask the same. A program is told for which check it runs, so it may answer differently.
+  const results = new Map<string, Promise<ProbeResult>>();
+  const ask = async ({ probe, timeoutMs }: TargetConfig, key: string): Promise<ProbeResult> => {
+    for (let tries = 1; ; tries++) {
+      const result = await prober.run(probe, timeoutMs, key);
+      if (result.kind === "ok" || result.kind === "definite" || tries === PROBE_TRIES) return result;
+    }
+  };
+  return allTargets(config).flatMap(({ key, target }) => {
+    // Its beats are taken only once the configuration is in force. Until one comes, it is a new check.
+    if (target.probe.kind === "heartbeat") return [];
+    const old = known.get(key);
+    if (old !== undefined && old.timeoutMs <= target.timeoutMs && isSame(meaning(old), meaning(target)))
+      return [];
+    return async () => {
+      const runsProgram = singleProbes(target.probe).some(({ probe }) => probe.kind === "exec");
+      const question = runsProgram ? key : JSON.stringify([target.probe, target.timeoutMs]);
+      const asked = results.get(question) ?? ask(target, key);
+      results.set(question, asked);
+      const { kind, text } = await asked;
+      return finding(checkSubject(key), kind === "ok" ? "passed" : "failed", text);
+    };
+  });
+}
+
+/** The group without what only says when it switches. */
+function meansOf(group: GroupConfig): object {
+  const when = {
+    mode: 0,
+    approveWithinMs: 0,
+    priority: 0,
+    stabilityMs: 0,
+    holdDownMs: 0,
+    budget: 0,
+    failback: 0,
+  };
+  const means = Object.entries(group).filter(([key]) => !Object.hasOwn(when, key) && key !== "sites");
+  return [means, group.sites.map((at) => ({ ...at, targets: [] }))];
+}
+
+function ofGroups(
+  before: ClusterConfig,
+  config: ClusterConfig,
+  changed: readonly GroupConfig[],
+  state: () => State,
+  preflights: Preflights,
+): Job[] {
+  const check = async (group: GroupConfig, tries: number): Promise<TrialFinding> => {
+    const now = state();
+    const current = lookup(now.groups, group.id);
+    const old = now.config === null ? undefined : findGroup(now.config, group.id);
+    const formerRecords = (current && withChangedRecords(current, old, group).outdated?.former) ?? [];
+    const asked = { ...subjectOf(config, group, now), formerRecords };
+    const found = await (tries === 1 ? preflights.routine(asked) : preflights.fresh(asked, FRESH));
+    const subject = `a switch of ${group.id}`;
+    if (found === null) return finding(subject, "passed", "not checked, to spare the provider's rate limit");
+    const isFailed = found.some(({ stops }) => stops !== "nobody");
+    // Names that change while they are read look like a stranger's, or like a server that does not follow.
+    if (isFailed && tries < GROUP_TRIES && current !== undefined) {
+      await sleep(SETTLE_MS);
+      const later = lookup(state().groups, group.id);
+      const wasMoving = runningPlan(current) !== null || current.outdated !== undefined;
+      if (wasMoving || later?.lastEpoch !== current.lastEpoch) return check(group, tries + 1);
+    }
+    const text = found.map(({ step, message }) => `${step}: ${message}`).join("; ");
+    return finding(subject, isFailed ? "failed" : "passed", text || "nothing would stop it");
+  };
+  return changed.flatMap((group) => {
+    const old = findGroup(before, group.id);
+    return old !== undefined && isSame(meansOf(old), meansOf(group)) ? [] : [() => check(group, 1)];
+  });
+}
+
+/** New programs outside of the groups, such as those of notifications: whether they could be started. */
+function ofOthers(before: ClusterConfig, config: ClusterConfig): Job[] {
+  const programs = (of: ClusterConfig): Set<string> =>
+    new Set(
+      usesIn({ ...of, groups: [] }).flatMap((use) => (use.kind === "program" ? use.command.slice(0, 1) : [])),
+    );
+  const known = programs(before);
+  return [...programs(config)]
+    .filter((program) => !known.has(program))
+    .map((program) => async () => {
+      const fault = await startFault(program);
+      return fault === null
+        ? finding(`program ${program}`, "passed", "it can be started")
+        : finding(`program ${program}`, "failed", `${fault.message}: ${fault.remedy}`);
+    });
+}
+
+/** Whether the secrets of new receivers can be read. No message is sent: people would be called. */
+function ofReceivers(before: ClusterConfig, config: ClusterConfig): Job[] {
+  return (config.notify ?? []).flatMap((receiver) => {
+    const place = secretOfReceiver(receiver);
+    if (place === null || before.notify?.some(({ channel }) => isSame(channel, receiver.channel))) return [];
+    return async () => {
+      const subject = `the secret of receiver ${receiver.id}`;
+      try {
+        await resolveSecret(place.secret, process.env, place.form);
+        return finding(subject, "passed", "it can be read");
+      } catch (error) {
+        if (!(error instanceof SecretError)) throw error;
+        return finding(subject, "failed", error.message);
+      }
+    };
+  });
+}

@@ -1,0 +1,81 @@
+/** Joins the parts that let a running witness take changes of the configuration. */
+
+import { witnessCost } from "../../config/cost.js";
+import type { WitnessId } from "../../core/base/ids.js";
+import type { ConfigMessage } from "../../core/model/config-change.js";
+import { installGuard } from "../../io/allow/guard.js";
+import { loadProviders } from "../../kinds/routes/route-step.js";
+import type { Closer } from "../../runtime/stop.js";
+import type { Runtime } from "../runtime.js";
+import { tuneEngineForChange, tuneEngineForProbes } from "../v8-settings.js";
+import type { Drivers } from "../world.js";
+import { type ChangesOptions, ConfigChanges } from "./changes.js";
+import type { LocalRules } from "./local.js";
+import type { Started } from "./own-settings.js";
+import { Trials } from "./trials.js";
+import { tryHere } from "./try-here.js";
+import { Versions } from "./versions.js";
+
+/** How often the local file is read again, besides before each trial. Unit: ms. */
+const READ_EVERY_MS = 10_000;
+/** A witness has just stood still to apply a large configuration: what can wait is done this much later. Unit: ms. */
+const LOOK_AFTER_MS = 1000;
+
+/** `onMessage` has to be given what other witnesses send; `changes` serves the admin API. */
+export function takeConfigChanges(
+  parts: {
+    readonly self: WitnessId;
+    readonly own: ChangesOptions["own"];
+    readonly started: Started;
+    readonly rules: LocalRules;
+    readonly runtime: Runtime;
+    readonly drivers: Drivers;
+  },
+  closers: Closer[],
+): {
+  readonly onMessage: (from: WitnessId, message: ConfigMessage) => void;
+  readonly changes: ConfigChanges;
+} {
+  const { self, started, rules, runtime, drivers } = parts;
+  const { transport, log } = drivers;
+  // It stays for as long as the process lives: steps may still run while it stops.
+  installGuard(rules);
+  const timer = setInterval(() => void rules.refresh(), READ_EVERY_MS).unref();
+  closers.push(() => clearInterval(timer));
+  const send = (to: WitnessId, message: ConfigMessage): void => transport.send(to, message, { urgent: true });
+  const versions = new Versions(self, () => runtime.state(), send);
+  runtime.subscribe((event) => {
+    if (event.kind !== "audit" || event.record.kind !== "config" || event.record.group !== null) return;
+    const { config } = runtime.state();
+    if (config === null) return;
+    versions.announce();
+    setTimeout(() => {
+      rules.warnOfForbidden();
+      tuneEngineForProbes(witnessCost(config));
+    }, LOOK_AFTER_MS).unref();
+    // The step that needs a provider tells if it cannot be loaded.
+    void loadProviders(config).catch(() => undefined);
+  });
+  const trials = new Trials({
+    self,
+    state: () => runtime.state(),
+    send,
+    tryHere: async (config) => {
+      tuneEngineForChange(witnessCost(config));
+      try {
+        return await tryHere(() => runtime.state(), config, { ...drivers, witness: self, started, rules });
+      } catch (error) {
+        log.error(
+          { err: error },
+          "the trial of a configuration ended with an internal error: please report it",
+        );
+        return [{ subject: "the trial", outcome: "failed", text: "internal error; see the witness's log" }];
+      }
+    },
+  });
+  return {
+    onMessage: (from, message) =>
+      message.kind === "config_version" ? versions.onMessage(from, message) : trials.onMessage(from, message),
+    changes: new ConfigChanges({ ...parts, trials, versions }),
+  };
+}

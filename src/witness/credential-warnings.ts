@@ -1,0 +1,92 @@
+/** Watches the certificates, keys and tokens that a witness knows of, for its log and for the receivers of `notify`. */
+import { createHash } from "node:crypto";
+import type { TlsReport, Token } from "../core/model/access.js";
+import type { CredentialWarning } from "../core/model/notify.js";
+import type { Log } from "../io/log/log.js";
+import { DAY_MS } from "../io/tls/verify.js";
+import {
+  EXPIRY_DAYS,
+  expiryWarning,
+  type TlsWarning,
+  TOKEN_EXPIRY_DAYS,
+  tokenWarning,
+} from "../io/tls/warnings.js";
+import type { Runtime } from "./runtime.js";
+
+/** As often as the files of TLS are read. Unit: ms. */
+const CHECK_MS = 10_000;
+/** A warning is repeated when fewer than so many days are left. */
+const CERTIFICATE_STAGES = [EXPIRY_DAYS.warning, EXPIRY_DAYS.error, 1, 0];
+const TOKEN_STAGES = [TOKEN_EXPIRY_DAYS, 1];
+
+/** Starts watching; the returned function ends it. `report`: this witness's present state of TLS. */
+export function watchCredentials(
+  witness: string,
+  runtime: Runtime,
+  report: () => TlsReport,
+  log: Log,
+): () => void {
+  const logged = new Set<string>();
+  const check = (): void => {
+    const { config, access } = runtime.state();
+    const tokens = tokenWarnings(access?.tokens ?? []);
+    for (const { key, text } of tokens) {
+      if (!logged.has(key)) log.warn({ code: "token_expires" }, text);
+      logged.add(key);
+    }
+    if (config?.notify === undefined) return;
+    const warnings = [...machineWarnings(witness, report()), ...tokens];
+    if (warnings.length > 0) runtime.post({ kind: "credentials", warnings });
+  };
+  const timer = setInterval(check, CHECK_MS).unref();
+  // A token that is granted leaves a note in the history.
+  const unsubscribe = runtime.subscribe((event) => {
+    if (event.kind === "audit" && event.record.kind === "note" && event.record.group === null) check();
+  });
+  return () => {
+    clearInterval(timer);
+    unsubscribe();
+  };
+}
+
+/** Of the witness's own files, and of its own certificate and those of the machines that are connected to it. */
+export function machineWarnings(witness: string, { certificates, warnings }: TlsReport): CredentialWarning[] {
+  const day = Math.floor(Date.now() / DAY_MS);
+  const files = warnings.flatMap(({ code, message }) => {
+    if (code !== "tls_files") return [];
+    const hash = createHash("sha256").update(message).digest("hex").slice(0, 8);
+    // The day is in the key, so a problem that lasts is told once a day.
+    return [
+      {
+        key: `files ${witness} ${hash} ${day}`,
+        subject: `files of ${witness}`,
+        text: `${witness}: ${message}`,
+      },
+    ];
+  });
+  return [
+    ...files,
+    ...certificates.flatMap((one) =>
+      staged(one.name, one.expiresWallMs, CERTIFICATE_STAGES, expiryWarning([one])),
+    ),
+  ];
+}
+
+export function tokenWarnings(tokens: readonly Token[]): CredentialWarning[] {
+  return tokens.flatMap((one) =>
+    staged(`token ${one.name}`, one.expiresWallMs, TOKEN_STAGES, tokenWarning([one])),
+  );
+}
+
+function staged(
+  subject: string,
+  expiresWallMs: number,
+  stages: readonly number[],
+  warning: Pick<TlsWarning, "message" | "remedy"> | null,
+): CredentialWarning[] {
+  if (warning === null) return [];
+  const stage = stages.findLast((days) => expiresWallMs - Date.now() < days * DAY_MS);
+  return [
+    { key: `${subject} ${expiresWallMs} ${stage}`, subject, text: `${warning.message}. ${warning.remedy}` },
+  ];
+}

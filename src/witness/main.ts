@@ -1,0 +1,425 @@
+/**
+ * Builds one witness process out of the core and its drivers, and takes it down in order.
+ *
+ * Order of start: the configuration, the disk, the network, and only then the witness, so that whatever cannot work is
+ * said before anything is promised. Order of stop: the witness hands over, the servers close, the disk last.
+ */
+import { randomInt } from "node:crypto";
+import type { AgentConfig } from "../config/agent-file.js";
+import { commandsOfCluster } from "../config/commands.js";
+import { witnessCost } from "../config/cost.js";
+import { loadInChild, parseInChild } from "../config/load-in-child.js";
+import type { LocalConfig } from "../config/local-file.js";
+import { readConfigText } from "../config/read-file.js";
+import { assert } from "../core/base/assert.js";
+import { NO_ACCESS } from "../core/model/access.js";
+import type { ClusterConfig, WitnessConfig } from "../core/model/config.js";
+import { siteOfAgent } from "../core/model/lease.js";
+import { balancerAgentsOf } from "../core/model/route.js";
+import { Witness } from "../core/witness/witness.js";
+import type { StartupState } from "../format/startup-state.js";
+import { createLog, type Log, type LogFormat, type LogLevel } from "../io/log/log.js";
+import { TlsFiles } from "../io/tls/files.js";
+import { Logins } from "../io/tls/logins.js";
+import { modeWarning } from "../io/tls/warnings.js";
+import { createProber } from "../kinds/checks/prober.js";
+import { loadProviders } from "../kinds/routes/route-step.js";
+import { ANY_SITE } from "../protocol/transport/agent-inbound.js";
+import { openTransport } from "../protocol/transport/transport.js";
+import { warnOfCommands } from "../runtime/command-warnings.js";
+import { EXIT_CONFIG, EXIT_UNAVAILABLE, logFailure } from "../runtime/failure.js";
+import { boottimeClock } from "../runtime/sleep-clock.js";
+import { type Closer, closeAll, onStopSignal } from "../runtime/stop.js";
+import { reportTls, watchFiles } from "../runtime/tls.js";
+import { sumUpWarnings } from "../schema/merge-warnings.js";
+import { formatPath, formatProblem } from "../schema/problem.js";
+import { defaultLocalFile, LocalFile, LocalRules } from "./config/local.js";
+import { listeningOf } from "./config/own-settings.js";
+import { keptConfig } from "./config/stored.js";
+import { takeConfigChanges } from "./config/wiring.js";
+import { watchCredentials } from "./credential-warnings.js";
+import { logEvent } from "./event-log.js";
+import { announceFailures } from "./failure-announcer.js";
+import { Tallies } from "./metrics/server.js";
+import { Notifications } from "./notifications.js";
+import { reconcileRoutes } from "./route-reconciler.js";
+import { Runtime } from "./runtime.js";
+import { type Served, startServers } from "./servers.js";
+import { createActuator } from "./steps/actuator.js";
+import { openStorage } from "./storage/storage.js";
+import { refuseForwarded, switchoverPreflightOf } from "./switchover-preflight.js";
+import { tuneEngineForProbes } from "./v8-settings.js";
+import { WitnessWorld } from "./world.js";
+
+export interface RunOptions {
+  /** May be absent where there is a local file, and the data directory has a configuration. */
+  readonly configFile?: string | undefined;
+  /** Absent: the one beside `configFile`, if there is one. */
+  readonly localFile?: string | undefined;
+  /** Which witness of the configuration this process is; absent: as the local file says. */
+  readonly witness?: string | undefined;
+  readonly dataDir: string;
+  /** The file of an agent that lives in the same process; absent: none does. */
+  readonly agentFile?: string;
+  /** True: a browser on this machine may act in the dashboard without a login. */
+  readonly localActions?: boolean;
+  readonly logLevel?: LogLevel;
+  readonly logFormat?: LogFormat;
+}
+
+/** What the files say. */
+interface Loaded {
+  readonly identity: { readonly cluster: string; readonly witness: string };
+  readonly localFile: LocalFile;
+  readonly local: LocalConfig;
+  /** The configuration file; null: none was given. */
+  readonly own: (Pick<Settings, "config" | "hash"> & { readonly text: string }) | null;
+  /** The agent that lives in this process, or null. */
+  readonly agent: AgentConfig | null;
+}
+
+/** What a witness starts by. */
+interface Settings {
+  readonly config: ClusterConfig;
+  readonly hash: string;
+  /** With the addresses at which it listens. */
+  readonly self: WitnessConfig;
+  readonly applied: Served["applied"];
+  /** Absent: the configuration has no `tls`. */
+  readonly files: TlsFiles | undefined;
+}
+
+const monoMs = boottimeClock();
+
+/** Runs one witness until it is stopped; resolves with the exit code. Never rejects. */
+export async function runWitness(options: RunOptions): Promise<number> {
+  // The term stands in each line of the log.
+  let term = 0;
+  const { configFile = "", localFile: named } = options;
+  const localFile = new LocalFile(named ?? defaultLocalFile(configFile), named === undefined);
+  const local = await localFile.read();
+  const witness = options.witness ?? (local.kind === "accepted" ? local.config.witness : undefined);
+  const log = createLog({
+    witness: witness ?? "",
+    level: options.logLevel ?? "info",
+    format: options.logFormat ?? "auto",
+    output: 1,
+    context: () => ({ term }),
+  });
+  for (const problem of local.kind === "refused" ? local.errors : [])
+    log.error({ code: problem.code }, formatProblem(problem));
+  const loaded =
+    local.kind === "refused" ? null : await load({ ...options, witness }, localFile, local.config, log);
+  if (loaded === null) return EXIT_CONFIG;
+  const closers: Closer[] = [];
+  const onTerm = (now: number): void => {
+    term = now;
+  };
+  try {
+    return await run(options, loaded, onTerm, log, closers);
+  } catch (thrown) {
+    return logFailure(log, thrown);
+  } finally {
+    await closeAll(closers, log);
+  }
+}
+
+/** Null, and the log says why, when a file has errors. */
+async function load(
+  options: RunOptions,
+  localFile: LocalFile,
+  local: LocalConfig,
+  log: Log,
+): Promise<Loaded | null> {
+  const { configFile, witness, agentFile } = options;
+  const refuse = (what: string): null => {
+    log.error({ code: "local_file" }, `${localFile.path} ${what}`);
+    return null;
+  };
+  if (witness === undefined)
+    return refuse("does not say which witness this is: add `witness`, or give --witness");
+  if ((local.witness ?? witness) !== witness)
+    return refuse(`belongs to witness ${local.witness}, but --witness is ${witness}`);
+  const own = configFile === undefined ? undefined : await loadOwn(configFile, witness, log);
+  if (own === null) return null;
+  const cluster = own?.config.cluster ?? local.cluster;
+  if (cluster === undefined) return refuse("does not name the cluster: add `cluster`, or give --config");
+  if ((local.cluster ?? cluster) !== cluster)
+    return refuse(`names cluster ${local.cluster}, but ${configFile} names ${cluster}`);
+  const weakness = http2Weakness(process.versions);
+  if (weakness !== null) log.warn({ code: "node_http2" }, weakness);
+  const loaded = { identity: { cluster, witness }, localFile, local, own: own ?? null };
+  if (agentFile === undefined) return { ...loaded, agent: null };
+  const agent = await loadInChild("agent", agentFile);
+  if (agent.kind === "accepted") return { ...loaded, agent: agent.config };
+  for (const problem of agent.errors) log.error({ code: problem.code }, formatProblem(problem));
+  return null;
+}
+
+/** The configuration file; null as with `load`. */
+async function loadOwn(configFile: string, witness: string, log: Log): Promise<Loaded["own"]> {
+  const text = await readConfigText(configFile);
+  if (typeof text !== "string") {
+    log.error({ code: text.code }, formatProblem(text));
+    return null;
+  }
+  const cluster = await parseInChild("cluster", text, configFile);
+  if (cluster.kind === "refused") {
+    for (const problem of cluster.errors) log.error({ code: problem.code }, formatProblem(problem));
+    return null;
+  }
+  for (const { warning, more } of sumUpWarnings(cluster.warnings)) {
+    const { code, path, message, remedy } = warning;
+    log.warn({ code }, `${formatPath(path)}${more}: ${message}. ${remedy}`);
+  }
+  warnOfCommands(commandsOfCluster(cluster.config), log);
+  const { witnesses } = cluster.config;
+  if (!witnesses.some(({ id }) => id === witness)) {
+    const known = witnesses.map(({ id }) => id).join(", ");
+    log.error(
+      { code: "unknown_witness" },
+      `${configFile} has no witness ${witness}; give --witness one of: ${known}`,
+    );
+    return null;
+  }
+  return { config: cluster.config, hash: cluster.hash, text };
+}
+
+/** By the data directory where the cluster keeps the configuration, otherwise by the file; null as with `load`. */
+async function settingsAtStart(
+  { identity, own, local }: Loaded,
+  restored: StartupState,
+  log: Log,
+): Promise<Settings | null> {
+  const kept = keptConfig(restored, identity.witness, own?.config ?? null);
+  if (kept === null && own === null)
+    log.error(
+      { code: "local_file" },
+      "the data directory has no configuration with this witness yet: give --config for this start",
+    );
+  if (kept === null) return own && settingsOf(own, identity.witness, local, log);
+  if (own !== null && own.hash !== kept.hash)
+    log.info(
+      {},
+      `the cluster keeps the configuration: version ${kept.config.version} is used, and not the file`,
+    );
+  const settings = await settingsOf(kept, identity.witness, local, log);
+  if (settings === null) return null;
+  const servers = ["metrics", "dashboard"] as const;
+  const inFile = own?.config.witnesses.find(({ id }) => id === identity.witness);
+  for (const key of servers.filter((one) => inFile?.[one] !== undefined && settings.self[one] === undefined))
+    log.warn(
+      { code: "config_differs" },
+      `the file gives this witness a ${key} address, but the configuration in force does not: to use it, add it with \`pointsman config apply\``,
+    );
+  return { ...settings, applied: servers.filter((key) => local.listen?.[key] === undefined) };
+}
+
+/** Null, and the log says why, when the certificates cannot be used. */
+async function settingsOf(
+  { config, hash }: Pick<Settings, "config" | "hash">,
+  witness: string,
+  { listen, tls }: LocalConfig,
+  log: Log,
+): Promise<Settings | null> {
+  const listed = config.witnesses.find(({ id }) => id === witness);
+  assert(listed !== undefined, "a witness starts by a configuration that has it");
+  const self = listeningOf(listed, listen);
+  const directory = tls?.directory ?? config.tls?.directory ?? "";
+  const files =
+    config.tls && new TlsFiles({ directory, kind: "witness", id: self.id, isOptional: false, log });
+  await files?.read();
+  return files?.current === null ? null : { config, hash, self, applied: [], files };
+}
+
+/**
+ * Why this Node should not serve a port that strangers reach, or null: a few bytes of nonsense may crash its HTTP/2
+ * library, and the whole process with it (CVE-2026-27135; fixed in nghttp2 1.68.1).
+ */
+export function http2Weakness({
+  nghttp2 = "",
+  node,
+}: {
+  readonly nghttp2?: string | undefined;
+  readonly node: string;
+}): string | null {
+  const [major = 0, minor = 0, patch = 0] = nghttp2.split(".").map(Number);
+  const isFixed = major > 1 || (major === 1 && (minor > 68 || (minor === 68 && patch >= 1)));
+  return isFixed
+    ? null
+    : `Node ${node} has a fault by which anyone who reaches a port of this witness can crash it (CVE-2026-27135): use a newer one, such as the latest Node 24, or let only the other witnesses, agents and operators through the firewall`;
+}
+
+/** Starts everything, and waits for the end; resolves with the exit code. `closers` end what was opened. */
+async function run(
+  { dataDir, localActions = false }: RunOptions,
+  loaded: Loaded,
+  onTerm: (term: number) => void,
+  log: Log,
+  closers: Closer[],
+): Promise<number> {
+  const { identity, own, agent } = loaded;
+  // A witness without an agent keeps none of its code in memory.
+  const keepAgent = agent && (await import("../agent/main.js")).keepAgent;
+  const { storage, restored } = await openStorage({ directory: dataDir, identity });
+  closers.push(() => storage.close());
+  logRepairs(restored, log);
+  const settings = await settingsAtStart(loaded, restored, log);
+  if (settings === null) return EXIT_CONFIG;
+  const { config, hash, self, applied, files } = settings;
+  const open = modeWarning(config);
+  // Scripts that set up clusters go on working, but nobody should begin without TLS unawares.
+  if (open?.code === "no_tls" && restored.hardState.term === 0)
+    log.error({ code: open.code }, `this witness is new, and ${open.message}. ${open.remedy}`);
+
+  // Peers and the leader tell a new incarnation from the former one by this number; it only has to differ.
+  const incarnation = randomInt(2 ** 47);
+  const seed = randomInt(2 ** 32);
+  tuneEngineForProbes(witnessCost(config));
+  const witness = new Witness({ self: self.id, config, configHash: hash, seed, incarnation });
+
+  const prober = createProber();
+  closers.push(() => prober.close());
+  await loadProviders(config);
+  const actuator = createActuator({
+    witness: self.id,
+    config: () => witness.state.config,
+    askBalancer: (...order) => transport.askBalancer(...order),
+    log,
+  });
+  closers.push(() => actuator.close());
+  // Agents may connect before the witness knows its own state.
+  let isRestored = false;
+  const tls = files &&
+    config.tls && {
+      ...config.tls,
+      files,
+      access: () => (isRestored ? witness.state.access : null) ?? NO_ACCESS,
+    };
+  if (files !== undefined) closers.push(watchFiles(files, log));
+  const transport = await openTransport({
+    cluster: config.cluster,
+    self: self.id,
+    disk: restored.diskId,
+    incarnation,
+    listen: self.peers,
+    peers: config.witnesses
+      .filter(({ id }) => id !== self.id)
+      .map(({ id, peers }) => ({ witness: id, addresses: peers })),
+    heartbeatMs: config.timings.heartbeatMs,
+    onMessage: (from, message, disk, logVersion) => {
+      if (message.kind === "trial" || message.kind === "trial_answer" || message.kind === "config_version")
+        return isRestored ? onConfigMessage(from, message) : undefined;
+      const post = (): void => runtime.postSoon({ kind: "message", from, disk, logVersion, message });
+      if (message.kind !== "forward" || message.write.kind !== "switchover") return post();
+      // If the check itself fails, the steps will tell.
+      void refuseForwarded(message, preflight).then((refusal) => {
+        if (refusal === null) post();
+        else transport.send(from, refusal, { urgent: true });
+      }, post);
+    },
+    onSnapshotSent: (to, index, ok) => runtime.post({ kind: "snapshot_sent", to, index, ok }),
+    agents: {
+      siteOf: (name) => {
+        const current = (isRestored ? witness.state.config : null) ?? config;
+        return (
+          siteOfAgent(current, name) ?? (balancerAgentsOf(current.groups).includes(name) ? ANY_SITE : null)
+        );
+      },
+      onReport: (report) => runtime.postSoon({ kind: "agent_report", report }),
+    },
+    tls,
+    log,
+  });
+  closers.push(() => transport.close());
+
+  const tallies = new Tallies();
+  const notifications = new Notifications(self.id, log);
+  closers.push(() => notifications.close());
+  const drivers = { storage, transport, prober, actuator, notifications, tallies, log };
+  const world = new WitnessWorld(drivers);
+  const runtime: Runtime = new Runtime(witness, world, `${self.id}-${incarnation}`);
+  runtime.onAgentReply((reply) => transport.reply(reply));
+  runtime.subscribe((event) => {
+    tallies.onEvent(event);
+    if (event.kind === "role") {
+      onTerm(event.term);
+      if (event.role !== "leader") transport.abandonSnapshots();
+    }
+    logEvent(log, event);
+  });
+  closers.push(reconcileRoutes(runtime, actuator));
+  announceFailures(runtime, actuator);
+  const preflight = switchoverPreflightOf(self.id, runtime, actuator);
+  const rules = new LocalRules(
+    loaded.localFile,
+    loaded.local,
+    own?.config ?? null,
+    () => (isRestored ? witness.state : null),
+    log,
+  );
+  const { onMessage: onConfigMessage, changes } = takeConfigChanges(
+    { self: self.id, own, started: { config, self }, rules, runtime, drivers },
+    closers,
+  );
+  const logins = new Logins(tls ?? null, log);
+  await startServers(
+    {
+      config,
+      dataDir,
+      localActions,
+      logins,
+      self,
+      applied,
+      witness,
+      runtime,
+      drivers,
+      preflight,
+      changes,
+      monoMs,
+    },
+    closers,
+  );
+
+  const { hardState, base, entries, snapshot, adopted, diskId: disk, recovering } = restored;
+  runtime.post({
+    kind: "restored",
+    monoMs: monoMs(),
+    hardState,
+    base,
+    entries,
+    snapshot,
+    adopted,
+    disk,
+    recovering,
+  });
+  isRestored = true;
+  rules.warnOfForbidden();
+  closers.push(runtime.startClock(config.timings.tickMs, monoMs));
+  closers.push(
+    watchCredentials(self.id, runtime, () => reportTls(config, logins, transport.machines()), log),
+  );
+
+  const stopAgent = agent && keepAgent?.(agent, log.child({ agent: agent.agent }));
+  // Also when the witness ends by itself: what the agent holds is given up in good order.
+  closers.push(async () => stopAgent?.());
+  const stop = async (): Promise<void> => {
+    // The agent lets go first, while there are witnesses to hear of it.
+    await stopAgent?.();
+    runtime.post({ kind: "stop" });
+  };
+  closers.push(
+    onStopSignal(
+      log,
+      () => void stop(),
+      () => world.endAtOnce(EXIT_UNAVAILABLE),
+    ),
+  );
+  log.info({ data: dataDir, disk, admin: self.admin, peers: self.peers }, "witness started");
+  return await world.ended;
+}
+
+function logRepairs({ notices, recovering }: StartupState, log: Log): void {
+  for (const notice of notices) log.warn({ code: "storage_repaired" }, notice);
+  if (recovering !== null) log.error({ code: "recovering", ...recovering }, recovering.reason);
+}

@@ -1,0 +1,89 @@
+/** The preflight check of what a witness needs on its own machine: programs, secrets, and the hooks' rehearsals. */
+
+import { hooksOf, type StepHook } from "../../config/commands.js";
+import type { GroupSite } from "../../core/model/config.js";
+import type { Fault } from "../../core/model/readiness.js";
+import { STEP_ORDER } from "../../core/model/step.js";
+import { oneLine } from "../../io/log/printable.js";
+import { protectedSecrets, scrubLine } from "../../io/log/redact.js";
+import { hookEnvironment, runHookProgram } from "../../kinds/hook.js";
+import { type Check, ONE_ROUND, standbysOf } from "../../kinds/routes/preflight-context.js";
+import type { StepDescription } from "../../kinds/step-context.js";
+import { findObstacles } from "../steps/precheck.js";
+
+/** A whole check ends within 10 s. Unit: ms. */
+const REHEARSAL_MS = 8000;
+/** So much of a rehearsal's last line of output is shown. Unit: characters. */
+const OUTPUT_SHOWN_MAX = 200;
+
+/** Hooks that cannot start, and secrets that cannot be read. */
+export async function checkFiles({ group, secrets }: Check): Promise<Fault[]> {
+  const obstacles = await findObstacles(group, STEP_ORDER, secrets);
+  return obstacles.map((one) => ({ ...one, site: null, stops: "this_witness" }));
+}
+
+/** Runs the rehearsals: those of `promote` and `route` for each standby, the others once. */
+export async function checkRehearsals(check: Check): Promise<Fault[]> {
+  const standbys = standbysOf(check);
+  const found = hooksOf(check.group).flatMap((one) =>
+    (isForTarget(one) ? standbys : standbys.slice(0, 1)).map((target) => rehearse(one, target, check)),
+  );
+  return (await Promise.all(found)).flat();
+}
+
+function isForTarget({ step }: StepHook): boolean {
+  return step === "promote" || step === "route";
+}
+
+async function rehearse(one: StepHook, target: GroupSite, check: Check): Promise<Fault[]> {
+  const { step, at, hook } = one;
+  const { group, primary, epoch, cache, pacer, maxAgeMs, signal } = check;
+  const command = hook.rehearse;
+  if (command === undefined) return [];
+  const facts: StepDescription = {
+    cluster: check.config.cluster,
+    group: group.id,
+    from: primary,
+    to: target.site,
+    epoch,
+    step,
+    attempt: 1,
+    kind: "rehearsal",
+    idempotencyKey: `${group.id}:${epoch}:rehearsal`,
+    witness: check.witness,
+    by: "preflight",
+    reason: "",
+    evidence: [],
+  };
+  const call = {
+    facts: step === "route" ? { ...facts, records: target.records } : facts,
+    environment: hookEnvironment(facts),
+    whose: "every witness",
+    deadlineMs: REHEARSAL_MS,
+    signal,
+  };
+  const question = {
+    key: ["rehearsal", group.id, at, target.site],
+    version: [command, epoch],
+    lifetime: ONE_ROUND,
+    maxAgeMs,
+  };
+  const outcome = await cache.recall<Awaited<ReturnType<typeof runHookProgram>>>(
+    { ...question, isFailure: ({ kind }) => kind !== "done" },
+    () =>
+      pacer.run(`program ${command[0]}`, () => runHookProgram({ command, timeoutMs: hook.timeoutMs }, call)),
+  );
+  if (outcome.kind === "done") return [];
+  const said = oneLine(
+    scrubLine(outcome.detail.split("\n").at(-1) ?? "", protectedSecrets()),
+    OUTPUT_SHOWN_MAX,
+  );
+  // The hook's own message ends with advice for a real switch.
+  const how =
+    outcome.code === "hook_not_started"
+      ? outcome.message
+      : outcome.message.replace(/(: see |; it may ).*/, "");
+  const site = isForTarget(one) ? target.site : null;
+  const message = `the rehearsal of ${step}${site === null ? "" : ` for site ${site}`} fails: ${how}${said === "" ? "" : `: ${said}`}`;
+  return [{ step, site, stops: "this_witness", code: "rehearsal_failed", message }];
+}

@@ -1,0 +1,324 @@
+/**
+ * The preflight checks of one witness: the harmless part of each step of a switch (docs/preflight.md).
+ *
+ * A check has parts that run side by side. A routine check relies on remembered results; a fresh one renews them.
+ */
+import { setMaxListeners } from "node:events";
+import { epoch as epochOf } from "../../core/base/ids.js";
+import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
+import { lookup } from "../../core/model/group.js";
+import { type Fault, stopsFailover } from "../../core/model/readiness.js";
+import { isZoneRoute, type RouteConfig } from "../../core/model/route.js";
+import type { State, StepName } from "../../core/model/state.js";
+import { resolveSecret, SecretError, type Secrets } from "../../io/secrets/secret.js";
+import { checkAgentBalancers, checkBalancers } from "../../kinds/routes/haproxy/preflight.js";
+import { Pacer } from "../../kinds/routes/pacer.js";
+import { type Check, findingOf, type Subject } from "../../kinds/routes/preflight-context.js";
+import { Postponed, RequestBudget } from "../../kinds/routes/request-budget.js";
+import { ResultCache } from "../../kinds/routes/result-cache.js";
+import { checkNameServers } from "../../kinds/routes/rfc2136/preflight.js";
+import { nameOf } from "../../kinds/routes/route-step.js";
+import { checkWebhook } from "../../kinds/routes/webhook/preflight.js";
+import type { RouteResult } from "../../kinds/routes/zone/judge-names.js";
+import { checkProvider } from "../../kinds/routes/zone/provider-preflight.js";
+import type { Throttle } from "../../kinds/routes/zone/provider-route.js";
+import { isAnswered } from "../steps/verify-step.js";
+import { checkFiles, checkRehearsals } from "./hooks.js";
+import { checkVerifyServers } from "./verify-servers.js";
+
+export interface PreflightOptions {
+  /** Name of this witness. */
+  readonly witness: string;
+  /** Default: files and environment, as the configuration says. */
+  readonly secrets?: Secrets;
+  /** What providers have told the steps about waiting. */
+  readonly throttles?: ReadonlyMap<string, Throttle>;
+  readonly askBalancer?: Check["askBalancer"];
+  /** Told of an error that no check may have. */
+  readonly onBug?: (error: unknown) => void;
+  /** Default: the monotonic clock. Unit: ms. */
+  readonly nowMs?: () => number;
+  /** Checks only what the route step needs of servers: runs no program, and asks nobody whom `verify` asks. */
+  readonly routesOnly?: boolean;
+}
+
+/** How fresh a check has to be, and how long its caller waits. */
+export interface Urgency {
+  /** Remembered results count only up to this age. Unit: ms. */
+  readonly maxAgeMs: number;
+  /** A part that takes longer gives what it found the last time. Unit: ms. */
+  readonly waitMs: number;
+}
+
+/** One part of a check, and what it has found. */
+interface Part {
+  readonly ended: Promise<void>;
+  /** Null: not yet, or it has to wait for a later round. */
+  findings: readonly Fault[] | null;
+}
+
+/** No check takes longer. Unit: ms. */
+const CHECK_MS = 9500;
+/** So many requests of checks go to one server at once. The steps have their own places, and never wait for these. */
+const AT_ONCE = 4;
+const HOLD_MS = 250;
+/** So many groups of a new document are checked at once. */
+const GROUPS_AT_ONCE = 16;
+
+export class Preflights {
+  readonly #tools: Pick<Check, "witness" | "secrets" | "cache" | "pacer" | "budget" | "askBalancer">;
+  readonly #options: PreflightOptions;
+  /** What each part found last, by group and position. */
+  readonly #last = new WeakMap<GroupConfig, Map<number, readonly Fault[]>>();
+  readonly #running = new Set<AbortController>();
+  /** The fresh checks that run: people who ask at the same time share one. */
+  readonly #fresh = new Map<string, readonly Part[]>();
+
+  constructor(options: PreflightOptions) {
+    const { witness, throttles = new Map(), nowMs = () => performance.now() } = options;
+    this.#options = options;
+    this.#tools = {
+      witness,
+      askBalancer: options.askBalancer,
+      secrets:
+        options.secrets ??
+        (async (ref, form) => (await resolveSecret(ref, process.env, form, "start")).bytes),
+      cache: new ResultCache(nowMs),
+      pacer: new Pacer(AT_ONCE, HOLD_MS),
+      budget: new RequestBudget(throttles, nowMs),
+    };
+  }
+
+  /**
+   * Null: a provider's rate limit has not yet allowed the group's first check, and nothing else stops a failover. Never
+   * rejects.
+   */
+  async routine(subject: Subject): Promise<readonly Fault[] | null> {
+    const { findings, isComplete } = await this.withinBudget(subject);
+    return isComplete || findings.some((one) => stopsFailover(subject.group, one)) ? findings : null;
+  }
+
+  /** What a routine check finds, and whether each of its parts has ever run to its end. Never rejects. */
+  async withinBudget(
+    subject: Subject,
+  ): Promise<{ readonly findings: readonly Fault[]; readonly isComplete: boolean }> {
+    const parts = this.#start(subject, Number.POSITIVE_INFINITY);
+    await Promise.all(parts.map(({ ended }) => ended));
+    const last = this.#lastOf(subject);
+    return {
+      findings: parts.flatMap((part, at) => part.findings ?? last.get(at) ?? []),
+      isComplete: parts.every((_, at) => last.has(at)),
+    };
+  }
+
+  /** Includes the proof of the right to write and the rehearsals. Never rejects. */
+  async fresh(subject: Subject, { maxAgeMs, waitMs }: Urgency): Promise<readonly Fault[]> {
+    const key = `${subject.group.id} ${subject.epoch} ${subject.config.version} ${maxAgeMs}`;
+    let parts = this.#fresh.get(key);
+    if (parts === undefined) {
+      parts = this.#start(subject, maxAgeMs);
+      this.#fresh.set(key, parts);
+      void Promise.all(parts.map(({ ended }) => ended)).then(() => this.#fresh.delete(key));
+    }
+    await within(waitMs, parts);
+    return parts.flatMap((part, at) => part.findings ?? this.#lastOf(subject).get(at) ?? []);
+  }
+
+  /** Ends the checks that run. */
+  close(): void {
+    for (const controller of this.#running) controller.abort("closed");
+  }
+
+  #lastOf({ group }: Subject): Map<number, readonly Fault[]> {
+    const last = this.#last.get(group) ?? new Map<number, readonly Fault[]>();
+    this.#last.set(group, last);
+    return last;
+  }
+
+  #start(subject: Subject, maxAgeMs: number): readonly Part[] {
+    const controller = new AbortController();
+    setMaxListeners(0, controller.signal);
+    this.#running.add(controller);
+    const check: Check = { ...subject, ...this.#tools, maxAgeMs, signal: controller.signal };
+    const last = this.#lastOf(subject);
+    let timer: NodeJS.Timeout | undefined;
+    const late = new Promise<"late">((resolve) => {
+      timer = setTimeout(resolve, CHECK_MS, "late");
+    });
+    const parts = partsOf(check, this.#options.routesOnly === true).map(({ name, step, work }, at): Part => {
+      const fault = (code: string, what: string): Fault[] => [
+        { step, site: null, stops: "this_witness", code, message: `the check of ${name} ${what}` },
+      ];
+      const run = async (): Promise<readonly Fault[] | null> => {
+        try {
+          const found = await Promise.race([work, late]);
+          return found === "late"
+            ? fault("preflight_timeout", "did not end in time: see what is slow")
+            : found;
+        } catch (error) {
+          if (error instanceof Postponed) return null;
+          this.#options.onBug?.(error);
+          // A bug in a check says nothing of the switch.
+          return fault("internal", "ended with an internal error: please report it").map((one) => ({
+            ...one,
+            stops: "nobody",
+          }));
+        }
+      };
+      const part: Part = {
+        findings: null,
+        ended: run().then((found) => {
+          if (found === null) return;
+          const before = last.get(at);
+          part.findings = found.map((one) => withStableText(one, before ?? []));
+          if (found.some(isBusy)) {
+            // The provider did not let the part end, so what it found earlier still stands.
+            if (before === undefined) return;
+            const codes = found.map(({ code }) => code);
+            part.findings = [...before.filter(({ code }) => !codes.includes(code)), ...part.findings];
+          }
+          last.set(at, part.findings);
+        }),
+      };
+      return part;
+    });
+    void Promise.all(parts.map(({ ended }) => ended)).then(() => {
+      clearTimeout(timer);
+      this.#running.delete(controller);
+    });
+    return parts;
+  }
+}
+
+/**
+ * Checks groups of a document that is not in force, as this witness would after the change. It uses no remembered
+ * result and leaves none. It runs the groups' rehearsals, unless `routesOnly` is set. Never rejects.
+ *
+ * `state`: the cluster's, which says what was written last; null: unknown, and records are not judged.
+ * Each group takes at most 10 s, and 16 are checked at a time. Cloudflare and Route 53 get at most 30 requests, so of
+ * many groups there only the first are checked.
+ */
+export async function checkAfresh(
+  config: ClusterConfig,
+  groups: readonly GroupConfig[],
+  state: Pick<State, "config" | "groups"> | null,
+  options: PreflightOptions,
+): Promise<ReadonlyMap<string, readonly Fault[]>> {
+  const preflights = new Preflights(options);
+  const pacer = new Pacer(GROUPS_AT_ONCE, CHECK_MS);
+  const found = groups.map((group) =>
+    pacer.run("", async (): Promise<[string, readonly Fault[]]> => {
+      const { findings } = await preflights.withinBudget(subjectOf(config, group, state));
+      const isOfRecords = ({ code }: Fault): boolean => code === "foreign_change" || code === "stale_epoch";
+      return [group.id, findings.filter((fault) => state !== null || !isOfRecords(fault))];
+    }),
+  );
+  return new Map(await Promise.all(found));
+}
+
+/** A group of `config` in that state; `config` may be a newer document than the state's. */
+export function subjectOf(
+  config: ClusterConfig,
+  group: GroupConfig,
+  state: Pick<State, "config" | "groups"> | null,
+): Subject {
+  const current = state === null ? undefined : lookup(state.groups, group.id);
+  if (current === undefined || state === null || state.config === null)
+    return { config, group, primary: null, routed: null, epoch: epochOf(0) };
+  const { ticket, routed, outdated, lastEpoch } = current;
+  const written = findGroup(state.config, group.id)?.sites.find(({ site }) => site === routed?.site);
+  return {
+    config,
+    group,
+    primary: ticket.status === "held" ? ticket.site : null,
+    routed:
+      routed === null || written === undefined || config === state.config
+        ? routed
+        : { records: written.records, ...routed },
+    formerRecords: outdated?.former ?? [],
+    epoch: lastEpoch,
+  };
+}
+
+interface Work {
+  readonly name: string;
+  readonly step: StepName;
+  readonly work: Promise<readonly Fault[]>;
+}
+
+function partsOf(check: Check, routesOnly: boolean): Work[] {
+  const { route: routes } = check.group;
+  const results = routes.map((route) => ({ route, result: checkRoute(route, check) }));
+  const ofRoutes = results.map(({ route, result }): Work => {
+    return { name: nameOf(route), step: "route", work: result.then(({ findings }) => findings) };
+  });
+  if (routesOnly) return ofRoutes;
+  const answered = routes.filter(isZoneRoute).filter(isAnswered);
+  const ofZones = [...new Set(answered.map(({ zone }) => zone))].map((zone): Work => {
+    const own = answered.filter((route) => route.zone === zone);
+    const verify = async (): Promise<readonly Fault[]> => {
+      const { states = null, findings = [] } =
+        (await results.find(({ route }) => route === own[0])?.result) ?? {};
+      if (states === null && findings.some(isBusy)) throw new Postponed();
+      // Where the zone cannot be read, that is the fault to report.
+      return states === null ? [] : checkVerifyServers(zone, own, states, check);
+    };
+    return { name: `the name servers of zone ${zone}`, step: "verify", work: verify() };
+  });
+  return [
+    { name: "hooks and secrets", step: "route", work: checkFiles(check) },
+    ...ofRoutes,
+    ...ofZones,
+    { name: "the rehearsals", step: "route", work: checkRehearsals(check) },
+  ];
+}
+
+async function checkRoute(route: RouteConfig, check: Check): Promise<RouteResult> {
+  try {
+    switch (route.kind) {
+      case "embedded":
+      case "exec":
+        return { states: [], findings: [] };
+      case "haproxy":
+        return { states: [], findings: await checkBalancers(route, check) };
+      case "balancer":
+        return { states: [], findings: await checkAgentBalancers(route, check) };
+      case "webhook":
+        return { states: [], findings: await checkWebhook(route, check) };
+      case "rfc2136":
+        return await checkNameServers(route, check);
+      default:
+        return await checkProvider(route, check);
+    }
+  } catch (error) {
+    // `checkFiles` reports a secret that cannot be read.
+    return { states: null, findings: error instanceof SecretError ? [] : [findingOf(error, nameOf(route))] };
+  }
+}
+
+function isBusy({ code }: Fault): boolean {
+  return code === "api_busy";
+}
+
+/** Messages in which only figures such as the time of day change. */
+const CODES_WITH_FIGURES: readonly string[] = ["dns_badtime", "api_busy", "rehearsal_failed"];
+
+/** Each new text is a write to the log, and witnesses that report the same text share a line in `status`. */
+function withStableText(finding: Fault, before: readonly Fault[]): Fault {
+  const message = finding.message.replaceAll(/ (within|after) \d+ ms/g, " in time");
+  const words = (text: string): string => text.replaceAll(/\d+/g, "");
+  const same = CODES_WITH_FIGURES.includes(finding.code)
+    ? before.find((one) => one.site === finding.site && words(one.message) === words(message))
+    : undefined;
+  return { ...finding, message: same?.message ?? message };
+}
+
+/** Waits until all parts have ended, but no longer than `ms`. */
+async function within(ms: number, parts: readonly Part[]): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise((resolve) => {
+    timer = setTimeout(resolve, ms);
+  });
+  await Promise.race([Promise.all(parts.map(({ ended }) => ended)), late]);
+  clearTimeout(timer);
+}

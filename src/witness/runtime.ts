@@ -1,0 +1,334 @@
+/**
+ * The one loop between the core and the world: it hands inputs to the witness one at a time and performs the effects in
+ * order. There is no policy in it, and it is the only part that the simulator does not run, so it is kept this short.
+ *
+ * Invariants: the witness is never entered twice at once (what arrives meanwhile waits); a message in a
+ * write's `release` leaves after that write is durable and never before; a failed write ends the process, and
+ * nothing is sent after it.
+ */
+
+import { openWindows } from "../config/window.js";
+
+import { Histogram } from "../core/base/histogram.js";
+import type { LogIndex } from "../core/base/ids.js";
+import {
+  type AdminRequest,
+  type AdminResponse,
+  type ExerciseRequest,
+  isWrite,
+  type StatusFilter,
+} from "../core/model/admin.js";
+import type { AgentReply } from "../core/model/agent.js";
+import type { DeliveryResult } from "../core/model/notify.js";
+import type { Look, ProbeResult } from "../core/model/observation.js";
+import type { Fault } from "../core/model/readiness.js";
+import type { AuditRecord, State, StepOutcome } from "../core/model/state.js";
+import type { Effect, Input, PublishedEvent } from "../core/witness/contract.js";
+import type { Witness } from "../core/witness/witness.js";
+import { everyBeat } from "../io/aligned-timers.js";
+import { EXIT_SOFTWARE, EXIT_STORAGE } from "../runtime/failure.js";
+
+/** What the effects need of the world. */
+export interface World {
+  persist(effect: Extract<Effect, { kind: "persist" }>): Promise<void>;
+  /** In order with `persist`: what is handed in later waits for it. */
+  adopt(effect: Extract<Effect, { kind: "adopt" }>): Promise<void>;
+  /** Resolves with the index up to which the log is gone. */
+  compact(effect: Extract<Effect, { kind: "compact" }>): Promise<LogIndex>;
+  peers(effect: Extract<Effect, { kind: "peers" }>): void;
+  send(effect: Extract<Effect, { kind: "send" }>): void;
+  /** `onClosed`: the target has ended the connection that was kept open afterwards. */
+  probe(effect: Extract<Effect, { kind: "probe" }>, onClosed: () => void): Promise<ProbeResult>;
+  look(effect: Extract<Effect, { kind: "look" }>): Promise<Look>;
+  /** Null: no result yet; the core asks again. */
+  preflight(effect: Extract<Effect, { kind: "preflight" }>): Promise<readonly Fault[] | null>;
+  actuate(effect: Extract<Effect, { kind: "actuate" | "update_records" }>): Promise<StepOutcome>;
+  cancel(effect: Extract<Effect, { kind: "cancel" }>): void;
+  notify(effect: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult>;
+  /** Ends the process in good order; called once. `thrown` is what broke, if something did. */
+  halt(code: number, reason: string, thrown: unknown): void;
+}
+
+/** A listener for what the witness publishes. */
+export type Listener = (event: PublishedEvent) => void;
+
+/** Inputs that are handed over together at most, so that a flood of them does not hold up the effects of the first. */
+const BATCH_MAX = 512;
+
+const LATE_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+
+const STOPPING: AdminResponse = {
+  kind: "refused",
+  code: "stopping",
+  message: "this witness is stopping; ask another one",
+  leader: null,
+};
+const STOPPED_IN_WRITE: AdminResponse = {
+  kind: "refused",
+  code: "unknown_outcome",
+  message:
+    "this witness stopped before it answered; the request may have been decided: look at status and history",
+  leader: null,
+};
+
+/** Who waits for an answer. */
+interface Client {
+  /** A write: it may have been decided although nobody heard so. */
+  readonly mayBeDecided: boolean;
+  readonly resolve: (response: AdminResponse) => void;
+}
+
+export class Runtime {
+  /** By how much the clock's timer came late: how long this process stood still or was busy. Unit: seconds. */
+  readonly lateness = new Histogram(LATE_SECONDS);
+  private readonly witness: Witness;
+  private readonly world: World;
+  private readonly waiting: Input[] = [];
+  private readonly clients = new Map<string, Client>();
+  private readonly listeners = new Set<Listener>();
+  private readonly agentListeners = new Set<(reply: AgentReply) => void>();
+  private readonly requestPrefix: string;
+  private requestCount = 0;
+  private clock: { readonly tickMs: number; readonly monoMs: () => number; tickedAtMonoMs: number } | null =
+    null;
+  /** At the last tick: for how long this thread had had nothing to do, all in all. */
+  private waited = { atMs: 0, idleMs: 0 };
+  private isStepping = false;
+  /** What waits is taken at the end of this turn of the event loop. */
+  private isRunDue = false;
+  private isHalted = false;
+
+  /** `requestPrefix` makes request ids unique across witnesses and their restarts. */
+  constructor(witness: Witness, world: World, requestPrefix: string) {
+    this.witness = witness;
+    this.world = world;
+    this.requestPrefix = requestPrefix;
+  }
+
+  /**
+   * Begins to tick, after `restored` was posted; the returned function ends it. `monoMs`: this process's
+   * monotonic clock, which goes on while the machine sleeps.
+   */
+  startClock(tickMs: number, monoMs: () => number): () => void {
+    this.clock = { tickMs, monoMs, tickedAtMonoMs: Number.NEGATIVE_INFINITY };
+    let beforeMs = monoMs();
+    const tick = (): void => {
+      const atMs = monoMs();
+      this.lateness.observe(Math.max(0, atMs - beforeMs - tickMs) / 1000);
+      beforeMs = atMs;
+      this.post(this.tick(atMs));
+    };
+    tick();
+    const stop = everyBeat(tickMs, tick);
+    return () => {
+      stop();
+      this.clock = null;
+    };
+  }
+
+  /** Hands in an input; it is taken at once unless the witness is busy with another one. */
+  post(input: Input): void {
+    this.waiting.push(input);
+    this.run();
+  }
+
+  /**
+   * Hands in an input that may come in numbers, such as a message or a request: it is taken when this turn of the event
+   * loop has read all its sockets, together with whatever else came in it, or before the next input that is posted. So
+   * the writes of one turn share a log entry.
+   */
+  postSoon(input: Input): void {
+    this.waiting.push(input);
+    if (this.isRunDue) return;
+    this.isRunDue = true;
+    setImmediate(() => {
+      this.isRunDue = false;
+      this.run();
+    });
+  }
+
+  private run(): void {
+    if (this.isStepping) return;
+    this.isStepping = true;
+    try {
+      while (this.waiting.length > 0 && !this.isHalted) {
+        const late = this.waiting[0]?.kind === "tick" ? null : this.lateTick();
+        const inputs = this.waiting.splice(0, BATCH_MAX);
+        if (late !== null) inputs.unshift(late);
+        for (const effect of this.witness.step(...inputs)) this.perform(effect);
+      }
+    } catch (thrown) {
+      this.halt(
+        EXIT_SOFTWARE,
+        "this witness found a bug in itself and stopped: restart it, and report this",
+        thrown,
+      );
+    } finally {
+      this.isStepping = false;
+    }
+  }
+
+  /** Asks the witness; resolves with its answer. An aborted signal means that nobody wants the answer any more. */
+  request(request: AdminRequest | ExerciseRequest, signal: AbortSignal): Promise<AdminResponse> {
+    // The listeners close a moment after the witness; what comes in between was never handed to it.
+    if (this.isHalted) return Promise.resolve(STOPPING);
+    const id = `${this.requestPrefix}-${++this.requestCount}`;
+    return new Promise((resolve) => {
+      const onAbort = (): void => {
+        if (this.clients.delete(id)) this.post({ kind: "abandoned", id });
+      };
+      signal.addEventListener("abort", onAbort, { once: true });
+      this.clients.set(id, {
+        mayBeDecided: isWrite(request),
+        resolve: (response) => {
+          signal.removeEventListener("abort", onAbort);
+          resolve(response);
+        },
+      });
+      this.postSoon({ kind: "request", id, request });
+    });
+  }
+
+  /** What a request for this witness's own status would answer, without waiting for a step. */
+  status(filter: StatusFilter): AdminResponse {
+    return this.isHalted ? STOPPING : this.witness.status(filter);
+  }
+
+  /** The audit records that the state keeps, oldest first. */
+  history(): readonly AuditRecord[] {
+    return this.witness.state.history;
+  }
+
+  /** The replicated state as it is applied here. */
+  state(): State {
+    return this.witness.state;
+  }
+
+  /** Calls `listener` with every published event until the returned function is called. */
+  subscribe(listener: Listener): () => void {
+    this.listeners.add(listener);
+    return () => void this.listeners.delete(listener);
+  }
+
+  /** Calls `listener` with every word to an agent until the returned function is called. */
+  onAgentReply(listener: (reply: AgentReply) => void): () => void {
+    this.agentListeners.add(listener);
+    return () => void this.agentListeners.delete(listener);
+  }
+
+  private tick(monoMs: number): Input {
+    if (this.clock !== null) this.clock.tickedAtMonoMs = monoMs;
+    const [before, atMs, idleMs] = [this.waited, performance.now(), performance.nodeTiming.idleTime];
+    this.waited = { atMs, idleMs };
+    const busy = 1 - Math.min(1, (idleMs - before.idleMs) / Math.max(1, atMs - before.atMs));
+    const wallMs = Date.now();
+    const { config } = this.witness;
+    const open = config === null ? [] : openWindows(config, wallMs);
+    const windows = open.length === 0 ? {} : { openWindows: open };
+    return { kind: "tick", monoMs, awakeMs: Math.floor(atMs), wallMs, busy, ...windows };
+  }
+
+  /**
+   * After a stop of this process sockets may be read before the timer fires; the witness has to know the time
+   * first.
+   */
+  private lateTick(): Input | null {
+    if (this.clock === null) return null;
+    const { tickMs, tickedAtMonoMs } = this.clock;
+    const monoMs = this.clock.monoMs();
+    return monoMs - tickedAtMonoMs >= tickMs ? this.tick(monoMs) : null;
+  }
+
+  private perform(effect: Effect): void {
+    switch (effect.kind) {
+      case "persist":
+        void this.persist(effect);
+        return;
+      case "adopt":
+        void this.world.adopt(effect).catch((thrown: unknown) => this.diskFailed(thrown));
+        return;
+      case "compact":
+        void this.world.compact(effect).then(
+          (base) => this.post({ kind: "compacted", base }),
+          (thrown: unknown) => this.diskFailed(thrown),
+        );
+        return;
+      case "peers":
+        return this.world.peers(effect);
+      case "send":
+        return this.world.send(effect);
+      case "probe": {
+        const { target, probe } = effect;
+        void this.world
+          .probe(effect, () => this.postSoon({ kind: "probe_closed", target }))
+          .then((result) => this.post({ kind: "probed", target, probe, result }));
+        return;
+      }
+      case "look":
+        void this.world.look(effect).then((look) => this.post({ kind: "looked", look }));
+        return;
+      case "preflight": {
+        const { group, epoch, configVersion } = effect;
+        void this.world.preflight(effect).then((faults) => {
+          if (faults === null) return;
+          this.postSoon({ kind: "preflighted", result: { group: group.id, epoch, configVersion, faults } });
+        });
+        return;
+      }
+      case "actuate":
+      case "update_records":
+        void this.world
+          .actuate(effect)
+          .then((outcome) => this.post({ kind: "actuated", key: effect.key, outcome }));
+        return;
+      case "cancel":
+        return this.world.cancel(effect);
+      case "notify":
+        void this.world.notify(effect).then((result) => this.post({ kind: "notified", result }));
+        return;
+      case "reply": {
+        const client = this.clients.get(effect.id);
+        this.clients.delete(effect.id);
+        return client?.resolve(effect.response);
+      }
+      case "agent_reply":
+        for (const listener of this.agentListeners) listener(effect.reply);
+        return;
+      case "publish":
+        for (const listener of this.listeners) listener(effect.event);
+        return;
+      case "halt":
+        return this.halt(effect.code, effect.reason, null);
+    }
+  }
+
+  private async persist(effect: Extract<Effect, { kind: "persist" }>): Promise<void> {
+    try {
+      await this.world.persist(effect);
+    } catch (thrown) {
+      return this.diskFailed(thrown);
+    }
+    if (this.isHalted) return;
+    for (const { to, message } of effect.release)
+      this.world.send({ kind: "send", to, message, urgent: true });
+    this.postSoon({ kind: "persisted", write: effect.write });
+  }
+
+  private diskFailed(thrown: unknown): void {
+    this.halt(
+      EXIT_STORAGE,
+      "the disk failed and nothing was acknowledged after that: check it, then start this witness again",
+      thrown,
+    );
+  }
+
+  private halt(code: number, reason: string, thrown: unknown): void {
+    if (this.isHalted) return;
+    this.isHalted = true;
+    for (const [id, { mayBeDecided, resolve }] of this.clients) {
+      this.clients.delete(id);
+      resolve(mayBeDecided ? STOPPED_IN_WRITE : STOPPING);
+    }
+    this.world.halt(code, reason, thrown);
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * What a witness serves to people and programs: the admin API, and where they are configured the name server, the
+ * metrics and the dashboard.
+ */
+
+import { resolve } from "node:path";
+import type { AdminResponse } from "../core/model/admin.js";
+import type { ClusterConfig, WitnessConfig } from "../core/model/config.js";
+import type { Witness } from "../core/witness/witness.js";
+import type { Log } from "../io/log/log.js";
+import type { Logins } from "../io/tls/logins.js";
+import { beatTaker, type TakeBeat } from "../protocol/admin/beat.js";
+import type { ConfigBackend } from "../protocol/admin/wire-config.js";
+import { parseAddress } from "../protocol/transport/address.js";
+import type { Transport } from "../protocol/transport/transport.js";
+import { codeOf, messageOf } from "../runtime/failure.js";
+import type { Closer } from "../runtime/stop.js";
+import { reportTls } from "../runtime/tls.js";
+import { packageVersion } from "../version.js";
+import type { AdminBackend } from "./admin/calls.js";
+import { startAdminServer } from "./admin/server.js";
+import { startMetricsServer } from "./metrics/server.js";
+import { type DnsServer, startDnsServer } from "./name-server/server.js";
+import { ZoneView } from "./name-server/zone-data.js";
+import type { Runtime } from "./runtime.js";
+import { answerAfterPreflight, type SwitchoverPreflight } from "./switchover-preflight.js";
+import type { Drivers } from "./world.js";
+
+/** What the servers show and ask. */
+export interface Served {
+  /** What this witness was started with. */
+  readonly config: ClusterConfig;
+  readonly self: WitnessConfig;
+  /** Whose addresses come from an applied document. A wrong one must not keep the witness from starting. */
+  readonly applied: readonly ("metrics" | "dashboard")[];
+  readonly dataDir: string;
+  /** As in `RunOptions`. */
+  readonly localActions: boolean;
+  readonly logins: Logins;
+  readonly witness: Witness;
+  readonly runtime: Runtime;
+  readonly drivers: Drivers;
+  readonly preflight: SwitchoverPreflight;
+  readonly changes: ConfigBackend;
+  readonly monoMs: () => number;
+}
+
+/** Starts them all; `closers` end them. Rejects when a port cannot be had. */
+export async function startServers(served: Served, closers: Closer[]): Promise<void> {
+  const backend = await startAdmin(served, closers);
+  const dns = await startNameServer(served, closers);
+  await startMetrics(served, dns, closers).catch(goOnWithout("metrics", served.applied, served.drivers.log));
+  await startDashboard(served, backend, closers).catch(
+    goOnWithout("dashboard", served.applied, served.drivers.log),
+  );
+}
+
+/** Logs that a server cannot listen at an applied address; throws every other error again. */
+export function goOnWithout(
+  server: Served["applied"][number],
+  applied: Served["applied"],
+  log: Pick<Log, "error">,
+): (thrown: unknown) => void {
+  return (thrown) => {
+    const code = codeOf(thrown);
+    if (code !== `${server}_listen` || !applied.includes(server)) throw thrown;
+    log.error({ code }, `${messageOf(thrown)}, and restart it. Until then it runs without the ${server}`);
+  };
+}
+
+async function startAdmin(served: Served, closers: Closer[]): Promise<AdminBackend> {
+  const { self, runtime, drivers, preflight, logins, dataDir } = served;
+  const { transport, tallies, log } = drivers;
+  const backend: AdminBackend = {
+    request: async (request, signal) => {
+      const ask: SwitchoverPreflight["ask"] = (asked) => runtime.request(asked, signal);
+      const answer = await answerAfterPreflight(request, { ...preflight, ask });
+      const response = withTls(withSnapshots(answer, transport.snapshots()), served);
+      tallies.onAnswer(request, response);
+      return response;
+    },
+    testNotify: ({ receivers, by }) => drivers.notifications.test(runtime.state().config, receivers, by),
+    beat: beatsOf(served),
+    config: served.changes,
+    history: () => runtime.history(),
+    state: () => runtime.state(),
+    subscribe: (listener) => runtime.subscribe(listener),
+  };
+  const local = { path: resolve(dataDir, "admin.sock"), name: `local at ${self.id}` };
+  const admin = await startAdminServer({
+    address: self.admin,
+    backend,
+    log,
+    version: packageVersion(),
+    logins,
+    local,
+  });
+  closers.push(() => admin.close(1000));
+  runtime.subscribe((event) => {
+    if (event.kind === "role") admin.setServing(event.leader !== null);
+  });
+  return backend;
+}
+
+function beatsOf({ self, runtime }: Served): TakeBeat {
+  return beatTaker(
+    self.id,
+    () => runtime.state().config,
+    (name) => runtime.postSoon({ kind: "beat", name }),
+  );
+}
+
+function withTls(response: AdminResponse, { config, logins, drivers }: Served): AdminResponse {
+  if (response.kind !== "status") return response;
+  return {
+    kind: "status",
+    status: { ...response.status, tls: reportTls(config, logins, drivers.transport.machines()) },
+  };
+}
+
+/** How far the transport is with the snapshots that it sends: the core orders them and does not know. */
+function withSnapshots(response: AdminResponse, sent: ReturnType<Transport["snapshots"]>): AdminResponse {
+  if (response.kind !== "members" || sent.length === 0) return response;
+  const members = response.report.members.map(({ member, progress }) => {
+    const under = sent.find(({ to }) => to === member.witness);
+    if (progress === null || under === undefined) return { member, progress };
+    const { confirmedBytes, totalBytes } = under;
+    return { member, progress: { ...progress, snapshot: { confirmedBytes, totalBytes } } };
+  });
+  return { kind: "members", report: { ...response.report, members } };
+}
+
+async function startNameServer(
+  { self, witness, drivers, monoMs }: Served,
+  closers: Closer[],
+): Promise<DnsServer | null> {
+  if (self.dns === null) return null;
+  const zones = new ZoneView();
+  const dns = await startDnsServer({
+    ...parseAddress(self.dns, "dns"),
+    lookup: () => zones.data(witness.state, witness.leaderContactAgeMs(monoMs())),
+    onProblem: (message, cause) =>
+      drivers.log.warn({ code: "dns", ...(cause === undefined ? {} : { err: cause }) }, message),
+  });
+  closers.push(() => dns.close());
+  return dns;
+}
+
+async function startMetrics(served: Served, dns: DnsServer | null, closers: Closer[]): Promise<void> {
+  const { config, self, runtime, drivers, logins } = served;
+  if (self.metrics === undefined) return;
+  const { storage, transport, tallies, log } = drivers;
+  const metrics = await startMetricsServer({
+    ...parseAddress(self.metrics, "metrics"),
+    version: packageVersion(),
+    status: async (filter) =>
+      withTls(
+        await runtime.request(
+          { kind: "status", linearizable: false, ...(filter && { filter }) },
+          new AbortController().signal,
+        ),
+        served,
+      ),
+    logins,
+    beat: beatsOf(served),
+    isOpen: config.tls?.metrics === "open",
+    peers: () => transport.stats(),
+    disk: () => storage.stats,
+    dns: () => dns?.stats() ?? null,
+    lateness: runtime.lateness,
+    tallies,
+    log,
+  });
+  closers.push(() => metrics.close());
+  log.info({ address: self.metrics, port: metrics.port }, "metrics are served");
+}
+
+async function startDashboard(served: Served, backend: AdminBackend, closers: Closer[]): Promise<void> {
+  const { config, self, witness, runtime, drivers, logins, localActions } = served;
+  if (self.dashboard === undefined) return;
+  // A witness without a dashboard keeps none of this in memory.
+  const { startDashboardServer } = await import("../dashboard/server/start-thread.js");
+  const dashboard = await startDashboardServer({
+    ...parseAddress(self.dashboard, "dashboard"),
+    version: packageVersion(),
+    source: {
+      config,
+      state: () => runtime.state(),
+      present: () => witness.present(),
+      peers: () => drivers.transport.stats(),
+      // Not through the backend, which counts what people ask.
+      status: (filter) => withTls(runtime.status(filter), served),
+    },
+    request: backend.request,
+    logins,
+    localName: localActions ? `local at ${self.id}` : null,
+    sliceTimes: { elapsed: drivers.tallies.dashboardSlices, cpu: drivers.tallies.dashboardSliceCpu },
+    log: drivers.log,
+  });
+  closers.push(() => dashboard.close());
+  drivers.log.info({ address: self.dashboard }, "the dashboard is served");
+}

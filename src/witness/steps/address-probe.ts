@@ -1,0 +1,69 @@
+/**
+ * One question to the service through its new address, as a client would ask it whose resolver already knows.
+ *
+ * The names of the group are not looked up: this host's resolver may hold the old answer for a while yet. The probe
+ * connects to what the new site's records say and asks for the name all the same: in the Host header, and in TLS.
+ */
+import { isIPv6 } from "node:net";
+import type { GroupSite, HttpProbe, VerifyProbe } from "../../core/model/config.js";
+import type { StepOutcome } from "../../core/model/state.js";
+import { pause } from "../../io/net/pause.js";
+import { done, failed } from "../../io/outcome.js";
+import { createProber } from "../../kinds/checks/prober.js";
+import { wildcardsOver } from "../../kinds/routes/zone/zone-names.js";
+
+/** Between two questions, and the patience of one. Unit: ms. */
+const AGAIN_MS = 500;
+const QUESTION_MS = 2000;
+
+/** Asks until the service answers as expected, or time runs out. Never rejects. */
+export async function probeAddress(
+  probe: VerifyProbe,
+  target: GroupSite,
+  limits: { readonly timeoutMs: number; readonly signal: AbortSignal },
+): Promise<StepOutcome> {
+  const { signal } = limits;
+  const endAt = performance.now() + limits.timeoutMs;
+  const prober = createProber();
+  const aimed = atNewAddress(probe, target);
+  try {
+    for (;;) {
+      const leftMs = endAt - performance.now();
+      const result = await prober.run(aimed, Math.max(50, Math.min(QUESTION_MS, leftMs)));
+      if (result.kind === "ok")
+        return done(`the service answers at the address of site ${target.site}: ${result.text}`);
+      if (signal.aborted || endAt - performance.now() <= AGAIN_MS) {
+        const message = `the service does not answer as expected at the address of site ${target.site}: ${result.text}; check its firewall, certificate and virtual host`;
+        return failed("address_not_serving", message, true);
+      }
+      await pause(AGAIN_MS, signal);
+    }
+  } finally {
+    prober.close();
+  }
+}
+
+/** The same question, put to where the site's records point; a host that is none of its names stays as it is. */
+export function atNewAddress(probe: VerifyProbe, target: GroupSite): VerifyProbe {
+  if (probe.kind === "tcp") {
+    const { host, tls } = probe;
+    const named = tls === undefined ? {} : { tls: { ...tls, serverName: tls.serverName ?? host } };
+    return { ...probe, ...named, host: addressOf(host, target) ?? host };
+  }
+  const url = new URL(probe.url);
+  const address = addressOf(url.hostname, target);
+  if (address === null) return probe;
+  const { host, hostname } = url;
+  url.hostname = isIPv6(address) ? `[${address}]` : address;
+  const tls: HttpProbe["tls"] = { ...probe.tls, serverName: probe.tls.serverName ?? hostname };
+  const hasHost = probe.headers.some(([name]) => name.toLowerCase() === "host");
+  const headers = hasHost ? probe.headers : [["host", host] as const, ...probe.headers];
+  return { ...probe, url: url.href, headers, tls };
+}
+
+function addressOf(name: string, target: GroupSite): string | null {
+  const host = name.toLowerCase();
+  const owner = [host, ...wildcardsOver(host)].find((one) => target.records.some((set) => set.name === one));
+  const own = target.records.find((set) => set.name === owner && set.type !== "TXT" && !set.isAbsent);
+  return own?.values[0] ?? null;
+}

@@ -1,0 +1,118 @@
+/**
+ * The announce step: tell everybody who is listed, side by side. Each is tried, whatever becomes of the others.
+ *
+ * A repeated attempt tells only those who were not told; one at another witness tells all, and the idempotency key lets
+ * them notice.
+ *
+ * A switch that failed has no such step: the leader tells those who want to know as soon as it has ended.
+ */
+import type { AnnounceConfig } from "../../core/model/config.js";
+import type { StepOutcome } from "../../core/model/state.js";
+import { postWebhook, showUrl } from "../../io/http/webhook.js";
+import { pause } from "../../io/net/pause.js";
+import { join, type Part } from "../../io/outcome.js";
+import { runHook } from "../../kinds/hook.js";
+import type { CompletedRoutes } from "../../kinds/routes/completed-routes.js";
+import { describeStep, type StepContext, type StepDescription } from "../../kinds/step-context.js";
+
+/** How the switch ended. */
+type Result = "done" | "failed" | "rolled_back";
+
+/** So often somebody is told of a failure who does not answer, with so long between. */
+const FAILURE_TRIES = 5;
+const FAILURE_PAUSE_MS = 5000;
+
+/** What a webhook receives: the facts, and how the plan went so far. */
+export interface Announcement extends StepDescription {
+  readonly result: Result;
+  /** One sentence, under the name that chat services look for. */
+  readonly text: string;
+  readonly steps: readonly {
+    readonly step: string;
+    readonly status: string;
+    readonly attempts: number;
+    /** Null while it has not ended. */
+    readonly tookMs: number | null;
+    readonly code: string | null;
+    readonly message: string | null;
+  }[];
+}
+
+/** Announces the plan's end. Never rejects. */
+export async function announceStep(
+  context: StepContext,
+  completed: Pick<CompletedRoutes, "once">,
+): Promise<StepOutcome> {
+  const parts = context.group.announce.map(async (to): Promise<Part> => {
+    const outcome = await completed.once(context.key, to, () => announceTo(to, context));
+    return { name: nameOf(to), outcome };
+  });
+  return join(await Promise.all(parts));
+}
+
+/**
+ * Tells of the failed or undone plan of the context those who want to know; resolves with those who could not be told.
+ * Never rejects.
+ */
+export async function announceFailure(context: StepContext): Promise<Part[]> {
+  const told = context.group.announce
+    .filter(({ failures }) => failures === true)
+    .map(async (to): Promise<Part[]> => {
+      for (let attempt = 1; ; attempt++) {
+        const outcome = await announceTo(to, { ...context, key: { ...context.key, attempt } });
+        if (outcome.kind === "done") return [];
+        const isLast = attempt === FAILURE_TRIES || !outcome.retriable;
+        if (!isLast) await pause(FAILURE_PAUSE_MS, context.signal);
+        if (isLast || context.signal.aborted) return [{ name: nameOf(to), outcome }];
+      }
+    });
+  return (await Promise.all(told)).flat();
+}
+
+/** While the step of the plan runs, all before it went well. */
+function resultOf({ plan: { status } }: StepContext): Result {
+  return status === "running" ? "done" : status;
+}
+
+function nameOf(to: AnnounceConfig): string {
+  return to.kind === "webhook" ? `webhook ${showUrl(to.url)}` : `command ${to.hook.command[0] ?? ""}`;
+}
+
+function announceTo(to: AnnounceConfig, context: StepContext): Promise<StepOutcome> {
+  if (to.kind === "exec") return runHook(to.hook, context, { result: resultOf(context) });
+  const announcement = announce(context);
+  return postWebhook({
+    url: to.url,
+    caFile: to.caFile,
+    body: announcement,
+    idempotencyKey: announcement.idempotencyKey,
+    timeoutMs: Math.min(to.timeoutMs, context.deadlineMs),
+    signal: context.signal,
+  });
+}
+
+function announce(context: StepContext): Announcement {
+  const { plan } = context;
+  const facts = describeStep(context);
+  const from = plan.from === null ? "" : ` from ${plan.from}`;
+  const result = resultOf(context);
+  const what =
+    result === "done"
+      ? `group ${facts.group} moved${from} to ${plan.to} (${plan.kind}, epoch ${plan.epoch}): ${plan.reason}`
+      : `${plan.kind} of group ${facts.group}${from} to ${plan.to} ${result === "failed" ? "FAILED" : "was undone"} (epoch ${plan.epoch}): ${plan.endReason}`;
+  return {
+    ...facts,
+    result,
+    text: `${facts.cluster}: ${what}`,
+    steps: plan.steps
+      .filter(({ step }) => step !== "announce")
+      .map(({ step, status, attempt, begunAtMs, finishedAtMs, outcome }) => ({
+        step,
+        status,
+        attempts: attempt,
+        tookMs: begunAtMs === null || finishedAtMs === null ? null : finishedAtMs - begunAtMs,
+        code: outcome?.code ?? null,
+        message: outcome?.message ?? null,
+      })),
+  };
+}

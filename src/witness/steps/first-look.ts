@@ -1,0 +1,101 @@
+/**
+ * Where do the group's names point, before Pointsman has moved anything? Asked as the route step reads: at the same
+ * servers, with the same key. Nothing is changed.
+ *
+ * Balancers and the embedded name server say nothing of it: fresh ones send to everybody, or to nobody.
+ */
+import { siteId } from "../../core/base/ids.js";
+import type { GroupConfig } from "../../core/model/config.js";
+import type { Look, ServingSign } from "../../core/model/observation.js";
+import { isZoneRoute, type ZoneRoute } from "../../core/model/route.js";
+import { DnsError, DnsFormatError } from "../../io/dns/error.js";
+import { rdataKey } from "../../io/dns/rdata.js";
+import { ProviderError } from "../../io/http/error.js";
+import { SecretError } from "../../io/secrets/secret.js";
+import type { Pacer } from "../../kinds/routes/pacer.js";
+import { readNames } from "../../kinds/routes/rfc2136/update.js";
+import { nameOf, openZone, type RouteTools, recordsOf, tsigKeyOf } from "../../kinds/routes/route-step.js";
+import { epochRecordName } from "../../kinds/routes/zone/epoch.js";
+import { statesOf } from "../../kinds/routes/zone/provider-route.js";
+import { judgeState, type NameState, planSwitch, type Switch } from "../../kinds/routes/zone/switch.js";
+
+/** The whole look, from when it has its turn. Unit: ms. */
+const LOOK_MS = 4000;
+
+/** Never rejects for what the world does. */
+export async function lookAtNames(
+  group: GroupConfig,
+  tools: RouteTools,
+  pacer: Pacer,
+  signal: AbortSignal,
+): Promise<Look> {
+  const looks = group.route.map(async (route) => {
+    if (!isZoneRoute(route) || route.kind === "embedded") return { signs: [], problem: "" };
+    try {
+      const read = await pacer.runAt(route, async () =>
+        signal.aborted ? null : readRoute(route, group, tools, signal),
+      );
+      if (read === null) return { signs: [], problem: `${nameOf(route)}: this witness is stopping` };
+      const { order, states } = read;
+      // The route step would refuse to overwrite it, with the new site promoted already.
+      const judgement = judgeState(order, states);
+      const problem = judgement.kind === "foreign" ? `${nameOf(route)}: ${judgement.message}` : "";
+      return { signs: signsIn(order, states), problem };
+    } catch (error) {
+      const isWorld =
+        error instanceof SecretError ||
+        error instanceof DnsError ||
+        error instanceof DnsFormatError ||
+        error instanceof ProviderError;
+      if (!isWorld) tools.onBug(error);
+      const { code, message } = error as Error & { readonly code?: string };
+      return { signs: [], problem: `${nameOf(route)}: ${message}${code === undefined ? "" : ` [${code}]`}` };
+    }
+  });
+  const all = await Promise.all(looks);
+  return {
+    group: group.id,
+    signs: all.flatMap(({ signs }) => signs),
+    problem: all.find(({ problem }) => problem !== "")?.problem ?? "",
+  };
+}
+
+async function readRoute(
+  route: Exclude<ZoneRoute, { readonly kind: "embedded" }>,
+  group: GroupConfig,
+  { secrets }: RouteTools,
+  signal: AbortSignal,
+): Promise<{ readonly order: Switch; readonly states: readonly NameState[] }> {
+  const known = group.sites.map((at) => ({ site: at.site, records: recordsOf(at, route, group.route) }));
+  const { zone, ttlSeconds } = route;
+  const mark = { epoch: 0, site: "", group: group.id };
+  const order = planSwitch({ zone, ttlSeconds, mark, records: [], known, adopts: group.adoptRecords });
+  if (route.kind === "rfc2136") {
+    const key = await tsigKeyOf(route, secrets);
+    const states = await readNames(order, { servers: route.servers, key, timeoutMs: LOOK_MS }, signal);
+    return { order, states };
+  }
+  const api = await openZone(route, secrets);
+  try {
+    const names = order.names.flatMap(({ name }) => [name, epochRecordName(name)]);
+    const { sets } = await api.read(names, { timeoutMs: LOOK_MS, signal });
+    return { order, states: statesOf(order, sets) };
+  } finally {
+    api.close();
+  }
+}
+
+/** A site serves if a value stands at one of the names that no other site has there. */
+function signsIn({ known }: Switch, states: readonly NameState[]): readonly ServingSign[] {
+  const valuesOf = (sets: ReadonlyMap<number, readonly Buffer[]> | undefined): string[] =>
+    [...(sets ?? [])].flatMap(([type, set]) => set.map((rdata) => `${type} ${rdataKey(type, rdata)}`));
+  return states.flatMap(({ name, sets }) => {
+    const standing = new Set(valuesOf(sets));
+    const owners = known.map((one) => ({ site: one.site, values: valuesOf(one.sets.get(name)) }));
+    const isAlone = (site: string, value: string): boolean =>
+      !owners.some((other) => other.site !== site && other.values.includes(value));
+    return owners
+      .filter(({ site, values }) => values.some((value) => standing.has(value) && isAlone(site, value)))
+      .map(({ site }) => ({ site: siteId(site), text: `${name} points there` }));
+  });
+}

@@ -1,0 +1,79 @@
+/**
+ * Can this plan work from here? Looked at before anything is touched: hooks that cannot be started and keys that cannot
+ * be read would otherwise show when the old site is fenced already, and the way back needs them too.
+ *
+ * Only what would stop the plan counts: an announcement that cannot be made does not keep a failover from happening.
+ * Planned moves, which have a precheck of their own, also need a fresh preflight check of the servers.
+ */
+
+import { hooksOf } from "../../config/commands.js";
+import type { GroupConfig } from "../../core/model/config.js";
+import { secretOf } from "../../core/model/route.js";
+import type { StepName, StepOutcome } from "../../core/model/state.js";
+import { commandRefusal } from "../../io/allow/guard.js";
+import { startFault } from "../../io/exec/start-fault.js";
+import { done, failed } from "../../io/outcome.js";
+import { SecretError, type Secrets } from "../../io/secrets/secret.js";
+import { nameOf } from "../../kinds/routes/route-step.js";
+import type { StepContext } from "../../kinds/step-context.js";
+
+/** One thing that would make a step fail. */
+export interface Obstacle {
+  readonly step: StepName;
+  readonly code: string;
+  readonly message: string;
+}
+
+/**
+ * Looks at the steps that are still to be done. Fails when one of them cannot work here. At another witness it may, so
+ * it is tried again; only as a step of its own, which a planned move has while the old site serves, it ends the plan.
+ * `askServers` is called only if no hook or secret is missing.
+ */
+export async function precheck(
+  { plan, group }: StepContext,
+  secrets: Secrets,
+  askServers: (steps: readonly StepName[]) => Promise<readonly Obstacle[]> = async () => [],
+): Promise<StepOutcome> {
+  const open = plan.steps
+    .filter(({ status }) => status !== "done" && status !== "skipped")
+    .map(({ step }) => step);
+  const needed = open.filter((step) => step !== "announce");
+  const missing = await findObstacles(group, needed, secrets);
+  const obstacles = missing.length > 0 ? missing : await askServers(open);
+  const [first] = obstacles;
+  if (first === undefined) return done("all hooks and keys are available");
+  const message = `${describeObstacles(obstacles)}; nothing was changed in this attempt`;
+  return failed(first.code, message, plan.steps[plan.cursor]?.step !== "precheck");
+}
+
+/** In one sentence, without a full stop. */
+export function describeObstacles(obstacles: readonly Obstacle[]): string {
+  return obstacles.map(({ step, message }) => `${step}: ${message}`).join("; ");
+}
+
+/** The hooks and secrets of these steps that are missing on this host. */
+export async function findObstacles(
+  group: GroupConfig,
+  steps: readonly StepName[],
+  secrets: Secrets,
+): Promise<Obstacle[]> {
+  const obstacles: Obstacle[] = [];
+  for (const { step, hook } of hooksOf(group)) {
+    if (!steps.includes(step)) continue;
+    const refusal = commandRefusal(hook.command);
+    if (refusal !== null) obstacles.push({ step, code: "hook_not_started", message: refusal });
+    const fault = await startFault(hook.command[0] ?? "");
+    if (fault === null) continue;
+    obstacles.push({ step, code: "hook_missing", message: `${fault.message}: ${fault.remedy}` });
+  }
+  for (const route of steps.includes("route") ? group.route : []) {
+    const secret = secretOf(route);
+    try {
+      if (secret !== null) await secrets(secret, route.kind === "rfc2136" ? "base64" : "text");
+    } catch (error) {
+      if (!(error instanceof SecretError)) throw error;
+      obstacles.push({ step: "route", code: error.code, message: `${nameOf(route)}: ${error.message}` });
+    }
+  }
+  return obstacles;
+}

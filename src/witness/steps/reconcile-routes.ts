@@ -1,0 +1,119 @@
+/**
+ * Between switches: checks where traffic goes, and repeats the last switch where it was lost.
+ *
+ * HAProxy forgets at each restart and reload. An instance that was passed over in a failover comes back with what it
+ * knew before. An order from the past can have won where nothing compares. All three show in the mark beside the
+ * traffic: it is missing, or of an older epoch. Then, and only then, the last switch is repeated, under its own epoch;
+ * whatever a person has changed by hand since the switch is left as it is.
+ *
+ * Only the leader does this, only for groups that rest, and only after a majority has confirmed that it still leads.
+ */
+import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
+import { grantEpoch, runningPlan } from "../../core/model/group.js";
+import { canForget, isZoneRoute } from "../../core/model/route.js";
+import type { GroupState } from "../../core/model/state.js";
+import { NO_AGENTS, reconcileByAgents } from "../../kinds/routes/balancer/steps.js";
+import { reconcileBalancer } from "../../kinds/routes/haproxy/steps.js";
+import type { Pacer } from "../../kinds/routes/pacer.js";
+import { nameOf, type RouteTools, routeProvider } from "../../kinds/routes/route-step.js";
+import { type StepContext, targetSite } from "../../kinds/step-context.js";
+
+/** What was done: a line for the log each. */
+export interface ReconciledRoute {
+  readonly group: string;
+  readonly message: string;
+}
+
+/** One look at all groups. */
+interface Round {
+  readonly reads: Pacer;
+  /** Asked when a group has its turn: it may have begun to move while it waited. */
+  readonly isCurrent: (group: GroupState) => boolean;
+  readonly signal: AbortSignal;
+}
+
+/** Looks at each route of the groups that can have forgotten, once. Never rejects for what the world does. */
+export async function reconcileRoutes(
+  groups: readonly GroupState[],
+  config: ClusterConfig,
+  witness: string,
+  tools: RouteTools,
+  { reads, isCurrent, signal }: Round,
+): Promise<ReconciledRoute[]> {
+  const configured = new Map(config.groups.map((group) => [group.id, group]));
+  const looks = groups.flatMap((state) => {
+    const context = contextOf(state, configured.get(state.id), config, witness, signal);
+    if (context === null) return [];
+    // Records that have changed are written under an epoch of their own.
+    return context.group.route
+      .filter((route) => canForget(route) && (state.outdated === undefined || !isZoneRoute(route)))
+      .map((route) =>
+        reads.runAt(route, async () =>
+          signal.aborted || !isCurrent(state) ? [] : remind(route, context, tools),
+        ),
+      );
+  });
+  return (await Promise.all(looks)).flat();
+}
+
+/** The last switch as its own route step saw it; null while the group moves or its traffic was never moved. */
+function contextOf(
+  state: GroupState,
+  group: GroupConfig | undefined,
+  config: ClusterConfig,
+  witness: string,
+  signal: AbortSignal,
+): StepContext | null {
+  const { plan, ticket, routed } = state;
+  const isAtRest =
+    runningPlan(state) === null &&
+    ticket.status === "held" &&
+    ticket.site === plan?.to &&
+    grantEpoch(ticket) === plan.epoch;
+  if (group === undefined || plan === null || !isAtRest || routed?.epoch !== plan.epoch) return null;
+  const key = { group: state.id, epoch: plan.epoch, step: "route", attempt: 1 } as const;
+  return { key, plan, group, routed, config, witness, deadlineMs: LOOK_MS, signal };
+}
+
+/** One look and, if need be, one change. Unit: ms. */
+const LOOK_MS = 5000;
+
+async function remind(
+  route: StepContext["group"]["route"][number],
+  context: StepContext,
+  tools: RouteTools,
+): Promise<ReconciledRoute[]> {
+  const group = context.group.id;
+  const site = context.plan.to;
+  try {
+    if (route.kind === "haproxy") {
+      const repeated = await reconcileBalancer(route, context);
+      return repeated.map((socket) => ({
+        group,
+        message: `${nameOf(route)} at ${socket} had lost the last switch, which was repeated: it sends to ${site} again`,
+      }));
+    }
+    if (route.kind === "balancer") {
+      const repeated = await reconcileByAgents(route, context, tools.askBalancer ?? NO_AGENTS);
+      return repeated.map((agent) => ({
+        group,
+        message: `the balancer at ${agent} did not have the last switch, which was repeated: it sends to ${site} again`,
+      }));
+    }
+    const target = targetSite(context);
+    if (route.kind !== "powerdns" || target === undefined) return [];
+    const key = { ...context.key, epoch: context.routed?.recordsEpoch ?? context.key.epoch };
+    const outcome = await routeProvider(route, target, { ...context, key }, tools);
+    // The story of a change has an arrow; a look that found all in order has none.
+    if (outcome.kind !== "done" || !outcome.detail.includes(" -> ")) return [];
+    return [
+      {
+        group,
+        message: `${nameOf(route)} did not have the records of the last switch, which was repeated: it points to ${site} again`,
+      },
+    ];
+  } catch (error) {
+    tools.onBug(error);
+    return [];
+  }
+}

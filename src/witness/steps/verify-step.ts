@@ -1,0 +1,266 @@
+/**
+ * The verify step: every authoritative server of every zone, the listed resolvers and every balancer say what was
+ * ordered.
+ *
+ * After a failover a name server at the dead site may be dead too. It misleads nobody, because it answers
+ * nobody, and waiting for it would turn every loss of a site into a failed plan. So after an unplanned switch
+ * a server that gives no answer at all for a while is reported and passed over, provided that another
+ * authoritative server (and, where resolvers are listed, a resolver) agrees. One that answers wrongly is
+ * never passed over. A planned move has time and an old site to go back to: there every server must agree;
+ * but not every witness, whose embedded server follows the log as soon as it is back.
+ */
+import { getServers } from "node:dns";
+import { setMaxListeners } from "node:events";
+import type { DnsRecordSet } from "../../core/model/config.js";
+import { isZoneRoute, type RouteConfig, type ZoneRoute } from "../../core/model/route.js";
+import type { StepOutcome } from "../../core/model/state.js";
+import type { TsigKey } from "../../io/dns/tsig.js";
+import { done, failed, join, type Part } from "../../io/outcome.js";
+import { SecretError } from "../../io/secrets/secret.js";
+import { NO_AGENTS, verifyByAgents } from "../../kinds/routes/balancer/steps.js";
+import { verifyBalancer } from "../../kinds/routes/haproxy/steps.js";
+import { findSecondariesFault } from "../../kinds/routes/powerdns/secondaries.js";
+import {
+  isPrivate,
+  nameOf as nameOfRoute,
+  partOf,
+  type RouteTools,
+  recordsOf,
+  routeProvider,
+} from "../../kinds/routes/route-step.js";
+import type { EpochMark } from "../../kinds/routes/zone/epoch.js";
+import type {
+  DnsVerifyOutcome,
+  DnsVerifyReport,
+  DnsVerifyRequest,
+  ExpectedSet,
+} from "../../kinds/routes/zone/verify.js";
+import { asRouted, expectedOf, markAt } from "../../kinds/routes/zone/written-records.js";
+import { isPlannedMove, missingTarget, type StepContext, targetSite } from "../../kinds/step-context.js";
+import { probeAddress } from "./address-probe.js";
+
+/** The verification of one zone: `verifyDns` of zone/verify.ts. */
+export type VerifyDns = (
+  request: DnsVerifyRequest,
+  signal: AbortSignal,
+  onProgress: (report: DnsVerifyReport) => void,
+) => Promise<DnsVerifyOutcome>;
+
+/** So long a provider has to say why secondaries may not follow. Unit: ms. */
+const CAUSE_MS = 2000;
+/** How much sooner than its deadline the step ends. Unit: ms. */
+const SPARE_MS = 300;
+/** How long a silent server is asked again before it is passed over: three questions. Unit: ms. */
+const SILENCE_PATIENCE_MS = 3000;
+
+/** Asks until all agree. Never rejects for what the world does. */
+export async function verifyStep(
+  context: StepContext,
+  verifyDns: VerifyDns,
+  tools: RouteTools,
+): Promise<StepOutcome> {
+  const configured = targetSite(context);
+  if (configured === undefined) return missingTarget(context);
+  const { route } = context.group;
+  // Records that have changed since the route step are written after the plan; only embedded zones have them at once.
+  const target = asRouted(configured, context);
+  const hasChanged = target !== configured || (context.formerRecords ?? []).length > 0;
+  const startedAtMs = performance.now();
+  // Where nothing compares, an order from the past may have won since: what it did is put right before all are asked.
+  // What the provider itself says then counts where the answers are not right.
+  const repairs = await Promise.all(
+    route.flatMap((one) =>
+      one.kind === "powerdns"
+        ? [partOf(nameOfRoute(one), tools, () => routeProvider(one, target, context, tools))]
+        : [],
+    ),
+  );
+  const faults = route
+    .filter(({ kind }) => kind === "powerdns")
+    .map((one) => partOf(nameOfRoute(one), tools, () => judgeSecondaries(one, context, tools)));
+  const isHidden = await Promise.all(route.filter(isZoneRoute).map((one) => isPrivate(one, context, tools)));
+  const hidden = new Set(route.filter(isZoneRoute).flatMap(({ zone }, at) => (isHidden[at] ? [zone] : [])));
+  // It ends by itself, before it is ended: what it has seen by then is its outcome.
+  const leftMs = Math.max(0, context.deadlineMs - (performance.now() - startedAtMs) - SPARE_MS);
+  const zones = new Map<string, ZoneRoute[]>();
+  for (const one of route.filter(isZoneRoute).filter(isAnswered)) {
+    const key = hasChanged && one.kind === "embedded" ? `embedded ${one.zone}` : one.zone;
+    zones.set(key, [...(zones.get(key) ?? []), one]);
+  }
+  const balancers = route.flatMap((one) => {
+    if (one.kind === "balancer")
+      return [
+        partOf(nameOfRoute(one), tools, () => verifyByAgents(one, context, tools.askBalancer ?? NO_AGENTS)),
+      ];
+    return one.kind !== "haproxy"
+      ? []
+      : [partOf(nameOfRoute(one), tools, () => verifyBalancer(one, context, context.group.verify.timeoutMs))];
+  });
+  const parts = [...zones.values()].flatMap((routes): Promise<Part> | [] => {
+    const [first] = routes;
+    if (first === undefined) return [];
+    const { zone } = first;
+    const mark = { epoch: context.key.epoch, site: target.site, group: context.group.id };
+    const records =
+      first.kind === "embedded"
+        ? recordsOf(configured, first, route)
+        : expectedOf(recordsOf(target, first, route), mark, context);
+    if (hasChanged && records.length === 0) return [];
+    const asked: Omit<DnsVerifyRequest, "keys"> = {
+      zone,
+      isPrivate: hidden.has(zone),
+      records:
+        first.kind === "cloudflare"
+          ? records.filter((set) => !isBesideCname(set, records)).map((set) => withMark(set, mark))
+          : records,
+      ...whomToAsk(zone, routes, { ...context, deadlineMs: leftMs }),
+    };
+    const isStrict = isPlannedMove(context) && !routes.some((one) => one.kind === "embedded");
+    return partOf(`zone ${zone}`, tools, async () => {
+      const request = { ...asked, keys: await keysOf(routes, tools) };
+      return verifyZone(request, context.signal, isStrict, verifyDns);
+    });
+  });
+  const { probe, timeoutMs } = context.group.verify;
+  const limits = { timeoutMs: Math.min(timeoutMs, leftMs), signal: context.signal };
+  const asked =
+    probe === undefined ? [] : [partOf("new address", tools, () => probeAddress(probe, target, limits))];
+  if (parts.length + balancers.length + asked.length === 0)
+    return done("nothing to verify: none of the group's routes can be checked");
+  const answers = await Promise.all([...parts, ...balancers, ...asked]);
+  if (answers.every(({ outcome }) => outcome.kind === "done")) return join(answers);
+  const causes = [...(await Promise.all(faults)), ...repairs];
+  return join([...causes.filter(({ outcome }) => outcome.kind !== "done"), ...answers]);
+}
+
+/** Fails where secondaries cannot follow: then that is why they disagree. */
+async function judgeSecondaries(
+  route: RouteConfig,
+  { group, signal }: StepContext,
+  { secrets }: RouteTools,
+): Promise<StepOutcome> {
+  const fault = await findSecondariesFault(route, group, secrets, { timeoutMs: CAUSE_MS, signal });
+  return fault === null ? done("secondaries can follow") : failed("serial_not_raised", fault, true);
+}
+
+/** The keys that the zone is written with, as far as this witness can read them: others may have made the change. */
+export async function keysOf(
+  routes: readonly ZoneRoute[],
+  { secrets }: Pick<RouteTools, "secrets">,
+): Promise<TsigKey[]> {
+  const keys: TsigKey[] = [];
+  for (const route of routes) {
+    if (route.kind !== "rfc2136" || route.key === null) continue;
+    const { name, algorithm, secret: place } = route.key;
+    try {
+      const secret = await secrets(place);
+      if (!keys.some((key) => key.name === name && key.secret.equals(secret)))
+        keys.push({ name, algorithm, secret });
+    } catch (error) {
+      if (!(error instanceof SecretError)) throw error;
+    }
+  }
+  return keys;
+}
+
+/** Where a provider answers with addresses of its own, the records cannot be seen from outside. */
+export function isAnswered(route: ZoneRoute): boolean {
+  return !(route.kind === "cloudflare" && route.proxied);
+}
+
+/** For a type that must not exist, Cloudflare may show what the name's CNAME leads to. */
+function isBesideCname({ name, isAbsent }: DnsRecordSet, records: readonly DnsRecordSet[]): boolean {
+  return (
+    isAbsent === true && records.some((set) => set.name === name && set.type === "CNAME" && !set.isAbsent)
+  );
+}
+
+/** Cloudflare may show the addresses behind a CNAME in its place; the epoch record beside it is moved with it. */
+function withMark(set: DnsRecordSet, mark: EpochMark): ExpectedSet {
+  return set.type === "CNAME" ? { ...set, orElse: markAt(set.name, mark) } : set;
+}
+
+/**
+ * Servers of a zone: for an updated one those that the operator lists, else the updated servers and all that its NS
+ * records name; for an embedded one every witness that answers DNS.
+ */
+export function whomToAsk(
+  zone: string,
+  routes: readonly ZoneRoute[],
+  { group, config, deadlineMs }: Pick<StepContext, "group" | "config" | "deadlineMs">,
+): Pick<DnsVerifyRequest, "servers" | "finders" | "authoritative" | "resolvers" | "timeoutMs"> {
+  const { servers, resolvers, timeoutMs: limitMs } = group.verify;
+  const timeoutMs = Math.min(limitMs, deadlineMs);
+  const updated = routes.flatMap((route) => (route.kind === "rfc2136" ? route.servers : []));
+  const own = routes.some((route) => route.kind === "embedded" && route.zone === zone)
+    ? config.witnesses.flatMap((witness) => witness.dns ?? [])
+    : [];
+  if (own.length === 0) {
+    // Of a zone that a provider keeps nobody here knows the servers: resolvers do. An own primary knows them, but not
+    // the addresses of those whose names lie in other zones.
+    const finders = updated.length === 0 && resolvers.length > 0 ? resolvers : getServers();
+    return { servers: updated, finders, authoritative: servers, resolvers, timeoutMs };
+  }
+  const authoritative = [...new Set([...own, ...(updated.length > 0 ? [...updated, ...servers] : [])])];
+  return { servers: authoritative, authoritative, resolvers, timeoutMs };
+}
+
+async function verifyZone(
+  request: DnsVerifyRequest,
+  signal: AbortSignal,
+  isStrict: boolean,
+  verifyDns: VerifyDns,
+): Promise<StepOutcome> {
+  const enough = new AbortController();
+  const latest = new Map<string, DnsVerifyReport>();
+  // Who has once answered wrongly is alive, and stays so: one lost answer later does not make it silent.
+  const wrong = new Set<string>();
+  let patience: NodeJS.Timeout | null = null;
+  let isPatienceOver = false;
+  const consider = (): void => {
+    if (isPatienceOver && agreesButSilent([...latest.values()], wrong, request)) enough.abort();
+  };
+  const until = AbortSignal.any([signal, enough.signal]);
+  // Every question under way listens; that is no leak, whatever Node would say on stderr.
+  setMaxListeners(0, until);
+  const outcome = await verifyDns(request, until, (report) => {
+    latest.set(nameOf(report), report);
+    if (report.agreedAfterMs === null && !report.isSilent) wrong.add(nameOf(report));
+    if (isStrict) return;
+    patience ??= setTimeout(() => {
+      isPatienceOver = true;
+      consider();
+    }, SILENCE_PATIENCE_MS);
+    consider();
+  });
+  if (patience !== null) clearTimeout(patience);
+  const { reports, ...plain } = outcome;
+  if (outcome.kind === "done" || isStrict || signal.aborted || !agreesButSilent(reports, wrong, request))
+    return plain;
+  const agreed = reports.filter((report) => report.agreedAfterMs !== null).length;
+  const silent = reports.filter((report) => report.agreedAfterMs === null).map((report) => report.server);
+  const message = `${agreed} of ${reports.length} servers have the new records; no answer from ${silent.join(", ")}, so the switch went on without their answers`;
+  return { ...done(message, outcome.detail), reached: "announced" };
+}
+
+function nameOf(report: DnsVerifyReport): string {
+  return `${report.role} ${report.server}`;
+}
+
+/** Someone of each role agrees, and whoever does not never gave an answer at all. */
+function agreesButSilent(
+  reports: readonly DnsVerifyReport[],
+  wrong: ReadonlySet<string>,
+  { isPrivate = false }: DnsVerifyRequest,
+): boolean {
+  const isHeard = (role: DnsVerifyReport["role"]): boolean =>
+    reports.some((report) => report.role === role && report.agreedAfterMs !== null);
+  const hasResolvers = reports.some((report) => report.role === "resolver");
+  return (
+    (isPrivate || isHeard("authoritative")) &&
+    (!hasResolvers || isHeard("resolver")) &&
+    reports.every(
+      (report) => report.agreedAfterMs !== null || (report.isSilent && !wrong.has(nameOf(report))),
+    )
+  );
+}

@@ -1,0 +1,103 @@
+/** The highest epochs of an agent: kept over restarts, and a directory that is not its own is refused. */
+import assert from "node:assert/strict";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { EpochFile } from "../../src/agent/epoch-file.js";
+import { epoch } from "../../src/core/base/ids.js";
+import { StorageError } from "../../src/format/storage-error.js";
+import { EPOCHS_BYTES_MAX } from "../../src/io/limits/host.js";
+
+const OWNER = { cluster: "acme", agent: "a-1" };
+
+async function inDirectory(body: (directory: string) => Promise<void>): Promise<void> {
+  const directory = await mkdtemp(join(tmpdir(), "pointsman-epochs-"));
+  try {
+    await body(join(directory, "agent"));
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+}
+
+const AT_4 = { seen: epoch(4), own: epoch(4) };
+
+test("what was written is there after a restart, also of a group that is gone and comes back", () =>
+  inDirectory(async (directory) => {
+    const first = await EpochFile.open(directory, OWNER);
+    assert.deepEqual([first.memory, first.notice], [{}, null]);
+    await first.file.write({ shop: AT_4, files: { seen: epoch(2), own: epoch(0) } });
+    await first.file.write({ shop: { seen: epoch(5), own: epoch(4) } });
+    const second = await EpochFile.open(directory, OWNER);
+    assert.deepEqual(second.memory, { shop: { seen: 5, own: 4 }, files: { seen: 2, own: 0 } });
+  }));
+
+test("a file from before a host knew what was its own keeps the epochs that it saw", () =>
+  inDirectory(async (directory) => {
+    await EpochFile.open(directory, OWNER);
+    const old = JSON.stringify({ ...OWNER, epochs: { shop: 7 } });
+    await writeFile(join(directory, "epochs.json"), old);
+    const { memory, notice } = await EpochFile.open(directory, OWNER);
+    assert.deepEqual([memory, notice], [{ shop: { seen: 7, own: 0 } }, null]);
+  }));
+
+test("a group may be called as a property of every object", () =>
+  inDirectory(async (directory) => {
+    const { file } = await EpochFile.open(directory, OWNER);
+    const names = ["constructor", "__proto__", "toString"];
+    await file.write(Object.fromEntries(names.map((name) => [name, AT_4])));
+    assert.deepEqual(
+      Object.entries((await EpochFile.open(directory, OWNER)).memory),
+      names.map((name) => [name, AT_4]),
+    );
+    // A host that has not said yet what is its own.
+    const text = JSON.stringify({ ...OWNER, epochs: Object.fromEntries(names.map((name) => [name, 3])) });
+    await writeFile(join(directory, "epochs.json"), text);
+    const { memory, notice } = await EpochFile.open(directory, OWNER);
+    assert.equal(notice, null);
+    assert.deepEqual(
+      Object.entries(memory),
+      names.map((name) => [name, { seen: 3, own: 0 }]),
+    );
+  }));
+
+test("the directory of another agent is refused, and left as it is", () =>
+  inDirectory(async (directory) => {
+    const { file } = await EpochFile.open(directory, OWNER);
+    await file.write({ shop: AT_4 });
+    const before = await readFile(join(directory, "epochs.json"), "utf8");
+    await assert.rejects(EpochFile.open(directory, { ...OWNER, agent: "a-2" }), (error: unknown) => {
+      assert.ok(error instanceof StorageError);
+      return error.code === "STORAGE_OTHER_AGENT" && error.message.includes("a-1");
+    });
+    assert.equal(await readFile(join(directory, "epochs.json"), "utf8"), before);
+  }));
+
+test("a start under a wrong name leaves nothing that keeps the right agent out", () =>
+  inDirectory(async (directory) => {
+    await EpochFile.open(directory, { ...OWNER, agent: "a-2" });
+    const { file } = await EpochFile.open(directory, OWNER);
+    await file.write({ shop: AT_4 });
+    assert.deepEqual((await EpochFile.open(directory, OWNER)).memory, { shop: AT_4 });
+  }));
+
+test("a damaged file is told, and does not keep the site from serving", () =>
+  inDirectory(async (directory) => {
+    const { file } = await EpochFile.open(directory, OWNER);
+    await file.write({ shop: AT_4 });
+    const huge = `{"cluster":"acme","agent":"a-1","epochs":{}}${" ".repeat(EPOCHS_BYTES_MAX)}`;
+    const list = '{"cluster":"acme","agent":"a-1","epochs":[7]}';
+    for (const text of [
+      "",
+      "{",
+      "null",
+      huge,
+      list,
+      '{"cluster":"acme","agent":"a-1","epochs":{"shop":-1}}',
+    ]) {
+      await writeFile(join(directory, "epochs.json"), text);
+      const { memory, notice } = await EpochFile.open(directory, OWNER);
+      assert.deepEqual(memory, {});
+      assert.match(notice ?? "", /damaged/, text.slice(0, 60));
+    }
+  }));

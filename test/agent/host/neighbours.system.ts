@@ -1,0 +1,123 @@
+/**
+ * Whether another host has an address is asked on the wire, with the programs that hosts have, and whoever cannot be
+ * told is not passed over in silence.
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, type TestContext, test } from "node:test";
+import { unpackDebian } from "../../support/debian.js";
+import { skipWithoutNetns } from "../../support/netns.js";
+import { Segment } from "../../support/segment.js";
+import { until } from "../../support/until.js";
+import { groupResources, HostProcess } from "./fixture.js";
+
+const skip = skipWithoutNetns();
+const V4 = "10.77.0.50";
+const V6 = "fd77::50";
+const GROUP = groupResources({
+  addresses: [
+    { address: V4, prefix: 24, interface: "eth0" },
+    { address: V6, prefix: 64, interface: "eth0" },
+  ],
+});
+
+let segment: Segment;
+before(() => {
+  if (skip !== false) return;
+  segment = Segment.create(2);
+  sh(2, `ip addr add ${V4}/32 dev eth0; ip addr add ${V6}/128 dev eth0 nodad`);
+});
+after(() => segment?.destroy());
+
+function sh(host: number, script: string): string {
+  return segment.run(host, "sh", ["-c", script]);
+}
+
+/** A folder with that one program. */
+function front(t: TestContext, tool: string, script: string): string {
+  const folder = mkdtempSync(join(tmpdir(), "pointsman-front-"));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  writeFileSync(join(folder, tool), `#!/bin/sh\n${script}\n`);
+  chmodSync(join(folder, tool), 0o755);
+  return folder;
+}
+
+/** Starts an agent on host 1, and lets it ask for the addresses that host 2 has. */
+async function refuses(t: TestContext, tools = ""): Promise<void> {
+  const agent = new HostProcess(segment, 1, { groups: [GROUP] }, tools);
+  t.after(() => agent.process.kill("SIGKILL"));
+  await agent.call("start");
+  await agent.call("arm", { forMs: 60_000 });
+  const answer = String(await agent.call("open"));
+  for (const address of [V4, V6]) {
+    assert.match(answer, new RegExp(`${address} on eth0 is not taken, because the host \\S+ answers for it`));
+    assert.doesNotMatch(sh(1, "ip addr show dev eth0"), new RegExp(address));
+  }
+}
+
+test("an ip that does not know `use` asks all the same (iproute2 before 5.16)", { skip }, async (t) => {
+  const ip = execFileSync("sh", ["-c", "command -v ip"], { encoding: "utf8" }).trim();
+  // The old program ends a batch at the first word that it does not know.
+  const old = `case "$*" in *-batch*) ;; *) exec ${ip} "$@" ;; esac
+lines=$(cat)
+echo "$lines" | sed '/ use$/,$d' | ${ip} "$@" || exit
+case "$lines" in *" use"*) echo 'Error: either "to" is duplicate, or "use" is a garbage.' >&2; exit 255 ;; esac`;
+  await refuses(t, front(t, "ip", old));
+});
+
+test("an interface that came up a moment ago is waited for", { skip }, async (t) => {
+  sh(1, "ip link set eth0 down; ip link set eth0 up");
+  await refuses(t);
+});
+
+test("a ping that may not ask proves nothing", { skip }, async (t) => {
+  await refuses(t, front(t, "ping", "echo 'ping: socket: Operation not permitted' >&2; exit 2"));
+});
+
+test("a host without an address of its own in the network hears who has the address", { skip }, async (t) => {
+  // Its way to the address is another interface.
+  sh(
+    1,
+    `ip addr flush dev eth0 scope global; ip link add m0 type veth peer name m1; ip link set m1 up; ip link set m0 up
+    ip addr add 192.0.2.1/24 dev m0; ip route add default via 192.0.2.254
+    ip addr add 2001:db8::1/64 dev m0 nodad; ip -6 route add default via 2001:db8::2`,
+  );
+  t.after(() =>
+    sh(1, "ip link del m0; ip addr add 10.77.0.1/24 dev eth0; ip addr add fd77::1/64 dev eth0 nodad"),
+  );
+  await refuses(t);
+});
+
+test("an arping that is another program than that of iputils is told", { skip }, async (t) => {
+  const root = unpackDebian(t, ["arping", "libpcap0.8", "libnet1"]);
+  if (root === null) return;
+  const start = `LD_LIBRARY_PATH=$(echo ${root}/usr/lib/*-linux-gnu) exec ${root}/usr/sbin/arping "$@"`;
+  const addresses = [{ address: "10.77.0.60", prefix: 24, interface: "eth0" }];
+  const groups = [groupResources({ addresses })];
+  const agent = new HostProcess(segment, 1, { groups }, front(t, "arping", start));
+  t.after(() => agent.process.kill("SIGKILL"));
+  await agent.call("start");
+  await agent.serve();
+  await until("it is told", () => agent.problems.length > 0);
+  assert.equal(agent.problems[0]?.code, "hands_not_announced");
+  assert.match(
+    agent.problems[0]?.message ?? "",
+    /10\.77\.0\.60 could not be announced on eth0: arping failed/,
+  );
+});
+
+test("the check for strangers finds one, and leaves a static neighbour entry alone", { skip }, () => {
+  sh(1, `ip neigh replace ${V4} dev eth0 lladdr 02:00:00:00:00:50 nud permanent`);
+  const checks = new URL("../../../src/agent/host/checks.js", import.meta.url).href;
+  const script = `const { strangerFaults } = await import("${checks}");
+    const faults = await strangerFaults(${JSON.stringify(GROUP.addresses)}, []);
+    console.log(faults.map(([{ address }]) => address).join());`;
+  const found = (): string => segment.run(1, process.execPath, ["--input-type=module", "-e", script]).trim();
+  assert.doesNotMatch(found(), new RegExp(V4));
+  assert.match(sh(1, `ip neigh show to ${V4}`), /02:00:00:00:00:50 PERMANENT/);
+  sh(1, `ip neigh del ${V4} dev eth0`);
+  assert.match(found(), new RegExp(V4));
+});

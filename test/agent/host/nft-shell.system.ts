@@ -1,0 +1,58 @@
+/** The long-lived `nft`, which remembers all that it was ever told: so none lives for ever. */
+import assert from "node:assert/strict";
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { homedir, tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { gateFeatures } from "../../../src/agent/host/gate-features.js";
+import { NftShell } from "../../../src/agent/host/nft-shell.js";
+import { skipWithoutNetns } from "../../support/netns.js";
+
+test("after so many lines another process answers, and what was asked is kept for nobody", {
+  skip: skipWithoutNetns(),
+}, async () => {
+  const shell = new NftShell(2);
+  const kept = join(homedir(), ".nft.history");
+  const history = (): string => (existsSync(kept) ? readFileSync(kept, "utf8") : "");
+  const before = history();
+  for (let i = 0; i < 5; i++) assert.match(await shell.ask("describe ip daddr"), /ipv4_addr/);
+  shell.close();
+  assert.equal(history(), before);
+});
+
+/** `nft -i` as some distributions build it: the library of nftables behind GNU readline in place of libedit. */
+const WITH_READLINE = `#!/usr/bin/env -S unshare --net python3
+import ctypes
+nft, readline, libc = (ctypes.CDLL(name) for name in ("libnftables.so.1", "libreadline.so.8", None))
+nft.nft_ctx_new.restype = readline.readline.restype = ctypes.c_void_p
+context = ctypes.c_void_p(nft.nft_ctx_new(0))
+while line := readline.readline(b"nft> "):
+    nft.nft_run_cmd_from_buffer(context, ctypes.string_at(line))
+    libc.fflush(None)
+`;
+
+test("an nft that prints its prompt and what it reads is understood", {
+  skip: skipWithoutNetns(),
+}, async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "pointsman-readline-"));
+  writeFileSync(join(folder, "nft"), WITH_READLINE);
+  chmodSync(join(folder, "nft"), 0o755);
+  const before = process.env["PATH"];
+  process.env["PATH"] = `${folder}:${before}`;
+  const shell = new NftShell();
+  t.after(() => {
+    process.env["PATH"] = before;
+    shell.close();
+    rmSync(folder, { recursive: true });
+  });
+  await gateFeatures(shell);
+  for (let i = 0; i < 3; i++) {
+    assert.equal(
+      await shell.ask(`add table inet pointsman-trial${"; add table inet pointsman-trial".repeat(200)}`),
+      "",
+    );
+    assert.equal(await shell.ask("list table inet pointsman-trial"), "table inet pointsman-trial {\n}\n");
+    assert.equal(await shell.ask("delete table inet pointsman-trial"), "");
+    assert.match(await shell.ask("delete table inet pointsman-nobody"), /^Error: .*No such file/);
+  }
+});

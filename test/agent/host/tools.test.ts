@@ -1,0 +1,127 @@
+/**
+ * Programs of the host that never end, never stop talking, or say nonsense: each is named, and nothing is built on it.
+ */
+
+import assert from "node:assert/strict";
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { Addresses } from "../../../src/agent/host/addresses.js";
+import { BirdRoute } from "../../../src/agent/host/bird.js";
+import { HostError } from "../../../src/agent/host/host-error.js";
+import { NftShell } from "../../../src/agent/host/nft-shell.js";
+import {
+  HOST_MESSAGE_MAX,
+  OUTPUT_BURST,
+  TOOL_MS_MAX,
+  TOOL_OUTPUT_BYTES_MAX,
+} from "../../../src/io/limits/host.js";
+import { until } from "../../support/until.js";
+
+/** Runs timeouts at a tenth of their speed, and not at all while this process stalls. */
+function slowClock(t: TestContext): void {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const timer = setInterval(() => t.mock.timers.tick(OUTPUT_BURST.pauseMs), 10 * OUTPUT_BURST.pauseMs);
+  t.after(() => clearInterval(timer));
+}
+
+/** Until the test ends that shell script is found under that name. Gives the folder, which it knows as $HERE. */
+function stand(t: TestContext, tool: string, script: string): string {
+  const folder = mkdtempSync(join(tmpdir(), "pointsman-tools-"));
+  writeFileSync(join(folder, tool), `#!/bin/sh\nHERE=${folder}\n${script}\n`);
+  chmodSync(join(folder, tool), 0o755);
+  const before = process.env["PATH"];
+  process.env["PATH"] = `${folder}:${before}`;
+  t.after(() => {
+    process.env["PATH"] = before;
+    rmSync(folder, { recursive: true, force: true });
+  });
+  return folder;
+}
+
+async function failure(work: Promise<unknown>): Promise<HostError> {
+  const error: unknown = await work.then(
+    () => null,
+    (reason: unknown) => reason,
+  );
+  assert.ok(error instanceof HostError, String(error));
+  return error;
+}
+
+const ADDRESSES = [{ address: "192.0.2.10", prefix: 24, interface: "eth0" }];
+/** What `ip` does when it is asked what is there; and it notes what it is told to do. */
+const ip = (answer: string): string => `case "$*" in *-json*) ${answer};; *) cat >> "$HERE/told";; esac`;
+
+const answers: readonly (readonly [string, string, RegExp])[] = [
+  ["never ends", "exec sleep 60", /^ip did not end within 3000 ms: to see why, run `ip -force -json/],
+  ["never stops talking", `exec yes '[{"ifname":"eth0"}]'`, /^ip did not end within/],
+  ["says too much", `head -c ${2 * TOOL_OUTPUT_BYTES_MAX} /dev/zero`, /^ip printed more than \d+ bytes/],
+  ["breaks off", `echo '[{"ifname"'`, /^ip printed what cannot be read/],
+  ["says what it never said", `echo '[{"addr_info":5}]'`, /^ip printed what cannot be read/],
+  ["floods with lists", "yes '[]' | head -n 1000", /^ip printed 1000 lists, but was asked for 1:/],
+  ["has lists of nothing", "echo '[null]'", /^ip printed what cannot be read/],
+];
+for (const [what, answer, expected] of answers) {
+  test(`an ip that ${what} is named, and no address is taken off on its word`, async (t) => {
+    slowClock(t);
+    const folder = stand(t, "ip", ip(`: > "$HERE/started"; ${answer}`));
+    const failing = failure(new Addresses(ADDRESSES).start());
+    if (what.startsWith("never")) {
+      await until("ip runs", () => existsSync(join(folder, "started")));
+      t.mock.timers.tick(TOOL_MS_MAX);
+    }
+    const error = await failing;
+    assert.equal(error.code, "hands_tool_failed");
+    assert.match(error.message, expected);
+    assert.equal(existsSync(join(folder, "told")), false, "a person's address may be gone");
+  });
+}
+
+test("with an ip that answers, what an earlier run left is taken off", async (t) => {
+  slowClock(t);
+  const folder = stand(t, "ip", ip(`echo '[{"ifname":"eth0","addr_info":[]}]'`));
+  await new Addresses(ADDRESSES).start();
+  assert.match(readFileSync(join(folder, "told"), "utf8"), /addr del 192\.0\.2\.10\/32 dev eth0/);
+});
+
+test("an nft that never stops talking is ended, and the next one is asked", async (t) => {
+  slowClock(t);
+  stand(
+    t,
+    "nft",
+    `if [ -e "$HERE/ran" ]; then
+      read question; echo "heard $question"; echo 'meta expression, datatype mark (packet mark)'; exec sleep 60
+    fi
+    touch "$HERE/ran"; exec yes 'set turn'`,
+  );
+  const shell = new NftShell();
+  t.after(() => shell.close());
+  await assert.rejects(shell.ask("list ruleset"), /the answer of nft has no end/);
+  assert.equal(await shell.ask("again"), "heard again\n");
+});
+
+test("a BIRD that never stops talking is told of, with its socket, in a message of bounded length", async (t) => {
+  slowClock(t);
+  const folder = mkdtempSync(join(tmpdir(), "pointsman-bird-"));
+  const path = join(folder, "bird.ctl");
+  let text = "0001 BIRD ready.\n";
+  const server = createServer((socket) => {
+    const talk = (): void => void (socket.destroyed || socket.write(text, () => setImmediate(talk)));
+    socket.on("error", () => {});
+    talk();
+  });
+  t.after(() => {
+    server.close();
+    rmSync(folder, { recursive: true });
+  });
+  await new Promise<void>((resolve) => server.listen(path, resolve));
+  text = "x".repeat(10_000);
+  const endless = await failure(new BirdRoute(path, "vip").announce());
+  assert.match(endless.message, /bird\.ctl did not enable the protocol vip: its answer has no end/);
+  text = `0001 BIRD ready.\n9001 ${"no ".repeat(10_000)}\n`;
+  const refused = await failure(new BirdRoute(path, "vip").announce());
+  assert.match(refused.message, /enable the protocol vip: no no/);
+  assert.equal(refused.message.length, HOST_MESSAGE_MAX);
+});

@@ -1,0 +1,45 @@
+/**
+ * The host side of an agent as a process of its own, on a host of a test: node cannot change its namespace, and what
+ * holds while the agent is stopped or killed can only be seen from outside. fixture.ts speaks with it.
+ */
+import { createInterface } from "node:readline";
+import { LinuxHost } from "../../../src/agent/host/host.js";
+import type { HostConfig } from "../../../src/config/host-config.js";
+import type { HookOrder } from "../../../src/core/agent/contract.js";
+import { epoch } from "../../../src/core/base/ids.js";
+import type { Call, Said } from "./fixture.js";
+
+const say = (said: Said): void => void process.stdout.write(`${JSON.stringify(said)}\n`);
+const host = new LinuxHost(JSON.parse(process.argv[2] ?? "") as HostConfig, (group, error) =>
+  say({ kind: "problem", group, code: error.code, message: error.message }),
+);
+
+async function carryOut(call: Call): Promise<unknown> {
+  const { group = "web", slot = 0 } = call;
+  switch (call.verb) {
+    case "start":
+      return host.start();
+    case "arm":
+      return host.arm({ group, slot, forMs: call.forMs ?? 60_000 });
+    case "open":
+      return host.open({ group, slot, epoch: epoch(call.epoch ?? 1), fresh: call.fresh ?? true });
+    case "close":
+      return host.close({ group, reason: "the test says so" });
+    case "trouble":
+      return host.troubles().get(group);
+    case "announce":
+      return host.announce();
+    case "hook":
+      return host.hook(call.order as HookOrder, new AbortController().signal);
+    case "stop":
+      return host.stop();
+  }
+}
+
+createInterface({ input: process.stdin }).on("line", (line) => {
+  const call = JSON.parse(line) as Call;
+  carryOut(call).then(
+    (result) => say({ kind: "answer", id: call.id, result: result ?? null, error: null }),
+    (error: Error) => say({ kind: "answer", id: call.id, result: null, error: error.message }),
+  );
+});

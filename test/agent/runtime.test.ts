@@ -1,0 +1,73 @@
+/** The loop around the holder: nothing is asked before its epoch is on disk, a failing disk costs no held ticket. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { AgentRuntime, type AgentWorld } from "../../src/agent/runtime.js";
+import { Holder } from "../../src/core/agent/agent.js";
+import { epoch, logIndex, siteId } from "../../src/core/base/ids.js";
+import type { AgentReport } from "../../src/core/model/agent.js";
+import { until } from "../support/until.js";
+
+/** An agent whose host obeys at once, with a leader that grants whatever is asked. */
+function stage(persist: AgentWorld["persist"]) {
+  const log: string[] = [];
+  const done = (word: string): Promise<string | null> => {
+    log.push(word);
+    return Promise.resolve(null);
+  };
+  const reports: AgentReport[] = [];
+  const runtime: AgentRuntime = new AgentRuntime(
+    new Holder({ agent: "a", site: siteId("a"), incarnation: 1, groups: ["shop"] }),
+    {
+      host: {
+        arm: () => done("arm"),
+        open: ({ epoch: at }) => done(`open ${at}`),
+        close: () => done("close"),
+        hook: () => Promise.reject(new Error("no hook was ordered")),
+      },
+      persist: async (memory) => {
+        await persist(memory);
+        log.push(`disk ${memory["shop"]?.own}`);
+      },
+      onDiskFailed: () => log.push("disk failed"),
+      report: (report) => void reports.push(report),
+      publish: () => undefined,
+      halt: (code, reason) => log.push(`halt ${code}: ${reason}`),
+    },
+  );
+  const answer = (held: number): void => {
+    const { agent, incarnation, seq, groups } = reports.at(-1) as AgentReport;
+    const terms = { leaseMs: 60_000, renewEveryMs: 50, maxClockDrift: 0.01 };
+    const word = { over: epoch(held - 1), serve: true, coming: null, primary: siteId("a"), orders: [] };
+    const renewed = groups[0]?.renew?.ask ?? null;
+    const one = { group: "shop", held: epoch(held), renewed, ...word };
+    runtime.post({
+      kind: "reply",
+      reply: { agent, incarnation, seq, index: logIndex(held), terms, groups: [one] },
+    });
+  };
+  runtime.post({ kind: "restored", monoMs: 0, memory: {} });
+  const stop = runtime.startClock(10, { monoMs: () => performance.now(), asleepMs: () => 0 });
+  return { log, reports, runtime, answer, stop };
+}
+
+test("an epoch is on disk before its lease is asked for, and a disk that failed is tried again", async () => {
+  let failures = 1;
+  const { log, reports, runtime, answer, stop } = stage(() =>
+    failures-- > 0 ? Promise.reject(new Error("full")) : Promise.resolve(),
+  );
+  try {
+    await until("the first report", () => reports.length > 0);
+    const timer = setInterval(() => answer(3), 20);
+    await until("the gate opens", () => log.includes("open 3"));
+    clearInterval(timer);
+    const [failed, disk, arm] = ["disk failed", "disk 3", "arm"].map((word) => log.indexOf(word));
+    assert.ok(failed !== undefined && disk !== undefined && arm !== undefined);
+    assert.ok(failed >= 0 && failed < disk && disk < arm, log.join(", "));
+    runtime.post({ kind: "stop" });
+    await until("the end", () => log.some((word) => word.startsWith("halt")));
+    assert.match(log.at(-1) ?? "", /^halt 0: stopped; all gates are shut/);
+    assert.equal(reports.at(-1)?.groups[0]?.serving, null, "the last word says that nothing is open");
+  } finally {
+    stop();
+  }
+});

@@ -1,0 +1,120 @@
+/** The first line of the dashboard, for each state of a cluster, in the order of urgency. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { siteId } from "../../../src/core/base/ids.js";
+import { type AnswerCluster, type AnswerGroup, answerOf } from "../../../src/dashboard/server/headline.js";
+import type { Row } from "../../../src/dashboard/server/view.js";
+
+const cluster = (leader: string | null, ...silent: string[]): AnswerCluster => ({
+  witness: "w1",
+  leader,
+  needed: 2,
+  warnings: [],
+  witnesses: ["w1", "w2", "w3"].map((id) => ({ id, votes: true, responds: !silent.includes(id) })),
+});
+
+/** A group that was at fra. */
+function group(id: string, row: Partial<Row> = {}, fra: "up" | "down" = "up"): AnswerGroup {
+  const readiness = { state: "ready", text: "yes, to dub", problems: [] } as const;
+  return {
+    row: {
+      id,
+      state: "fine",
+      site: "fra",
+      withoutService: false,
+      onHold: false,
+      justMoved: false,
+      status: "",
+      readiness,
+      lastMoveAtMs: null,
+      ...row,
+    },
+    headline: `${id} is ${row.state}`,
+    origin: "fra",
+    sites: [
+      { site: siteId("fra"), verdict: fra, sinceMs: 0 },
+      { site: siteId("dub"), verdict: "up", sinceMs: 0 },
+    ],
+  };
+}
+
+const unready = { state: "warning", readiness: { state: "not_ready", text: "no", problems: [] } } as const;
+const moved = (id: string) => group(id, { ...unready, site: "dub", justMoved: true }, "down");
+const lost = (id: string, state: Row["state"]) => group(id, { state, withoutService: true }, "down");
+const LED = cluster("w1");
+
+const CASES: readonly (readonly [
+  AnswerCluster,
+  readonly AnswerGroup[],
+  tone: string,
+  headline: string,
+  text?: RegExp,
+])[] = [
+  [
+    cluster(null, "w2", "w3"),
+    [lost("a", "down")],
+    "down",
+    "No leader: nothing can fail over.",
+    /^1 of 3 witnesses responds, and 2 are needed. Start w2 and w3/,
+  ],
+  [cluster(null, "w2"), [group("a")], "down", "No leader: nothing can fail over.", /should elect a leader/],
+  [
+    LED,
+    [moved("a"), moved("b"), lost("c", "moving"), lost("d", "approval")],
+    "down",
+    "Site fra is down. Of its 4 groups, 2 have moved, 1 is moving and 1 waits for you.",
+    /^Clients of c and d are without service. The other 2 groups are served.$/,
+  ],
+  [
+    LED,
+    [lost("a", "down"), lost("b", "down"), group("c")],
+    "down",
+    "2 of 3 groups have problems at fra. 2 groups are not being moved.",
+    /The other group is served/,
+  ],
+  [
+    LED,
+    [lost("a", "moving")],
+    "down",
+    "Site fra is down. a is moving.",
+    /^Clients of a are without service.$/,
+  ],
+  [
+    LED,
+    [group("a", { state: "approval" }), group("b", { state: "moving" })],
+    "care",
+    "1 group is moving and 1 waits for you.",
+  ],
+  [LED, [group("a", { state: "moving" }), group("b", unready)], "move", "a is moving."],
+  [
+    LED,
+    [moved("a"), moved("b")],
+    "care",
+    "Site fra is down. All 2 groups are served, but 2 could not fail over.",
+    /a and b moved/,
+  ],
+  [cluster("w1", "w3"), [group("a")], "care", "a is served from fra, but w3 does not respond."],
+  [
+    { ...LED, warnings: ["a file differs"] },
+    [group("a"), group("b")],
+    "care",
+    "All 2 groups are served, with 1 warning.",
+  ],
+  [LED, [group("a", { state: "warning", site: null })], "care", "a has no primary yet."],
+  [
+    LED,
+    [group("a"), group("b", { ...unready, state: "hold" })],
+    "fine",
+    "Nothing is wrong. All 2 groups are served.",
+    /^1 could fail over now.$/,
+  ],
+  [LED, [], "unknown", "No group is configured yet."],
+];
+
+for (const [at, [witnesses, groups, tone, headline, text = /(?:)/]] of CASES.entries()) {
+  test(`${at + 1}: ${headline}`, () => {
+    const answer = answerOf(witnesses, groups);
+    assert.deepEqual([answer.tone, answer.headline], [tone, headline]);
+    assert.match(answer.text, text);
+  });
+}

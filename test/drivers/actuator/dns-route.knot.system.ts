@@ -1,4 +1,0 @@
-/** The route contract on Knot; see dns-route.contract.ts. */
-import { routeContract } from "./dns-route.contract.js";
-
-routeContract("knot");

@@ -1,0 +1,23 @@
+/** A `caFile` is read within bounds. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { rootCertificates } from "node:tls";
+import { CA_FILE_BYTES_MAX } from "../../../src/io/limits/files.js";
+import { trustOf } from "../../../src/io/net/trust.js";
+
+test("a whole bundle is read; a FIFO and a huge file are refused", async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), "pointsman-ca-"));
+  t.after(() => rmSync(directory, { recursive: true }));
+  const [bundle, fifo, huge] = [join(directory, "bundle"), join(directory, "fifo"), join(directory, "huge")];
+  writeFileSync(bundle, rootCertificates.join("\n"));
+  await trustOf(bundle);
+  execFileSync("mkfifo", [fifo]);
+  await assert.rejects(trustOf(fifo), /is not a regular file/);
+  writeFileSync(huge, "");
+  truncateSync(huge, CA_FILE_BYTES_MAX + 1);
+  await assert.rejects(trustOf(huge), /bytes long, and the limit is/);
+});

@@ -1,0 +1,65 @@
+/**
+ * HTTPS with a certificate of a company's own authority, which the system knows and node does not.
+ */
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { startHttpsServer } from "../../support/https-server.js";
+import { skipWithoutNetns } from "../../support/netns.js";
+
+const SOURCES = new URL("../../../src/", import.meta.url);
+
+test("checks, providers and webhooks trust the system's authorities, or those of a file", {
+  skip: skipWithoutNetns(),
+}, async (context) => {
+  const dir = mkdtempSync(join(tmpdir(), "pointsman-trust-"));
+  context.after(() => rmSync(dir, { recursive: true, force: true }));
+  const { url, caFile } = await startHttpsServer(context, (_, answer) => answer.end("ok"));
+  const script = `
+    const { HttpProber } = await import("${SOURCES}kinds/checks/http/driver.js");
+    const { postWebhook } = await import("${SOURCES}io/http/webhook.js");
+    const { lookup } = await import("node:dns");
+    const [caFile, timeoutMs, signal] = [process.argv[1] || null, 60000, new AbortController().signal];
+    const tls = { verify: true, caFile, serverName: null };
+    const spec = { kind: "http", url: "${url}", method: "GET", headers: [], expectStatus: [[200, 200]], expectBody: null, tls };
+    const check = await new HttpProber(lookup).run(spec, timeoutMs, signal);
+    const hook = await postWebhook({ url: "${url}", caFile, body: {}, idempotencyKey: "k", timeoutMs, signal });
+    const { route53Zone } = await import("${SOURCES}kinds/routes/route53/api.js");
+    const credentials = { accessKeyId: "a", secretAccessKey: "b" };
+    const zone = route53Zone({ zone: "example.com", hostedZoneId: "Z1", credentials, url: "${url}" });
+    // It knows no caFile, and this server no Route 53.
+    const { code } = await zone.read(["www.example.com"], { timeoutMs, signal }).catch((error) => error);
+    console.log(check.kind, hook.code, code === "api_tls" ? "refused" : "heard");
+  `;
+  /** In a system of its own, where these are the authorities; node is told of none. */
+  const ask = async (system: string, own = ""): Promise<string> => {
+    writeFileSync(join(dir, "system.pem"), system);
+    const place = "/etc/ssl/certs";
+    const mount = `mount -t tmpfs none ${place} && cp ${dir}/system.pem ${place}/ca-certificates.crt && exec "$@"`;
+    const { NODE_EXTRA_CA_CERTS: _, SSL_CERT_FILE: __, ...env } = process.env;
+    const node = [process.execPath, "--input-type=module", "-e", script, own];
+    const child = spawn("unshare", ["-m", "sh", "-c", mount, "sh", ...node], {
+      env,
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    let said = "";
+    child.stdout.on("data", (data) => {
+      said += String(data);
+    });
+    await once(child, "close");
+    return said.trim();
+  };
+  const company = readFileSync(caFile, "utf8");
+  assert.equal(await ask(company), "ok ok heard");
+  assert.equal(await ask(""), "definite webhook_tls refused");
+  assert.equal(
+    await ask("-----BEGIN CERTIFICATE-----\nbroken\n-----END CERTIFICATE-----\n"),
+    "definite webhook_tls refused",
+  );
+  assert.equal(await ask("", caFile), "ok ok refused");
+  assert.equal(await ask(company, join(dir, "none.pem")), "failed webhook_tls heard");
+});

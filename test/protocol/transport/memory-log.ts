@@ -1,0 +1,16 @@
+/** A logger that keeps its lines for a test to inspect. */
+import type { TransportLog } from "../../../src/protocol/transport/log.js";
+
+/** Every line of a transport, in order. */
+export class MemoryLog implements TransportLog {
+  readonly lines: { level: string; fields: object; message: string }[] = [];
+  debug = this.at("debug");
+  info = this.at("info");
+  warn = this.at("warn");
+  error = this.at("error");
+  private at(level: string) {
+    return (fields: object, message: string): void => {
+      this.lines.push({ level, fields, message });
+    };
+  }
+}
