@@ -93,7 +93,7 @@ const SITES = ["a", "b", "c", "d"].map(siteId);
 export const WRONG_PORT = { kind: "tcp", host: "192.0.2.1", port: 81 } as const;
 
 export function isWrongPort(probe: ProbeSpec): boolean {
-  return probe.kind === "tcp" && probe.host === WRONG_PORT.host && probe.port === WRONG_PORT.port;
+  return probe.kind === WRONG_PORT.kind && probe.host === WRONG_PORT.host && probe.port === WRONG_PORT.port;
 }
 
 const PAGE: ProbeSpec = {

@@ -5,15 +5,18 @@
  * By itself only that goes wrong which networks do every day (world/network.ts). Faults are methods of this class, of
  * `network` and of `outside`; a plan of faults (fault-player.ts) or a test calls them. Checkers watch (`watch`).
  */
+
 import type { WitnessId } from "../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, ExerciseRequest } from "../src/core/model/admin.js";
 import type { ClusterConfig } from "../src/core/model/config.js";
+import { isSingleProbe } from "../src/core/model/config.js";
 import { type Release, THIS_RELEASE } from "../src/core/model/log-version.js";
 import type { ServingSign } from "../src/core/model/observation.js";
 import type { State, StepKey } from "../src/core/model/state.js";
 import type { Effect, Input, StateSnapshot } from "../src/core/witness/contract.js";
 import type { Witness } from "../src/core/witness/witness.js";
 import type { WitnessOptions } from "../src/core/witness/witness-context.js";
+import { checkSpecOf } from "../src/kinds/checks/specs.js";
 import { Dice } from "./dice.js";
 import { Digest } from "./digest.js";
 import { isWrongPort, WINDOW } from "./document.js";
@@ -536,7 +539,11 @@ export class World {
         : isWrongPort(effect.spec) && !this.outside.isWrongPortOpen
           ? ({ kind: "definite", rttMs, text: "connection refused" } as const)
           : this.outside.probe(target, process.id, rttMs, this.agenda.nowMs);
-    if (effect.keepOpenMs !== undefined && effect.spec.kind === "http") {
+    if (
+      effect.keepOpenMs !== undefined &&
+      isSingleProbe(effect.spec) &&
+      checkSpecOf(effect.spec).keepsConnection
+    ) {
       const onClosed = (): void => {
         const ms = this.network.travelMs(site, process.id);
         if (ms !== null)

@@ -5,12 +5,14 @@
  * A place is more than one point of the network: at a site stand its services and its witnesses, and whatever isolates
  * the site leaves them connected among each other.
  */
+
 import { assertNever } from "../../src/core/base/assert.js";
 import { siteId } from "../../src/core/base/ids.js";
 import type { AdminRequest } from "../../src/core/model/admin.js";
 import { allTargets, type ClusterConfig, findGroup } from "../../src/core/model/config.js";
 import { isZoneRoute } from "../../src/core/model/route.js";
 import type { StepName } from "../../src/core/model/state.js";
+import { isEmbedded } from "../../src/kinds/routes/embedded/spec.js";
 import { WRONG_PORT } from "../document.js";
 import type { Host } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
@@ -114,7 +116,7 @@ export class ScenarioPlayer {
   /** Real witnesses know only what the group's names and checks show, and so do these. */
   #serve(id: string, site: string): void {
     const group = findGroup(this.#config, id);
-    const hasNames = group?.route.some((route) => isZoneRoute(route) && route.kind !== "embedded");
+    const hasNames = group?.route.some((route) => isZoneRoute(route) && !isEmbedded(route));
     const checks = group?.sites.find((at) => at.site === site)?.targets;
     if (hasNames) this.#world.outside.serve(id, siteId(site));
     else if (!checks?.some(({ passesAt }) => passesAt === "primary"))

@@ -59,7 +59,7 @@ export class Receivers {
   }
 
   #fateOf({ id, channel }: ReceiverConfig, leads: boolean): Fate {
-    if (channel.kind !== "exec" || channel.command[0] !== "/bin/true") return "accepted";
+    if (!("command" in channel) || channel.command[0] !== "/bin/true") return "accepted";
     if (id === GONE.id || (id === PAGER.id && leads)) return "silent";
     return id === CHAT.id && this.#agenda.nowMs < this.unreliableUntilMs
       ? this.#dice.pick(["accepted", "accepted", "accepted", "unanswered", "refused", "silent"])

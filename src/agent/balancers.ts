@@ -4,27 +4,23 @@
  * The epoch of the last order is on disk beside what it changed, so an order from the past is refused here, also after
  * a restart. Within one epoch the drain comes before the switch.
  */
+
 import { BALANCER_ORDERS_MAX } from "../io/limits/host.js";
 import { dial } from "../io/net/dial.js";
 import { formatHostPort } from "../io/net/host-port.js";
 import {
   type Balancer,
   type BalancerAnswer,
-  type BalancerConfig,
   BalancerError,
   type BalancerOrder,
   type Server,
   type Setting,
 } from "../kinds/balancers/contract.js";
-import { Ipvs } from "../kinds/balancers/ipvs/driver.js";
-import { Nginx } from "../kinds/balancers/nginx/driver.js";
+import type { BalancerConfig } from "../kinds/balancers/drivers.js";
+import { openBalancer } from "../kinds/balancers/drivers.js";
 
 /** A server has so long to accept a connection. Unit: ms. */
 const CONNECT_MS = 1000;
-
-export function openBalancer(config: BalancerConfig): Balancer {
-  return config.kind === "nginx" ? new Nginx(config) : new Ipvs(config);
-}
 
 type OnChanged = (order: BalancerOrder, message: string) => void;
 
@@ -78,7 +74,7 @@ export class Balancers {
     this.#queue = changed.catch(() => {});
     const result = await changed;
     if (result.changed) this.#onChanged(order, result.message);
-    if (order.action !== "verify" || result.code !== "ok" || isUdp(config)) return result;
+    if (order.action !== "verify" || result.code !== "ok" || !openBalancer(config).isTcp) return result;
     const alive = await Promise.any(servers.map(reach)).catch(() => null);
     if (alive !== null)
       return { ...result, message: `${result.message}, where ${alive} accepts connections` };
@@ -127,10 +123,6 @@ function conflictOf(
     "stale_epoch",
     `the balancer has taken a newer order (epoch ${setting.epoch}) than this one (epoch ${epoch}): nothing was changed`,
   );
-}
-
-function isUdp(config: BalancerConfig): boolean {
-  return config.kind === "ipvs" && config.service[0] === "-u";
 }
 
 /** Resolves with the server's address if it accepts a connection. */

@@ -6,19 +6,21 @@
  */
 
 import type { WitnessId } from "../core/base/ids.js";
-import type { ClusterConfig, GroupConfig, GroupSite, ProbeSpec, TargetConfig } from "../core/model/config.js";
-import { majority } from "../core/model/config.js";
+import type { ClusterConfig, GroupConfig, GroupSite, TargetConfig } from "../core/model/config.js";
+import { isSingleProbe, majority, type SingleProbe } from "../core/model/config.js";
 import { holderTimerMs, KERNEL_SLACK_MS, leaseTerms } from "../core/model/lease.js";
 import { BODY_MAX } from "../io/limits/probes.js";
 import { isSecretName } from "../io/secrets/detect.js";
 import { modeWarning } from "../io/tls/warnings.js";
+import { checkConfigOf } from "../kinds/checks/configs.js";
 import { slowLine } from "../kinds/checks/http/pattern.js";
+import { checkSpecOf } from "../kinds/checks/specs.js";
 import { isInside } from "../kinds/routes/zone/zone-names.js";
 import type { Advice, Warn } from "../schema/advice-codes.js";
 import type { Path } from "../schema/problem.js";
 import { formatDuration, plainHost } from "../schema/values.js";
 import { commandsOfGroup, commandsOfReceivers } from "./commands.js";
-import { CORES_SENSIBLE, MEMORY_SENSIBLE, startsProgram, witnessCost } from "./cost.js";
+import { CORES_SENSIBLE, MEMORY_SENSIBLE, witnessCost } from "./cost.js";
 import { adviseRecords } from "./record-advise.js";
 import { adviseRoutes } from "./route-advise.js";
 import { singleProbes } from "./single-probes.js";
@@ -35,8 +37,6 @@ const ELECTION_RTTS = 10;
 /** An exchange over a WAN takes so long, whatever the interval; overlapping probes are meant below it. Unit: ms. */
 const TIMEOUT_SENSIBLE_MS = 250;
 const EXEC_INTERVAL_SENSIBLE_MS = 1000;
-/** Where packages put the plugins of Nagios, Icinga and others. */
-const PLUGIN = /\/(nagios|monitoring-plugins)\/.*check_[^/]+$/;
 /** Patterns are tried for so long in all; whoever reads a configuration for a witness waits for 5 s. Unit: ms. */
 const TRIALS_MS = 1000;
 const FALSE_ALARM_SENSIBLE = { min: 1e-12, max: 1e-3 };
@@ -230,7 +230,7 @@ function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): voi
   adviseDuplicates(group, path, warn);
   for (const { command, path: place } of commandsOfGroup(group)) adviseCommand(command, place, warn);
   group.announce.forEach((one, at) => {
-    if (one.kind !== "webhook" || !one.url.startsWith("http:")) return;
+    if (!("url" in one) || !one.url.startsWith("http:")) return;
     warn("webhook_clear_text", [...path, "announce", at, "webhook"], "sent over http", "Use https.");
   });
 }
@@ -256,7 +256,7 @@ function adviseTarget(target: TargetConfig, path: Path, warn: Warn): void {
     warn("false_alarm_extreme", [...path, "falseAlarm"], `with ${falseAlarm} ${effect}`, remedy);
   }
   const probes = singleProbes(target.probe, path);
-  const program = probes.find(({ probe }) => startsProgram(probe))?.probe;
+  const program = probes.find(({ probe }) => checkSpecOf(probe).startsProcess)?.probe;
   if (program !== undefined && intervalMs < EXEC_INTERVAL_SENSIBLE_MS) {
     const message = `every witness starts a process each ${formatDuration(intervalMs)}`;
     warn("exec_probe_fast", [...path, "interval"], message, `Write 1s or more for ${program.kind} probes.`);
@@ -264,15 +264,8 @@ function adviseTarget(target: TargetConfig, path: Path, warn: Warn): void {
   for (const one of probes) adviseProbe(one.probe, one.path, warn);
 }
 
-function adviseProbe(probe: ProbeSpec, path: Path, warn: Warn): void {
-  if (probe.kind === "exec") {
-    if (PLUGIN.test(probe.command[0] ?? "") && probe.expectExit === 0 && probe.alsoExpectExit === undefined) {
-      const message =
-        "a monitoring plugin exits with 1 for WARNING, which counts neither as up nor as down here";
-      const remedy = "Write exec: { command: [...], expectExit: [0, 1] }.";
-      warn("plugin_warning", [...path, "exec"], message, remedy);
-    }
-  }
+function adviseProbe(probe: SingleProbe, path: Path, warn: Warn): void {
+  checkConfigOf(probe).advise?.(probe, [...path, probe.kind], warn);
   if ("tls" in probe && probe.tls?.verify === false) {
     warn(
       "tls_unverified",
@@ -287,16 +280,17 @@ function adviseProbe(probe: ProbeSpec, path: Path, warn: Warn): void {
 function advisePatterns({ groups }: ClusterConfig, warn: Warn): void {
   const tried = new Map<string, string | null>();
   const untilMs = performance.now() + TRIALS_MS;
-  const advise = (probe: ProbeSpec | undefined, path: Path): void => {
-    if (probe?.kind !== "http" || probe.expectBody?.kind !== "matches") return;
-    const { pattern } = probe.expectBody;
+  const advise = (probe: SingleProbe | undefined, path: Path): void => {
+    const found = probe && checkConfigOf(probe).pattern?.(probe);
+    if (!found) return;
+    const { pattern } = found;
     if (!tried.has(pattern) && performance.now() < untilMs) tried.set(pattern, slowLine(pattern));
     const line = tried.get(pattern) ?? null;
     if (line === null) return;
     const message = `takes too long on a page of ${BODY_MAX / 1024} KiB (${line})`;
     const remedy =
       "Look for fixed words (contains), or leave out repetitions (* and +) before them and inside others.";
-    warn("slow_pattern", [...path, "http", "expectBody", "matches"], message, remedy);
+    warn("slow_pattern", [...path, probe.kind, ...found.path], message, remedy);
   };
   for (const group of groups) {
     const path = ["groups", group.id];
@@ -319,17 +313,13 @@ function adviseDuplicates(group: GroupConfig, path: Path, warn: Warn): void {
       const key = JSON.stringify(target.probe);
       const first = seen.get(key);
       seen.set(key, first ?? { at, target });
-      if (first === undefined || isLocalProbe(target)) continue;
+      const { probe } = target;
+      if (first === undefined || (isSingleProbe(probe) && checkConfigOf(probe).isRelative?.(probe))) continue;
       const place = [...path, "sites", at.site, "targets", target.id];
       const message = `is probed exactly like ${first.at.site}/${first.target.id}`;
       warn("duplicate_probe", place, message, "Correct the address, or drop one of the two.");
     }
   }
-}
-
-/** A plain command may tell sites apart by its own means; only one with arguments names what it checks. */
-function isLocalProbe({ probe }: TargetConfig): boolean {
-  return probe.kind === "exec" && probe.command.length === 1;
 }
 
 function adviseCommand(command: readonly string[], path: Path, warn: Warn): void {

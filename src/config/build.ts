@@ -11,7 +11,6 @@ import type {
   DnsRecordSet,
   DnsRecordType,
   EmbeddedDnsConfig,
-  ExecHook,
   FenceConfig,
   GroupConfig,
   GroupSite,
@@ -21,11 +20,12 @@ import type {
 } from "../core/model/config.js";
 import type { RetryConfig, StepConfig, StepsConfig } from "../core/model/step.js";
 import { normalHostName } from "../io/net/host-port.js";
+import type { ExecHook } from "../kinds/routes/spec.js";
 import { DEFAULTS, PROFILES, type Profile } from "../schema/defaults.js";
 import { type Finding, type Path, showValue } from "../schema/problem.js";
 import { dnsName } from "../schema/values.js";
-import { buildNetProbe, buildProbe } from "./probe-build.js";
-import { buildRoute } from "./route-build.js";
+import { buildProbe, buildVerifyProbe } from "./probe-build.js";
+import { buildRoute } from "./route-schema.js";
 import type {
   AnnounceSection,
   DnsSection,
@@ -111,13 +111,13 @@ export function buildGroup(
     fence: buildFence(fence),
     drain: section.drain === undefined ? null : buildHook(section.drain),
     promote: section.promote === undefined ? null : buildHook(section.promote),
-    route: (section.route ?? []).flatMap((route) => buildRoute(route, profile)),
+    route: (section.route ?? []).map((route) => buildRoute(route, profile)),
     ...(section.adoptRecords === true ? { adoptRecords: true } : {}),
     verify: {
       servers: verify?.servers ?? [],
       resolvers: verify?.resolvers ?? [],
       timeoutMs: verify?.timeout ?? DEFAULTS.verifyTimeoutMs,
-      ...(verify?.probe === undefined ? {} : { probe: buildNetProbe(verify.probe) }),
+      ...(verify?.probe === undefined ? {} : { probe: buildVerifyProbe(verify.probe) }),
     },
     announce: (section.announce ?? []).flatMap(buildAnnounce),
     retry: own,

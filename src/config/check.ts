@@ -6,6 +6,7 @@
  */
 
 import type { SiteId } from "../core/base/ids.js";
+import type { SingleProbe } from "../core/model/config.js";
 import {
   type ClusterConfig,
   type DnsRecordSet,
@@ -15,13 +16,14 @@ import {
   WITNESSES_MAX,
 } from "../core/model/config.js";
 import { agentHookMs, agentsAt, holderTimerMs, leaseTerms } from "../core/model/lease.js";
+import type { RouteConfig } from "../core/model/route.js";
 import { FRAME_BYTES_MAX, OBSERVATIONS_MAX } from "../io/limits/peers.js";
 import { isInside } from "../kinds/routes/zone/zone-names.js";
 import type { Draft, Find } from "../schema/draft.js";
 import { type Finding, listNames, nearest, type Path, repeated, showValue } from "../schema/problem.js";
 import { formatDuration, plainHost } from "../schema/values.js";
 import { checkCommand, commandsOfGroup } from "./commands.js";
-import { checkLongNames, checkLongTtl, checkRoutes, checkSharedBackends } from "./route-check.js";
+import { checkLongNames, checkRouteKinds, checkRoutes } from "./route-check.js";
 import { singleProbes } from "./single-probes.js";
 import { checkSteps } from "./step-check.js";
 import { checkTogether } from "./together-check.js";
@@ -41,18 +43,17 @@ export function checkDraft(draft: Draft): Finding[] {
   checkLeaders(draft, find);
   if (draft.timings !== null) checkTimings(draft.timings, find);
   if (draft.dns !== null && draft.dns !== "absent") checkZones(draft.dns, find);
-  for (const group of draft.groups) checkGroup(group, draft, sites, find);
+  for (const group of draft.groups) checkGroup(group, sites, find);
   checkHeartbeats(draft.groups, find);
   checkSharedNames(draft, find);
   checkAgents(draft, find);
   checkTogether(draft, find);
   checkTargetCount(draft, findNew);
-  checkSharedBackends(draft, find, findNew);
+  checkRouteKinds(draft, find, findNew);
   for (const group of draft.groups) {
     checkName(group, findNew);
     checkUrls(group, findNew);
     checkLongNames(group, findNew);
-    checkLongTtl(group, findNew);
     findings.push(...commandsOfGroup(group).flatMap(({ command, path }) => checkCommand(command, path)));
   }
   return findings;
@@ -250,7 +251,7 @@ function checkCnames(sets: readonly DnsRecordSet[], path: Path, find: Find): voi
   }
 }
 
-function checkGroup(group: GroupConfig, draft: Draft, sites: KnownSites, find: Find): void {
+function checkGroup(group: GroupConfig, sites: KnownSites, find: Find): void {
   const path = ["groups", group.id];
   for (const at of group.sites) {
     const sitePath = [...path, "sites", at.site];
@@ -265,7 +266,7 @@ function checkGroup(group: GroupConfig, draft: Draft, sites: KnownSites, find: F
       if ("zone" in route) checkApex(at.records, route.zone, [...sitePath, "records"], find);
   }
   checkRecordsAgree(group, path, find);
-  checkRoutes(group, path, draft, find);
+  checkRoutes(group, path, find);
   for (const { code, path: at, message, remedy, value } of checkSteps(group, path))
     find(code, at, message, remedy, value);
   if (group.retry.backoffMaxMs < group.retry.backoffMs) {
@@ -312,24 +313,22 @@ function checkRecordsAgree(group: GroupConfig, path: Path, find: Find): void {
 /** Blanks around a URL and line breaks inside are left out when it is called: it would be another one than is shown. */
 function checkUrls({ id, sites, verify, announce, route }: GroupConfig, findNew: Find): void {
   const group = ["groups", id];
+  const urlOf = (one: SingleProbe | RouteConfig, path: Path): [Path, string | null] => [
+    [...path, one.kind, "url"],
+    "url" in one ? one.url : null,
+  ];
   const urls: (readonly [Path, string | null])[] = [
     ...sites.flatMap(({ site, targets }) =>
       targets
         .flatMap((target) => singleProbes(target.probe, [...group, "sites", site, "targets", target.id]))
-        .map(({ probe, path }): [Path, string | null] => [
-          [...path, probe.kind, "url"],
-          "url" in probe ? probe.url : null,
-        ]),
+        .map(({ probe, path }) => urlOf(probe, path)),
     ),
-    [[...group, "verify", "probe", "http", "url"], verify.probe?.kind === "http" ? verify.probe.url : null],
+    ...(verify.probe === undefined ? [] : [urlOf(verify.probe, [...group, "verify", "probe"])]),
     ...announce.map((one, at): [Path, string | null] => [
       [...group, "announce", at, "webhook"],
-      one.kind === "webhook" ? one.url : null,
-    ]),
-    ...route.map((one, at): [Path, string | null] => [
-      [...group, "route", at, one.kind, "url"],
       "url" in one ? one.url : null,
     ]),
+    ...route.map((one, at) => urlOf(one, [...group, "route", at])),
   ];
   for (const [path, url] of urls) {
     if (url === null || !/[\t\r\n]|^\s|\s$/.test(url)) continue;

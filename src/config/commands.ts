@@ -2,11 +2,15 @@
  * The commands that a configuration names, in one list: whatever judges a command judges them all.
  */
 
-import type { ClusterConfig, ExecHook, GroupConfig } from "../core/model/config.js";
+import type { ClusterConfig, GroupConfig } from "../core/model/config.js";
 import type { ReceiverConfig } from "../core/model/notify.js";
 import type { StepName } from "../core/model/step.js";
 import { commandAsList } from "../io/exec/command-as-list.js";
 import { startFault } from "../io/exec/start-fault.js";
+import { checkSpecOf } from "../kinds/checks/specs.js";
+import { notifierSpecOf } from "../kinds/notifiers/specs.js";
+import type { ExecHook } from "../kinds/routes/spec.js";
+import { routeSpecOf } from "../kinds/routes/specs.js";
 import type { Advice } from "../schema/advice-codes.js";
 import type { Finding, Path } from "../schema/problem.js";
 import type { GroupResources } from "./host-config.js";
@@ -32,9 +36,10 @@ export function commandsOfCluster({
 export function commandsOfReceivers(
   receivers: readonly ReceiverConfig[],
 ): Pick<ConfiguredCommand, "path" | "command">[] {
-  return receivers.flatMap(({ id, channel }) =>
-    channel.kind === "exec" ? [{ path: ["notify", id, "exec"], command: channel.command }] : [],
-  );
+  return receivers.flatMap(({ id, channel }) => {
+    const command = notifierSpecOf(channel).command?.(channel);
+    return command === undefined ? [] : [{ path: ["notify", id, channel.kind], command }];
+  });
 }
 
 /** Those of one group. */
@@ -54,14 +59,15 @@ export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
           ],
     ),
     ...announce.flatMap((one, at) =>
-      one.kind === "exec" ? [commandAt(id, "announce", ["announce", at], one.hook.command)] : [],
+      "hook" in one ? [commandAt(id, "announce", ["announce", at], one.hook.command)] : [],
     ),
     ...sites.flatMap(({ site, targets }) =>
       targets
         .flatMap((target) => singleProbes(target.probe, ["sites", site, "targets", target.id]))
-        .flatMap(({ probe, path }) =>
-          probe.kind === "exec" ? [commandAt(id, null, path, probe.command)] : [],
-        ),
+        .flatMap(({ probe, path }) => {
+          const command = checkSpecOf(probe).command?.(probe);
+          return command === undefined ? [] : [commandAt(id, null, path, command)];
+        }),
     ),
   ];
 }
@@ -79,10 +85,12 @@ export function hooksOf({ fence, drain, promote, route, announce = [] }: GroupCo
   if (fence.kind === "exec") found.push({ step: "fence", at: ["fence"], hook: fence.hook });
   if (drain !== null) found.push({ step: "drain", at: ["drain"], hook: drain });
   if (promote !== null) found.push({ step: "promote", at: ["promote"], hook: promote });
-  for (const [at, one] of route.entries())
-    if (one.kind === "exec") found.push({ step: "route", at: ["route", at], hook: one });
+  for (const [at, one] of route.entries()) {
+    const hook = routeSpecOf(one).hook?.(one);
+    if (hook !== undefined) found.push({ step: "route", at: ["route", at], hook });
+  }
   for (const [at, one] of announce.entries())
-    if (one.kind === "exec") found.push({ step: "announce", at: ["announce", at], hook: one.hook });
+    if ("hook" in one) found.push({ step: "announce", at: ["announce", at], hook: one.hook });
   return found;
 }
 

@@ -4,6 +4,8 @@
  */
 
 import type { ClusterConfig, ProbeSpec } from "../core/model/config.js";
+import { isSingleProbe } from "../core/model/config.js";
+import { checkSpecOf } from "../kinds/checks/specs.js";
 import { singleProbes } from "./single-probes.js";
 
 /** On a virtual machine with two cores (docs/performance.md). */
@@ -51,6 +53,6 @@ export function witnessCost({ groups }: Pick<ClusterConfig, "groups">): WitnessC
 }
 
 /** Whether each run of the probe is a process of its own. */
-export function startsProgram({ kind }: ProbeSpec): boolean {
-  return kind === "exec" || kind === "icmp";
+function startsProgram(probe: ProbeSpec): boolean {
+  return isSingleProbe(probe) && checkSpecOf(probe).startsProcess;
 }

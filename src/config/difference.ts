@@ -3,6 +3,7 @@
  *
  * The comparison follows the data and knows few keys by name, so a new key is never left out. The version is ignored.
  */
+
 import { memoize } from "../core/base/memoize.js";
 import type {
   ClusterConfig,
@@ -12,7 +13,7 @@ import type {
   TargetConfig,
 } from "../core/model/config.js";
 import { isObject } from "../core/model/shape.js";
-import { formatHostPort } from "../io/net/host-port.js";
+import { checkSpecOf } from "../kinds/checks/specs.js";
 
 export interface Difference {
   /** Null: it concerns no single group. */
@@ -102,25 +103,9 @@ function ofRecords(before: readonly DnsRecordSet[], after: readonly DnsRecordSet
 }
 
 function probeText({ probe }: Pick<TargetConfig, "probe">): string {
-  switch (probe.kind) {
-    case "exec":
-      return `exec ${probe.command.join(" ")}`;
-    case "http":
-      return `${probe.method} ${probe.url}`;
-    case "tcp":
-    case "grpc":
-    case "dns":
-      return `${probe.kind} ${formatHostPort(probe)}`;
-    case "heartbeat":
-      return `heartbeat ${probe.name}`;
-    case "icmp":
-      return `icmp ${probe.host}`;
-    case "prometheus":
-    case "alertmanager":
-      return `${probe.kind} ${probe.url}`;
-    case "combined":
-      return `${probe.listedAs === "of" ? `at least ${probe.atLeast}` : probe.listedAs} of ${probe.parts.map(probeText).join(", ")}`;
-  }
+  if (probe.kind === "heartbeat") return `heartbeat ${probe.name}`;
+  if (probe.kind !== "combined") return checkSpecOf(probe).describe(probe);
+  return `${probe.listedAs === "of" ? `at least ${probe.atLeast}` : probe.listedAs} of ${probe.parts.map(probeText).join(", ")}`;
 }
 
 /** Any two values under that label. */

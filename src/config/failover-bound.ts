@@ -9,14 +9,17 @@
  * Where agents hold the ticket as a lease, fencing takes at most as long as the lease lives; the site's own word that
  * it has let go, which it gives when it is reachable, makes it a round trip.
  */
+
 import { memoize } from "../core/base/memoize.js";
 import { silencesNeeded } from "../core/health/health.js";
-import type { ClusterConfig, ExecHook, GroupConfig, TargetConfig } from "../core/model/config.js";
+import type { ClusterConfig, GroupConfig, TargetConfig } from "../core/model/config.js";
 import * as model from "../core/model/config.js";
 import { beatLimitMs } from "../core/model/heartbeat.js";
 import { grantorWaitMs, leaseTerms } from "../core/model/lease.js";
-import { routeMs as routeTimeMs } from "../core/model/route.js";
+import { isZoneRoute, routeMs as routeTimeMs } from "../core/model/route.js";
 import { comesAfter, setOf } from "../core/model/together.js";
+import type { ExecHook } from "../kinds/routes/spec.js";
+import { routeSpecOf } from "../kinds/routes/specs.js";
 import { COSTS } from "./cost.js";
 import { queueWaits } from "./server-queues.js";
 
@@ -147,7 +150,11 @@ const sharedOf = memoize((config: ClusterConfig): Shared => {
 });
 
 function zonesOf({ route }: GroupConfig): string[] {
-  return [...new Set(route.flatMap((one) => (one.kind === "rfc2136" ? [one.zone] : [])))];
+  return [
+    ...new Set(
+      route.filter(isZoneRoute).flatMap((one) => (routeSpecOf(one).sharesUpdates ? [one.zone] : [])),
+    ),
+  ];
 }
 
 /** Until one witness has settled on down, whichever required target it is that fails. */

@@ -1,7 +1,7 @@
 /** What an agent's file says about its host: the addresses, ports, routes and hooks of each group. */
 import type { HookOrder } from "../core/agent/contract.js";
 import type { WatchRule } from "../core/agent/watches.js";
-import type { ExecHook } from "../core/model/config.js";
+import type { ExecHook } from "../kinds/routes/spec.js";
 
 /** An address that goes to whichever site is primary. */
 export interface VirtualAddress {

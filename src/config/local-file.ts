@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import type { AllowLists } from "../io/allow/allowance.js";
-import { AWS_CREDENTIALS } from "../io/allow/uses.js";
+import { AWS_CREDENTIALS } from "../kinds/routes/route53/spec.js";
 import { always, exactlyOne, listOf, oneOrMore } from "../schema/combine.js";
 import { parseSection } from "../schema/finding.js";
 import { type ConfigProblem, inOrder } from "../schema/problem.js";

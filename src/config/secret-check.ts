@@ -4,11 +4,13 @@
  *
  * Variables are left out: only the witness's own process has them.
  */
+
 import type { ClusterConfig } from "../core/model/config.js";
-import { type RouteConfig, secretOf } from "../core/model/route.js";
+import { secretOfChannel } from "../core/model/notify.js";
+import { secretOf } from "../core/model/route.js";
 import { normalHostName } from "../io/net/host-port.js";
-import { resolveSecret, SecretError, type SecretErrorCode, type SecretForm } from "../io/secrets/secret.js";
-import { secretOfReceiver } from "../kinds/notifiers/secret.js";
+import { resolveSecret, SecretError, type SecretErrorCode } from "../io/secrets/secret.js";
+import type { SecretForm } from "../kinds/spec.js";
 import type { Path } from "../schema/problem.js";
 import { canUserRead, SERVICE_USER } from "./service-user.js";
 
@@ -28,25 +30,20 @@ export async function checkSecretFiles(
 ): Promise<readonly SecretFinding[]> {
   const checked = new Set<string>();
   const findings: SecretFinding[] = [];
-  for (const group of config.groups)
-    for (const [at, route] of group.route.entries()) {
-      const secret = secretOf(route);
-      if (secret?.kind !== "file" || checked.has(secret.path)) continue;
-      checked.add(secret.path);
-      const finding = await look(
-        secret.path,
-        route.kind === "rfc2136" ? "base64" : "text",
-        user,
-        route.kind === "rfc2136" ? route.key : null,
-      );
-      if (finding !== null)
-        findings.push({ ...finding, path: ["groups", group.id, "route", at, ...placeIn(route)] });
-    }
-  for (const { secret, form, path } of (config.notify ?? []).flatMap((one) => secretOfReceiver(one) ?? [])) {
-    if (secret.kind !== "file" || checked.has(secret.path)) continue;
-    checked.add(secret.path);
-    const finding = await look(secret.path, form, user);
-    if (finding !== null) findings.push({ ...finding, path: [...path, "secretFile"] });
+  const needs = [
+    ...config.groups.flatMap(({ id, route }) =>
+      route.map((one, at) => ({ secret: secretOf(one), at: ["groups", id, "route", at] })),
+    ),
+    ...(config.notify ?? []).map(({ id, channel }) => ({
+      secret: secretOfChannel(channel),
+      at: ["notify", id],
+    })),
+  ];
+  for (const { secret, at } of needs) {
+    if (secret?.ref.kind !== "file" || checked.has(secret.ref.path)) continue;
+    checked.add(secret.ref.path);
+    const finding = await look(secret.ref.path, secret.form, user, secret.key);
+    if (finding !== null) findings.push({ ...finding, path: [...at, ...secret.path, "secretFile"] });
   }
   return findings;
 }
@@ -91,8 +88,4 @@ async function look(
         : "Every witness needs the right one, because any of them may lead.";
     return { code, message, remedy, isError: true };
   }
-}
-
-function placeIn(route: RouteConfig): Path {
-  return "key" in route ? [route.kind, "key", "secretFile"] : [route.kind, "secretFile"];
 }

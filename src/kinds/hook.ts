@@ -6,13 +6,14 @@
  * timeout or by a signal, may have done its work: unknown. It must be idempotent by
  * POINTSMAN_IDEMPOTENCY_KEY, because a step is run again after a lost leader.
  */
-import type { ExecHook } from "../core/model/config.js";
+
 import type { StepOutcome } from "../core/model/state.js";
 import { commandRefusal } from "../io/allow/guard.js";
 import { baseEnvironment, type CommandResult, runCommand } from "../io/exec/run-command.js";
 import { type StartFault, startFault } from "../io/exec/start-fault.js";
 import { HOOK_OUTPUT_BYTES_MAX } from "../io/limits/host.js";
 import { done, failed, unknown } from "../io/outcome.js";
+import type { ExecHook } from "./routes/spec.js";
 import { describeStep, type StepContext, type StepDescription } from "./step-context.js";
 
 /** EX_TEMPFAIL of sysexits.h. */

@@ -23,7 +23,7 @@ import { TlsFiles } from "../io/tls/files.js";
 import { Logins } from "../io/tls/logins.js";
 import { modeWarning } from "../io/tls/warnings.js";
 import { createProber } from "../kinds/checks/prober.js";
-import { loadProviders } from "../kinds/routes/route-step.js";
+import { loadRouteDrivers } from "../kinds/routes/drivers.js";
 import { ANY_SITE } from "../protocol/transport/agent-inbound.js";
 import { openTransport } from "../protocol/transport/transport.js";
 import { warnOfCommands } from "../runtime/command-warnings.js";
@@ -280,7 +280,7 @@ async function run(
 
   const prober = createProber();
   closers.push(() => prober.close());
-  await loadProviders(config);
+  await loadRouteDrivers(config);
   const actuator = createActuator({
     witness: self.id,
     config: () => witness.state.config,

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { differencesOf } from "../../src/config/difference.js";
-import { configFlaw } from "../../src/core/model/command-shape.js";
+import { configFlaw } from "../../src/core/model/config-shape.js";
 import { THIS_RELEASE } from "../../src/core/model/log-version.js";
 import { formatProblem } from "../../src/schema/problem.js";
 import { atNewAddress } from "../../src/witness/steps/address-probe.js";

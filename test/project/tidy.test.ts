@@ -19,8 +19,6 @@ const PAGE_SCRIPT = "sim/page/browser/viewer.ts";
 const FOR_TESTS: readonly string[] = [
   // What the manual and the command line of the last release are compared with.
   "src/cli/program.ts buildProgram",
-  // What the list of new words in the log is compared with.
-  "src/core/model/command-shape.ts commandPaths",
   // What the round trip of the codec has to cover.
   "src/protocol/transport/wire/raft.ts WIRE_MESSAGE_TYPES",
 ];

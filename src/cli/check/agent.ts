@@ -5,12 +5,12 @@
  * transaction that undoes itself. An agent that is running is not disturbed.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { openBalancer } from "../../agent/balancers.js";
 import { describeWatch, findProcess } from "../../agent/host/find-process.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
 import type { GroupResources, ProcessWatch } from "../../config/host-config.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
 import { expiryWarning } from "../../io/tls/warnings.js";
+import { openBalancer } from "../../kinds/balancers/drivers.js";
 import { openAgentTransport, type WitnessContact } from "../../protocol/transport/agent-transport.js";
 import { openAgentTls } from "../../runtime/tls.js";
 import type { ConfigProblem } from "../../schema/problem.js";

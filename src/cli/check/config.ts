@@ -14,8 +14,8 @@ import { checkSecretFiles, type SecretFinding } from "../../config/secret-check.
 import { serverQueues } from "../../config/server-queues.js";
 import { type WitnessId, witnessId } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
+import { adviseNameServers } from "../../kinds/routes/rfc2136/advise-servers.js";
 import { type ConfigProblem, formatPath } from "../../schema/problem.js";
-import { adviseNameServers } from "./name-servers.js";
 import { measureConnectRtt } from "./round-trip.js";
 import { checkRoutes, type RouteFinding } from "./routes.js";
 import { checkTlsFiles, type TlsFinding } from "./tls.js";

@@ -10,6 +10,8 @@
  * are forgotten, runs of silence start again, and it abstains until each target has brought a fresh result. (Compare
  * Redis Sentinel's TILT, and the self-awareness of Lifeguard, Dadgar et al. 2018.)
  */
+
+import { checkSpecOf } from "../../kinds/checks/specs.js";
 import { assert } from "../base/assert.js";
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { nextFraction, randomState } from "../base/random.js";
@@ -20,6 +22,7 @@ import {
   type ClusterConfig,
   findGroup,
   type GroupConfig,
+  isSingleProbe,
   type ProbeSpec,
   type TargetConfig,
   type TargetKey,
@@ -540,23 +543,7 @@ const GIVE_UP_MS = 5000;
 
 /** What a path leads to: the host of the probe. Commands, monitors and combined checks have no single one. */
 function hostOf(spec: ProbeSpec, key: TargetKey): string {
-  switch (spec.kind) {
-    case "tcp":
-    case "grpc":
-    case "dns":
-    case "icmp":
-      return spec.host.toLowerCase();
-    case "http": {
-      const host = /^[a-z]+:\/\/(?:[^/?#@]*@)?(\[[^\]]*\]|[^:/?#]*)/i.exec(spec.url)?.[1] ?? spec.url;
-      return host.replace(/^\[|\]$/g, "").toLowerCase();
-    }
-    case "exec":
-    case "prometheus":
-    case "alertmanager":
-    case "combined":
-    case "heartbeat":
-      return `own path of ${key}`;
-  }
+  return (isSingleProbe(spec) ? checkSpecOf(spec).host?.(spec) : undefined) ?? `own path of ${key}`;
 }
 
 function sameProbe(a: ProbeSpec, b: ProbeSpec): boolean {

@@ -6,13 +6,13 @@
  * path learns how many steps of time its silences last (silence.ts), and no run counts that is shorter than a restart
  * which passes without `confirm`.
  */
-import type { ProbeSpec, TargetConfig } from "../model/config.js";
+
+import { checkSpecOf } from "../../kinds/checks/specs.js";
+import type { TargetConfig } from "../model/config.js";
+import { isSingleProbe } from "../model/config.js";
 
 /** So many probes are sent in the time that one silent probe takes at the regular pace. */
 export const SPEED_UP = 4;
-
-/** Programs may not expect to run side by side, and the silence of a monitor says nothing of the target. */
-const KINDS: readonly ProbeSpec["kind"][] = ["tcp", "http", "grpc", "dns", "icmp"];
 
 /** Unit: ms. */
 export interface QuickSilence {
@@ -25,8 +25,8 @@ export interface QuickSilence {
 /** Null: the target is probed at its regular pace while it is silent. */
 export function quickSilenceOf(target: TargetConfig): QuickSilence | null {
   const { confirmMs, fall, intervalMs, timeoutMs, probe } = target;
-  if (confirmMs === undefined || confirmMs >= (fall - 1) * intervalMs || !KINDS.includes(probe.kind))
-    return null;
+  const mayOverlap = isSingleProbe(probe) && checkSpecOf(probe).mayOverlap;
+  if (confirmMs === undefined || confirmMs >= (fall - 1) * intervalMs || !mayOverlap) return null;
   const regularMs = Math.max(intervalMs, timeoutMs);
   return { stepMs: regularMs / SPEED_UP, leastMs: (fall - 1) * regularMs };
 }

@@ -6,6 +6,10 @@
  * and nothing else does. Secrets never appear here: a key is a name and the place where each witness finds
  * the secret, so this document may stand in the replicated log and in any answer.
  */
+
+import type { Checks, VERIFY_SPECS } from "../../kinds/checks/specs.js";
+import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
+import type { ExecHook } from "../../kinds/routes/spec.js";
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import type { TlsConfig } from "./access.js";
@@ -235,115 +239,11 @@ export interface CombinedProbe {
   readonly parts: readonly { readonly probe: SingleProbe; readonly weight: number }[];
 }
 
-export type SingleProbe =
-  | TcpProbe
-  | HttpProbe
-  | ExecProbe
-  | GrpcProbe
-  | DnsProbe
-  | IcmpProbe
-  | PrometheusProbe
-  | AlertmanagerProbe;
+export type SingleProbe = Checks[keyof Checks];
 
-/** How a probe checks the certificate of its target. */
-export interface ProbeTls {
-  readonly verify: boolean;
-  readonly caFile: string | null;
-  readonly serverName: string | null;
-}
-
-export interface TcpProbe {
-  readonly kind: "tcp";
-  readonly host: string;
-  readonly port: number;
-  /** Written once the connection is up, with its line end. */
-  readonly send?: string;
-  /** The answer has to contain it. Absent: no answer is waited for. */
-  readonly expect?: string;
-  /** Absent: plain TCP. */
-  readonly tls?: ProbeTls;
-}
-
-export interface HttpProbe {
-  readonly kind: "http";
-  /** `http:` or `https:`. */
-  readonly url: string;
-  readonly method: string;
-  readonly headers: readonly (readonly [string, string])[];
-  /** Inclusive ranges of accepted status codes. */
-  readonly expectStatus: readonly (readonly [number, number])[];
-  readonly expectBody:
-    | null
-    | { readonly kind: "contains"; readonly text: string }
-    | { readonly kind: "matches"; readonly pattern: string }
-    | { readonly kind: "json"; readonly path: string; readonly equals: string | number | boolean | null };
-  readonly tls: ProbeTls;
-}
-
-/** The standard health service of gRPC, `grpc.health.v1.Health/Check`. */
-export interface GrpcProbe {
-  readonly kind: "grpc";
-  readonly host: string;
-  readonly port: number;
-  /** Empty: the server as a whole. */
-  readonly service: string;
-  readonly tls: ProbeTls | null;
-}
-
-export const QUESTION_TYPES = ["A", "AAAA", "CNAME", "TXT", "NS", "SOA"] as const;
-
-/** A question to the name server at `host`. */
-export interface DnsProbe {
-  readonly kind: "dns";
-  readonly host: string;
-  readonly port: number;
-  readonly name: string;
-  readonly type: (typeof QUESTION_TYPES)[number];
-  /** The answer has to hold each of these values. Empty: any record of the type will do. */
-  readonly expect: readonly string[];
-}
-
-export interface IcmpProbe {
-  readonly kind: "icmp";
-  readonly host: string;
-}
-
-/** A monitoring server that is asked about the target. `url` is its root, without `/api`. */
-type Monitor = Pick<HttpProbe, "url" | "headers" | "tls">;
-
-/** Fails while a value of the query is above `above` or below `below`; null: no such limit. */
-export interface PrometheusProbe extends Monitor {
-  readonly kind: "prometheus";
-  readonly query: string;
-  readonly above: number | null;
-  readonly below: number | null;
-  /** A series must have been beyond the limit for so long; 0: its present value is enough. */
-  readonly forMs: number;
-}
-
-/** Fails while an alert of that name, with all of these labels, fires and is not silenced. */
-export interface AlertmanagerProbe extends Monitor {
-  readonly kind: "alertmanager";
-  readonly alert: string;
-  readonly labels: readonly (readonly [string, string])[];
-}
-
-export interface ExecProbe {
-  readonly kind: "exec";
-  /** Program and arguments; no shell. */
-  readonly command: readonly string[];
-  /** The exit code of a target that is up. */
-  readonly expectExit: number;
-  /** Others that say the same. Absent: none. */
-  readonly alsoExpectExit?: readonly number[];
-}
-
-/** A command of the operator's, run by the leader for one step. */
-export interface ExecHook {
-  readonly command: readonly string[];
-  /** A command that changes nothing and fails if `command` would; every witness runs it in its preflight checks. */
-  readonly rehearse?: readonly string[];
-  readonly timeoutMs: number;
+/** False for heartbeats and combined checks, which have no spec and no driver. */
+export function isSingleProbe(probe: ProbeSpec): probe is SingleProbe {
+  return probe.kind !== "heartbeat" && probe.kind !== "combined";
 }
 
 export interface VerifyConfig {
@@ -356,7 +256,7 @@ export interface VerifyConfig {
   readonly probe?: VerifyProbe;
 }
 
-export type VerifyProbe = TcpProbe | HttpProbe;
+export type VerifyProbe = Checks[keyof typeof VERIFY_SPECS];
 
 export type AnnounceConfig = (
   | {
@@ -424,6 +324,6 @@ export function cacheSeconds(config: ClusterConfig, group: GroupConfig): number 
 /** The time to live that a route gives its records; 0 for one that moves none. Unit: s. */
 export function routeTtlSeconds(config: ClusterConfig, route: RouteConfig): number {
   if (!isZoneRoute(route)) return 0;
-  if (route.kind !== "embedded") return route.ttlSeconds;
+  if (!isEmbedded(route)) return route.ttlSeconds;
   return config.dns?.zones.find((zone) => zone.name === route.zone)?.ttlSeconds ?? 0;
 }

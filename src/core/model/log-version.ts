@@ -6,118 +6,37 @@
  * the first release reads, and a leader raises it by the command `upgrade` once every member has told that it can read
  * more (witness/upgrade.ts). A witness can go back to its former release until then, and not after.
  *
- * To put something new into the log, name it in `LOG_ADDITIONS` under the version that the next release brings. The
- * leader then writes it only when the log has that version. Until then what a person asks for is refused as
- * `older_release`, and what a leader does by itself waits. Where `apply` gives what the log already held a new
- * meaning, it asks `logVersionOf(state)`. Every path that the log may hold (command-shape.ts) also has a line with its
- * version in test/core/model/log-ledger.txt, and a test compares the three.
+ * To put something new into the log, mark its shape with the version that the next release brings (`since` in shape.ts
+ * and in the spec of a kind). The leader then writes it only when the log has that version. Until then, a request is
+ * refused as `older_release`, and the leader's own writes wait. Where `apply` gives old entries a new meaning, it asks
+ * `logVersionOf(state)`. Every path also has a line in test/core/model/log-ledger.txt, and a test compares the two.
  */
 import type { Command } from "./command.js";
+import { entryPaths } from "./command-shape.js";
 import { lookup } from "./group.js";
 import type { State } from "./state.js";
 
 /**
- * What came with version 1, with version 2, and so on: the kind of a command, `kind.field` or `kind.field=value`. A
- * field is used unless it is absent. `[]` stands for the items of a list, and `:kind` for what has that kind, such as
- * `configure.config.groups[].route[]:haproxy`. A list stays as it was released.
+ * The newest log version that changed behaviour beyond its new paths:
+ *
+ *   1  groups named like a property of every object keep their epochs (state-machine/apply-config.ts)
+ *   2  new checks have to pass once before they count (state-machine/new-checks.ts)
+ *   3  each group keeps its last moves (state-machine/moves.ts)
+ *   4  the history names only the first groups and new checks of a large configuration (state-machine/apply-config.ts)
+ *   5  former configurations are kept, and changed records are written at once (state-machine/apply-config.ts)
+ *   7  witnesses ask each other to probe again (witness/first-refusals.ts)
+ *   8  witnesses pass beats on, and a switchover by policy counts as automatic (model/group.ts)
+ *   9  a step that keeps failing is noted, which notifies people (witness/conductor.ts)
  */
-export const LOG_ADDITIONS: readonly (readonly string[])[] = [
-  // 1: also groups named like a property of every object keep their epochs (state-machine/apply-config.ts).
-  ["upgrade", "refuse.code=older_release"],
-  // 2: also a document's new checks have to pass once before they count (state-machine/new-checks.ts).
-  ["configure.config.groups[].sites[].targets[].probe:exec.alsoExpectExit"],
-  // 3: also each group keeps its last moves (state-machine/moves.ts).
-  [
-    "configure.config.groups[].sites[].targets[].passesAt",
-    "configure.config.groups[].route[]:powerdns.caFile",
-    "configure.config.groups[].route[]:webhook.caFile",
-    "configure.config.groups[].announce[]:webhook.caFile",
-    "configure.config.groups[].announce[]:webhook.failures",
-    "configure.config.groups[].announce[]:exec.failures",
-    "configure.config.groups[].priority",
-    "configure.config.groups[].route[]:rfc2136.concurrency",
-    "configure.config.groups[].route[]:haproxy.concurrency",
-    "configure.config.groups[].route[]:powerdns.concurrency",
-    "configure.config.groups[].route[]:cloudflare.concurrency",
-    "configure.config.groups[].route[]:route53.concurrency",
-    "configure.config.groups[].route[]:webhook.concurrency",
-    "configure.config.groups[].route[]:exec.concurrency",
-    "configure.config.tls",
-    "access_grant",
-    "access_revoke",
-    "refuse.code=no_identity",
-    "refuse.code=not_allowed",
-    "refuse.code=tls_required",
-    "refuse.code=token_exists",
-    "refuse.code=unknown_token",
-  ],
-  // 4: the history names only the first groups and new checks of a large document (state-machine/apply-config.ts).
-  [],
-  // 5: also former configurations are kept, and changed records are written at once (state-machine/apply-config.ts).
-  [
-    "observe.preflights",
-    "readiness",
-    "configure.config.witnesses[].dashboard",
-    "member_add.witness.dashboard",
-    "configure.config.groups[].fence:exec.hook.rehearse",
-    "configure.config.groups[].drain.rehearse",
-    "configure.config.groups[].promote.rehearse",
-    "configure.config.groups[].route[]:exec.rehearse",
-    "configure.config.groups[].announce[]:exec.hook.rehearse",
-    "config_adopt",
-    "configure.change",
-    "configure.config.groups[].adoptRecords",
-    "records_begin",
-    "records_finish",
-    "refuse.code=config_changed",
-    "refuse.code=config_conflict",
-    "refuse.code=config_forbidden",
-    "refuse.code=config_in_files",
-    "configure.config.groups[].sites[].records[].isWildcard",
-    "configure.config.groups[].sites[].records[].isAbsent",
-    "configure.config.dns.zones[].records[].isWildcard",
-    "configure.config.dns.zones[].records[].isAbsent",
-    "configure.config.notify",
-    "notify_claim",
-    "notify_result",
-    "notify_warn",
-    "refuse.code=trial_failed",
-    "configure.config.groups[].sites[].targets[].probe:tcp.send",
-    "configure.config.groups[].sites[].targets[].probe:tcp.expect",
-    "configure.config.groups[].sites[].targets[].probe:tcp.tls",
-    "configure.config.groups[].sites[].targets[].probe:grpc",
-    "configure.config.groups[].sites[].targets[].probe:dns",
-    "configure.config.groups[].sites[].targets[].probe:icmp",
-    "configure.config.groups[].sites[].targets[].probe:prometheus",
-    "configure.config.groups[].sites[].targets[].probe:alertmanager",
-    "configure.config.groups[].verify.probe:tcp.send",
-    "configure.config.groups[].verify.probe:tcp.expect",
-    "configure.config.groups[].verify.probe:tcp.tls",
-  ],
-  [
-    "decide_together",
-    "close.because",
-    "maintenance",
-    "configure.config.groups[].after",
-    "configure.config.groups[].with",
-    "configure.config.groups[].failback:automatic.within",
-    "configure.config.groups[].sites[].anyAgent",
-    "configure.config.groups[].route[]:balancer",
-  ],
-  // 7: also witnesses ask each other to probe again (witness/first-refusals.ts).
-  [
-    "configure.config.groups[].sites[].targets[].confirmMs",
-    "configure.config.groups[].sites[].targets[].probe:combined",
-  ],
-  // 8: also witnesses pass beats on, and a switchover by policy counts as automatic (model/group.ts).
-  [
-    "configure.config.groups[].sites[].targets[].probe:heartbeat",
-    "configure.config.groups[].sites[].targets[].weight",
-    "access_grant.role=heartbeat",
-  ],
-  // 9: also a step that keeps failing is noted, which notifies people (witness/conductor.ts).
-  ["decide.leavesDownSite", "decide_together.decisions[]:decide.leavesDownSite"],
-];
+const BEHAVIOUR_VERSION = 9;
+
+const ADDED = entryPaths().filter(({ since }) => since > 0);
+
+/** The paths that came with version 1, with version 2, and so on. A field is in use unless it is absent. */
+export const LOG_ADDITIONS: readonly (readonly string[])[] = Array.from(
+  { length: Math.max(BEHAVIOUR_VERSION, ...ADDED.map(({ since }) => since)) },
+  (_, at) => ADDED.filter(({ since }) => since === at + 1).map(({ path }) => path),
+);
 
 /** The log version that brought `leavesDownSite`. */
 export const DOWN_SITE_VERSION = 9;

@@ -104,7 +104,7 @@ const moveRow = tuple<MoveRow>([
   text,
   text,
   text,
-  oneOf<Move["status"]>("done", "failed", "rolled_back"),
+  oneOf<Move["status"]>(["done", "failed", "rolled_back"]),
   orNull(text),
   count,
   integer,

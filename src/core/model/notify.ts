@@ -5,8 +5,10 @@
  * *message*. Any witness may send a message, but only after its *claim* of it is in the log; its result goes there too.
  * So what is owed survives every leader, and only one witness sends at a time (docs/notify.md).
  */
+
+import { type Notifiers, notifierSpecOf } from "../../kinds/notifiers/specs.js";
+import type { NeededSecret } from "../../kinds/spec.js";
 import type { Epoch, LogIndex, SiteId, WitnessId } from "../base/ids.js";
-import type { SecretRef } from "./route.js";
 import type { PlanKind } from "./state.js";
 
 export type Severity = "critical" | "warning" | "info";
@@ -28,51 +30,12 @@ export const NOTIFY_EVENTS = [
 ] as const;
 export type NotifyEvent = (typeof NOTIFY_EVENTS)[number];
 
-/** The shapes of JSON that a webhook can be sent. */
-export const WEBHOOK_FORMATS = [
-  "json",
-  "slack",
-  "mattermost",
-  "teams",
-  "discord",
-  "googlechat",
-  "telegram",
-  "pagerduty",
-  "opsgenie",
-] as const;
-export type WebhookFormat = (typeof WEBHOOK_FORMATS)[number];
+export type Channel = Notifiers[keyof Notifiers];
 
-/** `tls`: from the first byte, as on port 465. */
-export const MAIL_SECURITIES = ["starttls", "tls", "none"] as const;
-
-export interface WebhookChannel {
-  readonly kind: "webhook";
-  readonly format: WebhookFormat;
-  /** Null: the URL is the secret, as with most chat services. */
-  readonly url: string | null;
-  /** The URL where that is null; else the key or token of the service. */
-  readonly secret: SecretRef | null;
-  /** Telegram's chat id. */
-  readonly chat: string | null;
-  /** Whose certificates are trusted; null: those of the system's authorities. */
-  readonly caFile: string | null;
+/** The secret that the channel needs, or null. */
+export function secretOfChannel(channel: Channel): NeededSecret | null {
+  return notifierSpecOf(channel).secret?.(channel) ?? null;
 }
-
-export interface MailChannel {
-  readonly kind: "mail";
-  readonly host: string;
-  readonly port: number;
-  readonly security: (typeof MAIL_SECURITIES)[number];
-  readonly from: string;
-  readonly to: readonly string[];
-  readonly login: { readonly user: string; readonly secret: SecretRef } | null;
-  readonly caFile: string | null;
-}
-
-export type Channel =
-  | WebhookChannel
-  | MailChannel
-  | { readonly kind: "exec"; readonly command: readonly string[] };
 
 /** Each has an outbox in the replicated state. */
 export const RECEIVERS_MAX = 32;

@@ -4,6 +4,7 @@
  * The leader writes them under an epoch of their own, so that a name server refuses a late write as it refuses a late
  * switch. This is no plan: the ticket is not touched, and a failover never waits for it.
  */
+import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import type { Epoch, SiteId } from "../base/ids.js";
 import type { DnsRecordSet, GroupConfig } from "./config.js";
 import { isZoneRoute, type ZoneRoute } from "./route.js";
@@ -30,7 +31,7 @@ export const FORMER_RECORDS_MAX = 64;
 
 /** The routes to which records have to be sent. The embedded name server answers from the configuration itself. */
 export function externalZonesOf({ route }: GroupConfig): readonly ZoneRoute[] {
-  return route.filter(isZoneRoute).filter(({ kind }) => kind !== "embedded");
+  return route.filter(isZoneRoute).filter((one) => !isEmbedded(one));
 }
 
 /**

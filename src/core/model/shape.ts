@@ -14,23 +14,47 @@ import { isCount } from "../base/ids.js";
 export type Check = ((value: unknown, path: string) => string | null) & {
   /** What it accepts, such as "optional list of text". A plain check goes by its function's name. */
   readonly type?: string;
-  /**
-   * The fields below `path` and the words of closed sets that it knows, as log-version.ts writes them. A field is
-   * followed by a space and its type.
-   */
-  readonly words?: (path: string) => readonly string[];
+  /** The log version that added the field. Absent: it came with its holder. */
+  readonly since?: number;
+  /** Everything that it accepts below `path`. */
+  readonly paths?: (path: string) => readonly LogPath[];
 };
 
-function withWords(type: string, check: Check, words: NonNullable<Check["words"]>): Check {
-  return Object.assign(check, { type, words });
+/**
+ * A field, a member of a union or a value of a closed set. `[]` stands for the items of a list, `:kind` for a member,
+ * and `=value` for a value, as in `configure.config.groups[].route[]:haproxy`.
+ */
+export interface LogPath {
+  readonly path: string;
+  /** Only for a field. */
+  readonly type?: string;
+  /** The log version that added it; 0 if it came with its holder. */
+  readonly since: number;
+}
+
+/** A check for each field of `T`, apart from its kind. */
+export type Fields<T> = { readonly [F in Exclude<keyof T, "kind">]-?: Check };
+
+function withPaths(type: string, check: Check, paths: NonNullable<Check["paths"]>): Check {
+  return Object.assign(check, { type, paths });
 }
 
 function typeOf(check: Check): string {
   return check.type ?? check.name;
 }
 
-function wordsOf(check: Check, path: string): readonly string[] {
-  return check.words?.(path) ?? [];
+function pathsOf(check: Check, path: string): readonly LogPath[] {
+  return check.paths?.(path) ?? [];
+}
+
+/** Marks a field that log version `version` added. */
+export function since(version: number, check: Check): Check {
+  const copy = withPaths(
+    typeOf(check),
+    (value, path) => check(value, path),
+    (path) => pathsOf(check, path),
+  );
+  return Object.assign(copy, { since: version });
 }
 
 /** A plain object, neither null nor a list. */
@@ -72,35 +96,35 @@ export const flag: Check = (value, path) =>
 export const scalar: Check = (value, path) =>
   value === null || ["string", "number", "boolean"].includes(typeof value) ? null : `${path} is not a scalar`;
 
-/** One of the given words. */
-export function oneOf<T extends string>(...words: readonly T[]): Check {
-  return withWords(
+/** One of the given values. `added`: the log versions of those that came later. */
+export function oneOf<T extends string>(values: readonly T[], added: Partial<Record<T, number>> = {}): Check {
+  return withPaths(
     "choice",
     (value, path) =>
-      (words as readonly unknown[]).includes(value) ? null : `${path} is not one of ${words.join(", ")}`,
-    (path) => words.map((word) => `${path}=${word}`),
+      (values as readonly unknown[]).includes(value) ? null : `${path} is not one of ${values.join(", ")}`,
+    (path) => values.map((value) => ({ path: `${path}=${value}`, since: added[value] ?? 0 })),
   );
 }
 
 export function orNull(check: Check): Check {
-  return withWords(
+  return withPaths(
     `nullable ${typeOf(check)}`,
     (value, path) => (value === null ? null : check(value, path)),
-    (path) => wordsOf(check, path),
+    (path) => pathsOf(check, path),
   );
 }
 
 /** The field may be absent. */
 export function optional(check: Check): Check {
-  return withWords(
+  return withPaths(
     `optional ${typeOf(check)}`,
     (value, path) => (value === undefined ? null : check(value, path)),
-    (path) => wordsOf(check, path),
+    (path) => pathsOf(check, path),
   );
 }
 
 export function list(of: Check): Check {
-  return withWords(
+  return withPaths(
     `list of ${typeOf(of)}`,
     (value, path) => {
       if (!Array.isArray(value)) return `${path} is not a list`;
@@ -110,18 +134,18 @@ export function list(of: Check): Check {
       }
       return null;
     },
-    (path) => wordsOf(of, `${path}[]`),
+    (path) => pathsOf(of, `${path}[]`),
   );
 }
 
 /** A list of exactly two values. */
 export function pair(of: Check): Check {
   const all = list(of);
-  return withWords(
+  return withPaths(
     `pair of ${typeOf(of)}`,
     (value, path) =>
       Array.isArray(value) && value.length === 2 ? all(value, path) : `${path} is not a pair`,
-    (path) => wordsOf(all, path),
+    (path) => pathsOf(all, path),
   );
 }
 
@@ -141,7 +165,7 @@ export function tuple<T extends readonly unknown[]>(places: { readonly [K in key
 /** An object with all fields of `T`; further fields are let pass. */
 export function shape<T>(fields: { readonly [K in keyof T]-?: Check }): Check {
   const entries = Object.entries<Check>(fields).map(([key, check]) => ({ key, check }));
-  return withWords(
+  return withPaths(
     "object",
     (value, path) => {
       if (!isObject(value)) return `${path} is not an object`;
@@ -153,25 +177,37 @@ export function shape<T>(fields: { readonly [K in keyof T]-?: Check }): Check {
     },
     (path) =>
       entries.flatMap(({ key, check }) => [
-        `${path}.${key} ${typeOf(check)}`,
-        ...wordsOf(check, `${path}.${key}`),
+        { path: `${path}.${key}`, type: typeOf(check), since: check.since ?? 0 },
+        ...pathsOf(check, `${path}.${key}`),
       ]),
   );
 }
 
-/** A closed union over `kind`; each branch checks its other fields. */
+/** A closed union over `kind`. `added`: the log versions of the members that came later. */
 export function union<U extends { readonly kind: string }>(
-  branches: {
-    readonly [K in U["kind"]]: { readonly [F in Exclude<keyof Extract<U, { kind: K }>, "kind">]-?: Check };
-  },
+  members: { readonly [K in U["kind"]]: Fields<Extract<U, { kind: K }>> },
+  added: { readonly [K in U["kind"]]?: number } = {},
+): Check {
+  const specs = Object.entries<Readonly<Record<string, Check>>>(members).map(([kind, fields]) => [
+    kind,
+    { fields, since: added[kind as U["kind"]] ?? 0 },
+  ]);
+  return unionOfSpecs(Object.fromEntries(specs));
+}
+
+/** The same for a registry of kinds. */
+export function unionOfSpecs(
+  specs: Readonly<
+    Record<string, { readonly since: number; readonly fields: Readonly<Record<string, Check>> }>
+  >,
 ): Check {
   const checks = new Map(
-    Object.entries<Readonly<Record<string, Check>>>(branches).map(([kind, fields]) => [
+    Object.entries(specs).map(([kind, spec]) => [
       kind,
-      shape<Record<string, unknown>>(fields),
+      since(spec.since, shape<Record<string, unknown>>(spec.fields)),
     ]),
   );
-  return withWords(
+  return withPaths(
     "union",
     (value, path) => {
       if (!isObject(value)) return `${path} is not an object`;
@@ -181,6 +217,9 @@ export function union<U extends { readonly kind: string }>(
         : check(value, path);
     },
     (path) =>
-      [...checks].flatMap(([kind, check]) => [`${path}:${kind}`, ...wordsOf(check, `${path}:${kind}`)]),
+      [...checks].flatMap(([kind, check]) => [
+        { path: `${path}:${kind}`, since: check.since ?? 0 },
+        ...pathsOf(check, `${path}:${kind}`),
+      ]),
   );
 }

@@ -1,6 +1,7 @@
 /**
  * Which steps a plan has, how long each may take, and when it is worth trying again.
  */
+import { routeSpecOf } from "../../kinds/routes/specs.js";
 import type { SiteId } from "../base/ids.js";
 import type { GroupConfig } from "../model/config.js";
 import { isLeased } from "../model/group.js";
@@ -73,8 +74,7 @@ function neededMs(group: GroupConfig, step: StepName): number {
       return OVERHEAD_MS + group.verify.timeoutMs;
     case "announce":
       return (
-        OVERHEAD_MS +
-        Math.max(0, ...group.announce.map((to) => (to.kind === "exec" ? to.hook.timeoutMs : to.timeoutMs)))
+        OVERHEAD_MS + Math.max(0, ...group.announce.map((to) => ("hook" in to ? to.hook : to).timeoutMs))
       );
   }
 }
@@ -103,7 +103,7 @@ export function mayOutliveLeader(group: GroupConfig, step: StepName): boolean {
     case "promote":
       return group.promote !== null;
     case "route":
-      return group.route.some(({ kind }) => kind === "exec");
+      return group.route.some((route) => routeSpecOf(route).hook !== undefined);
     default:
       return false;
   }

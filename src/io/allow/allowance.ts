@@ -3,7 +3,8 @@
  * configuration file does already.
  */
 import { normalize } from "node:path/posix";
-import { AWS_CREDENTIALS, type Use } from "./uses.js";
+import { AWS_CREDENTIALS } from "../../kinds/routes/route53/spec.js";
+import type { Use } from "./uses.js";
 
 /** The section `allow` of the local file. */
 export interface AllowLists {

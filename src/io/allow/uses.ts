@@ -4,8 +4,14 @@
  * They are found by their form wherever they stand, so a new section of the configuration is covered as it is. A test
  * fails when a new key might hold a program in another form.
  */
+
 import type { ClusterConfig } from "../../core/model/config.js";
+import { lookup } from "../../core/model/group.js";
 import { isObject } from "../../core/model/shape.js";
+import type { NotifierSpec } from "../../kinds/notifiers/spec.js";
+import { NOTIFIER_SPECS } from "../../kinds/notifiers/specs.js";
+import type { RouteSpec } from "../../kinds/routes/spec.js";
+import { ROUTE_SPECS } from "../../kinds/routes/specs.js";
 
 /** The keys whose value is a program with its arguments. */
 export const COMMAND_KEYS: readonly string[] = ["command", "rehearse"];
@@ -17,7 +23,7 @@ export interface ProgramUse {
 
 export interface SecretUse {
   readonly kind: "secret";
-  /** The path of a file, `$NAME` for a variable, or `AWS_CREDENTIALS`. */
+  /** The path of a file, `$NAME` for a variable, or the name of credentials that a driver finds by itself. */
   readonly place: string;
   /** `host:port`, or scheme and host of a URL. Empty: the secret is itself the URL. */
   readonly destinations: readonly string[];
@@ -26,10 +32,6 @@ export interface SecretUse {
 }
 
 export type Use = ProgramUse | SecretUse;
-
-/** What the AWS client finds by itself. It signs with them, and sends the token of their session along. */
-export const AWS_CREDENTIALS = "the AWS credentials of this machine";
-const ROUTE53 = "https://route53.amazonaws.com";
 
 /** Those of a whole configuration, or of any part of one. */
 export function usesIn(part: ClusterConfig | object): Use[] {
@@ -46,8 +48,9 @@ export function usesIn(part: ClusterConfig | object): Use[] {
       uses.push({ kind: "secret", place, destinations: destinationsOf(holder), ref: value });
       return;
     }
-    if (value["kind"] === "route53" && value["key"] === null)
-      uses.push({ kind: "secret", place: AWS_CREDENTIALS, destinations: destinationsOf(value), ref: value });
+    const ambient = specsOf(value).route?.ambientSecret?.(value as never) ?? null;
+    if (ambient !== null)
+      uses.push({ kind: "secret", place: ambient, destinations: destinationsOf(value), ref: value });
     const next = "kind" in value ? value : holder;
     for (const [inner, held] of Object.entries(value)) if (typeof held === "object") visit(held, inner, next);
   };
@@ -59,12 +62,21 @@ function placeOf({ kind, path, name }: Record<string, unknown>): string | null {
   return kind === "file" ? String(path) : kind === "env" ? `$${String(name)}` : null;
 }
 
-function destinationsOf({ kind, servers, url, host, port }: Record<string, unknown>): readonly string[] {
-  if (kind === "rfc2136" && Array.isArray(servers)) return servers;
-  if (kind === "mail") return [`${String(host).includes(":") ? `[${host}]` : host}:${port}`];
+/** The specs that an object with this kind may belong to. */
+function specsOf({ kind }: Record<string, unknown>): {
+  readonly route: RouteSpec<never> | undefined;
+  readonly notifier: NotifierSpec<never> | undefined;
+} {
+  return {
+    route: lookup<unknown>(ROUTE_SPECS, String(kind)) as RouteSpec<never> | undefined,
+    notifier: lookup<unknown>(NOTIFIER_SPECS, String(kind)) as NotifierSpec<never> | undefined,
+  };
+}
+
+function destinationsOf(holder: Record<string, unknown>): readonly string[] {
+  const { url } = holder;
   if (typeof url === "string") return [URL.canParse(url) ? new URL(url).origin : "an invalid URL"];
-  if (url === null && kind === "route53") return [ROUTE53];
-  if (url === null && kind === "webhook") return [];
-  // No list can name this, so a new kind of holder is refused until it is known here.
-  return ["an unknown destination"];
+  const { route, notifier } = specsOf(holder);
+  // No list can name the last one, so a secret is refused until its spec says where it goes.
+  return (route?.destinations ?? notifier?.destinations)?.(holder as never) ?? ["an unknown destination"];
 }

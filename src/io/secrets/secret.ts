@@ -6,9 +6,10 @@
  *
  * What was fetched is handed to the log's redaction first, so that even a careless line could not show it.
  */
+
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
-import type { SecretRef } from "../../core/model/route.js";
+import type { SecretForm, SecretRef } from "../../kinds/spec.js";
 import { secretRefusal } from "../allow/guard.js";
 import { SECRET_FILE_BYTES_MAX } from "../limits/files.js";
 import { protectSecret } from "../log/redact.js";
@@ -44,9 +45,6 @@ export interface ResolvedSecret {
 
 /** RFC 8945 section 6: shorter keys than 128 bits are no keys. Unit: bytes. */
 const SECRET_BYTES_MIN = 16;
-
-/** How a secret is written: a TSIG key as base64; an API's token or key, a URL and a password as they are. */
-export type SecretForm = "base64" | "text" | "url" | "password";
 
 /** Fetches a secret, by default a base64 one; rejects with `SecretError`. */
 export type Secrets = (ref: SecretRef, form?: SecretForm) => Promise<Buffer>;

@@ -57,28 +57,11 @@ export interface Server {
   readonly parameters: readonly string[];
 }
 
-export interface NginxConfig {
-  readonly kind: "nginx";
-  /** The file that the agent writes, and an `upstream` block includes. */
-  readonly file: string;
-  /** nginx's own configuration file. Null: its default. */
-  readonly config: string | null;
-  readonly pidFile: string;
-}
-
-export interface IpvsConfig {
-  readonly kind: "ipvs";
-  /** The virtual service as ipvsadm names it: `["-t", "10.0.0.50:443"]`. */
-  readonly service: readonly [string, string];
-  /** Where the agent keeps the epoch of the last order. */
-  readonly file: string;
-}
-
-/** The balancer of one group on this host. */
-export type BalancerConfig = (NginxConfig | IpvsConfig) & {
+/** What the settings of every kind have: the group whose balancer it is, and its servers. */
+export interface BalancerBase {
   readonly group: string;
   readonly servers: readonly Server[];
-};
+}
 
 /** The last order that a balancer took. `site` null: it was drained under that epoch. */
 export interface Setting {
@@ -89,6 +72,8 @@ export interface Setting {
 
 /** One kind of balancer. Every method rejects with `BalancerError`. */
 export interface Balancer {
+  /** Whether its servers can be tried with a TCP connection. */
+  readonly isTcp: boolean;
   /** Makes what the balancer needs before the first order. */
   prepare(): Promise<void>;
   /** `setting` null: it never took an order. `isInForce` false: the setting was lost, or never took effect. */

@@ -1,12 +1,12 @@
 /** How a probe that is no HTTP request gets to its target: a connection, with TLS if wanted, or just an address. */
 import { ADDRCONFIG, type LookupAddress } from "node:dns";
 import { isIP, type LookupFunction, type Socket } from "node:net";
-import type { ProbeTls } from "../../core/model/config.js";
 import { dial } from "../../io/net/dial.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { httpConnection } from "../../io/net/http-connection.js";
 import type { Attempt, ProbeOptions } from "./attempt.js";
 import { classify } from "./classify.js";
+import type { ProbeTls } from "./spec.js";
 
 /** Where to connect. `alpn`: the protocols offered with TLS. */
 interface Endpoint extends HostPort {

@@ -10,21 +10,15 @@
  *
  * A silence is believed only if our own clock kept time: a timer that fires late is evidence about this process.
  */
+
 import { setMaxListeners } from "node:events";
-import { assertNever } from "../../core/base/assert.js";
 import type { ProbeSpec, TargetKey } from "../../core/model/config.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../../io/log/printable.js";
 import { CachedLookup, TARGET_NAMES } from "../../io/net/cached-lookup.js";
 import { type KeepOpen, KeptConnections } from "../../io/net/kept-connections.js";
 import { CombinedProber } from "./combined.js";
-import { probeDns } from "./dns/driver.js";
-import { probeExec } from "./exec/driver.js";
-import { probeGrpc } from "./grpc/driver.js";
-import { HttpProber } from "./http/driver.js";
-import { probeIcmp } from "./icmp/driver.js";
-import { probeMonitor } from "./monitors.js";
-import { probeTcp } from "./tcp/driver.js";
+import { checkDriverOf } from "./drivers.js";
 
 export interface ProberOptions {
   /** Added to the environment of exec probes. Default: nothing. */
@@ -50,7 +44,6 @@ export function createProber(options: ProberOptions = {}): Prober {
   // Each probe under way listens; that is no leak.
   setMaxListeners(0, closing.signal);
   const { lookup } = new CachedLookup(TARGET_NAMES);
-  const http = new HttpProber(lookup);
   const combined = new CombinedProber();
   const kept = new KeptConnections();
 
@@ -60,36 +53,19 @@ export function createProber(options: ProberOptions = {}): Prober {
     target: TargetKey,
     keepOpen?: KeepOpen,
   ): Promise<ProbeResult> => {
-    const net = { timeoutMs, signal: closing.signal, lookup };
-    switch (spec.kind) {
-      case "tcp":
-        return probeTcp(spec, net);
-      case "grpc":
-        return probeGrpc(spec, net);
-      case "dns":
-        return probeDns(spec, net);
-      case "icmp":
-        return probeIcmp(spec, net);
-      case "prometheus":
-      case "alertmanager":
-        return probeMonitor(spec, http, timeoutMs, closing.signal);
-      case "http":
-        // First, so that a server which serves one connection at a time can take the next.
-        kept.close(target);
-        return keepOpen === undefined || !kept.hasRoom
-          ? http.run(spec, timeoutMs, closing.signal)
-          : http.run(spec, timeoutMs, closing.signal, undefined, (socket) =>
-              kept.keep(target, socket, keepOpen),
-            );
-      case "exec":
-        return probeExec(spec, { timeoutMs, signal: closing.signal, target, env: options.env ?? {} });
-      case "heartbeat":
-        return Promise.resolve({ kind: "failed", text: "a heartbeat cannot be probed" });
-      case "combined":
-        return combined.run(spec, (part) => prober.run(part, timeoutMs, target));
-      default:
-        return assertNever(spec, "probe");
-    }
+    if (spec.kind === "heartbeat")
+      return Promise.resolve({ kind: "failed", text: "a heartbeat cannot be probed" });
+    if (spec.kind === "combined") return combined.run(spec, (part) => prober.run(part, timeoutMs, target));
+    const { env = {} } = options;
+    return checkDriverOf(spec).run(spec, {
+      timeoutMs,
+      signal: closing.signal,
+      lookup,
+      target,
+      env,
+      kept,
+      keepOpen,
+    });
   };
 
   const prober: Prober = {

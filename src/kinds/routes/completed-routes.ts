@@ -7,8 +7,9 @@
  * takes over asks once more: the idempotency key is for that.
  */
 import type { AnnounceConfig } from "../../core/model/config.js";
-import type { ExecRoute, WebhookRoute } from "../../core/model/route.js";
 import type { StepKey, StepOutcome } from "../../core/model/state.js";
+import type { ExecRoute } from "./exec/spec.js";
+import type { WebhookRoute } from "./webhook/spec.js";
 
 export class CompletedRoutes {
   /** By group: the epoch, and what was done in it. */

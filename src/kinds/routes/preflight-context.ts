@@ -1,4 +1,5 @@
 /** What the parts of a preflight check work with, and what they report. */
+
 import type { Epoch, SiteId } from "../../core/base/ids.js";
 import type { ClusterConfig, GroupConfig, GroupSite } from "../../core/model/config.js";
 import type { Fault } from "../../core/model/readiness.js";
@@ -11,6 +12,7 @@ import type { AskBalancer } from "../balancers/contract.js";
 import type { Pacer } from "./pacer.js";
 import type { RequestBudget } from "./request-budget.js";
 import type { Lifetime, ResultCache } from "./result-cache.js";
+import type { NameState } from "./zone/switch.js";
 
 /** A group, and the state for which it is checked. */
 export interface Subject {
@@ -70,4 +72,11 @@ export function findingOf(error: unknown, where = ""): Fault {
   // The step waits for a provider that is busy, and has priority over checks there.
   const stops = error.code === "api_busy" ? "nobody" : "this_witness";
   return { step: "route", site: null, stops, code: error.code, message };
+}
+
+/** What the check of one route found. */
+export interface RouteResult {
+  readonly findings: readonly Fault[];
+  /** Null: the names could not be read. */
+  readonly states: readonly NameState[] | null;
 }

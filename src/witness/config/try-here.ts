@@ -15,6 +15,7 @@ import {
 } from "../../core/model/config.js";
 import type { TrialFinding } from "../../core/model/config-change.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
+import { secretOfChannel } from "../../core/model/notify.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import type { State } from "../../core/model/state.js";
 import { withChangedRecords } from "../../core/state-machine/apply-records.js";
@@ -24,7 +25,7 @@ import { TRIAL_FINDINGS_MAX, TRIAL_MS_MAX } from "../../io/limits/peers.js";
 import { oneLine } from "../../io/log/printable.js";
 import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import type { Prober } from "../../kinds/checks/prober.js";
-import { secretOfReceiver } from "../../kinds/notifiers/secret.js";
+import { checkSpecOf } from "../../kinds/checks/specs.js";
 import { Preflights, subjectOf } from "../preflight/preflight.js";
 import { checkSubject, RUNNING_SUBJECT, startedRefusal } from "./judge.js";
 import type { LocalRules } from "./local.js";
@@ -142,7 +143,9 @@ function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: Tria
     if (old !== undefined && old.timeoutMs <= target.timeoutMs && isSame(meaning(old), meaning(target)))
       return [];
     return async () => {
-      const runsProgram = singleProbes(target.probe).some(({ probe }) => probe.kind === "exec");
+      const runsProgram = singleProbes(target.probe).some(
+        ({ probe }) => checkSpecOf(probe).command !== undefined,
+      );
       const question = runsProgram ? key : JSON.stringify([target.probe, target.timeoutMs]);
       const asked = results.get(question) ?? ask(target, key);
       results.set(question, asked);
@@ -220,12 +223,12 @@ function ofOthers(before: ClusterConfig, config: ClusterConfig): Job[] {
 /** Whether the secrets of new receivers can be read. No message is sent: people would be called. */
 function ofReceivers(before: ClusterConfig, config: ClusterConfig): Job[] {
   return (config.notify ?? []).flatMap((receiver) => {
-    const place = secretOfReceiver(receiver);
+    const place = secretOfChannel(receiver.channel);
     if (place === null || before.notify?.some(({ channel }) => isSame(channel, receiver.channel))) return [];
     return async () => {
       const subject = `the secret of receiver ${receiver.id}`;
       try {
-        await resolveSecret(place.secret, process.env, place.form);
+        await resolveSecret(place.ref, process.env, place.form);
         return finding(subject, "passed", "it can be read");
       } catch (error) {
         if (!(error instanceof SecretError)) throw error;

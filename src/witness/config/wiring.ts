@@ -4,7 +4,7 @@ import { witnessCost } from "../../config/cost.js";
 import type { WitnessId } from "../../core/base/ids.js";
 import type { ConfigMessage } from "../../core/model/config-change.js";
 import { installGuard } from "../../io/allow/guard.js";
-import { loadProviders } from "../../kinds/routes/route-step.js";
+import { loadRouteDrivers } from "../../kinds/routes/drivers.js";
 import type { Closer } from "../../runtime/stop.js";
 import type { Runtime } from "../runtime.js";
 import { tuneEngineForChange, tuneEngineForProbes } from "../v8-settings.js";
@@ -54,7 +54,7 @@ export function takeConfigChanges(
       tuneEngineForProbes(witnessCost(config));
     }, LOOK_AFTER_MS).unref();
     // The step that needs a provider tells if it cannot be loaded.
-    void loadProviders(config).catch(() => undefined);
+    void loadRouteDrivers(config).catch(() => undefined);
   });
   const trials = new Trials({
     self,

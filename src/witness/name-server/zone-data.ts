@@ -5,8 +5,10 @@
  * Before a group was ever routed its names do not exist. A witness without recent contact to a leader marks
  * its zones stale; how it then answers is the operator's choice.
  */
+
 import type { DnsRecordSet, EmbeddedZoneConfig, GroupConfig } from "../../core/model/config.js";
 import type { State } from "../../core/model/state.js";
+import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import { type DnsZoneData, type EmbeddedRecordSet, type EmbeddedZone, takeIndexOver } from "./zone.js";
 
 /** Zone refresh numbers of the SOA; there are no secondaries to transfer it, so they only have to be sane. */
@@ -86,7 +88,7 @@ function movedGroups(before: State, after: State): readonly GroupConfig[] | null
 function routedRecords(state: State, groups: readonly GroupConfig[], zone: string): DnsRecordSet[] {
   return groups.flatMap((group) => {
     const routed = state.groups[group.id]?.routed ?? null;
-    const isHere = group.route.some((route) => route.kind === "embedded" && route.zone === zone);
+    const isHere = group.route.some((route) => isEmbedded(route) && route.zone === zone);
     const at = isHere && routed !== null ? group.sites.find(({ site }) => site === routed.site) : undefined;
     return (at?.records ?? []).filter(({ name }) => name === zone || name.endsWith(`.${zone}`));
   });

@@ -3,6 +3,7 @@
  *
  * A check has parts that run side by side. A routine check relies on remembered results; a fresh one renews them.
  */
+
 import { setMaxListeners } from "node:events";
 import { epoch as epochOf } from "../../core/base/ids.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../../core/model/config.js";
@@ -11,16 +12,12 @@ import { type Fault, stopsFailover } from "../../core/model/readiness.js";
 import { isZoneRoute, type RouteConfig } from "../../core/model/route.js";
 import type { State, StepName } from "../../core/model/state.js";
 import { resolveSecret, SecretError, type Secrets } from "../../io/secrets/secret.js";
-import { checkAgentBalancers, checkBalancers } from "../../kinds/routes/haproxy/preflight.js";
+import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
 import { Pacer } from "../../kinds/routes/pacer.js";
+import type { RouteResult } from "../../kinds/routes/preflight-context.js";
 import { type Check, findingOf, type Subject } from "../../kinds/routes/preflight-context.js";
 import { Postponed, RequestBudget } from "../../kinds/routes/request-budget.js";
 import { ResultCache } from "../../kinds/routes/result-cache.js";
-import { checkNameServers } from "../../kinds/routes/rfc2136/preflight.js";
-import { nameOf } from "../../kinds/routes/route-step.js";
-import { checkWebhook } from "../../kinds/routes/webhook/preflight.js";
-import type { RouteResult } from "../../kinds/routes/zone/judge-names.js";
-import { checkProvider } from "../../kinds/routes/zone/provider-preflight.js";
 import type { Throttle } from "../../kinds/routes/zone/provider-route.js";
 import { isAnswered } from "../steps/verify-step.js";
 import { checkFiles, checkRehearsals } from "./hooks.js";
@@ -250,7 +247,7 @@ function partsOf(check: Check, routesOnly: boolean): Work[] {
   const { route: routes } = check.group;
   const results = routes.map((route) => ({ route, result: checkRoute(route, check) }));
   const ofRoutes = results.map(({ route, result }): Work => {
-    return { name: nameOf(route), step: "route", work: result.then(({ findings }) => findings) };
+    return { name: labelOf(route), step: "route", work: result.then(({ findings }) => findings) };
   });
   if (routesOnly) return ofRoutes;
   const answered = routes.filter(isZoneRoute).filter(isAnswered);
@@ -275,24 +272,10 @@ function partsOf(check: Check, routesOnly: boolean): Work[] {
 
 async function checkRoute(route: RouteConfig, check: Check): Promise<RouteResult> {
   try {
-    switch (route.kind) {
-      case "embedded":
-      case "exec":
-        return { states: [], findings: [] };
-      case "haproxy":
-        return { states: [], findings: await checkBalancers(route, check) };
-      case "balancer":
-        return { states: [], findings: await checkAgentBalancers(route, check) };
-      case "webhook":
-        return { states: [], findings: await checkWebhook(route, check) };
-      case "rfc2136":
-        return await checkNameServers(route, check);
-      default:
-        return await checkProvider(route, check);
-    }
+    return (await routeDriverOf(route).preflight?.(route, check)) ?? { states: [], findings: [] };
   } catch (error) {
     // `checkFiles` reports a secret that cannot be read.
-    return { states: null, findings: error instanceof SecretError ? [] : [findingOf(error, nameOf(route))] };
+    return { states: null, findings: error instanceof SecretError ? [] : [findingOf(error, labelOf(route))] };
   }
 }
 

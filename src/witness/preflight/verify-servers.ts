@@ -4,6 +4,7 @@
  * All groups of a zone share one question for the SOA at each server. A group asks for its own epoch record only after
  * a switch, and while the serial numbers differ: they may, for example behind a server that signs the zone.
  */
+
 import type { Fault } from "../../core/model/readiness.js";
 import type { ZoneRoute } from "../../core/model/route.js";
 import { DnsError } from "../../io/dns/error.js";
@@ -12,6 +13,7 @@ import type { TsigKey } from "../../io/dns/tsig.js";
 import { type QueryAnswer, recordSet } from "../../io/dns-client/query.js";
 import { mapInBatches } from "../../io/map-in-batches.js";
 import { Deadline } from "../../io/net/deadline.js";
+import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import {
   type Check,
   EXCHANGE_MS,
@@ -20,12 +22,11 @@ import {
 } from "../../kinds/routes/preflight-context.js";
 import { fingerprint } from "../../kinds/routes/result-cache.js";
 import { serialIn } from "../../kinds/routes/rfc2136/preflight.js";
-import { isPrivate } from "../../kinds/routes/route-step.js";
 import { askOnce, isSilence, ZoneQuestions } from "../../kinds/routes/zone/ask.js";
 import { discover, type ZoneServersRequest } from "../../kinds/routes/zone/discover.js";
 import { epochRecordName } from "../../kinds/routes/zone/epoch.js";
 import type { NameState } from "../../kinds/routes/zone/switch.js";
-import { keysOf, whomToAsk } from "../steps/verify-step.js";
+import { isPrivate, keysOf, whomToAsk } from "../steps/verify-step.js";
 
 /** What one server said of the zone. */
 interface Reply {
@@ -61,7 +62,7 @@ export async function checkVerifyServers(
 ): Promise<Fault[]> {
   const { cache, maxAgeMs, group } = check;
   const whom = whomToAsk(zone, routes, { ...check, deadlineMs: 0 });
-  if (routes.some(({ kind }) => kind === "embedded")) return checkEmbedded(zone, whom.authoritative, check);
+  if (routes.some(isEmbedded)) return checkEmbedded(zone, whom.authoritative, check);
   const hidden = await Promise.all(routes.map((route) => isPrivate(route, check, check)));
   const request = { ...whom, zone, isPrivate: hidden.includes(true) };
   const keys = await keysOf(routes, check);

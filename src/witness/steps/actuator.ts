@@ -20,11 +20,11 @@ import { resolveSecret, type Secrets } from "../../io/secrets/secret.js";
 import type { AskBalancer } from "../../kinds/balancers/contract.js";
 import { runHook } from "../../kinds/hook.js";
 import { CompletedRoutes } from "../../kinds/routes/completed-routes.js";
+import type { RouteDns, RouteTools } from "../../kinds/routes/driver.js";
 import { Pacer } from "../../kinds/routes/pacer.js";
 import type { Subject } from "../../kinds/routes/preflight-context.js";
 import { JointUpdates } from "../../kinds/routes/rfc2136/joint-updates.js";
 import { routeDns } from "../../kinds/routes/rfc2136/update.js";
-import { type RouteDns, type RouteTools, routeStep } from "../../kinds/routes/route-step.js";
 import { verifyDns } from "../../kinds/routes/zone/verify.js";
 import { isPlannedMove, type StepContext } from "../../kinds/step-context.js";
 import { obstaclesOf } from "../preflight/planned-move.js";
@@ -34,6 +34,7 @@ import { drainStep } from "./drain-step.js";
 import { lookAtNames } from "./first-look.js";
 import { type Obstacle, precheck } from "./precheck.js";
 import { reconcileRoutes } from "./reconcile-routes.js";
+import { routeStep } from "./route-step.js";
 import { type VerifyDns, verifyStep } from "./verify-step.js";
 
 /** A step to carry out, as the core's effect has it. */
@@ -346,7 +347,7 @@ async function carryOut(context: StepContext, tools: RouteTools, verifyDns: Veri
     case "fence":
       return group.fence.kind === "exec" ? runHook(group.fence.hook, context) : nothingToDo(key.step);
     case "drain":
-      return drainStep(context, tools.askBalancer);
+      return drainStep(context, tools);
     case "promote":
       return group.promote === null ? nothingToDo(key.step) : runHook(group.promote, context);
     case "route":

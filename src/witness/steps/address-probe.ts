@@ -4,11 +4,12 @@
  * The names of the group are not looked up: this host's resolver may hold the old answer for a while yet. The probe
  * connects to what the new site's records say and asks for the name all the same: in the Host header, and in TLS.
  */
-import { isIPv6 } from "node:net";
-import type { GroupSite, HttpProbe, VerifyProbe } from "../../core/model/config.js";
+
+import type { GroupSite, VerifyProbe } from "../../core/model/config.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import { pause } from "../../io/net/pause.js";
 import { done, failed } from "../../io/outcome.js";
+import { checkDriverOf } from "../../kinds/checks/drivers.js";
 import { createProber } from "../../kinds/checks/prober.js";
 import { wildcardsOver } from "../../kinds/routes/zone/zone-names.js";
 
@@ -45,20 +46,7 @@ export async function probeAddress(
 
 /** The same question, put to where the site's records point; a host that is none of its names stays as it is. */
 export function atNewAddress(probe: VerifyProbe, target: GroupSite): VerifyProbe {
-  if (probe.kind === "tcp") {
-    const { host, tls } = probe;
-    const named = tls === undefined ? {} : { tls: { ...tls, serverName: tls.serverName ?? host } };
-    return { ...probe, ...named, host: addressOf(host, target) ?? host };
-  }
-  const url = new URL(probe.url);
-  const address = addressOf(url.hostname, target);
-  if (address === null) return probe;
-  const { host, hostname } = url;
-  url.hostname = isIPv6(address) ? `[${address}]` : address;
-  const tls: HttpProbe["tls"] = { ...probe.tls, serverName: probe.tls.serverName ?? hostname };
-  const hasHost = probe.headers.some(([name]) => name.toLowerCase() === "host");
-  const headers = hasHost ? probe.headers : [["host", host] as const, ...probe.headers];
-  return { ...probe, url: url.href, headers, tls };
+  return checkDriverOf(probe).atAddress?.(probe, (host) => addressOf(host, target)) ?? probe;
 }
 
 function addressOf(name: string, target: GroupSite): string | null {

@@ -75,11 +75,11 @@ function resultOf({ plan: { status } }: StepContext): Result {
 }
 
 function nameOf(to: AnnounceConfig): string {
-  return to.kind === "webhook" ? `webhook ${showUrl(to.url)}` : `command ${to.hook.command[0] ?? ""}`;
+  return "url" in to ? `webhook ${showUrl(to.url)}` : `command ${to.hook.command[0] ?? ""}`;
 }
 
 function announceTo(to: AnnounceConfig, context: StepContext): Promise<StepOutcome> {
-  if (to.kind === "exec") return runHook(to.hook, context, { result: resultOf(context) });
+  if ("hook" in to) return runHook(to.hook, context, { result: resultOf(context) });
   const announcement = announce(context);
   return postWebhook({
     url: to.url,

@@ -4,19 +4,21 @@
  *
  * Balancers and the embedded name server say nothing of it: fresh ones send to everybody, or to nobody.
  */
+
 import { siteId } from "../../core/base/ids.js";
 import type { GroupConfig } from "../../core/model/config.js";
 import type { Look, ServingSign } from "../../core/model/observation.js";
-import { isZoneRoute, type ZoneRoute } from "../../core/model/route.js";
+import type { ExternalZoneRoute, RouteConfig } from "../../core/model/route.js";
+import { isZoneRoute } from "../../core/model/route.js";
 import { DnsError, DnsFormatError } from "../../io/dns/error.js";
 import { rdataKey } from "../../io/dns/rdata.js";
 import { ProviderError } from "../../io/http/error.js";
 import { SecretError } from "../../io/secrets/secret.js";
+import type { RouteTools, ZoneDriver } from "../../kinds/routes/driver.js";
+import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
+import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import type { Pacer } from "../../kinds/routes/pacer.js";
-import { readNames } from "../../kinds/routes/rfc2136/update.js";
-import { nameOf, openZone, type RouteTools, recordsOf, tsigKeyOf } from "../../kinds/routes/route-step.js";
-import { epochRecordName } from "../../kinds/routes/zone/epoch.js";
-import { statesOf } from "../../kinds/routes/zone/provider-route.js";
+import { recordsOf } from "../../kinds/routes/zone/records.js";
 import { judgeState, type NameState, planSwitch, type Switch } from "../../kinds/routes/zone/switch.js";
 
 /** The whole look, from when it has its turn. Unit: ms. */
@@ -30,16 +32,17 @@ export async function lookAtNames(
   signal: AbortSignal,
 ): Promise<Look> {
   const looks = group.route.map(async (route) => {
-    if (!isZoneRoute(route) || route.kind === "embedded") return { signs: [], problem: "" };
+    const driver = routeDriverOf(route).zone;
+    if (driver === undefined || !isZoneRoute(route) || isEmbedded(route)) return { signs: [], problem: "" };
     try {
       const read = await pacer.runAt(route, async () =>
-        signal.aborted ? null : readRoute(route, group, tools, signal),
+        signal.aborted ? null : readRoute(driver, route, group, tools, signal),
       );
-      if (read === null) return { signs: [], problem: `${nameOf(route)}: this witness is stopping` };
+      if (read === null) return { signs: [], problem: `${labelOf(route)}: this witness is stopping` };
       const { order, states } = read;
       // The route step would refuse to overwrite it, with the new site promoted already.
       const judgement = judgeState(order, states);
-      const problem = judgement.kind === "foreign" ? `${nameOf(route)}: ${judgement.message}` : "";
+      const problem = judgement.kind === "foreign" ? `${labelOf(route)}: ${judgement.message}` : "";
       return { signs: signsIn(order, states), problem };
     } catch (error) {
       const isWorld =
@@ -49,7 +52,7 @@ export async function lookAtNames(
         error instanceof ProviderError;
       if (!isWorld) tools.onBug(error);
       const { code, message } = error as Error & { readonly code?: string };
-      return { signs: [], problem: `${nameOf(route)}: ${message}${code === undefined ? "" : ` [${code}]`}` };
+      return { signs: [], problem: `${labelOf(route)}: ${message}${code === undefined ? "" : ` [${code}]`}` };
     }
   });
   const all = await Promise.all(looks);
@@ -61,7 +64,8 @@ export async function lookAtNames(
 }
 
 async function readRoute(
-  route: Exclude<ZoneRoute, { readonly kind: "embedded" }>,
+  driver: ZoneDriver<RouteConfig>,
+  route: ExternalZoneRoute,
   group: GroupConfig,
   { secrets }: RouteTools,
   signal: AbortSignal,
@@ -70,19 +74,7 @@ async function readRoute(
   const { zone, ttlSeconds } = route;
   const mark = { epoch: 0, site: "", group: group.id };
   const order = planSwitch({ zone, ttlSeconds, mark, records: [], known, adopts: group.adoptRecords });
-  if (route.kind === "rfc2136") {
-    const key = await tsigKeyOf(route, secrets);
-    const states = await readNames(order, { servers: route.servers, key, timeoutMs: LOOK_MS }, signal);
-    return { order, states };
-  }
-  const api = await openZone(route, secrets);
-  try {
-    const names = order.names.flatMap(({ name }) => [name, epochRecordName(name)]);
-    const { sets } = await api.read(names, { timeoutMs: LOOK_MS, signal });
-    return { order, states: statesOf(order, sets) };
-  } finally {
-    api.close();
-  }
+  return { order, states: await driver.read(route, order, secrets, { timeoutMs: LOOK_MS, signal }) };
 }
 
 /** A site serves if a value stands at one of the names that no other site has there. */

@@ -14,7 +14,7 @@ import { commandRefusal } from "../../io/allow/guard.js";
 import { startFault } from "../../io/exec/start-fault.js";
 import { done, failed } from "../../io/outcome.js";
 import { SecretError, type Secrets } from "../../io/secrets/secret.js";
-import { nameOf } from "../../kinds/routes/route-step.js";
+import { labelOf } from "../../kinds/routes/drivers.js";
 import type { StepContext } from "../../kinds/step-context.js";
 
 /** One thing that would make a step fail. */
@@ -69,10 +69,10 @@ export async function findObstacles(
   for (const route of steps.includes("route") ? group.route : []) {
     const secret = secretOf(route);
     try {
-      if (secret !== null) await secrets(secret, route.kind === "rfc2136" ? "base64" : "text");
+      if (secret !== null) await secrets(secret.ref, secret.form);
     } catch (error) {
       if (!(error instanceof SecretError)) throw error;
-      obstacles.push({ step: "route", code: error.code, message: `${nameOf(route)}: ${error.message}` });
+      obstacles.push({ step: "route", code: error.code, message: `${labelOf(route)}: ${error.message}` });
     }
   }
   return obstacles;

@@ -8,15 +8,15 @@
  *
  * Only the leader does this, only for groups that rest, and only after a majority has confirmed that it still leads.
  */
+
 import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
 import { grantEpoch, runningPlan } from "../../core/model/group.js";
 import { canForget, isZoneRoute } from "../../core/model/route.js";
 import type { GroupState } from "../../core/model/state.js";
-import { NO_AGENTS, reconcileByAgents } from "../../kinds/routes/balancer/steps.js";
-import { reconcileBalancer } from "../../kinds/routes/haproxy/steps.js";
+import type { RouteTools } from "../../kinds/routes/driver.js";
+import { routeDriverOf } from "../../kinds/routes/drivers.js";
 import type { Pacer } from "../../kinds/routes/pacer.js";
-import { nameOf, type RouteTools, routeProvider } from "../../kinds/routes/route-step.js";
-import { type StepContext, targetSite } from "../../kinds/step-context.js";
+import type { StepContext } from "../../kinds/step-context.js";
 
 /** What was done: a line for the log each. */
 export interface ReconciledRoute {
@@ -84,34 +84,9 @@ async function remind(
   tools: RouteTools,
 ): Promise<ReconciledRoute[]> {
   const group = context.group.id;
-  const site = context.plan.to;
   try {
-    if (route.kind === "haproxy") {
-      const repeated = await reconcileBalancer(route, context);
-      return repeated.map((socket) => ({
-        group,
-        message: `${nameOf(route)} at ${socket} had lost the last switch, which was repeated: it sends to ${site} again`,
-      }));
-    }
-    if (route.kind === "balancer") {
-      const repeated = await reconcileByAgents(route, context, tools.askBalancer ?? NO_AGENTS);
-      return repeated.map((agent) => ({
-        group,
-        message: `the balancer at ${agent} did not have the last switch, which was repeated: it sends to ${site} again`,
-      }));
-    }
-    const target = targetSite(context);
-    if (route.kind !== "powerdns" || target === undefined) return [];
-    const key = { ...context.key, epoch: context.routed?.recordsEpoch ?? context.key.epoch };
-    const outcome = await routeProvider(route, target, { ...context, key }, tools);
-    // The story of a change has an arrow; a look that found all in order has none.
-    if (outcome.kind !== "done" || !outcome.detail.includes(" -> ")) return [];
-    return [
-      {
-        group,
-        message: `${nameOf(route)} did not have the records of the last switch, which was repeated: it points to ${site} again`,
-      },
-    ];
+    const messages = (await routeDriverOf(route).repair?.(route, context, tools)) ?? [];
+    return messages.map((message) => ({ group, message }));
   } catch (error) {
     tools.onBug(error);
     return [];

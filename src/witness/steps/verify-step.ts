@@ -9,35 +9,23 @@
  * never passed over. A planned move has time and an old site to go back to: there every server must agree;
  * but not every witness, whose embedded server follows the log as soon as it is back.
  */
+
 import { getServers } from "node:dns";
 import { setMaxListeners } from "node:events";
-import type { DnsRecordSet } from "../../core/model/config.js";
-import { isZoneRoute, type RouteConfig, type ZoneRoute } from "../../core/model/route.js";
+import { canForget, isZoneRoute, type RouteConfig, type ZoneRoute } from "../../core/model/route.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import type { TsigKey } from "../../io/dns/tsig.js";
 import { done, failed, join, type Part } from "../../io/outcome.js";
 import { SecretError } from "../../io/secrets/secret.js";
-import { NO_AGENTS, verifyByAgents } from "../../kinds/routes/balancer/steps.js";
-import { verifyBalancer } from "../../kinds/routes/haproxy/steps.js";
-import { findSecondariesFault } from "../../kinds/routes/powerdns/secondaries.js";
-import {
-  isPrivate,
-  nameOf as nameOfRoute,
-  partOf,
-  type RouteTools,
-  recordsOf,
-  routeProvider,
-} from "../../kinds/routes/route-step.js";
-import type { EpochMark } from "../../kinds/routes/zone/epoch.js";
-import type {
-  DnsVerifyOutcome,
-  DnsVerifyReport,
-  DnsVerifyRequest,
-  ExpectedSet,
-} from "../../kinds/routes/zone/verify.js";
-import { asRouted, expectedOf, markAt } from "../../kinds/routes/zone/written-records.js";
+import type { RouteTools } from "../../kinds/routes/driver.js";
+import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
+import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
+import { recordsOf } from "../../kinds/routes/zone/records.js";
+import type { DnsVerifyOutcome, DnsVerifyReport, DnsVerifyRequest } from "../../kinds/routes/zone/verify.js";
+import { asRouted, expectedOf } from "../../kinds/routes/zone/written-records.js";
 import { isPlannedMove, missingTarget, type StepContext, targetSite } from "../../kinds/step-context.js";
 import { probeAddress } from "./address-probe.js";
+import { partOf } from "./route-step.js";
 
 /** The verification of one zone: `verifyDns` of zone/verify.ts. */
 export type VerifyDns = (
@@ -69,53 +57,42 @@ export async function verifyStep(
   // Where nothing compares, an order from the past may have won since: what it did is put right before all are asked.
   // What the provider itself says then counts where the answers are not right.
   const repairs = await Promise.all(
-    route.flatMap((one) =>
-      one.kind === "powerdns"
-        ? [partOf(nameOfRoute(one), tools, () => routeProvider(one, target, context, tools))]
-        : [],
-    ),
+    route
+      .filter((one) => isZoneRoute(one) && canForget(one))
+      .map((one) => partOf(labelOf(one), tools, () => routeDriverOf(one).move(one, target, context, tools))),
   );
   const faults = route
-    .filter(({ kind }) => kind === "powerdns")
-    .map((one) => partOf(nameOfRoute(one), tools, () => judgeSecondaries(one, context, tools)));
+    .filter((one) => routeDriverOf(one).zone?.findSecondariesFault !== undefined)
+    .map((one) => partOf(labelOf(one), tools, () => judgeSecondaries(one, context, tools)));
   const isHidden = await Promise.all(route.filter(isZoneRoute).map((one) => isPrivate(one, context, tools)));
   const hidden = new Set(route.filter(isZoneRoute).flatMap(({ zone }, at) => (isHidden[at] ? [zone] : [])));
   // It ends by itself, before it is ended: what it has seen by then is its outcome.
   const leftMs = Math.max(0, context.deadlineMs - (performance.now() - startedAtMs) - SPARE_MS);
   const zones = new Map<string, ZoneRoute[]>();
   for (const one of route.filter(isZoneRoute).filter(isAnswered)) {
-    const key = hasChanged && one.kind === "embedded" ? `embedded ${one.zone}` : one.zone;
+    const key = hasChanged && isEmbedded(one) ? `embedded ${one.zone}` : one.zone;
     zones.set(key, [...(zones.get(key) ?? []), one]);
   }
   const balancers = route.flatMap((one) => {
-    if (one.kind === "balancer")
-      return [
-        partOf(nameOfRoute(one), tools, () => verifyByAgents(one, context, tools.askBalancer ?? NO_AGENTS)),
-      ];
-    return one.kind !== "haproxy"
-      ? []
-      : [partOf(nameOfRoute(one), tools, () => verifyBalancer(one, context, context.group.verify.timeoutMs))];
+    const { verify } = routeDriverOf(one);
+    return verify === undefined ? [] : [partOf(labelOf(one), tools, () => verify(one, context, tools))];
   });
   const parts = [...zones.values()].flatMap((routes): Promise<Part> | [] => {
     const [first] = routes;
     if (first === undefined) return [];
     const { zone } = first;
     const mark = { epoch: context.key.epoch, site: target.site, group: context.group.id };
-    const records =
-      first.kind === "embedded"
-        ? recordsOf(configured, first, route)
-        : expectedOf(recordsOf(target, first, route), mark, context);
+    const records = isEmbedded(first)
+      ? recordsOf(configured, first, route)
+      : expectedOf(recordsOf(target, first, route), mark, context);
     if (hasChanged && records.length === 0) return [];
     const asked: Omit<DnsVerifyRequest, "keys"> = {
       zone,
       isPrivate: hidden.has(zone),
-      records:
-        first.kind === "cloudflare"
-          ? records.filter((set) => !isBesideCname(set, records)).map((set) => withMark(set, mark))
-          : records,
+      records: routeDriverOf(first).zone?.expect?.(records, mark) ?? records,
       ...whomToAsk(zone, routes, { ...context, deadlineMs: leftMs }),
     };
-    const isStrict = isPlannedMove(context) && !routes.some((one) => one.kind === "embedded");
+    const isStrict = isPlannedMove(context) && !routes.some(isEmbedded);
     return partOf(`zone ${zone}`, tools, async () => {
       const request = { ...asked, keys: await keysOf(routes, tools) };
       return verifyZone(request, context.signal, isStrict, verifyDns);
@@ -139,7 +116,11 @@ async function judgeSecondaries(
   { group, signal }: StepContext,
   { secrets }: RouteTools,
 ): Promise<StepOutcome> {
-  const fault = await findSecondariesFault(route, group, secrets, { timeoutMs: CAUSE_MS, signal });
+  const fault =
+    (await routeDriverOf(route).zone?.findSecondariesFault?.(route, group, secrets, {
+      timeoutMs: CAUSE_MS,
+      signal,
+    })) ?? null;
   return fault === null ? done("secondaries can follow") : failed("serial_not_raised", fault, true);
 }
 
@@ -150,12 +131,10 @@ export async function keysOf(
 ): Promise<TsigKey[]> {
   const keys: TsigKey[] = [];
   for (const route of routes) {
-    if (route.kind !== "rfc2136" || route.key === null) continue;
-    const { name, algorithm, secret: place } = route.key;
     try {
-      const secret = await secrets(place);
-      if (!keys.some((key) => key.name === name && key.secret.equals(secret)))
-        keys.push({ name, algorithm, secret });
+      const key = (await routeDriverOf(route).zone?.key?.(route, secrets)) ?? null;
+      if (key !== null && !keys.some(({ name, secret }) => name === key.name && secret.equals(key.secret)))
+        keys.push(key);
     } catch (error) {
       if (!(error instanceof SecretError)) throw error;
     }
@@ -165,19 +144,16 @@ export async function keysOf(
 
 /** Where a provider answers with addresses of its own, the records cannot be seen from outside. */
 export function isAnswered(route: ZoneRoute): boolean {
-  return !(route.kind === "cloudflare" && route.proxied);
+  return routeDriverOf(route).zone?.isVisible?.(route) ?? true;
 }
 
-/** For a type that must not exist, Cloudflare may show what the name's CNAME leads to. */
-function isBesideCname({ name, isAbsent }: DnsRecordSet, records: readonly DnsRecordSet[]): boolean {
-  return (
-    isAbsent === true && records.some((set) => set.name === name && set.type === "CNAME" && !set.isAbsent)
-  );
-}
-
-/** Cloudflare may show the addresses behind a CNAME in its place; the epoch record beside it is moved with it. */
-function withMark(set: DnsRecordSet, mark: EpochMark): ExpectedSet {
-  return set.type === "CNAME" ? { ...set, orElse: markAt(set.name, mark) } : set;
+/** Whether only resolvers in the provider's network answer for the zone. */
+export async function isPrivate(
+  route: ZoneRoute,
+  { signal }: Pick<StepContext, "signal">,
+  { secrets }: Pick<RouteTools, "secrets">,
+): Promise<boolean> {
+  return (await routeDriverOf(route).zone?.isPrivate?.(route, secrets, signal)) ?? false;
 }
 
 /**
@@ -191,8 +167,8 @@ export function whomToAsk(
 ): Pick<DnsVerifyRequest, "servers" | "finders" | "authoritative" | "resolvers" | "timeoutMs"> {
   const { servers, resolvers, timeoutMs: limitMs } = group.verify;
   const timeoutMs = Math.min(limitMs, deadlineMs);
-  const updated = routes.flatMap((route) => (route.kind === "rfc2136" ? route.servers : []));
-  const own = routes.some((route) => route.kind === "embedded" && route.zone === zone)
+  const updated = routes.flatMap((route) => routeDriverOf(route).zone?.primaries?.(route) ?? []);
+  const own = routes.some((route) => isEmbedded(route) && route.zone === zone)
     ? config.witnesses.flatMap((witness) => witness.dns ?? [])
     : [];
   if (own.length === 0) {

@@ -1,8 +1,8 @@
 /** `pointsman config check --probe-rtt`: name servers that tell their secondaries late are named with the remedy. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { adviseNameServers } from "../../../src/cli/check/name-servers.js";
 import { parseConfig } from "../../../src/config/config.js";
+import { adviseNameServers } from "../../../src/kinds/routes/rfc2136/advise-servers.js";
 import { type NameServerKind, skipNameServer, startNameServer } from "../../support/name-servers.js";
 import { skipPowerdns, startPowerdns } from "../../support/powerdns.js";
 

@@ -1,7 +1,7 @@
 /** A small cluster for the tests of state, policy and plan: three witnesses, sites a, b and c, one group `shop`. */
 import { epoch, logIndex, siteId, term, witnessId } from "../../../src/core/base/ids.js";
 import type { Command, Envelope } from "../../../src/core/model/command.js";
-import type { ClusterConfig, ExecHook, GroupConfig, TargetConfig } from "../../../src/core/model/config.js";
+import type { ClusterConfig, GroupConfig, TargetConfig } from "../../../src/core/model/config.js";
 import type { Evidence, Observation, Opinion } from "../../../src/core/model/observation.js";
 import {
   EMPTY_STATE,
@@ -15,6 +15,7 @@ import {
 import type { AgentsJudge } from "../../../src/core/plan/plan.js";
 import { type Applied, apply } from "../../../src/core/state-machine/apply.js";
 import { assertInvariants } from "../../../src/core/state-machine/invariants.js";
+import type { ExecHook } from "../../../src/kinds/routes/spec.js";
 
 export const A = siteId("a");
 export const B = siteId("b");

@@ -9,8 +9,8 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { Command } from "../../../src/core/model/command.js";
-import { commandPaths, entryPaths } from "../../../src/core/model/command-shape.js";
-import { LOG_ADDITIONS, THIS_RELEASE } from "../../../src/core/model/log-version.js";
+import { entryPaths } from "../../../src/core/model/command-shape.js";
+import { THIS_RELEASE } from "../../../src/core/model/log-version.js";
 import * as shapes from "../../../src/core/model/shape.js";
 
 /** The newest released log version, and the SHA-256 of the sorted lines up to it. Only a release changes this. */
@@ -28,6 +28,8 @@ const LEDGER = readFileSync(new URL(`../../../../${FILE}`, import.meta.url), "ut
     return { line, version: Number(version), path, entry: [path, ...type].join(" ") };
   });
 
+const ENTRIES = entryPaths().map(({ path, type }) => (type === undefined ? path : `${path} ${type}`));
+
 /** The smallest value that uses the path. */
 function valueAt(path: string): unknown {
   if (path === "") return {};
@@ -40,15 +42,15 @@ function valueAt(path: string): unknown {
 test("all that the log may hold is in the ledger", () => {
   const known = new Set(LEDGER.map(({ entry }) => entry));
   const next = RELEASED.logVersion + 1;
-  const missing = entryPaths().flatMap((entry) => (known.has(entry) ? [] : [`${next} ${entry}`]));
+  const missing = ENTRIES.flatMap((entry) => (known.has(entry) ? [] : [`${next} ${entry}`]));
   assert.ok(
     missing.length === 0,
-    `new in the log: list it in LOG_ADDITIONS under version ${next} or later, and add to ${FILE}:\n${missing.join("\n")}`,
+    `new in the log: mark its shape or spec with version ${next} or later, and add to ${FILE}:\n${missing.join("\n")}`,
   );
 });
 
 test("all that the ledger lists can still be read", () => {
-  const readable = new Set(entryPaths());
+  const readable = new Set(ENTRIES);
   assert.deepEqual(
     LEDGER.filter(({ entry }) => !readable.has(entry)).map(({ line }) => line),
     [],
@@ -67,7 +69,7 @@ test("the lines of released log versions are unchanged", () => {
 test("a leader holds each path back until the version in the ledger", () => {
   const wrong = LEDGER.flatMap(({ path, version }) => {
     const actual = THIS_RELEASE.versionOf(valueAt(`:${path}`) as Command);
-    return actual === version ? [] : [`${path}: ${version} in the ledger, ${actual} by LOG_ADDITIONS`];
+    return actual === version ? [] : [`${path}: ${version} in the ledger, ${actual} by its shape`];
   });
   assert.deepEqual(wrong, []);
 });
@@ -92,12 +94,4 @@ test("the ledger's types accept what they accepted when they were released", () 
       accepted[type],
       type,
     );
-});
-
-test("LOG_ADDITIONS lists only paths that a command can hold", () => {
-  const paths = new Set(commandPaths());
-  assert.deepEqual(
-    LOG_ADDITIONS.flat().filter((path) => !paths.has(path)),
-    [],
-  );
 });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parseLocalConfig } from "../../../src/config/local-file.js";
-import { commandPaths } from "../../../src/core/model/command-shape.js";
+import { entryPaths } from "../../../src/core/model/command-shape.js";
 import type { ClusterConfig } from "../../../src/core/model/config.js";
 import { EMPTY_STATE, type State } from "../../../src/core/model/state.js";
 import { Allowance } from "../../../src/io/allow/allowance.js";
@@ -84,7 +84,9 @@ test("a secret goes only where it is listed", () => {
 });
 
 test("every key of the configuration that could hold a program or a secret is known", () => {
-  const paths = commandPaths().filter((path) => path.startsWith("configure.config."));
+  const paths = entryPaths()
+    .map(({ path }) => path)
+    .filter((path) => path.startsWith("configure.config."));
   const holders = paths.flatMap((path) => /:(\w+)\.(?:\w+\.)?secret:file$/.exec(path)?.[1] ?? []);
   assert.equal(
     holders.length,
@@ -96,7 +98,7 @@ test("every key of the configuration that could hold a program or a secret is kn
     assert.doesNotMatch(
       JSON.stringify(use),
       /unknown/,
-      `where does ${kind} send its secret? Say so in io/allow/uses.ts`,
+      `where does ${kind} send its secret? Give its spec \`destinations\``,
     );
   }
   // The document takes a program only through the schema `command`, and builds it under one of these keys.

@@ -7,8 +7,8 @@ import { chmod, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
-import type { SecretRef } from "../../../src/core/model/route.js";
 import { resolveSecret, SecretError } from "../../../src/io/secrets/secret.js";
+import type { SecretRef } from "../../../src/kinds/spec.js";
 
 const bytes = Buffer.from("0123456789abcdef0123456789abcdef");
 const secret = bytes.toString("base64");

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer, type OutgoingHttpHeaders } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import type { HttpProbe } from "../../../src/core/model/config.js";
+import type { HttpProbe } from "../../../src/kinds/checks/http/spec.js";
 import { createProber } from "../../../src/kinds/checks/prober.js";
 import { stoppedClock } from "../../support/loop-clock.js";
 

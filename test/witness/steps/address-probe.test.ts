@@ -7,7 +7,8 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { siteId } from "../../../src/core/base/ids.js";
-import type { GroupSite, HttpProbe } from "../../../src/core/model/config.js";
+import type { GroupSite } from "../../../src/core/model/config.js";
+import type { HttpProbe } from "../../../src/kinds/checks/http/spec.js";
 import { atNewAddress, probeAddress } from "../../../src/witness/steps/address-probe.js";
 import { runningClock } from "../../support/loop-clock.js";
 

@@ -5,14 +5,7 @@
 import { isIPv6 } from "node:net";
 import { ipv6Hex } from "../../../core/base/ipv6.js";
 import { formatHostPort, readHostPort } from "../../../io/net/host-port.js";
-import {
-  type Balancer,
-  type BalancerConfig,
-  BalancerError,
-  type IpvsConfig,
-  type Server,
-  type Setting,
-} from "../contract.js";
+import { type Balancer, type BalancerBase, BalancerError, type Server, type Setting } from "../contract.js";
 import { readText, runBalancerTool, settingIn, settingLine, writeText } from "../tools.js";
 
 interface Rule {
@@ -22,11 +15,21 @@ interface Rule {
   readonly line: string;
 }
 
-export class Ipvs implements Balancer {
-  readonly #config: BalancerConfig & IpvsConfig;
+export interface IpvsConfig extends BalancerBase {
+  readonly kind: "ipvs";
+  /** The virtual service as ipvsadm names it: `["-t", "10.0.0.50:443"]`. */
+  readonly service: readonly [string, string];
+  /** Where the agent keeps the epoch of the last order. */
+  readonly file: string;
+}
 
-  constructor(config: BalancerConfig & IpvsConfig) {
+export class Ipvs implements Balancer {
+  readonly isTcp: boolean;
+  readonly #config: IpvsConfig;
+
+  constructor(config: IpvsConfig) {
     this.#config = config;
+    this.isTcp = config.service[0] !== "-u";
   }
 
   async prepare(): Promise<void> {}

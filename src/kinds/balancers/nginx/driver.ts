@@ -13,23 +13,26 @@ import { ipv6Hex } from "../../../core/base/ipv6.js";
 import { BALANCER_TOOL_MS_MAX } from "../../../io/limits/host.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import { formatHostPort } from "../../../io/net/host-port.js";
-import {
-  type Balancer,
-  type BalancerConfig,
-  BalancerError,
-  type NginxConfig,
-  type Server,
-  type Setting,
-} from "../contract.js";
+import { type Balancer, type BalancerBase, BalancerError, type Server, type Setting } from "../contract.js";
 import { readText, runBalancerTool, settingIn, settingLine, unwritable, writeText } from "../tools.js";
 
 const LOADED = "# loaded\n";
 const LOOK_EVERY_MS = 20;
 
-export class Nginx implements Balancer {
-  readonly #config: BalancerConfig & NginxConfig;
+export interface NginxConfig extends BalancerBase {
+  readonly kind: "nginx";
+  /** The file that the agent writes, and an `upstream` block includes. */
+  readonly file: string;
+  /** nginx's own configuration file. Null: its default. */
+  readonly config: string | null;
+  readonly pidFile: string;
+}
 
-  constructor(config: BalancerConfig & NginxConfig) {
+export class Nginx implements Balancer {
+  readonly isTcp = true;
+  readonly #config: NginxConfig;
+
+  constructor(config: NginxConfig) {
     this.#config = config;
   }
 

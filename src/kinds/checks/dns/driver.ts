@@ -2,7 +2,7 @@
  * DNS probe: one question, with recursion desired, so that it suits resolvers and authoritative servers alike. Any
  * error code, an empty answer, and a missing value are definite.
  */
-import type { DnsProbe } from "../../../core/model/config.js";
+
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { DnsError } from "../../../io/dns/error.js";
 import { type QueryAnswer, queryDns } from "../../../io/dns-client/query.js";
@@ -11,9 +11,11 @@ import { formatHostPort, normalHostName } from "../../../io/net/host-port.js";
 import { attempt, type ProbeOptions } from "../attempt.js";
 import { classify } from "../classify.js";
 import { resolve } from "../connect.js";
+import type { CheckDriver } from "../driver.js";
+import type { DnsProbe } from "./spec.js";
 
 /** Asks, over UDP first. Never rejects. */
-export function probeDns(spec: DnsProbe, options: ProbeOptions): Promise<ProbeResult> {
+function probeDns(spec: DnsProbe, options: ProbeOptions): Promise<ProbeResult> {
   const where = formatHostPort(spec);
   return attempt({ ...options, where, stage: () => `no DNS answer from ${where}` }, (self) =>
     resolve(self, spec.host, options.lookup, (host) => {
@@ -61,3 +63,5 @@ function classifyDns(error: unknown, where: string, rttMs: number): ProbeResult 
   const text = oneLine(error.message);
   return error.code === "dns_timeout" ? { kind: "ambiguous", text } : { kind: "definite", rttMs, text };
 }
+
+export const dns: CheckDriver<DnsProbe> = { run: probeDns };

@@ -9,25 +9,19 @@
  * both 0 and 1. It sees PATH, HOME and the like, POINTSMAN_TARGET and POINTSMAN_TIMEOUT_MS, and nothing else of the
  * witness's environment. What it leaves running is killed.
  */
-import type { ExecProbe, TargetKey } from "../../../core/model/config.js";
+
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { baseEnvironment, runCommand } from "../../../io/exec/run-command.js";
 import { startFault } from "../../../io/exec/start-fault.js";
 import { oneLine } from "../../../io/log/printable.js";
+import type { CheckContext, CheckDriver } from "../driver.js";
+import type { ExecProbe } from "./spec.js";
 
 /** Of shells: not executable, not found. */
 const NOT_RUN: readonly number[] = [126, 127];
 
 /** Runs the check. Never rejects. */
-export async function probeExec(
-  spec: ExecProbe,
-  options: {
-    readonly timeoutMs: number;
-    readonly signal: AbortSignal;
-    readonly target: TargetKey;
-    readonly env: Readonly<Record<string, string>>;
-  },
-): Promise<ProbeResult> {
+async function probeExec(spec: ExecProbe, options: CheckContext): Promise<ProbeResult> {
   const { timeoutMs, signal, target } = options;
   const program = oneLine(spec.command[0] ?? "", 80);
   const result = await runCommand({
@@ -71,3 +65,5 @@ function problemOf(exitCode: number, output: string, expected: readonly number[]
   const isPlugin = /\bUNKNOWN\b/.test(firstLine) || (expected.includes(0) && expected.includes(1));
   return exitCode === 3 && isPlugin ? "UNKNOWN" : null;
 }
+
+export const exec: CheckDriver<ExecProbe> = { run: probeExec };

@@ -4,12 +4,12 @@
  *
  * It does not use the gRPC library's client, which reports a refusal and a lost packet alike as UNAVAILABLE.
  */
+
 import { connect as connectHttp2, type IncomingHttpHeaders } from "node:http2";
 import type { Socket } from "node:net";
 import { status } from "@grpc/grpc-js";
 import { loadSync, type MethodDefinition, type ServiceDefinition } from "@grpc/proto-loader";
 import { protoPath } from "grpc-health-check";
-import type { GrpcProbe } from "../../../core/model/config.js";
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { GRPC_ANSWER_MAX } from "../../../io/limits/probes.js";
 import { oneLine } from "../../../io/log/printable.js";
@@ -17,14 +17,16 @@ import { frameMessage, MessageReader } from "../../../io/net/grpc-frames.js";
 import { formatHostPort } from "../../../io/net/host-port.js";
 import { type Attempt, attempt, type ProbeOptions } from "../attempt.js";
 import { connect } from "../connect.js";
+import type { CheckDriver } from "../driver.js";
 import { quote } from "../http/response.js";
+import type { GrpcProbe } from "./spec.js";
 
 type Check = MethodDefinition<{ readonly service: string }, object, object, { readonly status?: unknown }>;
 
 let check: Check | undefined;
 
 /** Asks once. Never rejects. */
-export function probeGrpc(spec: GrpcProbe, options: ProbeOptions): Promise<ProbeResult> {
+function probeGrpc(spec: GrpcProbe, options: ProbeOptions): Promise<ProbeResult> {
   const where = formatHostPort(spec);
   let stage = `no ${spec.tls === null ? "" : "TLS "}connection to ${where}`;
   return attempt({ ...options, where, stage: () => stage }, (self) => {
@@ -96,3 +98,5 @@ function call(self: Attempt, socket: Socket, spec: GrpcProbe, method: Check): vo
   self.on(stream, "close", () => refuse(`${where} ended the call without a gRPC status`));
   stream.end(frameMessage(method.requestSerialize({ service: spec.service })));
 }
+
+export const grpc: CheckDriver<GrpcProbe> = { run: probeGrpc };

@@ -7,11 +7,11 @@
  * An answer that is whole counts, however its connection ends. A body that stops midway is silence if the connection
  * stays (loss can do that), and definite if the target hung up.
  */
-import * as http from "node:http";
+
+import * as plain from "node:http";
 import * as https from "node:https";
 import { isIP, type LookupFunction, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import type { HttpProbe } from "../../../core/model/config.js";
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { INTERIM_ANSWERS_MAX } from "../../../io/limits/http.js";
 import { BODY_MAX, BODY_PIECES_MAX } from "../../../io/limits/probes.js";
@@ -20,8 +20,10 @@ import { formatHostPort, hostPortOf } from "../../../io/net/host-port.js";
 import { httpConnection } from "../../../io/net/http-connection.js";
 import { type Attempt, attempt } from "../attempt.js";
 import { classify } from "../classify.js";
+import type { CheckDriver } from "../driver.js";
 import { codingOf } from "./decode.js";
 import { type Answer, isExpectedStatus, judgeAnswer, wrongStatus } from "./response.js";
+import type { HttpProbe } from "./spec.js";
 
 /** Unless the operator says otherwise. Without the last one a server may compress as it likes. */
 const HEADERS: readonly (readonly [string, string[]])[] = [
@@ -70,14 +72,14 @@ export class HttpProber {
       const serverName = serverNameOf(spec, url);
       const connection = httpConnection({ url, caFile, verify, serverName, timeoutMs, lookup: this.#lookup });
       self.onEnd(() => connection.stop());
-      const { request } = url.protocol === "https:" ? https : http;
+      const { request } = url.protocol === "https:" ? https : plain;
       const options = { ...connection.options, ...requestOptions(spec, url, keep !== undefined) };
       exchange(self, { ...spec, judge, keep }, request(options), where, progress);
     });
   }
 }
 
-function requestOptions(spec: HttpProbe, url: URL, keepsAlive: boolean): http.RequestOptions {
+function requestOptions(spec: HttpProbe, url: URL, keepsAlive: boolean): plain.RequestOptions {
   const own = new Map<string, string[]>();
   // node refuses names and values with line breaks when the request is made: no header can smuggle in another.
   for (const [name, value] of spec.headers) {
@@ -103,15 +105,15 @@ function serverNameOf(spec: HttpProbe, url: URL): string {
 }
 
 /** One value as such: node joins lists for most names, but would send `host` twice. */
-function joinSingles(headers: ReadonlyMap<string, string[]>): http.OutgoingHttpHeaders {
+function joinSingles(headers: ReadonlyMap<string, string[]>): plain.OutgoingHttpHeaders {
   const entries = [...headers].map(([name, values]) => [name, values.length === 1 ? values[0] : values]);
-  return Object.fromEntries(entries) as http.OutgoingHttpHeaders;
+  return Object.fromEntries(entries) as plain.OutgoingHttpHeaders;
 }
 
 function exchange(
   self: Attempt,
   spec: Asked,
-  request: http.ClientRequest,
+  request: plain.ClientRequest,
   where: string,
   progress: { stage: string },
 ): void {
@@ -137,7 +139,7 @@ function exchange(
     const text = `${where} sends interim answers (HTTP 1xx) without end`;
     self.end({ kind: "definite", rttMs: self.elapsedMs(), text });
   });
-  self.on(request, "upgrade", (response: http.IncomingMessage, socket: Duplex) => {
+  self.on(request, "upgrade", (response: plain.IncomingMessage, socket: Duplex) => {
     // The connection is no longer HTTP and has no body to wait for.
     socket.destroy();
     const status = response.statusCode ?? 0;
@@ -148,7 +150,7 @@ function exchange(
         : wrongStatus(spec, status, where, rttMs),
     );
   });
-  self.on(request, "response", (response: http.IncomingMessage) => {
+  self.on(request, "response", (response: plain.IncomingMessage) => {
     hasAnswer = true;
     self.on(response, "error", fail);
     const { socket } = response;
@@ -165,7 +167,7 @@ function exchange(
 function onResponse(
   self: Attempt,
   spec: Asked,
-  response: http.IncomingMessage,
+  response: plain.IncomingMessage,
   where: string,
   progress: { stage: string },
 ): void {
@@ -199,6 +201,29 @@ function onResponse(
 }
 
 /** Whether the answer itself says where its body ends. */
-function hasLength({ headers }: http.IncomingMessage): boolean {
+function hasLength({ headers }: plain.IncomingMessage): boolean {
   return headers["content-length"] !== undefined || /chunked/i.test(headers["transfer-encoding"] ?? "");
 }
+
+export const http: CheckDriver<HttpProbe> = {
+  run(check, { timeoutMs, signal, lookup, target, kept, keepOpen }) {
+    // First, so that a server which serves one connection at a time can take the next.
+    kept.close(target);
+    const keep =
+      keepOpen === undefined || !kept.hasRoom
+        ? undefined
+        : (socket: Socket) => kept.keep(target, socket, keepOpen);
+    return new HttpProber(lookup).run(check, timeoutMs, signal, undefined, keep);
+  },
+  atAddress(check, addressOf) {
+    const url = new URL(check.url);
+    const { host, hostname } = url;
+    const address = addressOf(hostname);
+    if (address === null) return check;
+    url.hostname = isIP(address) === 6 ? `[${address}]` : address;
+    const tls = { ...check.tls, serverName: check.tls.serverName ?? hostname };
+    const hasHost = check.headers.some(([name]) => name.toLowerCase() === "host");
+    const headers = hasHost ? check.headers : [["host", host] as const, ...check.headers];
+    return { ...check, url: url.href, headers, tls };
+  },
+};

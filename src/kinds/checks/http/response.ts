@@ -5,7 +5,7 @@
  * says so. JSON that was cut cannot be judged, nor can a body in a coding that we cannot undo: that is our limit
  * and not the target's fault.
  */
-import type { HttpProbe } from "../../../core/model/config.js";
+
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { BODY_MAX } from "../../../io/limits/probes.js";
 import { oneLine } from "../../../io/log/printable.js";
@@ -13,6 +13,7 @@ import { TaskError } from "../../../io/worker/thread.js";
 import { contains, matches, valueAt } from "./body-match.js";
 import { decode } from "./decode.js";
 import { parseJsonPath } from "./json-path.js";
+import type { HttpProbe } from "./spec.js";
 
 export interface Response {
   readonly status: number;

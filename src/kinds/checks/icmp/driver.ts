@@ -2,21 +2,20 @@
  * ICMP probe: one echo request by the system's `ping`, because Node.js has no ICMP sockets. A host never refuses an
  * echo request, so the only failure is silence.
  */
-import type { IcmpProbe } from "../../../core/model/config.js";
+
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { baseEnvironment, type CommandResult, runCommand } from "../../../io/exec/run-command.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { attempt, type ProbeOptions } from "../attempt.js";
 import { resolve } from "../connect.js";
+import type { CheckDriver } from "../driver.js";
+import type { IcmpProbe } from "./spec.js";
 
 /** So much longer than its timeout `ping` may take, with its own start. Unit: ms. */
 const START_MS = 1000;
 
 /** Pings once. Never rejects. `ping` itself times the silence, so its slow start on a busy witness does not count. */
-export function probeIcmp(
-  { host }: IcmpProbe,
-  { timeoutMs, signal, lookup }: ProbeOptions,
-): Promise<ProbeResult> {
+function probeIcmp({ host }: IcmpProbe, { timeoutMs, signal, lookup }: ProbeOptions): Promise<ProbeResult> {
   const stage = (): string => `no address for ${host}`;
   return attempt({ where: host, timeoutMs: timeoutMs + 2 * START_MS, signal, stage }, (self) =>
     resolve(self, host, lookup, (address) => {
@@ -54,3 +53,5 @@ function judge(
   const remedy = /EPERM|socket/i.test(why) ? "; give the witness the capability CAP_NET_RAW" : "";
   return { kind: "failed", text: `cannot ping ${host}: ${why}${remedy}` };
 }
+
+export const icmp: CheckDriver<IcmpProbe> = { run: probeIcmp };

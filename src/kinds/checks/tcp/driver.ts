@@ -4,15 +4,17 @@
  * Another answer is definite only when the target hangs up after it. While the connection stays, the expected part may
  * be in a lost packet, so that is silence.
  */
+
 import type { Socket } from "node:net";
-import type { TcpProbe } from "../../../core/model/config.js";
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { TCP_ANSWER_MAX } from "../../../io/limits/probes.js";
 import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
 import { formatHostPort } from "../../../io/net/host-port.js";
 import { type Attempt, attempt, type ProbeOptions } from "../attempt.js";
 import { connect } from "../connect.js";
+import type { CheckDriver } from "../driver.js";
 import { quote } from "../http/response.js";
+import type { TcpProbe } from "./spec.js";
 
 /** Connects, talks if it is told to, and hangs up. Never rejects. */
 export function probeTcp(spec: TcpProbe, options: ProbeOptions): Promise<ProbeResult> {
@@ -48,3 +50,12 @@ function awaitAnswer(self: Attempt, socket: Socket, expect: string, where: strin
   self.on(socket, "end", () => end("definite", `${said()} before it hung up`));
   return said;
 }
+
+export const tcp: CheckDriver<TcpProbe> = {
+  run: probeTcp,
+  atAddress(check, addressOf) {
+    const { host, tls } = check;
+    const named = tls === undefined ? {} : { tls: { ...tls, serverName: tls.serverName ?? host } };
+    return { ...check, ...named, host: addressOf(host) ?? host };
+  },
+};

@@ -4,11 +4,11 @@
  */
 import type { Socket } from "node:net";
 import { createTransport } from "nodemailer";
-import type { MailChannel } from "../../../core/model/notify.js";
 import { dial } from "../../../io/net/dial.js";
 import { formatHostPort } from "../../../io/net/host-port.js";
 import { trustOf } from "../../../io/net/trust.js";
 import { linesOf, type Message } from "../message.js";
+import type { MailChannel } from "./spec.js";
 
 /**
  * Resolves with a sentence once the server has accepted the mail for at least one address; `refused` are the others.

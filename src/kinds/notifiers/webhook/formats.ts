@@ -2,9 +2,10 @@
  * The request that each chat and pager service expects. Events quote operators and services, so their text is sent in
  * a form in which the service reads no markup and mentions nobody, and within the length that it accepts.
  */
-import type { Severity, WebhookChannel } from "../../../core/model/notify.js";
+import type { Severity } from "../../../core/model/notify.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { isoTime, jsonOf, linesOf, type Message } from "../message.js";
+import type { WebhookChannel } from "./spec.js";
 
 export interface Post {
   readonly url: string;

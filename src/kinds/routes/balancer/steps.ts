@@ -2,7 +2,7 @@
  * A group's balancers that agents change (nginx, IPVS): drained, switched and verified as HAProxy is (haproxy/steps.ts).
  * The agents compare the epochs.
  */
-import type { BalancerRoute } from "../../../core/model/route.js";
+
 import type { StepOutcome } from "../../../core/model/state.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import { pause } from "../../../io/net/pause.js";
@@ -10,13 +10,11 @@ import { done, failed, unknown } from "../../../io/outcome.js";
 import type { AskBalancer, BalancerAnswer, BalancerOrder } from "../../balancers/contract.js";
 import { isPlannedMove, type StepContext } from "../../step-context.js";
 import { joinInstances, SILENCE_MS } from "../haproxy/steps.js";
+import type { BalancerRoute } from "./spec.js";
 
 const INTERVAL_MS = 200;
 /** After its time is over, a drain may take so long for its last count. Unit: ms. */
 const LAST_COUNT_MS = 800;
-
-/** For a process that has no connections to agents. */
-export const NO_AGENTS: AskBalancer = async () => ({ answer: null, isSent: false });
 
 /** What an answer means; null: ask again. */
 type Judge = (answer: BalancerAnswer) => StepOutcome | null;

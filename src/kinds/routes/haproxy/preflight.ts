@@ -1,11 +1,10 @@
 /** The preflight check of a `haproxy` route: at each instance the socket, its level, the backend and its servers. */
 import type { Fault } from "../../../core/model/readiness.js";
-import type { BalancerRoute, HaproxyRoute } from "../../../core/model/route.js";
 import { ProviderError } from "../../../io/http/error.js";
-import { unreachableText } from "../balancer/steps.js";
 import { type Check, EXCHANGE_MS, findingOf, ONE_ROUND, standbysOf } from "../preflight-context.js";
 import { asForecast } from "../zone/judge-names.js";
 import { askHaproxy, type HaproxyServer, type HaproxyView } from "./api.js";
+import type { HaproxyRoute } from "./spec.js";
 import { judgeBackend } from "./steps.js";
 
 /** Never rejects for what the world does. */
@@ -82,43 +81,4 @@ function judgeView(socket: string, route: HaproxyRoute, view: HaproxyView, check
 /** It would not be up after it is made ready. HAProxy checks no server in maintenance, so little is known of those. */
 function isLost(server: HaproxyServer | undefined): boolean {
   return /^(DOWN|MAINT \((resolution|via ))/.test(server?.status ?? "");
-}
-
-/** Has the agent on each balancer's host check a switch to each standby. Never rejects. */
-export async function checkAgentBalancers({ agents }: BalancerRoute, check: Check): Promise<Fault[]> {
-  const { askBalancer, group, epoch, signal } = check;
-  if (askBalancer === undefined) return [];
-  const faultsAt = async (agent: string): Promise<Fault[] | null> => {
-    const faults: Fault[] = [];
-    for (const { site } of standbysOf(check)) {
-      const order = { action: "check", group: group.id, site, epoch: epoch + 1 } as const;
-      const { answer } = await askBalancer(agent, order, { timeoutMs: EXCHANGE_MS, signal });
-      if (answer === null) return null;
-      const { code } = answer;
-      if (code === "ok") continue;
-      const isOfSite = code === "balancer_not_configured";
-      const message = `agent ${agent}: ${answer.message}`;
-      faults.push({ step: "route", site: isOfSite ? site : null, stops: "any_witness", code, message });
-      if (!isOfSite) break;
-    }
-    return faults;
-  };
-  const found = await Promise.all(agents.map(faultsAt));
-  const isAway = (faults: readonly Fault[] | null): boolean =>
-    faults === null || faults[0]?.code === "balancer_down";
-  return agents.flatMap((agent, at) => {
-    const own = found[at] ?? null;
-    const faults = own ?? [
-      {
-        step: "route",
-        site: null,
-        stops: "this_witness",
-        code: "balancer_unreachable",
-        message: unreachableText(agent),
-      },
-    ];
-    // A failover passes over a balancer that is away, if there is another one.
-    if (!isAway(own) || found.every(isAway)) return faults;
-    return faults.map((fault): Fault => ({ ...fault, stops: "nobody", stopsPlannedMove: true }));
-  });
 }

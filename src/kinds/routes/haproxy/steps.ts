@@ -9,7 +9,7 @@
  * An instance may be as dead as its site. After an unplanned switch one that gives no word at all is named and passed
  * over, provided that another one was told; a planned move has time and needs them all.
  */
-import type { HaproxyRoute } from "../../../core/model/route.js";
+
 import type { StepOutcome } from "../../../core/model/state.js";
 import { ProviderError } from "../../../io/http/error.js";
 import { oneLine } from "../../../io/log/printable.js";
@@ -19,6 +19,7 @@ import { done, failed, join, outcomeOf, type Part, unknown } from "../../../io/o
 import { isPlannedMove, type StepContext } from "../../step-context.js";
 import { type EpochMark, formatEpochMark, readEpochMark, staleSwitch } from "../zone/epoch.js";
 import { askHaproxy, type HaproxyOrder, type HaproxyServer, type HaproxyView } from "./api.js";
+import type { HaproxyRoute } from "./spec.js";
 
 /** One exchange; a lost packet costs a try, not the step. Unit: ms. */
 const EXCHANGE_MS = 1500;

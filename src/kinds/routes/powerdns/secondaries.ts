@@ -3,7 +3,6 @@
  */
 import { getServers } from "node:dns";
 import type { GroupConfig } from "../../../core/model/config.js";
-import type { PowerdnsRoute, RouteConfig } from "../../../core/model/route.js";
 import { txtBytes } from "../../../io/dns/rdata.js";
 import { type Budget, ProviderError } from "../../../io/http/error.js";
 import type { Secrets } from "../../../io/secrets/secret.js";
@@ -11,18 +10,18 @@ import { epochRecordName } from "../zone/epoch.js";
 import { verifyDns } from "../zone/verify.js";
 import type { ZoneApi } from "../zone/zone-api.js";
 import { routesOf } from "../zone/zone-names.js";
+import type { PowerdnsRoute } from "./spec.js";
 
 /** Name servers that share the primary's database have what it has, at once. Unit: ms. */
 const SHARED_MS = 800;
 
 /** Why they will not, with the remedy; null: nothing speaks against it. Rejects with `SecretError`. */
 export async function findSecondariesFault(
-  route: RouteConfig,
+  route: PowerdnsRoute,
   group: GroupConfig,
   secrets: Secrets,
   budget: Budget,
 ): Promise<string | null> {
-  if (route.kind !== "powerdns") return null;
   const zone = { ...route, key: (await secrets(route.secret, "text")).toString("utf8") };
   const { findSerialFault, powerdnsZone } = await import("./api.js");
   try {

@@ -8,7 +8,6 @@
 
 import type { SiteId } from "../../../core/base/ids.js";
 import type { Fault } from "../../../core/model/readiness.js";
-import type { Rfc2136Route } from "../../../core/model/route.js";
 import { DnsError } from "../../../io/dns/error.js";
 import type { DnsMessage, ResourceRecord } from "../../../io/dns/message.js";
 import { RCODE } from "../../../io/dns/rcode.js";
@@ -20,6 +19,7 @@ import { openHedged } from "../../../io/dns-client/hedge.js";
 import { queryMessage, recordSet } from "../../../io/dns-client/query.js";
 import { change, prerequisite, sendUpdate } from "../../../io/dns-client/update.js";
 import { Deadline } from "../../../io/net/deadline.js";
+import type { RouteResult } from "../preflight-context.js";
 import {
   type Check,
   EXCHANGE_MS,
@@ -30,10 +30,11 @@ import {
   UNTIL_SERIAL_CHANGES,
 } from "../preflight-context.js";
 import { fingerprint } from "../result-cache.js";
-import { tsigKeyOf } from "../route-step.js";
 import { epochRecordName } from "../zone/epoch.js";
-import { judgeNames, nextOrder, type RouteResult } from "../zone/judge-names.js";
+import { judgeNames, nextOrder } from "../zone/judge-names.js";
 import { buildUpdate, type NameState, type Switch } from "../zone/switch.js";
+import { tsigKeyOf } from "./key.js";
+import type { Rfc2136Route } from "./spec.js";
 import { readNames } from "./update.js";
 
 /** One server of the route, and how it is asked. */

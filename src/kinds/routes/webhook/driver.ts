@@ -1,12 +1,11 @@
 /**
- * Routes through a company's own API: a webhook or a command gets the facts, and what the names of the site shall say.
+ * Calls a company's own API with the facts of the step and the new site's records.
  *
  * Only that API can refuse an order from the past: it gets the epoch, and answers 409 to one lower than the highest
- * that it has seen. A command keeps it in the same way.
+ * that it has seen.
  */
 
 import type { GroupSite } from "../../../core/model/config.js";
-import type { ExecRoute, WebhookRoute } from "../../../core/model/route.js";
 import type { StepOutcome } from "../../../core/model/state.js";
 import { ProviderError } from "../../../io/http/error.js";
 import { exchangeHttp, type HttpAnswer } from "../../../io/http/exchange.js";
@@ -14,11 +13,20 @@ import { showUrl } from "../../../io/http/webhook.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { done, failed, outcomeOf, unknown } from "../../../io/outcome.js";
 import type { Secrets } from "../../../io/secrets/secret.js";
-import { runHook } from "../../hook.js";
 import { describeStep, type StepContext } from "../../step-context.js";
+import type { RouteDriver } from "../driver.js";
+import { checkWebhook } from "./preflight.js";
+import type { WebhookRoute } from "./spec.js";
+
+export const webhook: RouteDriver<WebhookRoute> = {
+  label: ({ url }) => `webhook ${showUrl(url)}`,
+  move: (route, target, context, { completed, secrets }) =>
+    completed.once(context.key, route, () => callWebhook(route, target, context, secrets)),
+  preflight: async (route, check) => ({ states: [], findings: await checkWebhook(route, check) }),
+};
 
 /** Posts the order. Rejects with `SecretError` only. */
-export async function callWebhook(
+async function callWebhook(
   route: WebhookRoute,
   target: GroupSite,
   context: StepContext,
@@ -60,9 +68,4 @@ function judgeStatus(product: string, { status, text }: HttpAnswer, epoch: numbe
   // A gateway in front may have given up on what goes on behind it.
   if (status >= 500) return unknown(code, message, words);
   return failed(code, message, status === 408 || status === 429, words);
-}
-
-/** Runs the command. Never rejects. */
-export function callExec(route: ExecRoute, target: GroupSite, context: StepContext): Promise<StepOutcome> {
-  return runHook(route, context, { records: target.records });
 }

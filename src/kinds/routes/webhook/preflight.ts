@@ -1,9 +1,9 @@
 /** The preflight check of a `webhook` route: it connects, and sends no request, which could be taken for an order. */
 import type { Fault } from "../../../core/model/readiness.js";
-import type { WebhookRoute } from "../../../core/model/route.js";
 import { connectHttp } from "../../../io/http/exchange.js";
 import { showUrl } from "../../../io/http/webhook.js";
 import { type Check, EXCHANGE_MS, findingOf, ONE_ROUND } from "../preflight-context.js";
+import type { WebhookRoute } from "./spec.js";
 
 /** Never rejects for what the world does. */
 export async function checkWebhook({ url, caFile }: WebhookRoute, check: Check): Promise<Fault[]> {

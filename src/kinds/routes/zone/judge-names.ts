@@ -2,10 +2,10 @@
 
 import type { GroupSite } from "../../../core/model/config.js";
 import type { Fault } from "../../../core/model/readiness.js";
-import type { ProviderRoute, Rfc2136Route } from "../../../core/model/route.js";
+import type { ExternalZoneRoute } from "../../../core/model/route.js";
 import { type Check, standbysOf } from "../preflight-context.js";
-import { knownRecords, recordsOf } from "../route-step.js";
 import { epochRecordName } from "./epoch.js";
+import { knownRecords, recordsOf } from "./records.js";
 import {
   findDifference,
   judgeState,
@@ -16,18 +16,9 @@ import {
   showSets,
 } from "./switch.js";
 
-type WrittenRoute = Rfc2136Route | ProviderRoute;
-
-/** What the check of one route found. */
-export interface RouteResult {
-  readonly findings: readonly Fault[];
-  /** Null: the names could not be read. */
-  readonly states: readonly NameState[] | null;
-}
-
 /** The order of the next switch, if it goes to `target`. Throws `DnsFormatError`. */
 export function nextOrder(
-  route: WrittenRoute,
+  route: ExternalZoneRoute,
   check: Check,
   target: (Pick<GroupSite, "site"> & Partial<Pick<GroupSite, "records">>) | undefined = standbysOf(check)[0],
 ): Switch {
@@ -43,7 +34,7 @@ export function nextOrder(
 }
 
 /** What the route step would refuse to overwrite; or a warning if the names are not as they were written last. */
-export function judgeNames(route: WrittenRoute, check: Check, states: readonly NameState[]): Fault[] {
+export function judgeNames(route: ExternalZoneRoute, check: Check, states: readonly NameState[]): Fault[] {
   const { group, routed, epoch, formerRecords = [] } = check;
   const stop = (code: string, message: string): Fault[] => [
     { step: "route", site: null, stops: "any_witness", code, message },

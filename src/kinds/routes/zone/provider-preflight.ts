@@ -4,7 +4,7 @@ import type { ClusterConfig } from "../../../core/model/config.js";
 import type { Fault } from "../../../core/model/readiness.js";
 import { type ProviderRoute, secretOf } from "../../../core/model/route.js";
 import { type Budget, ProviderError } from "../../../io/http/error.js";
-import { findSecondariesFault } from "../powerdns/secondaries.js";
+import type { RouteResult } from "../preflight-context.js";
 import {
   type Check,
   EXCHANGE_MS,
@@ -16,21 +16,25 @@ import {
 } from "../preflight-context.js";
 import { REQUEST_INTERVAL_MS } from "../request-budget.js";
 import { fingerprint, type Lifetime, type Question } from "../result-cache.js";
-import { openZone } from "../route-step.js";
 import { epochRecordName } from "./epoch.js";
-import { judgeNames, nextOrder, type RouteResult } from "./judge-names.js";
+import { judgeNames, nextOrder } from "./judge-names.js";
+import type { Provider } from "./provider.js";
 import { setsOf, statesOf } from "./provider-route.js";
 import type { NameState } from "./switch.js";
 import type { ZoneApi } from "./zone-api.js";
 
 /** Rejects with `SecretError`, and with `Postponed` when the provider's budget is used up. */
-export async function checkProvider(route: ProviderRoute, check: Check): Promise<RouteResult> {
+export async function checkProvider<R extends ProviderRoute>(
+  kind: Provider<R>,
+  route: R,
+  check: Check,
+): Promise<RouteResult> {
   const { group, cache, maxAgeMs } = check;
   const place = secretOf(route);
-  const secret = place === null ? undefined : await check.secrets(place, "text");
+  const secret = place === null ? undefined : await check.secrets(place.ref, place.form);
   const id = [route, fingerprint(secret)];
   const provider = providerOf(route);
-  const isMetered = route.kind !== "powerdns";
+  const { isMetered } = kind;
   const recall = <T>(
     question: Omit<Question<T>, "maxAgeMs">,
     work: (api: ZoneApi, budget: Budget) => Promise<T>,
@@ -40,7 +44,7 @@ export async function checkProvider(route: ProviderRoute, check: Check): Promise
       if (refusal !== null) throw refusal;
       if (isMetered) check.budget.spend(provider, maxAgeMs === Number.POSITIVE_INFINITY);
     };
-    return cache.recall({ ...question, maxAgeMs, beforeWork }, () => request(route, check, work));
+    return cache.recall({ ...question, maxAgeMs, beforeWork }, () => request(kind, route, check, work));
   };
   let states: readonly NameState[] | null = null;
   const findings: Fault[] = [];
@@ -64,8 +68,7 @@ export async function checkProvider(route: ProviderRoute, check: Check): Promise
     );
     findings.push(...judgeNames(route, check, states));
     const sets = standbysOf(check).flatMap((target) => setsOf(nextOrder(route, check, target)));
-    // Only AWS grants rights for single names.
-    const scope = route.kind === "route53" ? order.names : null;
+    const scope = kind.hasRightsPerName ? order.names : null;
     const lifetime = {
       ...PROOF,
       failedMs: isMetered ? Math.max(PROOF.failedMs, paced.failedMs) : PROOF.failedMs,
@@ -73,7 +76,7 @@ export async function checkProvider(route: ProviderRoute, check: Check): Promise
     await recall({ key: ["proof", id, scope], lifetime }, (api, budget) =>
       api.proveRight(sets, route.ttlSeconds, budget),
     );
-    if (route.kind === "powerdns") findings.push(...(await checkSecondaries(route, id, check)));
+    findings.push(...(await checkSecondaries(kind, route, id, check)));
   } catch (error) {
     findings.push(findingOf(error, `zone ${route.zone}${states === null ? "" : " cannot be changed"}`));
   }
@@ -84,12 +87,13 @@ function providerOf({ kind, url }: ProviderRoute): string {
   return `${kind} ${url}`;
 }
 
-async function request<T>(
-  route: ProviderRoute,
+async function request<R extends ProviderRoute, T>(
+  kind: Provider<R>,
+  route: R,
   { pacer, secrets, signal, budget }: Check,
   work: (api: ZoneApi, budget: Budget) => Promise<T>,
 ): Promise<T> {
-  const api = await openZone(route, secrets);
+  const api = await kind.open(route, secrets);
   try {
     return await pacer.runAt(route, () => work(api, { timeoutMs: EXCHANGE_MS, signal, isBackground: true }));
   } catch (error) {
@@ -107,7 +111,14 @@ function pacedLifetime(route: ProviderRoute, { groups }: ClusterConfig): Lifetim
   return { okMs: Math.max(ONE_ROUND.okMs, ms), failedMs: ms };
 }
 
-async function checkSecondaries(route: ProviderRoute, id: unknown, check: Check): Promise<Fault[]> {
+async function checkSecondaries<R>(
+  { zone }: Provider<R>,
+  route: R,
+  id: unknown,
+  check: Check,
+): Promise<Fault[]> {
+  const { findSecondariesFault } = zone;
+  if (findSecondariesFault === undefined) return [];
   const { group, cache, maxAgeMs, secrets, signal } = check;
   const message = await cache.recall<string | null>(
     {

@@ -1,7 +1,6 @@
 /** Configurations between witnesses: changes that a follower passes on to the leader, and trials. */
 import { deflateSync, inflateSync } from "node:zlib";
 import { memoize } from "../../../core/base/memoize.js";
-import { configFlaw } from "../../../core/model/command-shape.js";
 import type { ClusterConfig } from "../../../core/model/config.js";
 import {
   CONFIG_TEXTS_MAX,
@@ -14,6 +13,7 @@ import {
   type TrialFinding,
   type TrialRequest,
 } from "../../../core/model/config-change.js";
+import { configFlaw } from "../../../core/model/config-shape.js";
 import { FRAME_BYTES_MAX, TRIAL_FINDINGS_MAX } from "../../../io/limits/peers.js";
 import {
   bytes,

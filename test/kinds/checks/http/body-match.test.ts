@@ -4,11 +4,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { HttpProbe } from "../../../../src/core/model/config.js";
 import type { ProbeResult } from "../../../../src/core/model/observation.js";
 import { JUDGE_MS } from "../../../../src/io/limits/probes.js";
 import { withoutFirstLoop } from "../../../../src/kinds/checks/http/pattern.js";
 import { judgeBody } from "../../../../src/kinds/checks/http/response.js";
+import type { HttpProbe } from "../../../../src/kinds/checks/http/spec.js";
 import { stoppedClock } from "../../../support/loop-clock.js";
 import { scaled } from "../../../support/scale.js";
 import { until } from "../../../support/until.js";

@@ -2,11 +2,11 @@
  * What the name servers of `rfc2136` routes need to be told, so that their secondaries follow a move at once. Which
  * product it is decides, and each says so itself when it is asked for `version.bind`.
  */
-import type { ClusterConfig } from "../../core/model/config.js";
-import { DnsError } from "../../io/dns/error.js";
-import { CLASS } from "../../io/dns/rdata.js";
-import { type QueryAnswer, type QueryType, queryDns } from "../../io/dns-client/query.js";
-import type { Advice } from "../../schema/advice-codes.js";
+import type { ClusterConfig } from "../../../core/model/config.js";
+import { DnsError } from "../../../io/dns/error.js";
+import { CLASS } from "../../../io/dns/rdata.js";
+import { type QueryAnswer, type QueryType, queryDns } from "../../../io/dns-client/query.js";
+import type { Advice } from "../../../schema/advice-codes.js";
 
 /** Unit: ms. */
 const ASK_MS = 1000;

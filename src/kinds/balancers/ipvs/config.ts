@@ -1,0 +1,41 @@
+/** The keys of an `ipvs` balancer. */
+
+import { join } from "node:path";
+import { z } from "zod";
+import { formatHostPort } from "../../../io/net/host-port.js";
+import { always, exactlyOne } from "../../../schema/combine.js";
+import { integer, leaf, Refused, TEXT } from "../../../schema/values.js";
+import { type BalancerKindConfig, buildServers, readAddress, serversSchema } from "../config.js";
+import type { IpvsConfig } from "./driver.js";
+
+const service = leaf(
+  "an address such as 10.0.0.50:443",
+  (value) => {
+    const address = typeof value === "string" ? readAddress(value) : null;
+    return address === null
+      ? new Refused("is not an IP address with a port", "Write it as `ipvsadm -Ln` shows it: 10.0.0.50:443.")
+      : formatHostPort(address);
+  },
+  TEXT,
+);
+
+const schema = z
+  .strictObject({
+    tcp: service.optional(),
+    udp: service.optional(),
+    fwmark: integer(1, 2 ** 32 - 1).optional(),
+    servers: serversSchema(/^weight=[1-9]\d{0,3}$/, "weight=2"),
+  })
+  .superRefine(exactlyOne(["tcp", "udp", "fwmark"]), always);
+
+export const ipvs: BalancerKindConfig<IpvsConfig, typeof schema> = {
+  schema,
+  build: ({ tcp, udp, fwmark, servers }, group, dataDir) => ({
+    kind: "ipvs",
+    group,
+    servers: buildServers(servers),
+    service: [tcp !== undefined ? "-t" : udp !== undefined ? "-u" : "-f", tcp ?? udp ?? `${fwmark}`],
+    file: join(dataDir, `ipvs-${group}`),
+  }),
+  resource: ({ service }) => service.join(" "),
+};

@@ -1,0 +1,78 @@
+/** How a kind of check is read from the configuration, and the parts that several kinds share. */
+import { z } from "zod";
+import { type HostPort, readHostPort } from "../../io/net/host-port.js";
+import { isSecretName } from "../../io/secrets/detect.js";
+import type { Warn } from "../../schema/advice-codes.js";
+import { report, shortOr } from "../../schema/combine.js";
+import type { Path } from "../../schema/problem.js";
+import { dnsName, filePath, flag, httpUrl, Refused, text } from "../../schema/values.js";
+import type { Monitor, ProbeTls } from "./spec.js";
+
+export interface CheckConfig<C, Schema extends z.ZodType = z.ZodType> {
+  readonly schema: Schema;
+  /** Fills in the defaults. The order of keys is stored data: a check whose JSON changes counts as new. */
+  build(written: z.output<Schema>): C;
+  /** Warns of what is legal but unwise. `path` leads to the kind's key. */
+  advise?(check: C, path: Path, warn: Warn): void;
+  /** The regular expression that it matches responses with, and the keys that lead there; it is tried for speed. */
+  pattern?(check: C): { readonly pattern: string; readonly path: Path } | null;
+  /** Whether the same check may mean different targets at different sites. */
+  isRelative?(check: C): boolean;
+}
+
+export const headersSchema = z
+  .record(z.string(), text("the header's value"))
+  .superRefine((headers, context) => {
+    for (const [name, value] of Object.entries(headers)) {
+      if (isSecretName(name)) {
+        const remedy =
+          "The configuration is replicated and shown, so it must not hold secrets: open the health path for the witnesses' addresses, or use an exec probe that reads its own secret.";
+        report(
+          context,
+          value,
+          new Refused("is a secret in the configuration", remedy, { code: "literal_secret", hide: true }),
+          [name],
+        );
+      } else if (!/^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/.test(name) || !/^[\t\x20-\x7e]*$/.test(value)) {
+        report(
+          context,
+          value,
+          new Refused("is not a valid HTTP header", "Use printable ASCII, no spaces in the name."),
+          [name],
+        );
+      }
+    }
+  });
+
+export const trustSchema = z.strictObject({
+  verify: flag.optional(),
+  caFile: filePath.optional(),
+  serverName: dnsName.optional(),
+});
+
+/** Where no URL says whether TLS is used. */
+export const tlsSchema = shortOr(flag, trustSchema, "{ caFile: /etc/ssl/ca.pem }");
+
+export const monitorShape = {
+  url: httpUrl.superRefine((url, context) => {
+    if (!/[?#]|\/api\/v[12](\/|$)/.test(url)) return;
+    const remedy = "Write it without /api/… and without parameters, such as http://10.1.0.9:9090.";
+    report(context, url, new Refused("is not the root of the server", remedy));
+  }),
+  headers: headersSchema.optional(),
+  tls: trustSchema.optional(),
+};
+
+export function addressOf(written: string): HostPort {
+  const address = readHostPort(written);
+  return typeof address === "string" ? { host: "", port: 0 } : { host: address.host, port: address.port };
+}
+
+export function buildTls(tls: z.output<typeof tlsSchema> | undefined): ProbeTls {
+  const { verify = true, caFile = null, serverName = null } = typeof tls === "object" ? tls : {};
+  return { verify, caFile, serverName };
+}
+
+export function buildMonitor(section: z.output<z.ZodObject<typeof monitorShape>>): Monitor {
+  return { url: section.url, headers: Object.entries(section.headers ?? {}), tls: buildTls(section.tls) };
+}

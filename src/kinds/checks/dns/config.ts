@@ -1,0 +1,63 @@
+/** The keys of a `dns` check. */
+
+import { isIP } from "node:net";
+import { z } from "zod";
+import { oneOrMore, report } from "../../../schema/combine.js";
+import { dnsName, hostPort, leaf, Refused, TEXT, text, word } from "../../../schema/values.js";
+import { addressOf, type CheckConfig } from "../config.js";
+import type { DnsProbe } from "./spec.js";
+import { QUESTION_TYPES } from "./spec.js";
+
+const schema = z
+  .strictObject({
+    server: hostPort(53),
+    name: leaf(
+      "a domain name such as www.example.com",
+      (value) =>
+        value === "."
+          ? value
+          : (dnsName.safeParse(value).data ??
+            new Refused(
+              "is not a domain name",
+              'Write a full name such as www.example.com, or "." for the root.',
+            )),
+      TEXT,
+    ),
+    type: word(QUESTION_TYPES).optional(),
+    expect: oneOrMore(text("a value of the record")).optional(),
+  })
+  .superRefine(({ type = "A", expect = [] }, context) => {
+    for (const [at, value] of expect.entries()) {
+      const remedy = impossibleAnswer(type, value);
+      if (remedy !== null)
+        report(context, value, new Refused(`cannot be an answer of type ${type}`, remedy), ["expect", at]);
+    }
+  });
+
+/** The remedy for a value that no answer of that type can hold, or null. */
+function impossibleAnswer(type: (typeof QUESTION_TYPES)[number], value: string): string | null {
+  switch (type) {
+    case "A":
+      return isIP(value) === 4 ? null : "Write an IPv4 address such as 192.0.2.10, or give another `type`.";
+    case "AAAA":
+      return isIP(value) === 6 && !value.includes("%") ? null : 'Write an address such as "2001:db8::10".';
+    case "CNAME":
+    case "NS":
+      return dnsName.safeParse(value).success ? null : "Write a full domain name such as a.example.net.";
+    case "SOA":
+      return "Leave `expect` out: an SOA record changes with every update of its zone.";
+    case "TXT":
+      return null;
+  }
+}
+
+export const dns: CheckConfig<DnsProbe, typeof schema> = {
+  schema,
+  build: ({ server, name, type = "A", expect = [] }) => ({
+    kind: "dns",
+    ...addressOf(server),
+    name,
+    type,
+    expect,
+  }),
+};

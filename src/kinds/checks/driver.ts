@@ -1,0 +1,21 @@
+/** How a kind of check is run. */
+import type { TargetKey } from "../../core/model/config.js";
+import type { ProbeResult } from "../../core/model/observation.js";
+import type { KeepOpen, KeptConnections } from "../../io/net/kept-connections.js";
+import type { ProbeOptions } from "./attempt.js";
+
+export interface CheckContext extends ProbeOptions {
+  readonly target: TargetKey;
+  /** Added to the environment of commands. */
+  readonly env: Readonly<Record<string, string>>;
+  readonly kept: KeptConnections;
+  /** Undefined: no connection is kept open. */
+  readonly keepOpen: KeepOpen | undefined;
+}
+
+export interface CheckDriver<C> {
+  /** Runs the check once, within `timeoutMs`. An abort ends it as `failed`. */
+  run(check: C, context: CheckContext): Promise<ProbeResult>;
+  /** The same check, sent to the address that `addressOf` gives for its host. It still asks for the host's name. */
+  atAddress?(check: C, addressOf: (host: string) => string | null): C;
+}

@@ -1,0 +1,121 @@
+/** The keys of an `http` check. */
+import { z } from "zod";
+import { withoutSecrets } from "../../../io/secrets/detect.js";
+import { always, exactlyOne, oneOrMore, report, shortOr } from "../../../schema/combine.js";
+import { DEFAULTS } from "../../../schema/defaults.js";
+import { Doubted, httpUrl, leaf, Refused, scalarText, TEXT, text, word } from "../../../schema/values.js";
+import type { Long } from "../../config.js";
+import { buildTls, type CheckConfig, headersSchema, trustSchema } from "../config.js";
+import { parseJsonPath } from "./json-path.js";
+import type { HttpProbe } from "./spec.js";
+
+const statusRange = leaf(
+  "a status code such as 200 or 200-299",
+  (value): readonly [number, number] | Refused => {
+    const match = /^(\d{3})(?:-(\d{3}))?$/.exec(scalarText(value));
+    const from = Number(match?.[1]);
+    const to = match?.[2] === undefined ? from : Number(match[2]);
+    if (match !== null && from >= 100 && to <= 599 && from <= to) return [from, to];
+    return new Refused(
+      "is not a status code",
+      "Write 200, a range such as 200-299, or a list of them; 100 to 599.",
+    );
+  },
+  { anyOf: [{ type: "integer" }, TEXT] },
+);
+
+const pattern = leaf(
+  "a regular expression",
+  (value) => {
+    if (typeof value !== "string" || value === "")
+      return new Refused("is not a regular expression", "Write it in quotes.");
+    try {
+      new RegExp(value, "u");
+      if (!/^\/.+\/[imsu]{0,4}$/.test(value)) return value;
+      const remedy = "Write it without the slashes: 'ok'. If the page has them, write the first as [/].";
+      return new Doubted(value, "stands between slashes, which would have to be in the page", remedy);
+    } catch {
+      return new Refused(
+        "is not a regular expression",
+        "Write one of JavaScript's form, without slashes, in single quotes.",
+      );
+    }
+  },
+  TEXT,
+);
+
+const jsonPath = leaf(
+  "a path such as status.db",
+  (value) => {
+    const steps = typeof value === "string" && value !== "" ? parseJsonPath(value) : null;
+    if (typeof value !== "string" || steps === null)
+      return new Refused("is not a valid path", "Write names and positions: status.db, checks[0].state.");
+    const isPointer = value.startsWith("/");
+    if (!isPointer && (/["']/.test(value) || !/\.\d+(?=$|[.[])/.test(value))) return value;
+    const meant = (isPointer ? value.replaceAll("/", ".") : value)
+      .replace(/\.(\d+)(?=$|[.[])/g, "[$1]")
+      .replace(/^\./, "");
+    const message = isPointer
+      ? "is a JSON Pointer, and would be looked for as one key"
+      : "has a number that would be looked for as a key, not as a position";
+    const remedy = `Write '${withoutSecrets(meant).slice(0, 200)}'. A key that is really called so goes in brackets and quotes: ["0"].`;
+    return new Doubted(value, message, remedy);
+  },
+  TEXT,
+);
+
+const scalarOrNull = z.custom<string | number | boolean | null>(
+  (value) => value === null || ["string", "number", "boolean"].includes(typeof value),
+  {
+    message: "is not a single value",
+    params: { code: "invalid", remedy: "Write text, a number, true, false, or null.", hide: false },
+  },
+);
+
+const bodySchema = z
+  .strictObject({
+    contains: text("the text to look for").optional(),
+    matches: pattern.optional(),
+    json: jsonPath.optional(),
+    equals: scalarOrNull.optional(),
+  })
+  .superRefine(exactlyOne(["contains", "matches", "json"]), always)
+  .superRefine((body, context) => {
+    if ((body.json === undefined) === (body.equals === undefined)) return;
+    const remedy = "Write both: { json: status.db, equals: ok }.";
+    report(context, body, new Refused("has only one of json and equals", remedy, { code: "contradiction" }));
+  });
+
+const schema = shortOr(
+  httpUrl.transform((url) => ({ url })),
+  z.strictObject({
+    url: httpUrl,
+    method: word(["GET", "HEAD", "OPTIONS", "POST"]).optional(),
+    headers: headersSchema.optional(),
+    expectStatus: oneOrMore(statusRange).optional(),
+    expectBody: bodySchema.optional(),
+    tls: trustSchema.optional(),
+  }),
+);
+
+export const http: CheckConfig<HttpProbe, typeof schema> = {
+  schema,
+  build: (written: Long<typeof schema, "method">) => ({
+    kind: "http",
+    url: written.url,
+    method: written.method ?? DEFAULTS.http.method,
+    headers: Object.entries(written.headers ?? {}),
+    expectStatus: written.expectStatus ?? DEFAULTS.http.expectStatus,
+    expectBody: buildBody(written.expectBody),
+    tls: buildTls(written.tls),
+  }),
+  pattern: ({ expectBody }) =>
+    expectBody?.kind === "matches" ? { pattern: expectBody.pattern, path: ["expectBody", "matches"] } : null,
+};
+
+function buildBody(body: z.output<typeof bodySchema> | undefined): HttpProbe["expectBody"] {
+  if (body === undefined) return null;
+  if (body.contains !== undefined) return { kind: "contains", text: body.contains };
+  if (body.matches !== undefined) return { kind: "matches", pattern: body.matches };
+  return { kind: "json", path: body.json ?? "", equals: body.equals ?? null };
+}

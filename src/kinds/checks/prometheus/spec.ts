@@ -1,0 +1,21 @@
+/** How a `prometheus` check is stored. */
+import { amount, finite, orNull, text } from "../../../core/model/shape.js";
+import { type CheckSpec, type Monitor, monitorFields } from "../spec.js";
+
+/** Fails while a value of the query is above `above` or below `below`; null: no such limit. */
+export interface PrometheusProbe extends Monitor {
+  readonly kind: "prometheus";
+  readonly query: string;
+  readonly above: number | null;
+  readonly below: number | null;
+  /** A series must have been beyond the limit for so long; 0: its present value is enough. */
+  readonly forMs: number;
+}
+
+export const prometheus: CheckSpec<PrometheusProbe> = {
+  since: 5,
+  fields: { ...monitorFields, query: text, above: orNull(finite), below: orNull(finite), forMs: amount },
+  describe: ({ url }) => `prometheus ${url}`,
+  mayOverlap: false,
+  startsProcess: false,
+};

@@ -1,0 +1,37 @@
+/** What the core needs to know about a kind of check. */
+import { flag, list, orNull, pair, shape, text } from "../../core/model/shape.js";
+import type { Spec } from "../spec.js";
+
+export interface CheckSpec<C> extends Spec<C> {
+  /** A few words for people, such as `tcp 10.1.0.10:80`. */
+  describe(check: C): string;
+  /** The host that it asks, in lower case; checks of one host share their loss statistics. Absent: no single one. */
+  host?(check: C): string;
+  /** The operator's command that it runs. */
+  command?(check: C): readonly string[];
+  /** Whether runs may overlap to confirm silence sooner. Not for programs, or where silence is not the target's. */
+  readonly mayOverlap: boolean;
+  /** Whether each run starts a process. */
+  readonly startsProcess: boolean;
+  /** It can keep its connection open, to notice at once when the target closes it. */
+  readonly keepsConnection?: true;
+}
+
+/** How a probe checks the certificate of its target. */
+export interface ProbeTls {
+  readonly verify: boolean;
+  readonly caFile: string | null;
+  readonly serverName: string | null;
+}
+
+export const probeTls = shape<ProbeTls>({ verify: flag, caFile: orNull(text), serverName: orNull(text) });
+
+/** A monitoring server that is asked about the target. */
+export interface Monitor {
+  /** Its root, without `/api`. */
+  readonly url: string;
+  readonly headers: readonly (readonly [string, string])[];
+  readonly tls: ProbeTls;
+}
+
+export const monitorFields = { url: text, headers: list(pair(text)), tls: probeTls };

@@ -1,0 +1,16 @@
+/** How a kind of notifier is read from the configuration. */
+import type { z } from "zod";
+import type { NotifyEvent } from "../../core/model/notify.js";
+import { secretPlaces } from "../../schema/secret-place.js";
+import { filePath } from "../../schema/values.js";
+
+export interface NotifierConfig<C, Written = unknown> {
+  /** The keys of a receiver that select this kind. Each chat or pager service has its own. */
+  readonly schemas: Readonly<Record<string, z.ZodType<Written>>>;
+  build(written: Written, key: string): C;
+  /** The events that a receiver gets unless it lists its own. Absent or undefined: all. */
+  defaultEvents?(key: string): readonly NotifyEvent[] | undefined;
+}
+
+/** The keys for a secret and for whom to trust. */
+export const access = { ...secretPlaces, caFile: filePath.optional() };

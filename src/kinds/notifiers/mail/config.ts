@@ -1,0 +1,63 @@
+/** The keys of a `mail` channel. */
+import { z } from "zod";
+import { isHostName, readHostPort } from "../../../io/net/host-port.js";
+import { exactlyOne, oneOrMore, report } from "../../../schema/combine.js";
+import { buildOptionalSecret, SECRET_PLACES } from "../../../schema/secret-place.js";
+import { leaf, Refused, text, word } from "../../../schema/values.js";
+import { access, type NotifierConfig } from "../config.js";
+import { MAIL_SECURITIES, type MailChannel } from "./spec.js";
+
+const PORTS = { starttls: 587, tls: 465, none: 25 } as const;
+
+const address = leaf("a mail address such as ops@example.com", (value) => {
+  const [, host = ""] = typeof value === "string" ? (/^[\w.+=%'-]{1,64}@(.+)$/.exec(value) ?? []) : [];
+  return isHostName(host.toLowerCase())
+    ? (value as string)
+    : new Refused(
+        "is not a mail address",
+        "Write the address alone, such as ops@example.com; several as a list.",
+      );
+});
+
+const mailServer = leaf("a mail server such as smtp.example.com", (value) =>
+  typeof value === "string" && typeof readHostPort(value, PORTS.none) !== "string"
+    ? value
+    : new Refused("is not a host or host:port", "Write smtp.example.com or smtp.example.com:587."),
+);
+
+const schema = z
+  .strictObject({
+    server: mailServer,
+    security: word(MAIL_SECURITIES).optional(),
+    from: address,
+    to: oneOrMore(address),
+    user: text("the name to log in with").optional(),
+    ...access,
+  })
+  .superRefine((section, context) => {
+    const { user, security } = section;
+    if (user !== undefined) exactlyOne(SECRET_PLACES)(section, context);
+    else if (buildOptionalSecret(section) !== null) {
+      const remedy = "Write the name that the password belongs to.";
+      report(context, user, new Refused("is missing", remedy, { code: "missing" }), ["user"]);
+    }
+    if (user === undefined || security !== "none") return;
+    const remedy = "Write starttls or tls, or use a relay that needs no login.";
+    const refused = new Refused("would send the password unencrypted", remedy, { code: "contradiction" });
+    report(context, security, refused, ["security"]);
+  });
+
+export const mail: NotifierConfig<MailChannel, z.output<typeof schema>> = {
+  schemas: { mail: schema },
+  build,
+};
+
+function build(section: z.output<typeof schema>): MailChannel {
+  const { from, to, user, caFile = null } = section;
+  const server = readHostPort(section.server, PORTS[section.security ?? "starttls"]);
+  const { host, port } = typeof server === "string" ? { host: "", port: 0 } : server;
+  const security = section.security ?? (port === PORTS.tls ? "tls" : "starttls");
+  const secret = buildOptionalSecret(section);
+  const login = user === undefined || secret === null ? null : { user, secret };
+  return { kind: "mail", host, port, security, from, to, login, caFile };
+}

@@ -1,0 +1,85 @@
+/** The keys of a plain webhook, and of each chat and pager service. */
+import { z } from "zod";
+import type { NotifyEvent } from "../../../core/model/notify.js";
+import { always, exactlyOne, shortOr } from "../../../schema/combine.js";
+import { buildOptionalSecret, SECRET_PLACES } from "../../../schema/secret-place.js";
+import { httpUrl, leaf, Refused } from "../../../schema/values.js";
+import { access, type NotifierConfig } from "../config.js";
+import type { WebhookChannel, WebhookFormat } from "./spec.js";
+
+const SERVICE_URLS: Readonly<Partial<Record<WebhookFormat, string>>> = {
+  telegram: "https://api.telegram.org",
+  pagerduty: "https://events.pagerduty.com/v2/enqueue",
+  opsgenie: "https://api.opsgenie.com/v2/alerts",
+};
+
+/** A pager wakes somebody, so by default it hears only of what needs a person now. */
+const PAGER_EVENTS: readonly NotifyEvent[] = ["switch_failed", "switch_blocked", "proposal"];
+
+/** A service's URL or key in the place of its mapping is a secret, and must not be shown. */
+function withSecret<Shape extends z.ZodRawShape>(shape: Shape) {
+  const remedy =
+    "The configuration is replicated and shown: put the URL or key into a file, and write { secretFile: /etc/pointsman/NAME }.";
+  return shortOr(
+    leaf<never>(
+      "{ secretFile: /etc/pointsman/NAME }",
+      () =>
+        new Refused("is not a mapping that says where the secret is stored", remedy, {
+          code: "literal_secret",
+          hide: true,
+        }),
+      { not: {} },
+    ),
+    z.strictObject(shape).superRefine(exactlyOne(SECRET_PLACES), always),
+  );
+}
+
+/** Its URL is the secret. */
+const chat = withSecret(access);
+
+const serviceShape = { ...access, url: httpUrl.optional() };
+
+const service = withSecret(serviceShape);
+
+const chatId = leaf("the id of the chat", (value) =>
+  Number.isSafeInteger(value) || (typeof value === "string" && /^(-?\d+|@\w+)$/.test(value))
+    ? String(value)
+    : new Refused("is not the id of a chat", 'Write its number, such as -1001234567890, or "@channelname".'),
+);
+
+const plain = shortOr(
+  httpUrl.transform((url) => ({ url })),
+  z.strictObject(serviceShape).superRefine((section, context) => {
+    if (section.url === undefined || buildOptionalSecret(section) !== null)
+      exactlyOne(SECRET_PLACES)(section, context);
+  }),
+);
+
+const services = {
+  slack: chat,
+  mattermost: chat,
+  teams: chat,
+  discord: chat,
+  googlechat: chat,
+  telegram: withSecret({ ...serviceShape, chat: chatId }),
+  pagerduty: service,
+  opsgenie: service,
+} satisfies Record<Exclude<WebhookFormat, "json">, unknown>;
+
+type Written = z.output<z.ZodObject<typeof serviceShape>> & { readonly chat?: string };
+
+export const webhook: NotifierConfig<WebhookChannel, Written> = {
+  schemas: { webhook: plain, ...services },
+  build(written, key) {
+    const format = key === "webhook" ? "json" : (key as keyof typeof services);
+    return {
+      kind: "webhook",
+      format,
+      url: written.url ?? SERVICE_URLS[format] ?? null,
+      secret: buildOptionalSecret(written),
+      chat: written.chat ?? null,
+      caFile: written.caFile ?? null,
+    };
+  },
+  defaultEvents: (key) => (key === "pagerduty" || key === "opsgenie" ? PAGER_EVENTS : undefined),
+};

@@ -1,0 +1,66 @@
+/** The keys of a `cloudflare` route. */
+import { z } from "zod";
+import { always, exactlyOne } from "../../../schema/combine.js";
+import { DEFAULTS } from "../../../schema/defaults.js";
+import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
+import { dnsName, flag, formatDuration, ttl } from "../../../schema/values.js";
+import { buildLimits, limitKeys, type RouteKindConfig, url, zoneId } from "../config.js";
+import type { CloudflareRoute } from "./spec.js";
+
+/** What Cloudflare accepts for records that it does not proxy. */
+const TTL_SECONDS = { min: 30, minWithoutEnterprise: 60, max: 86_400 };
+
+const schema = z
+  .strictObject({
+    zone: dnsName,
+    zoneId,
+    ...secretPlaces,
+    proxied: flag.optional(),
+    url: url.optional(),
+    ttl: ttl.optional(),
+    ...limitKeys,
+  })
+  .superRefine(exactlyOne(SECRET_PLACES), always);
+
+export const cloudflare: RouteKindConfig<CloudflareRoute, typeof schema> = {
+  schema,
+  build: (written) => ({
+    kind: "cloudflare",
+    zone: written.zone,
+    url: written.url ?? DEFAULTS.cloudflare.url,
+    zoneId: written.zoneId,
+    secret: buildSecret(written),
+    proxied: written.proxied ?? false,
+    ttlSeconds: written.ttl ?? DEFAULTS.cloudflare.ttlSeconds,
+    ...buildLimits(written, DEFAULTS.cloudflare.timeoutMs),
+  }),
+  check(uses, find, findNew) {
+    for (const {
+      route: { proxied, ttlSeconds },
+      path,
+    } of uses) {
+      if (proxied) continue;
+      if (ttlSeconds < TTL_SECONDS.min) {
+        const remedy = `Cloudflare accepts ${TTL_SECONDS.min}s (Enterprise) or 60s and more.`;
+        find("out_of_range", [...path, "ttl"], "is too short", remedy, `${ttlSeconds}s`);
+      }
+      if (ttlSeconds > TTL_SECONDS.max)
+        findNew(
+          "out_of_range",
+          [...path, "ttl"],
+          "is too long",
+          "Cloudflare accepts at most 1d.",
+          `${ttlSeconds}s`,
+        );
+    }
+  },
+  advise({ route, path }, warn) {
+    if (!route.proxied && route.ttlSeconds < TTL_SECONDS.minWithoutEnterprise) {
+      const message = `only Enterprise zones accept ${formatDuration(route.ttlSeconds * 1000)}`;
+      warn("enterprise_ttl", [...path, "ttl"], message, "Write 1m on other plans.");
+    }
+    // A batch names records by their ids, and an edit keeps the id: no change can depend on a record's content.
+    const message = "Cloudflare compares only the epoch record: a manual edit during a move is overwritten";
+    warn("edit_overwritten", path, message, "Let nothing but Pointsman edit the names that it moves.");
+  },
+};

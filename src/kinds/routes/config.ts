@@ -1,0 +1,97 @@
+/** How a kind of route is read from the configuration, and the parts that several kinds share. */
+import { z } from "zod";
+import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
+import type { Warn } from "../../schema/advice-codes.js";
+import { shortOr } from "../../schema/combine.js";
+import type { Profile } from "../../schema/defaults.js";
+import type { Draft, Find } from "../../schema/draft.js";
+import type { Path } from "../../schema/problem.js";
+import { duration, httpUrl, integer, leaf, Refused, TEXT } from "../../schema/values.js";
+import type { SecretRef } from "../spec.js";
+import type { Drain, LimitedRoute } from "./spec.js";
+
+/** One route in a configuration. */
+export interface RouteUse<R> {
+  readonly route: R;
+  readonly group: GroupConfig;
+  /** Leads to the kind's key. */
+  readonly path: Path;
+}
+
+export interface RouteKindConfig<R, Schema extends z.ZodType = z.ZodType> {
+  readonly schema: Schema;
+  /** Fills in the defaults. Keys that older releases do not know must stay absent unless they were written. */
+  build(written: z.output<Schema>, profile: Profile): R;
+  /** Reports errors in all routes of the kind. `findNew`: for errors that an earlier release accepted. */
+  check?(uses: readonly RouteUse<R>[], find: Find, findNew: Find, draft: Draft): void;
+  /** Warns of what is legal but unwise. */
+  advise?(use: RouteUse<R>, warn: Warn, config: ClusterConfig): void;
+  /** It passes the sites' records on, although it has no zone. */
+  readonly passesRecords?: true;
+}
+
+export const limitKeys = {
+  timeout: duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
+  concurrency: integer(1, 10_000).optional(),
+};
+
+export function buildLimits(
+  { timeout, concurrency }: z.output<z.ZodObject<typeof limitKeys>>,
+  defaultTimeoutMs: number,
+): LimitedRoute {
+  return { timeoutMs: timeout ?? defaultTimeoutMs, ...(concurrency === undefined ? {} : { concurrency }) };
+}
+
+const drainTime = duration({ minMs: 100, maxMs: 3_600_000 });
+
+export const drain = shortOr(
+  drainTime.transform((limit) => ({ timeout: limit })),
+  z.strictObject({ timeout: drainTime, sessions: integer(0, 1_000_000).optional() }),
+).optional();
+
+export function buildDrain(
+  written: { readonly timeout: number; readonly sessions?: number | undefined } | undefined,
+): Drain | null {
+  return written === undefined ? null : { timeoutMs: written.timeout, sessions: written.sessions ?? 0 };
+}
+
+/** Without the slashes at its end, which a pattern would look for from each slash anew. */
+export const url = httpUrl.transform((text) => {
+  let end = text.length;
+  while (text[end - 1] === "/") end--;
+  return text.slice(0, end);
+});
+
+export const zoneId = leaf(
+  "the zone's id",
+  (value) => {
+    // The aws command prints it with its kind before it.
+    const found = typeof value === "string" ? /^(?:\/?hostedzone\/)?([A-Za-z0-9]{1,32})$/.exec(value) : null;
+    return (
+      found?.[1] ??
+      new Refused("is not a zone id", "Copy it from the provider's page of the zone: letters and digits.")
+    );
+  },
+  TEXT,
+);
+
+export function adviseClearText(
+  { route, path }: RouteUse<{ readonly url: string; readonly secret: SecretRef | null }>,
+  warn: Warn,
+): void {
+  if (route.secret === null || !route.url.startsWith("http:")) return;
+  warn(
+    "key_clear_text",
+    [...path, "url"],
+    "the key is sent over http",
+    "Use https, or see that the line is private.",
+  );
+}
+
+/** For a target that cannot compare epochs. With a fence, a late order causes a short outage, never two primaries. */
+export function adviseLateOrder({ group, path }: RouteUse<unknown>, warn: Warn): void {
+  if (group.fence.kind !== "none") return;
+  const message =
+    "an order from a former leader that is still in flight can win over the newer one (docs/routes.md says for how long)";
+  warn("cannot_compare", path, message, "Fence the old site, or accept it for stateless services.");
+}

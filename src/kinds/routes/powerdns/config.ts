@@ -1,0 +1,54 @@
+/** The keys of a `powerdns` route. */
+import { z } from "zod";
+import { always, exactlyOne } from "../../../schema/combine.js";
+import { DEFAULTS } from "../../../schema/defaults.js";
+import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
+import { Doubted, dnsName, filePath, leaf, ttl } from "../../../schema/values.js";
+import { adviseClearText, buildLimits, limitKeys, type RouteKindConfig, url } from "../config.js";
+import type { PowerdnsRoute } from "./spec.js";
+
+/** The path of the API is added to it. */
+const powerdnsUrl = url.pipe(
+  leaf("a URL", (value) => {
+    const text = String(value);
+    const remedy = "Write the URL without /api/v1 and what follows it.";
+    return /\/api\/v1(\/|$)/.test(text)
+      ? new Doubted(text, "has the path of the API, so requests would go to /api/v1/api/v1/…", remedy)
+      : text;
+  }) as unknown as z.ZodType<string, string>,
+);
+
+const schema = z
+  .strictObject({
+    zone: dnsName,
+    url: powerdnsUrl,
+    caFile: filePath.optional(),
+    ...secretPlaces,
+    ttl: ttl.optional(),
+    ...limitKeys,
+  })
+  .superRefine(exactlyOne(SECRET_PLACES), always);
+
+export const powerdns: RouteKindConfig<PowerdnsRoute, typeof schema> = {
+  schema,
+  build: (written, profile) => ({
+    kind: "powerdns",
+    zone: written.zone,
+    url: written.url,
+    secret: buildSecret(written),
+    ...(written.caFile === undefined ? {} : { caFile: written.caFile }),
+    ttlSeconds: written.ttl ?? profile.ttlSeconds,
+    ...buildLimits(written, DEFAULTS.routeTimeoutMs),
+  }),
+  advise(use, warn) {
+    adviseClearText(use, warn);
+    const message =
+      "the PowerDNS API has no conditional updates: a late update from a former leader can win for a few seconds";
+    warn(
+      "cannot_compare",
+      use.path,
+      message,
+      "Let the same server take dynamic updates (dnsupdate=yes) and use rfc2136.",
+    );
+  },
+};
