@@ -14,6 +14,7 @@ import type { BalancerConfig } from "../kinds/balancers/drivers.js";
 import type { ExecHook } from "../kinds/routes/spec.js";
 import { always, exactlyOne, named, oneOrMore, section } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";
+import { describe, durationDefault } from "../schema/describe.js";
 import { parseSection, withPlacesOfKeys } from "../schema/finding.js";
 import { type ConfigProblem, type ConfigUse, type Finding, inOrder, isError } from "../schema/problem.js";
 import {
@@ -64,8 +65,6 @@ export type AgentConfigResult =
   | { readonly kind: "accepted"; readonly config: AgentConfig }
   /** In the order of the file. */
   | { readonly kind: "refused"; readonly errors: readonly ConfigProblem[] };
-
-const DATA_DIR = "/var/lib/pointsman-agent";
 
 /**
  * `192.0.2.10/24`. The whole of an address that stands alone (32 or 128) has to be said, too: it is easy to mean
@@ -137,16 +136,39 @@ const nextHop = leaf("an address, or self", (value) =>
 );
 
 const hook = z.strictObject({
-  exec: command,
-  timeout: duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
+  exec: describe(command, "The hook's command, run by the agent on this host."),
+  timeout: describe(
+    duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
+    "The time limit for the command.",
+    durationDefault(DEFAULTS.hookTimeoutMs),
+  ),
 });
 
 const routeSchema = z
   .strictObject({
-    bird: z.strictObject({ socket: filePath.optional(), protocol: protocolName }).optional(),
-    exabgp: z
-      .strictObject({ socket: filePath, prefix: addressWithPrefix, nextHop: nextHop.optional() })
-      .optional(),
+    bird: describe(
+      z
+        .strictObject({
+          socket: describe(filePath.optional(), "BIRD's control socket.", {
+            default: DEFAULTS.agent.birdSocket,
+          }),
+          protocol: describe(protocolName, "The protocol in BIRD that the agent enables."),
+        })
+        .optional(),
+      "Announces the route through BIRD. Write either `bird` or `exabgp`.",
+    ),
+    exabgp: describe(
+      z
+        .strictObject({
+          socket: describe(filePath, "The socket given to the helper that ExaBGP runs."),
+          prefix: describe(addressWithPrefix, "The prefix to announce."),
+          nextHop: describe(nextHop.optional(), "The next hop of the announced route.", {
+            default: DEFAULTS.agent.nextHop,
+          }),
+        })
+        .optional(),
+      "Announces the route through ExaBGP.",
+    ),
   })
   .superRefine(exactlyOne(["bird", "exabgp"]), always);
 
@@ -167,44 +189,122 @@ const watchedName = leaf(
 
 const watchSchema = z
   .strictObject({
-    pidFile: filePath.optional(),
-    process: watchedName.optional(),
-    unit: watchedName.optional(),
-    container: watchedName.optional(),
-    confirm: duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
-    runsAt: word(["all", "primary"]).optional(),
+    pidFile: describe(
+      filePath.optional(),
+      "Running while a process with the PID on this file's first line exists.",
+    ),
+    process: describe(
+      watchedName.optional(),
+      "Running while any process has this name, as `ps -e` shows it. Workers that outlive their master count too.",
+    ),
+    unit: describe(
+      watchedName.optional(),
+      "Running while `systemctl` reports this unit as active, and the unit's main process, if it has one, exists.",
+    ),
+    container: describe(
+      watchedName.optional(),
+      "Running while `docker`, or else `podman`, reports this container as running, and its main process exists.",
+    ),
+    confirm: describe(
+      duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
+      "How long the process may be absent, as during a restart.",
+      durationDefault(DEFAULTS.agent.watchConfirmMs),
+    ),
+    runsAt: describe(
+      word(["all", "primary"]).optional(),
+      "If a hook starts the process, use `primary`. A missing process is then ignored until this host has served for `confirm` or 3 s, whichever is longer.",
+      { default: "all" },
+    ),
   })
   .superRefine(exactlyOne(WATCH_KINDS), always);
 
 const groupSchema = z.strictObject({
-  addresses: oneOrMore(z.strictObject({ address: addressWithPrefix, interface: interfaceName })).optional(),
-  keepalived: filePath.optional(),
-  ports: z
-    .strictObject({
-      tcp: oneOrMore(portRange).optional(),
-      udp: oneOrMore(portRange).optional(),
-      allow: oneOrMore(network).optional(),
-      refuse: word(["drop", "reset"]).optional(),
-    })
-    .optional(),
-  routes: oneOrMore(routeSchema).optional(),
-  watch: oneOrMore(watchSchema).optional(),
-  drain: hook.optional(),
-  promote: hook.optional(),
-  demote: hook.optional(),
+  addresses: describe(
+    oneOrMore(
+      z.strictObject({
+        address: describe(addressWithPrefix, "The address as `ip addr` shows it; IPv6 in quotes."),
+        interface: describe(interfaceName, "The interface that gets the address."),
+      }),
+    ).optional(),
+    "The addresses that this host has while the site is primary.",
+  ),
+  keepalived: describe(
+    filePath.optional(),
+    "The lease file for [Keepalived](keepalived.md), which then adds the addresses in place of the agent. Keepalived keeps them only while this file says that the host holds the lease.",
+  ),
+  ports: describe(
+    z
+      .strictObject({
+        tcp: describe(oneOrMore(portRange).optional(), "The TCP ports."),
+        udp: describe(oneOrMore(portRange).optional(), "The UDP ports."),
+        allow: describe(
+          oneOrMore(network).optional(),
+          "Sources that may always connect, such as the witnesses' probes and the other site's replication.",
+        ),
+        refuse: describe(
+          word(["drop", "reset"]).optional(),
+          "When the lease expires, connections hang (`drop`) or are reset.",
+          { default: DEFAULTS.agent.refuse },
+        ),
+      })
+      .optional(),
+    "Ports on the host's own addresses that answer only while the site is primary.",
+  ),
+  routes: describe(
+    oneOrMore(routeSchema).optional(),
+    "Host routes that are announced while the site is primary.",
+  ),
+  watch: describe(
+    oneOrMore(watchSchema).optional(),
+    "[Processes](agents.md#watch-a-process) that must be running; otherwise the site counts as down. Each entry has exactly one of `pidFile`, `process`, `unit` and `container`.",
+  ),
+  drain: describe(
+    hook.optional(),
+    "A hook that runs on the old site's host during a switch. `fence.agent.drain` in the witnesses' configuration must give it a time limit.",
+  ),
+  promote: describe(
+    hook.optional(),
+    "A hook that runs on the new site's host during a switch. `fence.agent.promote` in the witnesses' configuration must give it a time limit.",
+  ),
+  demote: describe(
+    hook.optional(),
+    "A hook that runs on this host after the site has stopped serving. No switch waits for it.",
+  ),
 });
 
 /** The top level; each group is judged on its own. */
 export const agentFileSchema = z.strictObject({
-  cluster: id,
-  agent: id.optional(),
-  site: siteName,
-  data: filePath.optional(),
-  witnesses: named("witness", oneOrMore(hostPort()), witnessName),
-  watchdog: filePath.optional(),
-  tls: machineTlsSchema.optional(),
-  groups: section(() => named("group", groupSchema)),
-  balancers: balancersSchema.optional(),
+  cluster: describe(id, "The cluster's name, as in the witnesses' configuration."),
+  agent: describe(
+    id.optional(),
+    "The agent's name, as listed under the site's `agents` in the witnesses' configuration.",
+    { defaultText: "the site's name" },
+  ),
+  site: describe(siteName, "The site where this host is."),
+  data: describe(
+    filePath.optional(),
+    "Where the agent stores the highest epochs (switch numbers) that it has seen. The parent directory must exist.",
+    { default: DEFAULTS.agent.dataDir },
+  ),
+  witnesses: describe(
+    named("witness", oneOrMore(hostPort()), witnessName),
+    "Each witness's name, mapped to its `peer` addresses.",
+  ),
+  watchdog: describe(
+    filePath.optional(),
+    "A [device](agents.md#watchdog) that resets the host if the agent hangs.",
+  ),
+  tls: describe(machineTlsSchema.optional(), "The agent's [certificates](configuration.md#tls).", {
+    defaultText: "`{ mode: prefer }`",
+  }),
+  groups: describe(
+    section(() => named("group", groupSchema)),
+    "The resources that this host holds for each group while its site is primary. Required, unless there are `balancers`.",
+  ),
+  balancers: describe(
+    balancersSchema.optional(),
+    "For each group, the [balancer](balancers.md) on this host that sends clients to its primary. Each has exactly one kind.",
+  ),
 });
 const groupsSchema = named("group", z.unknown());
 
@@ -249,12 +349,12 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
     cluster: root.cluster,
     agent: root.agent ?? root.site,
     site: siteId(root.site),
-    dataDir: root.data ?? DATA_DIR,
+    dataDir: root.data ?? DEFAULTS.agent.dataDir,
     witnesses,
     ...(root.tls === undefined ? {} : { tls: root.tls }),
     ...(root.balancers === undefined
       ? {}
-      : { balancers: buildBalancers(root.balancers, root.data ?? DATA_DIR) }),
+      : { balancers: buildBalancers(root.balancers, root.data ?? DEFAULTS.agent.dataDir) }),
     watchdog: root.watchdog ?? null,
     groups: groups.filter(isWritable).map(withoutZones),
   };
@@ -275,7 +375,10 @@ function buildGroup(group: string, section: GroupSection): GroupResources {
 
 /** The schema has seen to it that exactly one kind is there. */
 function buildWatch(section: z.output<typeof watchSchema>): ProcessWatch[] {
-  const rule = { confirmMs: section.confirm ?? 0, isOnlyAtPrimary: section.runsAt === "primary" };
+  const rule = {
+    confirmMs: section.confirm ?? DEFAULTS.agent.watchConfirmMs,
+    isOnlyAtPrimary: section.runsAt === "primary",
+  };
   return WATCH_KINDS.flatMap((kind) => {
     const name = section[kind];
     return name === undefined ? [] : [{ kind, name, ...rule }];
@@ -290,20 +393,24 @@ function buildPorts(section: NonNullable<GroupSection["ports"]>): PortFence {
       ...mergeRanges(udp ?? []).map((range) => ({ protocol: "udp" as const, ...range })),
     ],
     allow: allow ?? [],
-    refuse: refuse ?? "drop",
+    refuse: refuse ?? DEFAULTS.agent.refuse,
   };
 }
 
 function buildRoute({ bird, exabgp }: z.output<typeof routeSchema>): RouteAnnouncement {
   // The schema has seen to it that exactly one of them is there.
   if (exabgp === undefined)
-    return { kind: "bird", socket: bird?.socket ?? "/run/bird/bird.ctl", protocol: bird?.protocol ?? "" };
+    return {
+      kind: "bird",
+      socket: bird?.socket ?? DEFAULTS.agent.birdSocket,
+      protocol: bird?.protocol ?? "",
+    };
   const { socket, prefix } = exabgp;
   return {
     kind: "exabgp",
     socket,
     prefix: `${prefix.address}/${prefix.prefix}`,
-    nextHop: exabgp.nextHop ?? "self",
+    nextHop: exabgp.nextHop ?? DEFAULTS.agent.nextHop,
   };
 }
 

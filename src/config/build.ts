@@ -54,7 +54,7 @@ export function buildWitnesses(section: WitnessesSection): WitnessConfig[] {
 
 /** The profile's timings with what was set alone. */
 export function buildTimings(section: TimingsSection): Timings {
-  const base = PROFILES[section.profile ?? "wan"].timings;
+  const base = PROFILES[section.profile ?? DEFAULTS.profile].timings;
   return {
     profile: base.profile,
     tickMs: section.tick ?? base.tickMs,
@@ -89,7 +89,7 @@ export function buildGroup(
   const own = buildRetry(section.retry ?? {}, DEFAULTS.retry);
   return {
     id,
-    mode: section.mode ?? "automatic",
+    mode: section.mode ?? DEFAULTS.group.mode,
     approveWithinMs: section.approveWithin ?? DEFAULTS.approveWithinMs,
     ...(section.priority === undefined ? {} : { priority: section.priority }),
     ...(section.after === undefined ? {} : { after: section.after }),
@@ -122,7 +122,7 @@ export function buildGroup(
     announce: (section.announce ?? []).flatMap(buildAnnounce),
     retry: own,
     ...(section.steps === undefined ? {} : { steps: buildSteps(section.steps, own) }),
-    onFailure: section.onFailure ?? "wait",
+    onFailure: section.onFailure ?? DEFAULTS.group.onFailure,
   };
 }
 
@@ -242,7 +242,7 @@ function buildAnnounce({
 export function buildDns(section: DnsSection, findings: Finding[]): EmbeddedDnsConfig {
   return {
     maxStalenessMs: section.maxStaleness ?? DEFAULTS.dns.maxStalenessMs,
-    staleness: section.whenStale ?? "stale",
+    staleness: section.whenStale ?? DEFAULTS.dns.whenStale,
     zones: Object.entries(section.zones).map(([name, zone]) => ({
       name,
       nameServers: zone.nameServers,

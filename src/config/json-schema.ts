@@ -1,6 +1,6 @@
 /** The JSON Schemas that `pointsman config schema` prints, for completion and checks in editors. */
 
-import { type JsonSchema, jsonSchemaOf } from "../schema/json-form.js";
+import { defaultOf, type JsonSchema, jsonSchemaOf } from "../schema/json-form.js";
 import { agentFileSchema } from "./agent-file.js";
 import { rootSchema } from "./schema.js";
 
@@ -8,16 +8,16 @@ const DRAFT = "http://json-schema.org/draft-07/schema#";
 
 /** Of the cluster's configuration. Only `config check` knows the rules between its keys. */
 export function configJsonSchema(): JsonSchema {
-  return described("Pointsman configuration", jsonSchemaOf(rootSchema), ["witnesses", "sites", "groups"]);
+  return asDocument("Pointsman configuration", jsonSchemaOf(rootSchema), ["witnesses", "sites", "groups"]);
 }
 
 /** Of an agent's file. */
 export function agentJsonSchema(): JsonSchema {
-  return described("Pointsman agent", jsonSchemaOf(agentFileSchema), ["groups"]);
+  return asDocument("Pointsman agent", jsonSchemaOf(agentFileSchema), ["groups"]);
 }
 
 /** `sections`: those that must be there; the top level leaves it to their own schemas to say so. */
-function described(title: string, schema: JsonSchema, sections: readonly string[]): JsonSchema {
+function asDocument(title: string, schema: JsonSchema, sections: readonly string[]): JsonSchema {
   const required = [...(schema.required ?? []), ...sections];
   return { $schema: DRAFT, title, ...withDefinitions({ ...schema, required }) };
 }
@@ -42,7 +42,7 @@ function withDefinitions(root: JsonSchema): JsonSchema {
     const { properties, additionalProperties: values, items, anyOf } = schema;
     const keys = Object.entries(properties ?? {}).map(([name, part]) => [name, refer(part, name)]);
     return {
-      ...schema,
+      ...forEditors(schema),
       ...(properties === undefined ? {} : { properties: Object.fromEntries(keys) }),
       ...(typeof values === "object" ? { additionalProperties: refer(values, key) } : {}),
       ...(items === undefined ? {} : { items: refer(items, key) }),
@@ -50,4 +50,13 @@ function withDefinitions(root: JsonSchema): JsonSchema {
     };
   };
   return { ...inside(root, ""), definitions };
+}
+
+/** Editors show only `description`, so the default is added to it. Links into docs/ would not work there. */
+function forEditors(schema: JsonSchema): JsonSchema {
+  const { description, defaultText: _, ...rest } = schema;
+  if (description === undefined) return rest;
+  const fallback = defaultOf(schema);
+  const text = description.replace(/\[([^\]]+)\]\([^)]+\)/g, "$1");
+  return { ...rest, description: fallback === undefined ? text : `${text} Default: ${fallback}.` };
 }

@@ -1,11 +1,12 @@
 /**
  * The local file of a witness: what concerns one machine alone, and what a replicated configuration may do there.
- * docs/changing.md describes each key.
+ * docs/changing.md explains its use.
  */
 import { z } from "zod";
 import type { AllowLists } from "../io/allow/allowance.js";
 import { AWS_CREDENTIALS } from "../kinds/routes/route53/spec.js";
 import { always, exactlyOne, listOf, oneOrMore } from "../schema/combine.js";
+import { describe } from "../schema/describe.js";
 import { parseSection } from "../schema/finding.js";
 import { type ConfigProblem, inOrder } from "../schema/problem.js";
 import { envName, filePath, hostPort, httpUrl, id, leaf, Refused } from "../schema/values.js";
@@ -36,34 +37,76 @@ const destination = leaf("host:port, or a URL without a path", (value) => {
   return new Refused("is not a destination", remedy, { hide: true });
 });
 
-const localFileSchema = z.strictObject({
-  cluster: id.optional(),
-  witness: id.optional(),
-  listen: z
-    .strictObject({
-      peer: oneOrMore(hostPort()).optional(),
-      admin: hostPort().optional(),
-      dns: hostPort(53).optional(),
-      metrics: hostPort().optional(),
-      dashboard: hostPort().optional(),
-    })
-    .optional(),
-  tls: z.strictObject({ directory: filePath }).optional(),
-  allow: z
-    .strictObject({
-      programs: oneOrMore(filePath).optional(),
-      secrets: listOf(
-        z
-          .strictObject({
-            secretFile: filePath.optional(),
-            secretEnv: envName.optional(),
-            awsCredentials: z.literal(true).optional(),
-            to: oneOrMore(destination).optional(),
-          })
-          .superRefine(exactlyOne(["secretFile", "secretEnv", "awsCredentials"]), always),
-      ).optional(),
-    })
-    .optional(),
+const AS_CONFIGURED = { defaultText: "as in the configuration" };
+
+export const localFileSchema = z.strictObject({
+  cluster: describe(
+    id.optional(),
+    "The cluster's name. Needed only if the witness starts without `--config`.",
+  ),
+  witness: describe(
+    id.optional(),
+    "This witness's name. Needed only if the witness starts without `--witness`.",
+  ),
+  listen: describe(
+    z
+      .strictObject({
+        peer: describe(
+          oneOrMore(hostPort()).optional(),
+          "For other witnesses and for agents.",
+          AS_CONFIGURED,
+        ),
+        admin: describe(hostPort().optional(), "For the admin API.", AS_CONFIGURED),
+        dns: describe(hostPort(53).optional(), "For the embedded name server.", AS_CONFIGURED),
+        metrics: describe(hostPort().optional(), "For monitoring.", AS_CONFIGURED),
+        dashboard: describe(hostPort().optional(), "For the dashboard.", AS_CONFIGURED),
+      })
+      .optional(),
+    "Where to listen, if not at the addresses in the configuration.",
+  ),
+  tls: describe(
+    z
+      .strictObject({ directory: describe(filePath, "The directory with this machine's certificates.") })
+      .optional(),
+    "This machine's own TLS settings.",
+    AS_CONFIGURED,
+  ),
+  allow: describe(
+    z
+      .strictObject({
+        programs: describe(
+          oneOrMore(filePath).optional(),
+          "Directories. Any program in or below them may be run with any arguments, so do not list a directory that contains a shell. Symbolic links are followed.",
+        ),
+        secrets: describe(
+          listOf(
+            z
+              .strictObject({
+                secretFile: describe(
+                  filePath.optional(),
+                  "A file with a secret, as named in the configuration.",
+                ),
+                secretEnv: describe(
+                  envName.optional(),
+                  "An environment variable with a secret, as named in the configuration.",
+                ),
+                awsCredentials: describe(
+                  z.literal(true).optional(),
+                  "The machine's own AWS credentials, which Route 53 updates use if you configure no key.",
+                ),
+                to: describe(
+                  oneOrMore(destination).optional(),
+                  "Where the secret may be sent. Omit it for a secret that is itself a webhook's URL.",
+                ),
+              })
+              .superRefine(exactlyOne(["secretFile", "secretEnv", "awsCredentials"]), always),
+          ).optional(),
+          "The secrets that may be used. Each entry has exactly one of `secretFile`, `secretEnv` and `awsCredentials`.",
+        ),
+      })
+      .optional(),
+    "What a replicated configuration [may do on this machine](changing.md#the-local-file), beyond what the witness's own `--config` file does.",
+  ),
 });
 
 type LocalFile = z.output<typeof localFileSchema>;

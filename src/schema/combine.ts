@@ -47,7 +47,7 @@ export function byName<T>(schema: z.ZodType<T, unknown>, key: z.ZodType<string, 
     const nested = { ...keyed, minProperties: 1, maxProperties: 1 };
     const flat = {
       ...value,
-      properties: { name, ...value.properties },
+      properties: { name: { ...name, description: "The name of this entry." }, ...value.properties },
       required: ["name", ...(value.required ?? [])],
     };
     const items = value.type === "object" ? { anyOf: [flat, nested] } : nested;

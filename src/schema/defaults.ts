@@ -60,6 +60,8 @@ export const PROFILES: { readonly [Name in Timings["profile"]]: Profile } = {
 
 /** Defaults that no profile changes. */
 export const DEFAULTS = {
+  profile: "wan",
+  group: { mode: "automatic", onFailure: "wait" },
   approveWithinMs: 900_000,
   hookTimeoutMs: 10_000,
   webhookTimeoutMs: 5000,
@@ -71,6 +73,13 @@ export const DEFAULTS = {
   notify: { timeoutMs: 10_000, gatherMs: 2000, flapWindowMs: 600_000 },
   verifyTimeoutMs: 30_000,
   retry: { limit: 5, backoffMs: 500, backoffMaxMs: 10_000 },
-  dns: { maxStalenessMs: 30_000, ttlSeconds: 5, negativeTtlSeconds: 5 },
+  dns: { maxStalenessMs: 30_000, ttlSeconds: 5, negativeTtlSeconds: 5, whenStale: "stale" },
   http: { method: "GET", expectStatus: [[200, 299]] },
+  agent: {
+    dataDir: "/var/lib/pointsman-agent",
+    refuse: "drop",
+    birdSocket: "/run/bird/bird.ctl",
+    nextHop: "self",
+    watchConfirmMs: 0,
+  },
 } as const;

@@ -19,14 +19,39 @@ export function withForm<S extends z.ZodType>(schema: S, form: () => JsonSchema)
   return schema;
 }
 
+const annotations = new WeakMap<z.core.$ZodType, JsonSchema>();
+
+/** A copy of `schema` whose JSON Schema also has these keywords. The original may be shared by other keys. */
+export function withAnnotations<S extends z.ZodType>(schema: S, keywords: JsonSchema): S {
+  const copy = schema.clone();
+  annotations.set(copy, keywords);
+  return copy;
+}
+
+/** Looks a schema up, then the schemas that it was derived from by copying, refining or transforming. */
+function lookUp<T>(map: WeakMap<z.core.$ZodType, T>, schema: z.core.$ZodType): T | undefined {
+  const origin = schema._zod.parent ?? (schema instanceof z.core.$ZodPipe ? schema._zod.def.in : undefined);
+  return map.get(schema) ?? (origin === undefined ? undefined : lookUp(map, origin));
+}
+
+/** A key's default in Markdown, if it has one. `defaultText` is our own keyword, set by describe.ts. */
+export function defaultOf(schema: JsonSchema): string | undefined {
+  return schema.default === undefined
+    ? (schema["defaultText"] as string | undefined)
+    : `\`${schema.default}\``;
+}
+
 function firstStage(schema: z.core.$ZodType): z.core.$ZodType {
   return schema instanceof z.core.$ZodPipe ? firstStage(schema._zod.def.in) : schema;
 }
 
 /** What the schema accepts as input. Rules between keys are left out. */
-export function jsonSchemaOf(whole: z.core.$ZodType): JsonSchema {
-  const schema = firstStage(whole);
-  const form = forms.get(schema);
+export function jsonSchemaOf(schema: z.core.$ZodType): JsonSchema {
+  return { ...formOf(firstStage(schema)), ...lookUp(annotations, schema) };
+}
+
+function formOf(schema: z.core.$ZodType): JsonSchema {
+  const form = lookUp(forms, schema);
   if (form !== undefined) return form();
   if (schema instanceof z.ZodOptional) return jsonSchemaOf(schema.unwrap());
   if (schema instanceof z.ZodDefault)

@@ -58,8 +58,8 @@ export function acceptingDoubted<T>(parse: () => T): T {
 
 /**
  * A schema that reads one value with `read`; `what` is how the value is asked for when it is missing or empty, and
- * describes it in the JSON Schema, where `form` is its type. A number or truth value may stand in quotes, as templates
- * write them.
+ * is its title in the JSON Schema, unless `form`, its JSON type, has a shorter one. A number or boolean may be quoted,
+ * as templates write them.
  */
 export function leaf<T>(
   what: string,
@@ -77,7 +77,7 @@ export function leaf<T>(
     context.issues.push({ code: "custom", input: value, message, params });
     return z.NEVER;
   });
-  return withForm(schema, () => ({ description: what, ...form }));
+  return withForm(schema, () => ({ title: what, ...form }));
 }
 
 /** The number or truth value that a text spells; null for others, and for "010", which some read as 8. */
@@ -112,6 +112,8 @@ const DAY_MS = UNITS_MS.d;
 export function duration(bounds: { minMs?: number; maxMs?: number } = {}) {
   const minMs = bounds.minMs ?? 1;
   const maxMs = bounds.maxMs ?? 365 * DAY_MS;
+  const [min, max] = [formatDuration(minMs), formatDuration(maxMs)];
+  const range = bounds.maxMs !== undefined ? `, ${min} to ${max}` : minMs > 1 ? `, at least ${min}` : "";
   return leaf(
     "a duration such as 2s, 500ms or 1m",
     (value) => {
@@ -125,12 +127,12 @@ export function duration(bounds: { minMs?: number; maxMs?: number } = {}) {
       const ms = Math.round(exactMs);
       if (Math.abs(ms - exactMs) > 1e-6) return wrong("Write whole milliseconds.");
       if (ms < minMs || ms > maxMs) {
-        const remedy = `Accepted: ${formatDuration(minMs)} to ${formatDuration(maxMs)}.`;
+        const remedy = `Accepted: ${min} to ${max}.`;
         return new Refused("is out of bounds", remedy, { code: "out_of_range" });
       }
       return ms;
     },
-    { type: "string", pattern: "^ *([0-9.]+ ?[A-Za-z]+ *)+$" },
+    { title: `duration${range}`, type: "string", pattern: "^ *([0-9.]+ ?[A-Za-z]+ *)+$" },
   );
 }
 
@@ -172,6 +174,7 @@ export function integer(min: number, max: number) {
         : new Refused("is out of bounds", remedy, { code: "out_of_range" });
     },
     {
+      title: max === Number.MAX_SAFE_INTEGER ? `whole number from ${min}` : `${min} to ${max}`,
       anyOf: [
         { type: "integer", minimum: min, maximum: max },
         { type: "string", pattern: "^-?[0-9]+$" },
@@ -242,7 +245,7 @@ export function text(what: string) {
       }
       return typeof value === "string" && value !== "" ? value : new Refused("is not text", `Write ${what}.`);
     },
-    TEXT,
+    { ...TEXT, title: "text" },
   );
 }
 
@@ -271,7 +274,7 @@ export const id = leaf(
           "is not a valid name",
           "Use lower-case letters, digits and hyphens, beginning with a letter, not ending with a hyphen, at most 63.",
         ),
-  { type: "string", pattern: ID_PATTERN.source },
+  { title: "name", type: "string", pattern: ID_PATTERN.source },
 );
 
 export const siteName = id.transform((value): SiteId => siteId(value));
@@ -289,7 +292,7 @@ export const dnsName = leaf(
       "Write a full domain name such as www.example.com: labels of 1 to 63 letters, digits, - or _, 253 in all.";
     return new Refused("is not a domain name", remedy);
   },
-  TEXT,
+  { ...TEXT, title: "domain name" },
 );
 
 /** The same, for the keys of a mapping. */
@@ -340,7 +343,7 @@ export function hostPort(defaultPort?: number) {
       const remedy = `Write ${example} or "[2001:db8::5]:${defaultPort ?? 7400}" (IPv6 in brackets and quotes), port 1 to 65535.`;
       return new Refused(found, remedy);
     },
-    TEXT,
+    { ...TEXT, title: defaultPort === undefined ? "host:port" : `host[:${defaultPort}]` },
   );
 }
 
@@ -382,7 +385,7 @@ export const httpUrl = leaf(
     }
     return doubtUrl(value, url) ?? value;
   },
-  TEXT,
+  { ...TEXT, title: "URL" },
 );
 
 /** A URL that is valid and leads somewhere else than it seems to. */
@@ -422,7 +425,7 @@ export const command = leaf(
     const message = `item ${dashed + 1} begins with the dash of a word processor`;
     return new Doubted(parts, message, "Type a hyphen (-), or two (--).", { hide: true });
   },
-  { type: "array", items: TEXT, minItems: 1 },
+  { title: "command", type: "array", items: TEXT, minItems: 1 },
 );
 
 /** What YAML made of an item that was meant as text. */
@@ -444,7 +447,7 @@ export const filePath = leaf(
           "Write a path that begins with a slash, such as /etc/pointsman/tsig.key.",
           { hide: true },
         ),
-  TEXT,
+  { ...TEXT, title: "absolute path" },
 );
 
 /** One key in 64 begins with a slash. */
@@ -468,5 +471,5 @@ export const envName = leaf(
     const advice = "Write the variable's name, in capitals, and replace a secret that was written here.";
     return new Doubted(value, "looks like a secret, not like the name of a variable", advice, { hide: true });
   },
-  TEXT,
+  { ...TEXT, title: "variable name" },
 );

@@ -204,27 +204,6 @@ test("an address at the edge of its network is a host's where the network has no
     accept(changed("192.0.2.10/24,", `${address},`));
 });
 
-test("docs/configuration.md explains every key of an agent's file", () => {
-  const page = readFileSync(root("docs/configuration.md"), "utf8").split("## The agent's file")[1] ?? "";
-  const stranger = "qqqqqqqq: 1";
-  const places = [
-    `${GOOD}${stranger}\n`,
-    changed("    demote:", `    ${stranger}\n    demote:`),
-    changed("interface: eth0", `interface: eth0, ${stranger}`),
-    changed("ports: {", `ports: { ${stranger},`),
-    changed("exabgp: {", `exabgp: { ${stranger},`),
-    changed("exabgp: { socket: /run/x.sock, prefix: 192.0.2.10/32 }", `bird: { protocol: x, ${stranger} }`),
-    changed("- exabgp:", `- ${stranger}\n        exabgp:`),
-  ];
-  for (const text of places) {
-    const result = parseAgentConfig(text, "f");
-    assert.ok(result.kind === "refused");
-    const known = /^Known here: (.*)\.$/.exec(result.errors[0]?.remedy ?? "")?.[1]?.split(", ") ?? [];
-    assert.ok(known.length > 0, JSON.stringify(result.errors));
-    for (const key of known) assert.match(page, new RegExp(`\`(?:[\\w.[\\]]+\\.)?${key}[\`.]`), key);
-  }
-});
-
 test("examples/agents: the document and both agents' files are accepted, and fit together", () => {
   const document = parseConfig(
     readFileSync(root("examples/agents/pointsman.yaml"), "utf8"),
