@@ -18,8 +18,8 @@ import {
   section,
   shortOr,
 } from "../schema/combine.js";
-import { DEFAULTS } from "../schema/defaults.js";
-import { describe, durationDefault, profileDefault } from "../schema/describe.js";
+import {DEFAULTS} from "../schema/defaults.js";
+import {describe, durationDefault, profileDefault} from "../schema/describe.js";
 import {
   clockDrift,
   command,
@@ -501,7 +501,7 @@ export const groupSchema = z.strictObject({
         ),
         targets: describe(
           named("target", targetSchema),
-          "The site's [health checks](configuration.md#groupsnamesitessitetargetsname). Each has exactly one kind, such as `http` or `tcp`. At least one target must be `required`.",
+          "The site's [health checks](configuration.md#groupsnamesitessitetargetsname). Each has exactly one kind, such as `http` or `tcp`. At least one target must be `required`. Timing keys that a target omits come from `probes`.",
         ),
         records: describe(
           recordsSchema.optional(),

@@ -46,6 +46,7 @@ function page(title: string, introduction: string, root: JsonSchema): string {
     introduction,
     "A key with an empty default is optional, unless its description says otherwise.",
     "`NAME` is a name that you choose, and `[]` is an item of a list.",
+    "Mappings with the same keys share one table, under the first of their paths.",
     "See also [how values are written](../configuration.md#how-values-are-written).",
     ...sections({ path: "", schema: root }, [], new Map()),
   ];
