@@ -30,13 +30,11 @@
  * only reads does no harm: these are not waited for. Takeovers may exceed `retry.limit`, by one a witness: a step that
  * kills its leader ends too. A hold by an operator does not stop a running plan, nor the rollback that it owes.
  */
-
 import { assert } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
 import type { PlanPreview } from "../model/admin.js";
-import { type GroupConfig, targetKey } from "../model/config.js";
-import { currentStep, grantEpoch, isGrantDue, isLeased, runningPlan } from "../model/group.js";
-import { agentHookMs, agentTarget, holdersOf } from "../model/lease.js";
+import type { GroupConfig } from "../model/config.js";
+import { currentStep, grantEpoch, isGrantDue, runningPlan } from "../model/group.js";
 import type {
   AuditRecord,
   GroupState,
@@ -48,30 +46,22 @@ import type {
   StepRecord,
   Ticket,
 } from "../model/state.js";
-import { lacksMeans, mayPass, needsTicket } from "../model/step.js";
-import { isForcedFailover } from "../model/together.js";
+import { lacksMeans, mayPass } from "../model/step.js";
+import { isAgents, nobodyDrains, outcomeWithAgents, overdue } from "./agent-steps.js";
 import { failureOf, isForeignChange } from "./failure.js";
+import { giveUp } from "./give-up.js";
+import { isLookDue, LOOK_MS, precheck } from "./precheck.js";
 import { previewSteps } from "./preview.js";
-import {
-  attemptsOf,
-  canRetry,
-  deadlineMs,
-  leaderRuns,
-  mayOutliveLeader,
-  retryAtMs,
-  retryOf,
-  stepsOf,
-} from "./steps.js";
+import { attemptsOf, canRetry, deadlineMs, mayOutliveLeader, retryAtMs, retryOf, stepsOf } from "./steps.js";
 import { stopAction } from "./stop.js";
 import { togetherAction } from "./together.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
 export type { AgentsJudge, PlanAction, PlanInput } from "./types.js";
+export { outcomeWithAgents };
 
 /** Another witness leads within this time after it was asked to, or will not. Unit: ms. */
 const TAKES_OVER_MS = 2_000;
-/** A look at hooks and keys takes no longer, unless a file system does not answer. Unit: ms. */
-const LOOK_MS = 2_000;
 
 /** The longest that one attempt of the group's route step may take. Unit: ms. */
 export function routeDeadlineMs(group: GroupConfig): number {
@@ -244,25 +234,6 @@ function begunAction(input: PlanInput, plan: Plan, record: StepRecord): PlanActi
   });
 }
 
-/**
- * A planned move is not urgent, and its way back needs what the way there needs: the leader that began it first looks
- * whether it could carry out every step, as long as the old site serves.
- */
-function isLookDue(input: PlanInput, { kind }: Plan, { begunAtMs }: StepRecord, key: StepKey): boolean {
-  const isPlanned = kind === "switchover" || kind === "failback";
-  const isInTime = input.nowMs < (begunAtMs ?? 0) + LOOK_MS + input.takeoverMs;
-  return isPlanned && input.hasLooked !== true && input.mine(key) && isInTime;
-}
-
-/** The step is carried out by agents alone: the leader orders nothing, and watches. */
-function isAgents({ group, state }: PlanInput, step: StepName): boolean {
-  if (step !== "fence") return !leaderRuns(group, step);
-  return group.fence.kind === "agent" || (group.fence.kind === "none" && isLeased(state.ticket));
-}
-
-/** What is looked at where agents have a part in a step. */
-type AgentsInput = Pick<PlanInput, "group" | "state" | "verdicts" | "agents" | "nowMs">;
-
 function agentsAction(input: PlanInput, plan: Plan, record: StepRecord, key: StepKey): PlanAction {
   const { group, agents, nowMs } = input;
   const { step } = record;
@@ -276,58 +247,6 @@ function agentsAction(input: PlanInput, plan: Plan, record: StepRecord, key: Ste
   if (nowMs < overdueAtMs)
     return { kind: "wait", untilMs: overdueAtMs, why: `the agents are not done with ${step}` };
   return finishAction(input, plan, key, overdue(step, allowedMs));
-}
-
-/** A drain that waits for agents of a site that was lost meanwhile would only put off the switch away from it. */
-function nobodyDrains({ group, state, verdicts }: AgentsInput, step: StepName): StepOutcome | null {
-  const { lease, site } = state.ticket;
-  if (step !== "drain" || lease === undefined || site === null) return null;
-  const holders = holdersOf(group, state.ticket);
-  const targets = verdicts.find((one) => one.site === site)?.targets ?? [];
-  const isLost = (agent: string): boolean =>
-    targets.find(({ target }) => target === targetKey(group.id, site, agentTarget(agent)))?.verdict ===
-    "down";
-  if (!holders.every(isLost)) return null;
-  const message = `no agent is left to drain ${site}: a majority hears nothing from ${holders.join(", ")}`;
-  return { kind: "done", code: "ok", message, retriable: true, detail: "" };
-}
-
-/**
- * What became of a step that the leader itself ran: it is done when the agents are done with their part too, the hooks
- * of that name, or to let traffic in. Null: they are not.
- */
-export function outcomeWithAgents(
-  input: AgentsInput,
-  record: StepRecord,
-  ended: { readonly key: StepKey; readonly outcome: StepOutcome },
-): StepOutcome | null {
-  const { group, agents, nowMs } = input;
-  const { key, outcome } = ended;
-  // A document may give the fence to a command while what agents were given still runs: then it takes both.
-  const isFence = key.step === "fence";
-  const isShared = isFence
-    ? isLeased(input.state.ticket)
-    : key.step === "route"
-      ? group.fence.kind === "agent"
-      : agentHookMs(group, key.step) !== null;
-  if (!isShared || outcome.kind !== "done") return outcome;
-  const theirs = isFence ? agents.fenced() : (agents.done(key) ?? nobodyDrains(input, key.step));
-  if (theirs === null && isFence) return null;
-  if (theirs !== null)
-    return theirs.kind === "done" ? { ...outcome, message: `${outcome.message}; ${theirs.message}` } : theirs;
-  const allowedMs = deadlineMs(group, key.step);
-  return nowMs < (record.begunAtMs ?? 0) + allowedMs ? null : overdue(key.step, allowedMs);
-}
-
-/** A step of agents that took too long. */
-function overdue(step: StepName, allowedMs: number): StepOutcome {
-  return {
-    kind: "unknown",
-    code: "deadline",
-    message: `not every agent was done with ${step} within ${allowedMs} ms: \`pointsman agents\` shows which`,
-    retriable: true,
-    detail: "",
-  };
 }
 
 /** Cluster time from which nothing that a former leader began still runs. */
@@ -390,108 +309,6 @@ function isWaitedFor(
   const { routed } = state;
   const leadsAstray = routed !== null && routed.site !== plan.to && verdictOf(routed.site) !== "up";
   return leadsAstray && verdictOf(plan.to) !== "down";
-}
-
-function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: StepRecord): PlanAction {
-  const { step, outcome, attempt } = record;
-  const what = `${step} ${record.status} after ${attempt} ${attempt === 1 ? "attempt" : "attempts"} [${outcome?.code ?? "?"}]: ${outcome?.message ?? "no outcome"}`;
-  const told = /[.?!]$/.test(what) ? what : `${what}.`;
-  const failed = (hold: string | null): PlanAction => ({
-    kind: "close",
-    status: "failed",
-    reason: what,
-    hold,
-  });
-  const how = `${plan.kind} to ${plan.to} (epoch ${plan.epoch}) stopped`;
-  if (outcome !== null && isForeignChange(outcome)) {
-    return failed(
-      `${how}: ${told} Somebody else has changed it, and nothing was overwritten. Find out who, correct it, then resume or switch over`,
-    );
-  }
-  if (plan.kind === "rollback") {
-    return failed(
-      `${how}: ${told} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
-    );
-  }
-  // A rollback would promote the dead site. A resume alone might not pick the operator's chosen site.
-  if (step === "fence" && isForcedFailover(plan, partners) && group.steps?.fence?.onFailure !== "rollback") {
-    return failed(
-      `${how}: ${told} Site ${plan.from} may still serve: make sure that it does not. Then repair the fence hook, repeat the switchover for ${group.id}, and resume ${group.id}`,
-    );
-  }
-  const follows = failureOf(group, plan, step);
-  if (follows === "rollback" && step === "drain" && plan.leavesDownSite === true) {
-    const reason = `${told} Site ${plan.from} was down: to skip the drain, repeat the switchover with --primary-down`;
-    return { kind: "close", status: "rolled_back", reason, hold: null };
-  }
-  if (follows === "rollback") return { kind: "close", status: "rolled_back", reason: what, hold: null };
-  if (plan.kind === "switchover" || plan.kind === "failback") {
-    if (plan.leavesDownSite === true && needsTicket(step)) {
-      return failed(
-        `${how}: ${told} It was not rolled back, because ${plan.from ?? "the old site"} was down. Remove the cause, then resume to finish the move to ${plan.to}`,
-      );
-    }
-    if (plan.from !== null) {
-      return failed(
-        `${how}: ${told} It stopped half-way, because the configuration asks for a person when ${step} fails: see which site serves, then switch over to the one that should`,
-      );
-    }
-    return failed(
-      `${how}: ${told} There was no primary before, so there is nothing to go back to. Remove the cause and resume, or switch over`,
-    );
-  }
-  if (step === "fence") {
-    return failed(
-      `${how}: ${told} ${plan.from ?? "The old primary"} may still serve: make sure that it does not, repair the fence hook, then resume`,
-    );
-  }
-  return failed(
-    follows === "next"
-      ? null
-      : `${how}: ${told} Remove the cause and resume, or switch over to another site and resume then`,
-  );
-}
-
-/** Whether nobody answers for the data of the new site: a person who asks for it was told, and the holder has them. */
-function isJudgedAlone({ state }: PlanInput, { kind, to, by }: Plan): boolean {
-  return (kind !== "switchover" || by === "policy") && kind !== "rollback" && state.ticket.site !== to;
-}
-
-/** Is the target fit to take over at this moment? Null: what this leader has not heard yet may say so. */
-function precheck(input: PlanInput, plan: Plan): StepOutcome | null {
-  const site = input.verdicts.find((candidate) => candidate.site === plan.to);
-  const verdict = site?.verdict ?? "unknown";
-  const detail = (site?.targets ?? []).map((target) => `${target.target}: ${target.verdict}`).join("\n");
-  const unfit = isJudgedAlone(input, plan)
-    ? (site?.targets ?? []).filter(
-        ({ forPromotion, verdict: seen }) => forPromotion === true && seen !== "up",
-      )
-    : [];
-  if (verdict === "up" && unfit.length > 0) {
-    if (!input.isComplete && unfit.every((target) => target.verdict === "unknown")) return null;
-    const names = unfit.map(({ target }) => target).join(", ");
-    const message = `site ${plan.to} no longer passes its checks for promotion: ${names}`;
-    return { kind: "failed", code: "target_unfit", message, retriable: true, detail };
-  }
-  // The way back may have been fenced or drained by us a moment ago: what is seen of it is told and does not decide.
-  if (verdict === "up" || plan.kind === "rollback") {
-    return {
-      kind: "done",
-      code: "ok",
-      message: `site ${plan.to} is ${verdict} for a majority of the witnesses`,
-      retriable: true,
-      detail,
-    };
-  }
-  if (verdict === "unknown" && !input.isComplete) return null;
-  return {
-    kind: "failed",
-    code: verdict === "down" ? "target_down" : "target_unknown",
-    message: `site ${plan.to} is ${verdict} for a majority of the witnesses`,
-    // Silence may pass in a moment; a site that is down is left for another candidate.
-    retriable: verdict === "unknown",
-    detail,
-  };
 }
 
 function finishAction(input: PlanInput, plan: Plan, key: StepKey, outcome: StepOutcome): PlanAction {

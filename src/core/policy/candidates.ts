@@ -169,20 +169,3 @@ export function firstCandidate(
 export function isAllDown(input: PolicyInput): boolean {
   return input.group.sites.every(({ site }) => verdictOn(input, site).verdict === "down");
 }
-
-/**
- * When the budget of automatic switches lets the next one come; 0: now. The oldest of a full budget has to be older
- * than its span. What a person approves costs none. Unit: ms from now.
- */
-export function budgetLeftMs({ group: { budget }, state, nowMs }: PolicyInput): number {
-  const oldestMs = budget === undefined ? undefined : state.automaticAtMs?.at(-budget.switches);
-  return budget === undefined || oldestMs === undefined || state.mode === "approve"
-    ? 0
-    : Math.max(0, oldestMs + budget.withinMs - nowMs);
-}
-
-/** How much of the hold-down is left; 0 when it has passed or there was no switch. Unit: ms. */
-export function holdDownLeftMs(input: PolicyInput): number {
-  const { lastSwitchAtMs } = input.state;
-  return lastSwitchAtMs === null ? 0 : Math.max(0, lastSwitchAtMs + input.group.holdDownMs - input.nowMs);
-}

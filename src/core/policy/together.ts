@@ -12,9 +12,10 @@ import type { SiteVerdict } from "../model/observation.js";
 import type { PlanKind } from "../model/state.js";
 import { comesAfter, setOf } from "../model/together.js";
 import type { Wanted } from "./approval.js";
-import { budgetLeftMs, isHeardSince, type PolicyInput, verdictOn, whyNotCandidate } from "./candidates.js";
+import { isHeardSince, type PolicyInput, verdictOn, whyNotCandidate } from "./candidates.js";
+import type { PolicyCode } from "./codes.js";
+import { budgetLeftMs } from "./limits.js";
 import { placementOf } from "./placement.js";
-import type { PolicyCode } from "./policy.js";
 
 /** What the set wants of one member. */
 export type SetDecision =

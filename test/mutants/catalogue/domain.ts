@@ -174,7 +174,7 @@ export const DECISIONS: readonly Mutant[] = [
     from: "Patroni's pause, kept in memory",
     breaks: "S5, S7: a hold holds",
     edits: [
-      policy("policy", "return held(input, wanted);", "return wanted;"),
+      policy("decide", "return held(input, wanted);", "return wanted;"),
       stateMachine("apply-plan", 'if (group.mode === "hold" && isAutomatic)', "if (false)"),
     ],
   },
@@ -197,11 +197,7 @@ export const DECISIONS: readonly Mutant[] = [
     from: OWN,
     breaks: "S5 HoldDown",
     edits: [
-      policy(
-        "candidates",
-        "return lastSwitchAtMs === null ? 0 :",
-        "return lastSwitchAtMs !== undefined ? 0 :",
-      ),
+      policy("limits", "return lastSwitchAtMs === null ? 0 :", "return lastSwitchAtMs !== undefined ? 0 :"),
     ],
   },
   {
@@ -239,7 +235,7 @@ export const DECISIONS: readonly Mutant[] = [
     breaks: "S5 NoFalseSwitch",
     edits: [
       policy(
-        "policy",
+        "failover",
         'if (verdict.verdict === "down")\n        return primaryDown(input, ticket.site);',
         "return primaryDown(input, ticket.site);",
       ),
@@ -400,7 +396,7 @@ export const PLANS: readonly Mutant[] = [
         "if (false)\n        return `a plan of",
       ),
       policy(
-        "policy",
+        "decide",
         'if (plan !== null)\n        return { kind: "stay", standing: planStanding(input, plan) };',
         "",
       ),
@@ -431,7 +427,7 @@ export const PLANS: readonly Mutant[] = [
     breaks: "S5 Budget",
     edits: [
       policy(
-        "candidates",
+        "limits",
         "return budget === undefined || oldestMs === undefined",
         "return budget !== null || oldestMs === undefined",
       ),
@@ -484,7 +480,7 @@ export const PLANS: readonly Mutant[] = [
     what: "a decision carries no evidence",
     from: "a second reader's",
     breaks: "S7 NothingSilent",
-    edits: [policy("policy", "        evidence: allEvidence(input),\n", "        evidence: [],\n")],
+    edits: [policy("decisions", "        evidence: allEvidence(input),\n", "        evidence: [],\n")],
   },
   {
     id: "P41",
@@ -662,7 +658,7 @@ export const PLANS: readonly Mutant[] = [
     what: "a forced failover whose fence fails is rolled back to the dead site",
     from: OWN,
     breaks: "S6 WayBack",
-    edits: [plan("plan", "isForcedFailover(plan, partners)", "false")],
+    edits: [plan("give-up", "isForcedFailover(plan, partners)", "false")],
   },
   {
     id: "P83",

@@ -82,13 +82,13 @@ const BUGS: readonly (readonly [what: string, breaks: string, needs: Needs, ...e
     "a degraded primary is left during the hold-down",
     "S5 HoldDown",
     "weights",
-    policy("policy", "to !== undefined && limits.length === 0", "to !== undefined"),
+    policy("planned-moves", "to !== undefined && limits.length === 0", "to !== undefined"),
   ],
   [
     "a leader stops looking at a group whose primary has just become degraded",
     "S4 FaultIsActedUpon",
     "weights",
-    policy("policy", "degrading(input, site).length > 0", "false"),
+    policy("decide", "degrading(input, site).length > 0", "false"),
   ],
   [
     "the end of a process is reported before `confirm` is over",

@@ -46,7 +46,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
     breaks: "S4 FaultIsActedUpon",
     edits: [
       policy(
-        "policy",
+        "decide",
         'group.failback.kind === "manual" || !betterSites(input, site).some(mayReturn)',
         "true",
       ),

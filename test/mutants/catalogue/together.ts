@@ -18,7 +18,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, ...edits: Edit[]])
   [
     "a switchover takes only the group that was named",
     AS_ONE,
-    policy("policy", "return { ...own, others };", "return own;"),
+    policy("requests", "return { ...own, others };", "return own;"),
   ],
   [
     "a group begins to move before the others have passed their precheck",
@@ -58,7 +58,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, ...edits: Edit[]])
   [
     "a group goes back before the plans of the others have ended, so they never learn that it failed",
     AS_ONE,
-    policy("policy", 'shares.find(({ plan }) => plan.status === "running")', "undefined"),
+    policy("decide", 'shares.find(({ plan }) => plan.status === "running")', "undefined"),
   ],
   [
     "a site is blamed for the failure of another group",
@@ -78,7 +78,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, ...edits: Edit[]])
   [
     "a failback does not wait for its window",
     WHEN_ALLOWED,
-    policy("policy", " && awaitedWindows(input).length === 0", ""),
+    policy("planned-moves", " && awaitedWindows(input).length === 0", ""),
   ],
 ];
 

@@ -1,0 +1,66 @@
+/** Closes a plan whose step has failed for good, and tells the operator what to do next. */
+import type { Plan, StepRecord } from "../model/state.js";
+import { needsTicket } from "../model/step.js";
+import { isForcedFailover } from "../model/together.js";
+import { failureOf, isForeignChange } from "./failure.js";
+import type { PlanAction, PlanInput } from "./types.js";
+
+export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: StepRecord): PlanAction {
+  const { step, outcome, attempt } = record;
+  const what = `${step} ${record.status} after ${attempt} ${attempt === 1 ? "attempt" : "attempts"} [${outcome?.code ?? "?"}]: ${outcome?.message ?? "no outcome"}`;
+  const told = /[.?!]$/.test(what) ? what : `${what}.`;
+  const failed = (hold: string | null): PlanAction => ({
+    kind: "close",
+    status: "failed",
+    reason: what,
+    hold,
+  });
+  const how = `${plan.kind} to ${plan.to} (epoch ${plan.epoch}) stopped`;
+  if (outcome !== null && isForeignChange(outcome)) {
+    return failed(
+      `${how}: ${told} Somebody else has changed it, and nothing was overwritten. Find out who, correct it, then resume or switch over`,
+    );
+  }
+  if (plan.kind === "rollback") {
+    return failed(
+      `${how}: ${told} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
+    );
+  }
+  // A rollback would promote the dead site. A resume alone might not pick the operator's chosen site.
+  if (step === "fence" && isForcedFailover(plan, partners) && group.steps?.fence?.onFailure !== "rollback") {
+    return failed(
+      `${how}: ${told} Site ${plan.from} may still serve: make sure that it does not. Then repair the fence hook, repeat the switchover for ${group.id}, and resume ${group.id}`,
+    );
+  }
+  const follows = failureOf(group, plan, step);
+  if (follows === "rollback" && step === "drain" && plan.leavesDownSite === true) {
+    const reason = `${told} Site ${plan.from} was down: to skip the drain, repeat the switchover with --primary-down`;
+    return { kind: "close", status: "rolled_back", reason, hold: null };
+  }
+  if (follows === "rollback") return { kind: "close", status: "rolled_back", reason: what, hold: null };
+  if (plan.kind === "switchover" || plan.kind === "failback") {
+    if (plan.leavesDownSite === true && needsTicket(step)) {
+      return failed(
+        `${how}: ${told} It was not rolled back, because ${plan.from ?? "the old site"} was down. Remove the cause, then resume to finish the move to ${plan.to}`,
+      );
+    }
+    if (plan.from !== null) {
+      return failed(
+        `${how}: ${told} It stopped half-way, because the configuration asks for a person when ${step} fails: see which site serves, then switch over to the one that should`,
+      );
+    }
+    return failed(
+      `${how}: ${told} There was no primary before, so there is nothing to go back to. Remove the cause and resume, or switch over`,
+    );
+  }
+  if (step === "fence") {
+    return failed(
+      `${how}: ${told} ${plan.from ?? "The old primary"} may still serve: make sure that it does not, repair the fence hook, then resume`,
+    );
+  }
+  return failed(
+    follows === "next"
+      ? null
+      : `${how}: ${told} Remove the cause and resume, or switch over to another site and resume then`,
+  );
+}

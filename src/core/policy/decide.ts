@@ -1,0 +1,128 @@
+/** The decision for a group: its running plan and rollback first, then what policy wants, then the group's mode. */
+import type { SiteId } from "../base/ids.js";
+import type { PolicyStatus } from "../model/admin.js";
+import { rollbackOwed, runningPlan } from "../model/group.js";
+import { sharesOf } from "../model/together.js";
+import { type Decision, type Move, requireApproval, type Wanted } from "./approval.js";
+import { type PolicyInput, verdictOn, whyExcluded } from "./candidates.js";
+import { allEvidence, stay, switchTo } from "./decisions.js";
+import { degrading } from "./degraded.js";
+import { names } from "./evidence-text.js";
+import { decideAlone } from "./failover.js";
+import { planStanding } from "./plan-status.js";
+import { betterSites } from "./site-order.js";
+import { decideTogether, isPrimaryDown, membersOf } from "./together.js";
+
+/** What should be done with the group now. */
+export function decide(input: PolicyInput): Decision {
+  const { state } = input;
+  const plan = runningPlan(state);
+  if (plan !== null) return { kind: "stay", standing: planStanding(input, plan) };
+  const owed = rollbackOwed(state);
+  if (owed !== null) return rollBack(input, owed);
+  const wanted = wantedOf(input);
+  switch (state.mode) {
+    case "automatic":
+      return unlessPartnerAsks(input, wanted);
+    case "approve":
+      return requireApproval(input, wanted);
+    case "hold":
+      return held(input, wanted);
+  }
+}
+
+/** What status shows: why the group moves or stays at this moment. */
+export function standing(input: PolicyInput): PolicyStatus {
+  const decision = decide(input);
+  if (decision.kind !== "switch") return decision.standing;
+  return {
+    action: "switch",
+    code: decision.plan,
+    message: `${decision.plan} to ${decision.to}: ${decision.reason}`,
+    evidence: decision.evidence,
+    noteworthy: decision.plan === "failover" || decision.plan === "rollback",
+  };
+}
+
+/** Whether `decide` gives the same until the group or a verdict changes: neither time nor the views have a say. */
+export function isAtRest(input: PolicyInput): boolean {
+  const { group, state } = input;
+  const { status, site } = state.ticket;
+  if (status !== "held" || site === null || state.plan?.status !== "done" || state.proposal !== null)
+    return false;
+  const isUp = (one: SiteId): boolean => verdictOn(input, one).verdict === "up";
+  const mayReturn = (one: SiteId): boolean => isUp(one) && whyExcluded(input, one) === null;
+  if (input.partners?.every(isAtRest) === false) return false;
+  if (degrading(input, site).length > 0) return false;
+  return isUp(site) && (group.failback.kind === "manual" || !betterSites(input, site).some(mayReturn));
+}
+
+/** What policy wants, whether or not it may do it by itself. */
+export function wantedOf(input: PolicyInput): Wanted {
+  if (input.partners === undefined) return decideAlone(input);
+  const decision = decideTogether(input, decideAlone);
+  if (decision.kind === "wait") return stay(input, decision.code, decision.message);
+  if (decision.kind !== "move") return decision;
+  const { plan, to, movers } = decision;
+  const together = `${names(movers.map(({ group }) => group.id))} move together`;
+  const reason = movers.length > 1 ? `${decision.reason}; ${together}` : decision.reason;
+  const cause = membersOf(input).find(isPrimaryDown);
+  const moveOf = (mover: PolicyInput) => {
+    const move = switchTo(mover, plan, to, reason);
+    return cause === undefined || cause === mover
+      ? move
+      : { ...move, evidence: [...allEvidence(cause), ...move.evidence] };
+  };
+  const others = movers
+    .filter((one) => one !== input)
+    .map((one) => ({ ...moveOf(one), group: one.group.id }));
+  return { ...moveOf(input), ...(others.length === 0 ? {} : { others }) };
+}
+
+/** The groups of one move go back together, once all of their plans have ended. */
+function rollBack(input: PolicyInput, to: SiteId): Wanted {
+  const { state, partners = [] } = input;
+  const back = (member: PolicyInput, site: SiteId): Move => {
+    const { plan: failed, lastEpoch } = member.state;
+    const reason = `${failed?.kind ?? "the switch"} to ${failed?.to ?? "?"} (epoch ${failed?.epoch ?? lastEpoch}) ${failed?.aborted == null ? "failed" : "was stopped"}: ${failed?.endReason ?? ""}`;
+    return switchTo(member, "rollback", site, reason);
+  };
+  const shares = state.plan === null ? [] : sharesOf(state.plan, partners);
+  const running = shares.find(({ plan }) => plan.status === "running");
+  if (running !== undefined)
+    return stay(
+      input,
+      "partner_moves",
+      `it is rolled back together with ${running.plan.group}, whose switch has to end first`,
+    );
+  const others = partners.flatMap((one) => {
+    const site = rollbackOwed(one.state);
+    return site === null ? [] : [{ ...back(one, site), group: one.group.id }];
+  });
+  return { ...back(input, to), kind: "switch", ...(others.length === 0 ? {} : { others }) };
+}
+
+/** A move is not begun automatically if a person has to approve it for another of its groups. */
+function unlessPartnerAsks(input: PolicyInput, wanted: Wanted): Wanted {
+  if (wanted.kind === "stay") return wanted;
+  const asking = input.partners?.find(
+    ({ group, state }) => state.mode === "approve" && wanted.others?.some((move) => move.group === group.id),
+  );
+  if (asking === undefined) return wanted;
+  const message = `${wanted.plan} to ${wanted.to} waits for approval (\`pointsman approve ${asking.group.id}\`): ${wanted.reason}`;
+  return stay(input, "partner_blocks", message);
+}
+
+/** What a hold makes of a decision. */
+function held(input: PolicyInput, wanted: Wanted): Wanted {
+  const hold = `on hold (${input.state.holdReason ?? "no reason given"})`;
+  if (wanted.kind === "switch") {
+    return stay(
+      input,
+      "hold_blocks",
+      `${hold}; without the hold: ${wanted.plan} to ${wanted.to}: ${wanted.reason}`,
+    );
+  }
+  const { message, noteworthy } = wanted.standing;
+  return stay(input, noteworthy ? "hold_blocks" : "hold", `${hold}; ${message}`);
+}

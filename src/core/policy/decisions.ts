@@ -1,0 +1,57 @@
+/** Builds the decisions to stay and to switch, each with its evidence. */
+import type { SiteId } from "../base/ids.js";
+import { takenFrom } from "../model/group.js";
+import type { PlanKind } from "../model/state.js";
+import type { Wanted } from "./approval.js";
+import { type PolicyInput, verdictOn } from "./candidates.js";
+import { NOTEWORTHY, type PolicyCode } from "./codes.js";
+import { names, siteEvidence } from "./evidence-text.js";
+
+export function stay(input: PolicyInput, code: PolicyCode, message: string): Wanted {
+  return {
+    kind: "stay",
+    standing: {
+      action: "stay",
+      code,
+      message,
+      // A leader judges at every tick, and hardly ever does anybody read why all is well.
+      get evidence() {
+        return allEvidence(input);
+      },
+      noteworthy: NOTEWORTHY.has(code),
+    },
+  };
+}
+
+export function switchTo(
+  input: PolicyInput,
+  plan: PlanKind,
+  to: SiteId,
+  reason: string,
+): Extract<Wanted, { kind: "switch" }> {
+  return {
+    kind: "switch",
+    plan,
+    from: takenFrom(input.state.ticket, to),
+    to,
+    reason,
+    evidence: allEvidence(input),
+  };
+}
+
+export function allDown(input: PolicyInput): Wanted {
+  const { group, verdicts } = input;
+  const isReached = verdicts.some(({ targets }) => targets.some(({ verdict }) => verdict === "up"));
+  const lacks = verdicts.map(({ site, targets }) => {
+    const down = targets.filter(({ required, verdict }) => required && verdict === "down");
+    return `${site} lacks ${names(down.map(({ target }) => target.split("/").at(-1) ?? target))}`;
+  });
+  const why = isReached
+    ? `no site of ${group.id} has all that it needs, so nothing is moved: ${lacks.join("; ")}. Restore what one of them lacks`
+    : `a majority of the witnesses sees every site of ${group.id} down; their own network is the more likely cause, so nothing is moved`;
+  return stay(input, "all_down", why);
+}
+
+export function allEvidence(input: PolicyInput): string[] {
+  return input.group.sites.flatMap(({ site }) => siteEvidence(verdictOn(input, site), input.nowMs));
+}

@@ -1,0 +1,73 @@
+/** Explains why a group does not move. */
+import { majority } from "../model/config.js";
+import { isLastPlanFailed, runningPlan } from "../model/group.js";
+import { missingApproval } from "./approval.js";
+import { firstCandidate, isAllDown, type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";
+import { decide, wantedOf } from "./decide.js";
+import { duration, names } from "./evidence-text.js";
+import { budgetLeftMs, describeBudget, holdDownLeftMs, whyUngated } from "./limits.js";
+import { describePlan } from "./plan-status.js";
+import { failbackObstacles } from "./planned-moves.js";
+import { otherSites } from "./site-order.js";
+
+/** What would have to change for the group to move by itself, one line each; empty when it is about to. */
+export function explainMissing(input: PolicyInput): readonly string[] {
+  const { config, group, state } = input;
+  const plan = runningPlan(state);
+  if (plan !== null) return [`the running plan has to end: ${describePlan(plan)}`];
+  const decision = decide(input);
+  if (decision.kind === "switch") return [];
+  const lines: string[] = [];
+  if (input.partners !== undefined) {
+    const others = names(input.partners.map((one) => one.group.id));
+    lines.push(
+      `it moves together with ${others}, so it also moves when they fail, and only where they can: ${decision.standing.message}`,
+    );
+  }
+  if (state.mode === "hold")
+    lines.push(`a person has to resume the group: on hold (${state.holdReason ?? "no reason given"})`);
+  const primary = state.ticket.status === "held" && !isLastPlanFailed(state) ? state.ticket.site : null;
+  const verdict = primary === null ? null : verdictOn(input, primary);
+  if (verdict !== null && verdict.verdict !== "down") {
+    const needed = `${majority(config)} of ${config.witnesses.length} witnesses have to see one required target of ${verdict.site} down`;
+    const counts = verdict.targets
+      .filter((target) => target.required)
+      .map((target) => `${target.target} ${target.down.length}`);
+    lines.push(`${needed}; now: ${counts.length === 0 ? "no target is judged" : counts.join(", ")}`);
+  }
+  if (primary !== null && holdDownLeftMs(input) > 0) {
+    lines.push(`the hold-down has to end, in ${duration(holdDownLeftMs(input))}`);
+  }
+  if (primary !== null && budgetLeftMs(input) > 0) lines.push(`${describeBudget(input)}`);
+  lines.push(
+    ...missingApproval(decision.kind === "propose" ? { ...decision, rejected: null } : state.proposal),
+  );
+  const first = state.ticket.site === null && !isLastPlanFailed(state) ? wantedOf(input) : null;
+  if (first?.kind === "stay") lines.push(first.standing.message);
+  const { code } = decision.standing;
+  if (
+    code === "failover_waits" ||
+    code === "primary_degraded" ||
+    (isLastPlanFailed(state) && code === "primary_unknown")
+  )
+    lines.push(decision.standing.message);
+  const ungated = whyUngated(input);
+  if (ungated !== null) lines.push(ungated);
+  const { site, passed } = firstCandidate(input, otherSites(input, primary));
+  if (site === null && first === null) lines.push(...passed.map((line) => `a candidate is needed: ${line}`));
+  const unfit = otherSites(input, primary).find(
+    (other) => whyNotUp(input, other, group.stabilityMs) === null && whyUnfit(input, other) !== null,
+  );
+  if (site === null && first === null && unfit !== undefined)
+    lines.push(
+      `or a person takes responsibility for its data: \`pointsman switchover ${group.id} --to ${unfit} --despite-checks\``,
+    );
+  if (isAllDown(input))
+    lines.push(
+      "a majority has to see some site up: all look down, and the witnesses' own network is the more likely cause",
+    );
+  if (primary !== null && verdict?.verdict === "up" && group.failback.kind === "automatic") {
+    for (const line of failbackObstacles(input, primary)) lines.push(`for a failback: ${line}`);
+  }
+  return lines;
+}

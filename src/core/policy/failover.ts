@@ -1,0 +1,95 @@
+/** Policy for a group that moves alone: follow the primary's verdict, and recover from a failed switch. */
+import type { SiteId } from "../base/ids.js";
+import { isLastPlanFailed } from "../model/group.js";
+import type { Wanted } from "./approval.js";
+import { firstCandidate, isAllDown, isHeardSince, type PolicyInput, verdictOn } from "./candidates.js";
+import { allDown, stay, switchTo } from "./decisions.js";
+import { duration, siteBecause } from "./evidence-text.js";
+import { firstGrant, unplaced } from "./first-grant.js";
+import { budgetLeftMs, describeBudget, holdDownLeftMs, whyUngated } from "./limits.js";
+import { placementOf } from "./placement.js";
+import { primaryUp } from "./planned-moves.js";
+import { otherSites } from "./site-order.js";
+
+/** The same of a group that moves alone. */
+export function decideAlone(input: PolicyInput): Wanted {
+  const wanted = decideFreely(input);
+  if (wanted.kind === "stay") return wanted;
+  const why = wanted.from === null ? null : whyUngated(input);
+  if (why !== null) return stay(input, "agents_missing", why);
+  const { site } = input.state.ticket;
+  if (
+    wanted.plan !== "failover" ||
+    site === null ||
+    site === wanted.to ||
+    isHeardSince(input, wanted.to, site)
+  )
+    return wanted;
+  const doubt = `site ${site} is down, and site ${wanted.to} has not answered a majority since that began; one cause may have hit both`;
+  return stay(input, "failover_waits", doubt);
+}
+
+function decideFreely(input: PolicyInput): Wanted {
+  const { ticket } = input.state;
+  if (isLastPlanFailed(input.state) || ticket.status === "revoked") return settle(input);
+  if (ticket.site === null) return firstGrant(input);
+  const verdict = verdictOn(input, ticket.site);
+  if (verdict.verdict === "up") return primaryUp(input, ticket.site);
+  if (verdict.verdict === "down") return primaryDown(input, ticket.site);
+  return stay(
+    input,
+    "primary_unknown",
+    `site ${ticket.site} is primary, and no majority agrees on whether it is up or down (${siteBecause(verdict)}); nothing moves until one does`,
+  );
+}
+
+function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
+  if (isAllDown(input)) return allDown(input);
+  const down = `site ${primary} is primary and down (${siteBecause(verdictOn(input, primary))})`;
+  const leftMs = holdDownLeftMs(input);
+  if (leftMs > 0) {
+    return stay(
+      input,
+      "hold_down",
+      `${down}; the last switch was ${duration(input.group.holdDownMs - leftMs)} ago, and the hold-down ends in ${duration(leftMs)}`,
+    );
+  }
+  if (budgetLeftMs(input) > 0) return stay(input, "budget_spent", `${down}; ${describeBudget(input)}`);
+  const { site, passed } = firstCandidate(input, otherSites(input, primary));
+  if (site === null)
+    return stay(
+      input,
+      "no_candidate",
+      `${down}, and no site can take over: ${passed.join("; ") || "there is no other"}`,
+    );
+  return switchTo(input, "failover", site, [down, ...passed, `site ${site} is up and stable`].join("; "));
+}
+
+/** The last plan failed for good and left the ticket where it was: go on with the best candidate. */
+function settle(input: PolicyInput): Wanted {
+  const { plan, ticket } = input.state;
+  if (isAllDown(input)) return allDown(input);
+  const failed = `the ${plan?.kind ?? "switch"} to ${plan?.to ?? "?"} (epoch ${plan?.epoch ?? input.state.lastEpoch}) failed`;
+  const holder = ticket.status === "held" ? ticket.site : null;
+  if (holder !== null && !input.state.failedSites.includes(holder)) {
+    const verdict = verdictOn(input, holder);
+    const held = `${failed}, and site ${holder} still holds the ticket`;
+    if (verdict.verdict === "up") return switchTo(input, "failover", holder, `${held} and is up`);
+    if (verdict.verdict === "unknown") {
+      const why = `${held}; no majority agrees on whether it is up or down (${siteBecause(verdict)}), and nothing moves until one does`;
+      return stay(input, "primary_unknown", why);
+    }
+  }
+  const placement = ticket.site === null ? placementOf(input) : null;
+  if (placement !== null && placement.kind !== "order") return unplaced(input, placement);
+  // Whoever had the ticket last comes first, taken from it or not: it serves still, or its data are the newest.
+  const order = placement?.sites ?? [
+    ...(ticket.site === null ? [] : [ticket.site]),
+    ...otherSites(input, ticket.site),
+  ];
+  const { site, passed } = firstCandidate(input, order);
+  if (site === null)
+    return stay(input, "no_candidate", `${failed}, and no site can take over: ${passed.join("; ")}`);
+  const kind = ticket.site === null ? "initial" : "failover";
+  return switchTo(input, kind, site, [failed, ...passed, `site ${site} is up and stable`].join("; "));
+}

@@ -1,0 +1,43 @@
+/** What blocks a switch whatever its target: the hold-down, the budget, and agents that have never run. */
+import { isUngated } from "../model/lease.js";
+import type { PolicyInput } from "./candidates.js";
+import { duration, names } from "./evidence-text.js";
+
+/** How much of the hold-down is left; 0 when it has passed or there was no switch. Unit: ms. */
+export function holdDownLeftMs(input: PolicyInput): number {
+  const { lastSwitchAtMs } = input.state;
+  return lastSwitchAtMs === null ? 0 : Math.max(0, lastSwitchAtMs + input.group.holdDownMs - input.nowMs);
+}
+
+/**
+ * When the budget of automatic switches lets the next one come; 0: now. The oldest of a full budget has to be older
+ * than its span. What a person approves costs none. Unit: ms from now.
+ */
+export function budgetLeftMs({ group: { budget }, state, nowMs }: PolicyInput): number {
+  const oldestMs = budget === undefined ? undefined : state.automaticAtMs?.at(-budget.switches);
+  return budget === undefined || oldestMs === undefined || state.mode === "approve"
+    ? 0
+    : Math.max(0, oldestMs + budget.withinMs - nowMs);
+}
+
+/** The hold-down and the budget, while they stop automatic switches; one line each. */
+export function limitsOf(input: PolicyInput): string[] {
+  const leftMs = holdDownLeftMs(input);
+  return [
+    ...(leftMs > 0 ? [`the hold-down ends in ${duration(leftMs)}`] : []),
+    ...(budgetLeftMs(input) > 0 ? [describeBudget(input)] : []),
+  ];
+}
+
+/** Why a spent budget lets no automatic switch through, and until when. */
+export function describeBudget(input: PolicyInput): string {
+  const { switches = 0, withinMs = 0 } = input.group.budget ?? {};
+  return `the limit of ${switches} automatic switches in ${duration(withinMs)} is reached: the next one is possible in ${duration(budgetLeftMs(input))}, or after \`pointsman resume ${input.group.id}\``;
+}
+
+/** What has to be done before the ticket can be taken from a site that served before it had agents; null: nothing. */
+export function whyUngated({ group, state: { ticket } }: PolicyInput): string | null {
+  if (!isUngated(group, ticket) || ticket.site === null) return null;
+  const agents = names(ticket.ungated?.agents ?? []);
+  return `site ${ticket.site} cannot be stopped from serving before all of its agents have run: start its agents (${agents}), or take them out of the configuration again (with \`fence: agent\`, if the site has no others)`;
+}

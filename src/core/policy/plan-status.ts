@@ -1,0 +1,38 @@
+/** Describes a running plan, for status and for refusals. */
+import type { PolicyStatus } from "../model/admin.js";
+import { currentStep } from "../model/group.js";
+import type { Plan, StepRecord } from "../model/state.js";
+import { awaitedBy } from "../model/together.js";
+import type { PolicyInput } from "./candidates.js";
+import type { PolicyCode } from "./codes.js";
+import { duration } from "./evidence-text.js";
+
+export function planStanding(input: PolicyInput, plan: Plan): PolicyStatus {
+  const awaited = awaitedBy(input.config, { state: input.state, plan }, input.partners ?? []);
+  return {
+    action: "plan",
+    code: "plan_running" satisfies PolicyCode,
+    message: `${describePlan(plan)}${awaited === null ? "" : `, when ${awaited}`}; begun ${duration(input.nowMs - plan.startedAtMs)} ago, because ${plan.reason}`,
+    evidence: plan.evidence,
+    noteworthy: false,
+  };
+}
+
+/** How a step stands, after its name. */
+const STEP_STATUS: { readonly [Status in StepRecord["status"]]: string } = {
+  pending: "is next",
+  begun: "is running",
+  done: "is done",
+  failed: "has failed",
+  unknown: "ended with an unknown outcome",
+  skipped: "was skipped",
+};
+
+export function describePlan(plan: Plan): string {
+  const step = currentStep(plan);
+  const at =
+    step === null
+      ? "all steps are finished"
+      : `step ${step.step} ${STEP_STATUS[step.status]}${step.attempt === 0 ? "" : `, attempt ${step.attempt}`}${step.by === null ? "" : `, by ${step.by}`}`;
+  return `${plan.kind} of ${plan.group} to ${plan.to} (epoch ${plan.epoch}) is under way: ${at}`;
+}

@@ -1,0 +1,92 @@
+/** Automatic moves while the primary is up: away from a degraded site, and failback. */
+import type { SiteId } from "../base/ids.js";
+import type { Wanted } from "./approval.js";
+import { type PolicyInput, verdictOn, whyNotCandidate } from "./candidates.js";
+import { stay, switchTo } from "./decisions.js";
+import { whyDegraded, whyNotHealthy } from "./degraded.js";
+import { duration } from "./evidence-text.js";
+import { budgetLeftMs, holdDownLeftMs, limitsOf } from "./limits.js";
+import { betterSites, otherSites } from "./site-order.js";
+
+export function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
+  const why = whyDegraded(input, primary);
+  if (why === null) return failBack(input, primary);
+  const degraded = `site ${primary} is primary and degraded: ${why}`;
+  const judged = otherSites(input, primary).map((site) => ({
+    site,
+    flaw:
+      whyNoPlannedMove(input, site, input.group.stabilityMs) ?? whyNotHealthy(input, site, primary, "better"),
+  }));
+  const to = judged.find(({ flaw }) => flaw === null)?.site;
+  const limits = limitsOf(input);
+  if (to !== undefined && limits.length === 0)
+    return switchTo(input, "switchover", to, `${degraded}; site ${to} is healthier`);
+  const back = failBack(input, primary);
+  if (back.kind === "switch") return back;
+  const obstacles = to === undefined ? judged.map(({ site, flaw }) => `site ${site} ${flaw}`) : limits;
+  return stay(input, "primary_degraded", [degraded, ...obstacles].join("; "));
+}
+
+function failBack(input: PolicyInput, primary: SiteId): Wanted {
+  const { failback } = input.group;
+  const better = betterSites(input, primary);
+  if (failback.kind === "manual" || better.length === 0) {
+    return stay(input, "primary_up", `site ${primary} is primary and up`);
+  }
+  const upForMs = Math.max(failback.afterMs, input.group.stabilityMs);
+  const ready = better.find((site) => whyNoFailback(input, site, primary, upForMs) === null);
+  const isAllowed = holdDownLeftMs(input) === 0 && budgetLeftMs(input) === 0;
+  if (ready !== undefined && isAllowed && awaitedWindows(input).length === 0) {
+    return switchTo(
+      input,
+      "failback",
+      ready,
+      `site ${ready} has a higher priority than ${primary}, and has been up for ${duration(upForMs)} or longer`,
+    );
+  }
+  return stay(
+    input,
+    "failback_waits",
+    `site ${primary} is primary and up; no failback yet: ${failbackObstacles(input, primary).join("; ")}`,
+  );
+}
+
+function whyNoFailback(input: PolicyInput, site: SiteId, primary: SiteId, upForMs: number): string | null {
+  return whyNoPlannedMove(input, site, upForMs) ?? whyNotHealthy(input, site, primary, "as good");
+}
+
+/**
+ * Why policy begins no planned move to `site` now, as the end of a sentence that begins with its name; null: it may.
+ * One that failed in its precheck blames no site, so without a pause it would be repeated without end.
+ */
+function whyNoPlannedMove(input: PolicyInput, site: SiteId, upForMs: number): string | null {
+  const { group, state, nowMs } = input;
+  const { plannedFault } = verdictOn(input, site);
+  const pauseMs =
+    state.plan?.kind === "rollback" ? (state.plan.endedAtMs ?? 0) + group.holdDownMs - nowMs : 0;
+  return (
+    whyNotCandidate(input, site, upForMs) ??
+    (plannedFault === undefined ? null : `cannot be switched to (${plannedFault})`) ??
+    (pauseMs > 0 ? `has to wait ${duration(pauseMs)} more, since the last switch was rolled back` : null)
+  );
+}
+
+/** Why no failback from `primary` happens now, one line each. */
+export function failbackObstacles(input: PolicyInput, primary: SiteId): string[] {
+  const { failback, stabilityMs } = input.group;
+  const upForMs = failback.kind === "automatic" ? Math.max(failback.afterMs, stabilityMs) : 0;
+  const lines = betterSites(input, primary).flatMap((site) => {
+    const why = whyNoFailback(input, site, primary, upForMs);
+    return why === null ? [] : [`site ${site} ${why}`];
+  });
+  lines.push(...limitsOf(input));
+  const windows = awaitedWindows(input);
+  if (windows.length > 0) lines.push(`it may begin only within ${windows.join(" or ")}`);
+  return lines;
+}
+
+/** The windows of which one has to open for a failback; none while it may begin. */
+function awaitedWindows({ group: { failback }, openWindows = [] }: PolicyInput): readonly string[] {
+  const windows = (failback.kind === "automatic" && failback.within) || [];
+  return windows.some((one) => openWindows.includes(one)) ? [] : windows;
+}

@@ -1,0 +1,119 @@
+/** Validates an operator's request for a switchover, or approval of a proposal. */
+import type { SiteId } from "../base/ids.js";
+import type { PlanRefusal, PlanRemedy } from "../model/admin.js";
+import type { RefusalCode } from "../model/code.js";
+import { isLastPlanFailed, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
+import { judgeAnswer } from "./approval.js";
+import { type PolicyInput, verdictOn, whyNotUp, whyUnable, whyUnfit } from "./candidates.js";
+import { wantedOf } from "./decide.js";
+import { allEvidence } from "./decisions.js";
+import { names } from "./evidence-text.js";
+import { whyUngated } from "./limits.js";
+import { describePlan } from "./plan-status.js";
+
+/** A switchover that may begin. `despite`: what the site does not pass, and the person answers for; null: nothing. */
+interface Allowed {
+  readonly from: SiteId | null;
+  readonly evidence: readonly string[];
+  readonly despite: string | null;
+}
+
+type Refused = { readonly kind: "refused" } & Required<PlanRefusal>;
+
+/** As `judgeOwnSwitchover`, for the group and those that move with it. `others`: those that are not at `to` yet. */
+export function judgeSwitchover(
+  input: PolicyInput,
+  to: SiteId,
+  despiteChecks = false,
+):
+  | ({ readonly kind: "ok"; readonly others?: readonly (Allowed & { readonly group: string })[] } & Allowed)
+  | Refused {
+  const own = judgeOwnSwitchover(input, to, despiteChecks);
+  if (own.kind === "refused" || input.partners === undefined) return own;
+  const others: (Allowed & { readonly group: string })[] = [];
+  for (const partner of input.partners) {
+    const judged = judgeOwnSwitchover(partner, to, despiteChecks);
+    if (judged.kind === "ok") others.push({ ...judged, group: partner.group.id });
+    else if (judged.code !== "already_primary")
+      return {
+        ...judged,
+        message: `${input.group.id} moves together with ${partner.group.id}, which cannot move: ${judged.message}`,
+      };
+  }
+  return { ...own, others };
+}
+
+/**
+ * Whether a person may switch the group over to `to` now. Neither hold nor hold-down stops a person, nor a failure of
+ * that site in the past; a running plan, and a site that is not up and stable, do. The present primary is refused
+ * unless its last switch failed or the names point elsewhere: then the switchover repairs it.
+ */
+export function judgeOwnSwitchover(
+  input: PolicyInput,
+  to: SiteId,
+  despiteChecks = false,
+): ({ readonly kind: "ok" } & Allowed) | Refused {
+  const { group, state } = input;
+  const refuse = (code: RefusalCode, remedy: PlanRemedy, message: string) =>
+    ({ kind: "refused", code, remedy, message }) as const;
+  if (!group.sites.some(({ site }) => site === to)) {
+    return refuse(
+      "unknown_site",
+      "repair",
+      `group ${group.id} has no site ${to}; it has ${names(group.sites.map(({ site }) => site))}`,
+    );
+  }
+  const plan = runningPlan(state);
+  if (plan !== null) return refuse("plan_running", "wait", `${describePlan(plan)}; wait until it has ended`);
+  const owed = rollbackOwed(state);
+  if (owed !== null)
+    return refuse(
+      "plan_running",
+      "wait",
+      `a rollback of ${group.id} to ${owed} is about to begin; wait until it has ended`,
+    );
+  const { ticket, routed } = state;
+  const settled = !isLastPlanFailed(state) && (routed === null || routed.site === to);
+  if (ticket.status === "held" && ticket.site === to && settled) {
+    return refuse(
+      "already_primary",
+      "repair",
+      `site ${to} is primary of ${group.id} already, epoch ${ticket.epoch}`,
+    );
+  }
+  const ungated = ticket.site === to ? null : whyUngated(input);
+  if (ungated !== null) return refuse("not_eligible", "repair", ungated);
+  const why = whyNotUp(input, to, group.stabilityMs);
+  if (why !== null) {
+    const remedy = verdictOn(input, to).verdict === "up" ? "wait" : "repair";
+    return refuse("not_eligible", remedy, `site ${to} ${why}; wait until it is up and stable`);
+  }
+  const unfit = whyUnfit(input, to);
+  if (unfit !== null && !despiteChecks)
+    return refuse(
+      "not_eligible",
+      "despite_checks",
+      `site ${to} ${unfit}; repair that, or add --despite-checks if you take responsibility for its data`,
+    );
+  const unable = ticket.site === to ? null : whyUnable(input, to);
+  if (unable !== null && !despiteChecks)
+    return refuse(
+      "not_eligible",
+      "despite_checks",
+      `site ${to} ${unable}; repair that, or add --despite-checks to try anyway`,
+    );
+  return { kind: "ok", from: takenFrom(ticket, to), evidence: allEvidence(input), despite: unfit ?? unable };
+}
+
+/** What a person's word on a proposal would do now: approve it as it stands, or why that is refused. */
+export function judgeApproval(input: PolicyInput, to: SiteId | null): ReturnType<typeof judgeAnswer> {
+  const { state } = input;
+  const plan = runningPlan(state);
+  if (plan !== null)
+    return {
+      kind: "refused",
+      code: "plan_running",
+      message: `${describePlan(plan)}; wait until it has ended`,
+    };
+  return judgeAnswer(input, to, wantedOf(input));
+}

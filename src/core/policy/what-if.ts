@@ -1,0 +1,76 @@
+/** Predicts what policy would do if the primary failed now, for the readiness report. */
+import type { SiteId } from "../base/ids.js";
+import { workingMode } from "../model/group.js";
+import type { TargetVerdict } from "../model/observation.js";
+import { firstCandidate, type PolicyInput, unseenWithout, whyNotUp } from "./candidates.js";
+import type { PolicyCode } from "./codes.js";
+import { wantedOf } from "./decide.js";
+import { duration } from "./evidence-text.js";
+import { budgetLeftMs, describeBudget, holdDownLeftMs, whyUngated } from "./limits.js";
+import { otherSites } from "./site-order.js";
+import { jointInput } from "./together.js";
+
+/** What keeps the policy from a switch. `passes`: time alone ends it. */
+export interface Hindrance {
+  readonly code: PolicyCode;
+  readonly message: string;
+  readonly passes: boolean;
+}
+
+interface Successor {
+  readonly to: SiteId | null;
+  readonly hindrance: Hindrance | null;
+  /** A preferred standby that may be stable by the time at which a failure is noticed, and is then chosen instead. */
+  readonly next?: SiteId;
+}
+
+/**
+ * What `decide` would do if `primary`, which holds the ticket, were down now and the group not on hold. `to`: the site
+ * that would take over, at once or when a hindrance has passed. `unseen`: a target of that site which no majority
+ * would see up if the witnesses at `primary` failed too. `noticedMs`: how long a failure may take to be noticed.
+ */
+export function ifPrimaryFailed(
+  input: PolicyInput,
+  primary: SiteId,
+  noticedMs: number,
+): Successor & { readonly unseen?: TargetVerdict } {
+  const found = successorOf(input, primary, noticedMs);
+  const whole = input.partners === undefined ? input : jointInput(input);
+  const unseen = found.to === null ? undefined : unseenWithout(whole, found.to, primary);
+  return unseen === undefined ? found : { ...found, unseen };
+}
+
+function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId, noticedMs: number): Successor {
+  const { group, state, verdicts, partners } = input;
+  const own: PolicyInput = {
+    ...input,
+    ...(partners === undefined ? {} : { partners: partners.map(({ heard: _, ...partner }) => partner) }),
+    state: { ...state, mode: workingMode(group), proposal: null },
+    verdicts: verdicts.map((one) => (one.site === primary ? { ...one, verdict: "down", targets: [] } : one)),
+  };
+  const wanted = wantedOf(own);
+  const now = partners === undefined ? own : jointInput(own);
+  const choiceAt = (nowMs: number) => firstCandidate({ ...now, nowMs }, otherSites(now, primary));
+  if (wanted.kind === "switch") {
+    const next = choiceAt(now.nowMs + noticedMs).site;
+    const isSame = next === null || next === wanted.to || next === choiceAt(now.nowMs).site;
+    return { to: wanted.to, hindrance: null, ...(isSame ? {} : { next }) };
+  }
+  const { code, message } = wanted.standing;
+  if (code === "partner_moves" || code === "partner_blocks")
+    return { to: null, hindrance: { code, message, passes: code === "partner_moves" } };
+  const { site: to, passed } = choiceAt(Number.POSITIVE_INFINITY);
+  const hindered = (code: PolicyCode, message: string, passes: boolean) => ({
+    to,
+    hindrance: { code, message, passes },
+  });
+  if (to === null) return hindered("no_candidate", passed.join("; ") || "there is no other site", false);
+  const ungated = whyUngated(now);
+  if (ungated !== null) return hindered("agents_missing", ungated, false);
+  // It can last for a day, which nobody should wait for unawares.
+  if (budgetLeftMs(now) > 0) return hindered("budget_spent", describeBudget(now), false);
+  const leftMs = holdDownLeftMs(now);
+  if (leftMs > 0)
+    return hindered("hold_down", `the hold-down after the last switch ends in ${duration(leftMs)}`, true);
+  return hindered("no_candidate", `site ${to} ${whyNotUp(now, to, group.stabilityMs)}`, true);
+}
