@@ -1,12 +1,12 @@
 /**
- * The holder of leases on one host. `step` is synchronous and deterministic, as the witness's is.
+ * The holder of leases on one host. Like the witness's, its `step` is synchronous and deterministic.
  *
- * It reports to every witness what it holds and wants, and follows the leader's replies: it asks for leases (gate.ts),
- * runs the hooks that plans wait for (orders.ts), and releases. No safety rests on its speed: what it holds ends in the
- * kernel by itself, whatever becomes of this process. docs/protocol.md has the proof.
+ * It reports to every witness what it holds and wants, and follows the leader's replies: it requests leases (gate.ts),
+ * runs the hooks that plans wait for (orders.ts), and releases. Safety does not depend on its speed: its leases expire
+ * in the kernel, whatever happens to this process. docs/protocol.md has the proof.
  *
- * Invariants: an epoch is on disk before anything is asked for or done under it; nothing that comes from a lower epoch
- * is obeyed, also after a restart; after a start everything is shut before anything is asked for.
+ * Invariants: an epoch is on disk before anything is requested or done under it; nothing from a lower epoch is obeyed,
+ * even after a restart; after a start, every gate is closed before any lease is requested.
  */
 import { assert, assertNever } from "../base/assert.js";
 import { type Epoch, epoch, type LogIndex, logIndex, type SiteId } from "../base/ids.js";
@@ -23,20 +23,20 @@ import { Watches, type WatchRule } from "./watches.js";
 export interface HolderOptions {
   /** Its name in the configuration. */
   readonly agent: string;
-  /** Where its host stands. */
+  /** The site of its host. */
   readonly site: SiteId;
-  /** Random number of this process: another one after each start. */
+  /** A random number that identifies this run of the process. */
   readonly incarnation: number;
-  /** The groups that it can hold something of. */
+  /** The groups for which it can hold a lease. */
   readonly groups: readonly string[];
-  /** By group: what served it on this host when the process began, in words. */
+  /** By group: a description of what was serving it on this host when the process started. */
   readonly found?: Readonly<Record<string, string>>;
   /** By group: the processes that it needs here. Absent: none. */
   readonly watches?: Readonly<Record<string, readonly WatchRule[]>>;
 }
 
-/** What people see of one group at this host. */
-export interface GateStanding {
+/** The status of one group on this host, for display. */
+export interface GateStatus {
   readonly group: string;
   /** The epoch under which traffic is let in; null: shut. */
   readonly serving: Epoch | null;
@@ -44,22 +44,22 @@ export interface GateStanding {
   readonly trouble: string | null;
 }
 
-/** A group of which this host may hold the ticket. */
+/** A group whose ticket this host may hold. */
 interface HeldGroup {
   readonly id: string;
   readonly gate: Gate;
   readonly orders: Orders;
   readonly watches: Watches;
   memory: GroupMemory;
-  /** What of it is on disk. */
+  /** The part of `memory` that is on disk. */
   durable: GroupMemory;
-  /** The witnesses' state is from before what this host saw; there was a warning. */
+  /** The witnesses' state is older than what this host has seen; a warning was issued. */
   isRefusing: boolean;
-  /** The configuration lists this agent at another site than its own; there was a warning. */
+  /** The configuration lists this agent at a site other than its own; a warning was issued. */
   isMisplaced: boolean;
   /** What the leader last ordered; obeyed when the highest epoch is on disk. */
   ordered: readonly Order[];
-  /** The epoch that was served under and is over: its hook runs when the gate is shut. */
+  /** An epoch that this host served under and that has ended: `demote` runs once the gate is closed. */
   ended: Epoch | null;
   /** What the last preflight check found. */
   faults: readonly HostFault[];
@@ -67,9 +67,9 @@ interface HeldGroup {
 
 const NONE: Epoch = epoch(0);
 const NOTHING: GroupMemory = { seen: NONE, own: NONE };
-/** A machine that slept for longer has shut its gates: what the others did meanwhile is not known here. */
-const NAP_MS = 50;
-/** A gate that cannot be shut within this time of a stop shuts by itself. */
+/** After a longer suspend the gates are closed, because this host cannot know what happened meanwhile. */
+const SUSPEND_MAX_MS = 50;
+/** How long a stop waits for the gates to close; after that they are left to expire. */
 const STOP_PATIENCE_MS = 3_000;
 
 export class Holder {
@@ -83,7 +83,7 @@ export class Holder {
   private writes = 0;
   /** What each write under way will have made durable. */
   private readonly writing = new Map<number, Memory>();
-  /** The newest state of the log that was heard of. */
+  /** The highest log index seen in a reply. */
   private heardIndex: LogIndex = logIndex(0);
   private reportedAtMonoMs = Number.NEGATIVE_INFINITY;
   private stoppingUntilMonoMs: number | null = null;
@@ -101,8 +101,8 @@ export class Holder {
     return { id, gate, orders, watches, memory, durable: memory, ...nothing };
   }
 
-  /** What people see, by group. */
-  get standing(): readonly GateStanding[] {
+  /** The status of each group, for display. */
+  get standing(): readonly GateStatus[] {
     return this.groups.map(({ id, gate, memory }) => ({
       group: id,
       serving: gate.serving(this.monoMs),
@@ -111,7 +111,7 @@ export class Holder {
     }));
   }
 
-  /** Takes one input; returns what is to be done, in order. */
+  /** Processes one input and returns the effects to perform, in order. */
   step(input: AgentInput): AgentEffect[] {
     if (this.isHalted) return [];
     this.onInput(input);
@@ -151,7 +151,7 @@ export class Holder {
     }
   }
 
-  /** Whatever was open before a restart is shut before anything else; the kernel would do it too, later. */
+  /** First closes whatever was open before a restart; the kernel would do so too, but later. */
   private onRestored({ monoMs, memory }: Extract<AgentInput, { kind: "restored" }>): void {
     assert(this.groups.length === 0, "restored twice");
     this.monoMs = monoMs;
@@ -160,11 +160,11 @@ export class Holder {
   }
 
   private onTick(monoMs: number, asleepMs: number): void {
-    const napMs = asleepMs - (this.asleepMs ?? asleepMs);
+    const suspendedMs = asleepMs - (this.asleepMs ?? asleepMs);
     this.asleepMs = asleepMs;
     this.monoMs = monoMs;
-    if (napMs <= NAP_MS) return;
-    this.closeAll(`the machine slept for ${Math.round(napMs)} ms`);
+    if (suspendedMs <= SUSPEND_MAX_MS) return;
+    this.closeAll(`the machine slept for ${Math.round(suspendedMs)} ms`);
   }
 
   private onChecked(id: string, faults: readonly HostFault[]): void {
@@ -194,8 +194,8 @@ export class Holder {
   }
 
   /**
-   * A new configuration may give this agent to another site while its host still stands here, and the witnesses ask for
-   * its site only when it connects: nothing is held here of a ticket that is another site's.
+   * A new configuration may assign this agent to another site although its host has not moved, and the witnesses check
+   * its site only when it connects. This host never holds another site's ticket.
    */
   private placed(group: HeldGroup, reply: AgentGroupReply): AgentGroupReply {
     const { agent, site } = this.options;
@@ -212,9 +212,9 @@ export class Holder {
     const { seen, own } = group.memory;
     const isPast = reply.held !== null && reply.held < seen;
     if (isPast !== group.isRefusing) this.refuse(group, isPast ? reply.held : null);
-    // Early, so that the write is done when the grant comes. A host that holds the ticket gets no such notice.
+    // Persist early, so that the write is done when the grant arrives. The ticket's holder gets no such notice.
     const coming = reply.held === null ? (reply.coming ?? NONE) : NONE;
-    // An epoch that is over stays over, also if the witnesses are restored to a state in which it was not.
+    // An ended epoch stays ended, even if the witnesses are restored to an earlier state.
     const next = reply.over === NONE ? NONE : reply.over + 1;
     const mine = isPast ? NONE : (reply.held ?? coming);
     group.memory = { seen: epoch(Math.max(seen, mine, next)), own: epoch(Math.max(own, mine)) };
@@ -223,8 +223,8 @@ export class Holder {
   }
 
   /**
-   * Hooks wait for what must come before them: the epoch on disk, the gate shut. A host that becomes primary again has
-   * nothing to undo; any other one undoes its last epoch before it does anything for the next one.
+   * Hooks wait until the epoch is on disk and the gate is closed. A host that becomes primary again has nothing to
+   * undo; any other host undoes its last epoch before it does anything for the next one.
    */
   private runHooks(group: HeldGroup): void {
     const { gate, orders, memory, durable } = group;
@@ -246,7 +246,7 @@ export class Holder {
     if (memory.own !== NONE && isUndone) group.memory = { ...memory, own: NONE };
   }
 
-  /** The witnesses say that an epoch from the past is held here: their state was restored from a backup. */
+  /** The witnesses say that this host holds an outdated epoch: their state was restored from a backup. */
   private refuse(group: HeldGroup, past: Epoch | null): void {
     group.isRefusing = past !== null;
     this.context.isReportDue = true;
@@ -310,7 +310,7 @@ export class Holder {
     isRefusing,
     faults,
   }: HeldGroup): AgentGroupReport {
-    // After its first epoch whatever a former incarnation left was Pointsman's own.
+    // After the first epoch, anything left by an earlier incarnation is Pointsman's own.
     const found = seen === NONE ? lookup(this.options.found ?? {}, id) : undefined;
     return {
       ...(found === undefined ? {} : { found }),

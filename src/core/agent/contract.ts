@@ -1,33 +1,33 @@
 /**
  * The whole contract between the pure holder of leases and its host: two closed unions.
  *
- * The gate of a group has two **slots**. Each slot has a timer in the kernel, which runs without any process, and a
- * door. Traffic passes while some slot's door is open *and* that slot's timer runs. `arm` starts the timer of a slot
- * whose door is shut; `open` opens that door without touching the timer, and shuts the other slot's. So a lease's time
- * begins before the lease is asked for, and a program that is stopped between any two system calls can never open late:
- * what it then opens has run out.
+ * The gate of a group has two **slots**. Each slot has a door, and a kernel timer that runs without any process.
+ * Traffic passes while some slot's door is open *and* that slot's timer runs. `arm` starts the timer of a slot whose
+ * door is closed; `open` opens that door without touching the timer, and closes the other slot's. So a lease's time
+ * starts before the lease is requested, and a program paused between any two system calls can never open late: the slot
+ * that it then opens has already expired.
  *
- * The timer must not be longer in true time because the machine was suspended meanwhile: where the kernel's own timers
- * stand still during sleep, a second condition that does not (such as nftables' `meta time`) has to close the gate too.
+ * Suspending the machine must not extend the timer in real time. If the kernel's timers stop during suspend, a second
+ * condition that keeps counting (such as nftables' `meta time`) must close the gate too.
  *
- * Order: `arm`, `open` and `close` of one group are performed one after the other, in the order in which they were
- * given, each answered by `performed`. Every one may be repeated and is whole in itself.
+ * Ordering: the `arm`, `open` and `close` effects of one group are performed one at a time, in the order given, and
+ * each is answered by `performed`. Each is self-contained and may be repeated.
  */
 import type { Epoch } from "../base/ids.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { HostFault } from "../model/readiness.js";
 import type { PlanKind, StepOutcome } from "../model/state.js";
 
-/** One of a gate's two. */
+/** One of a gate's two slots. */
 export type Slot = 0 | 1;
 
-/** What an agent may never forget, by group. */
+/** What an agent must persist, by group. */
 export type Memory = Readonly<Record<string, GroupMemory>>;
 
 export interface GroupMemory {
-  /** The highest epoch that was heard of: nothing is obeyed that comes from a lower one. Only grows. */
+  /** The highest epoch seen; nothing from a lower one is obeyed. It only grows. */
   readonly seen: Epoch;
-  /** Under which this host has the ticket, is to get it, or had it and has not undone that yet. 0: none. */
+  /** The epoch under which this host has the ticket, is about to get it, or had it and is not yet demoted. 0: none. */
   readonly own: Epoch;
 }
 
@@ -35,19 +35,19 @@ export type AgentInput =
   /** First input of an incarnation. `memory`: what the last `persist` wrote; empty on a blank disk. */
   | { readonly kind: "restored"; readonly monoMs: number; readonly memory: Memory }
   /**
-   * Time. `monoMs`: monotonic, and does not count the machine's sleep; `asleepMs`: for how long the machine has slept
-   * in all, by a clock that counts it (CLOCK_BOOTTIME less CLOCK_MONOTONIC). Before any other input when a tick is due.
+   * Time. `monoMs`: monotonic, excluding suspend. `asleepMs`: the total time that the machine has been suspended
+   * (CLOCK_BOOTTIME minus CLOCK_MONOTONIC). A due tick is delivered before any other input.
    */
   | { readonly kind: "tick"; readonly monoMs: number; readonly asleepMs: number }
   /** The leader's reply, passed on by a witness. */
   | { readonly kind: "reply"; readonly reply: AgentReply }
-  /** `arm`, `open` or `close` of that number has ended; `failure`: in words, when it did not do what it should. */
+  /** The `arm`, `open` or `close` with that number has ended. `failure`: the error message, if it failed. */
   | { readonly kind: "performed"; readonly op: number; readonly failure: string | null }
   | { readonly kind: "persisted"; readonly write: number }
   | { readonly kind: "hooked"; readonly run: number; readonly outcome: StepOutcome }
-  /** What the host's preflight check of the group finds from now on. */
+  /** The latest result of the host's preflight check for the group. */
   | { readonly kind: "checked"; readonly group: string; readonly faults: readonly HostFault[] }
-  /** One of the group's watched processes, by its place among them. `absent`: why, in words; null: it runs. */
+  /** A watched process of the group, by index. `absent`: why it is considered absent; null if it is running. */
   | {
       readonly kind: "watched";
       readonly group: string;
@@ -67,8 +67,8 @@ export type AgentEffect =
       readonly forMs: number;
     }
   /**
-   * Open the slot's door and shut the other one, in one step; the timer goes on as it was armed. `fresh`: nothing was
-   * open before: take the addresses and announce them. Else they are kept, and their lifetimes prolonged.
+   * Open the slot's door and close the other one atomically, leaving the timer as armed. `fresh`: nothing was open
+   * before, so add the addresses and announce them. Otherwise keep them and extend their lifetimes.
    */
   | {
       readonly kind: "open";
@@ -78,23 +78,23 @@ export type AgentEffect =
       readonly epoch: Epoch;
       readonly fresh: boolean;
     }
-  /** Shut both doors, end both timers, give up addresses and routes, also those that a former incarnation left. */
+  /** Close both doors, stop both timers, and remove addresses and routes, including an earlier incarnation's. */
   | { readonly kind: "close"; readonly op: number; readonly group: string; readonly reason: string }
   /** Write the highest epochs durably, all groups at once; the newest write wins. */
   | { readonly kind: "persist"; readonly write: number; readonly memory: Memory }
   /** To every witness, over every connection; a newer report replaces one that still waits to be sent. */
   | { readonly kind: "report"; readonly report: AgentReport }
-  /** Run a hook of the agent's own, if it has one of that name; one that has none is done at once. */
+  /** Run the agent's hook of that name; if it has none, report success at once. */
   | { readonly kind: "hook"; readonly run: number; readonly hook: HookOrder }
-  /** Stop that hook, as far as it can be stopped: what it was for is over. */
+  /** Stop that hook if possible: it is no longer needed. */
   | { readonly kind: "cancel"; readonly run: number }
   | { readonly kind: "publish"; readonly event: AgentEvent }
-  /** Stop the process: all is closed, or could not be closed and closes by itself. */
+  /** Stop the process: every gate is closed, or could not be closed and will expire. */
   | { readonly kind: "halt"; readonly reason: string };
 
-/** What a hook is told, as its environment. */
+/** What is passed to a hook in its environment. */
 export interface HookOrder {
-  /** `demote` runs on the agent's own account, after the gate was closed, and nothing waits for it. */
+  /** The agent runs `demote` on its own initiative after closing the gate, and nothing waits for it. */
   readonly name: "drain" | "promote" | "demote";
   readonly group: string;
   readonly epoch: Epoch;

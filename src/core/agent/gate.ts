@@ -1,18 +1,18 @@
 /**
- * One group's gate: when to ask for its lease, when to open it, and when to shut it.
+ * One group's gate: when to request its lease, when to open it, and when to close it.
  *
- * A lease lives in one of the gate's two slots (contract.ts). Its life: *arming* (the kernel's timer is being started),
- * *asked* (the reports that ask for it are under way), *granted*, *opening*, and then it is what holds the gate open.
- * The next one lives in the other slot, so that an open gate stays open while the next lease is got.
+ * A lease occupies one of the gate's two slots (contract.ts). Its stages are *arming* (the kernel's timer is being
+ * started), *asked* (the reports that request it are in flight), *granted*, *opening*, and finally holding the gate
+ * open. The next lease uses the other slot, so that the gate stays open during a renewal.
  *
  * Invariants, which docs/protocol.md builds on:
- * - a lease is asked for only after its timer runs, and only under an epoch that is on disk;
- * - an answer opens only the slot that was armed for exactly that ask;
- * - `released` is claimed only of epochs of which no lease will ever be given again, and while nothing is open and
- *   nothing on its way could open it.
+ * - a lease is requested only after its timer has started, and only under an epoch that is on disk;
+ * - a reply opens only the slot that was armed for exactly that request;
+ * - `released` is claimed only for epochs under which no lease will ever be granted again, and only while nothing is
+ *   open and nothing in flight could open it.
  *
- * When a timer runs out is only estimated here. No safety rests on that: it says when to ask again, and what people
- * see.
+ * A timer's expiry is only estimated here. Safety does not depend on the estimate: it only decides when to renew, and
+ * what status shows.
  */
 import { assert } from "../base/assert.js";
 import { type Epoch, epoch } from "../base/ids.js";
@@ -26,11 +26,11 @@ interface Lease {
   readonly ask: number;
   readonly epoch: Epoch;
   readonly leaseMs: number;
-  /** When the order to arm was given; the timer itself began later. */
+  /** When `arm` was issued; the timer itself started later. */
   readonly sinceMonoMs: number;
   readonly forMs: number;
   stage: "arming" | "asked" | "granted" | "opening" | "open";
-  /** The order that is under way, or was last. */
+  /** The current or latest kernel operation. */
   op: number;
 }
 
@@ -38,35 +38,33 @@ interface Failure {
   readonly verb: "arm" | "open" | "close";
   readonly text: string;
   readonly atMonoMs: number;
-  /** How often that verb has failed since it last worked. */
+  /** The number of failures of that operation since it last succeeded. */
   readonly count: number;
-  /** How often it has worked since. */
+  /** The number of successes since then. */
   readonly worked: number;
 }
 
 const NONE: Epoch = epoch(0);
-/**
- * So long a failure of the host's tools is reported after it was last seen: a site that cannot hold is no candidate.
- */
+/** How long a failure of the host's tools stays reported: a site that cannot hold a lease is not a candidate. */
 const TROUBLE_MS = 5_000;
-/** One failure is bad luck, and what is held goes on meanwhile: no reason to move a site. */
+/** Failures needed to report trouble. A single one is no reason to move, as the current lease keeps running. */
 const FAILURES = 2;
-/** What has worked so often since is well again: a site is not left for what is over. */
+/** Successes needed to clear a failure, so that a site is not abandoned for a problem that is over. */
 const SUCCESSES = 3;
 
 export class Gate {
   readonly group: string;
   private readonly context: HolderContext;
-  /** What holds the gate open. */
+  /** The lease that holds the gate open. */
   private open: Lease | null = null;
   /** Granted and not open: it waits for the promotion, or for the kernel. */
   private granted: Lease | null = null;
-  /** The one that is being got. */
+  /** The lease that is being acquired. */
   private asking: Lease | null = null;
   private held: Epoch | null = null;
   private over: Epoch = NONE;
   private serve = false;
-  /** Also from the start: a former incarnation may have left it so. */
+  /** Initially true: an earlier incarnation may have left the gate open. */
   private mayBeOpen = true;
   /** The `close` that has not been answered. */
   private closing: number | null = null;
@@ -95,12 +93,12 @@ export class Gate {
       : null;
   }
 
-  /** Up to which epoch nothing is open nor will be. */
+  /** The epoch up to which nothing is open or ever will be. */
   get released(): Epoch {
     return this.mayBeOpen ? NONE : this.over;
   }
 
-  /** Why nothing can be held here, as last seen; null: nothing is wrong, or it is long ago. */
+  /** Why no lease can be held here; null if nothing has failed recently. */
   trouble(monoMs: number): string | null {
     const { failure } = this;
     const isTrouble = failure !== null && failure.count >= FAILURES && monoMs - failure.atMonoMs < TROUBLE_MS;
@@ -108,8 +106,8 @@ export class Gate {
   }
 
   /**
-   * Takes the leader's reply; `held` is null also for an epoch that is not obeyed. Returns the epoch that this host has
-   * served under and that is over now, or null.
+   * Processes the leader's reply; `held` is also null for an epoch that is not obeyed. Returns the epoch that this host
+   * served under if it has now ended, otherwise null.
    */
   onReply(reply: AgentGroupReply, held: Epoch | null, monoMs: number): Epoch | null {
     this.held = held;
@@ -129,7 +127,7 @@ export class Gate {
     return null;
   }
 
-  /** The host is being promoted for that epoch: if it loses that, there is something to undo. */
+  /** The host is being promoted for that epoch, so losing it will require a demotion. */
   onPromoting(epoch: Epoch): void {
     this.served = epoch;
   }
@@ -139,7 +137,7 @@ export class Gate {
     return epoch <= this.over && this.served === NONE;
   }
 
-  /** The ticket is not held here: what may be open is shut, and answers to former asks open nothing. */
+  /** The ticket is not held here: close whatever may be open, and ignore replies to earlier requests. */
   private shutWhenLost(): Epoch | null {
     const { over, served } = this;
     const isOver = served > NONE && served <= over;
@@ -150,7 +148,7 @@ export class Gate {
     return served;
   }
 
-  /** A site that is open stays open, also when it gets a new epoch; a new holder waits until it is promoted. */
+  /** An open gate stays open, even under a new epoch; a new holder waits until it is promoted. */
   private openGranted(monoMs: number): void {
     const { granted, group } = this;
     if (granted?.stage !== "granted" || (!this.serve && this.open === null)) return;
@@ -166,7 +164,7 @@ export class Gate {
 
   /** Shuts the gate and forgets every lease. */
   close(reason: string): void {
-    // Also when its time has just run out, because that it opened was published.
+    // True even if the lease has just expired, because the opening was published.
     const wasOpen = this.open !== null;
     this.open = null;
     this.granted = null;
@@ -176,12 +174,12 @@ export class Gate {
     if (wasOpen) this.context.publish({ kind: "gate", group: this.group, epoch: null, reason });
   }
 
-  /** Nothing is open here, and the kernel has said so. */
+  /** Nothing is open here, and the kernel has confirmed it. */
   get isShut(): boolean {
     return !this.mayBeOpen;
   }
 
-  /** An order to the kernel has ended. Orders that a `close` has overtaken are forgotten. */
+  /** A kernel operation has ended. Operations superseded by a `close` are ignored. */
   onPerformed(op: number, failure: string | null, monoMs: number): void {
     const { asking, granted } = this;
     const isMine = op === this.closing || op === asking?.op || op === granted?.op;
@@ -221,7 +219,7 @@ export class Gate {
     this.failure = { verb, text, atMonoMs, count: last?.verb === verb ? last.count + 1 : 1, worked: 0 };
   }
 
-  /** What is due now: to shut what has run out, to try again what failed, to ask for the next lease. */
+  /** Does what is due: closes an expired gate, retries what failed, and requests the next lease. */
   tick(monoMs: number, terms: LeaseTerms, durable: Epoch): void {
     if (this.granted?.stage === "granted" && monoMs >= endOf(this.granted)) this.granted = null;
     if (this.open !== null && monoMs >= endOf(this.open))
@@ -240,14 +238,14 @@ export class Gate {
     const newest = this.granted ?? this.open;
     if (this.granted?.stage === "opening" || asking?.stage === "arming") return;
     if (asking !== null) {
-      // However late the answer comes, it is good for what the lease has left, and a new ask would be as late.
+      // A late reply is still valid for the rest of the lease, and a new request would be answered just as late.
       if (monoMs < endOf(asking) && asking.epoch === held) return;
     } else if (newest?.epoch === held && monoMs - newest.sinceMonoMs < terms.renewEveryMs) return;
     assert(held <= durable, () => `epoch ${held} of ${this.group} is asked for, and ${durable} is on disk`);
     const forMs = holderTimerMs(terms);
-    // What is open stays open; a granted lease that is not open yet gives way only when it lies in the other slot.
+    // An open slot stays open; a granted lease that is not yet open is replaced only if it is in the other slot.
     const slot: Slot = newest === null ? (asking?.slot ?? 0) : newest.slot === 0 ? 1 : 0;
-    const [op, ask] = [this.context.nextOp(), this.context.nextAsk()];
+    const [op, ask] = [this.context.nextOp(), this.context.nextRequest()];
     const { leaseMs } = terms;
     this.asking = { slot, ask, epoch: held, leaseMs, sinceMonoMs: monoMs, forMs, stage: "arming", op };
     this.context.emit({ kind: "arm", op, group: this.group, slot, forMs });
@@ -256,12 +254,12 @@ export class Gate {
 
 function afterSuccess(failure: Failure): Failure | null {
   const worked = failure.worked + 1;
-  // What is shut is shut.
-  const isWell = failure.count < FAILURES || failure.verb === "close" || worked >= SUCCESSES;
-  return isWell ? null : { ...failure, worked };
+  // One successful close is enough.
+  const isCleared = failure.count < FAILURES || failure.verb === "close" || worked >= SUCCESSES;
+  return isCleared ? null : { ...failure, worked };
 }
 
-/** When the lease's timer has run out at the earliest, on this process's clock. */
+/** The earliest time at which the lease's timer can expire, on this process's clock. */
 function endOf({ sinceMonoMs, forMs }: Lease): number {
   return sinceMonoMs + forMs;
 }

@@ -1,4 +1,4 @@
-/** What the parts of one holder share: the list of effects, and the numbers by which their answers are known. */
+/** What the parts of one holder share: the list of effects, and the counters that match results to them. */
 import type { AgentEffect, AgentEvent } from "./contract.js";
 
 export class HolderContext {
@@ -6,16 +6,16 @@ export class HolderContext {
   isReportDue = true;
   private effects: AgentEffect[] = [];
   private ops = 0;
-  private asks = 0;
+  private requests = 0;
   private runs = 0;
 
-  /** Numbers of orders to the kernel, of asks for a lease, and of hooks: one count each for all groups. */
+  /** Numbers for kernel operations, lease requests and hook runs: one counter each, shared by all groups. */
   nextOp(): number {
     return ++this.ops;
   }
 
-  nextAsk(): number {
-    return ++this.asks;
+  nextRequest(): number {
+    return ++this.requests;
   }
 
   nextRun(): number {

@@ -1,9 +1,9 @@
 /**
  * The host's own hooks: `drain` and `promote`, which a plan waits for, and `demote`, for which nothing waits.
  *
- * An order comes again with every reply until its outcome is in the log. It is run once an incarnation: a leader that
- * takes over asks under another attempt, and is told how the running one ends, so that a hook never runs beside itself.
- * What is ordered no longer is stopped.
+ * Every reply repeats an order until its outcome is in the log. It runs once per incarnation: a new leader orders it
+ * under another attempt and receives the outcome of the running one, so that a hook never runs twice at once. A hook
+ * that is no longer ordered is stopped.
  */
 import type { Epoch } from "../base/ids.js";
 import type { Order, OrderOutcome } from "../model/agent.js";
@@ -11,12 +11,12 @@ import type { StepKey, StepOutcome } from "../model/state.js";
 import type { HookOrder } from "./contract.js";
 import type { HolderContext } from "./holder-context.js";
 
-/** The hook that undoes a promotion may take so long; what it is for has ended already. */
+/** The deadline of the `demote` hook; the epoch that it undoes has already ended. */
 const DEMOTE_MS = 60_000;
 
 interface Run {
   readonly run: number;
-  /** The key under which its end is reported: that of the newest attempt that asked for it. */
+  /** The key under which its outcome is reported: that of the newest attempt that ordered it. */
   key: StepKey;
 }
 
@@ -24,7 +24,7 @@ export class Orders {
   private readonly group: string;
   private readonly context: HolderContext;
   private running: Run | null = null;
-  /** The hook that runs, also when nobody waits for it any more. One at a time: they undo each other. */
+  /** The running hook, even if nobody waits for it any more. Only one runs at a time, as hooks undo each other. */
   private hook: number | null = null;
   /** That hook undoes a promotion. */
   private isUndoing = false;
@@ -44,14 +44,14 @@ export class Orders {
     return this.isBusy && this.isUndoing;
   }
 
-  /** How the order ended that the leader still gives. */
+  /** The outcome of the order that the leader is still repeating. */
   get outcomes(): readonly OrderOutcome[] {
     return this.ended === null ? [] : [this.ended];
   }
 
   /**
-   * Takes in the orders of a reply, again and again; a plan gives one at a time. What cannot begin yet, will later.
-   * Returns the epoch for which a promotion was begun, or null.
+   * Processes the orders of each reply; a plan gives one at a time. An order that cannot start yet starts on a later
+   * call. Returns the epoch for which a promotion was started, or null.
    */
   onOrders(orders: readonly Order[]): Epoch | null {
     const order = orders[0];
@@ -62,7 +62,7 @@ export class Orders {
       return null;
     }
     if (this.ended !== null && isOfStep(this.ended.key, order.key)) {
-      // Another leader asks for what was done already; what failed is tried again.
+      // A new leader orders a step that has already ended: reuse a success, retry a failure.
       if (this.ended.outcome.kind === "done") this.ended = { ...this.ended, key: order.key };
       if (this.ended.key.attempt === order.key.attempt) return null;
     }
@@ -74,7 +74,7 @@ export class Orders {
     this.running = null;
     this.ended = null;
     if (this.hook !== null) {
-      // Whoever is to be primary again has nothing to undo, and a site that waits for it.
+      // A host that becomes primary again has nothing to undo, and its site is waiting for it.
       if (this.isUndoing && order.key.step === "promote") {
         this.isUndoing = false;
         this.context.emit({ kind: "cancel", run: this.hook });
@@ -109,7 +109,7 @@ export class Orders {
     });
   }
 
-  /** A hook ended; true when the leader waits to hear of it. */
+  /** A hook has ended. Returns true if the leader is waiting for its outcome. */
   onHooked(run: number, outcome: StepOutcome): boolean {
     if (this.hook === run) {
       this.hook = null;

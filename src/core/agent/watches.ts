@@ -1,25 +1,25 @@
 /**
- * The processes that a group needs on this host. One that has ended makes the agent report trouble, which the witnesses
- * count as its site being down. It shuts no gate: where no other site can take over, what is left goes on serving.
+ * The processes that a group needs on this host. If one exits, the agent reports trouble, which the witnesses count as
+ * its site being down. No gate is closed: if no other site can take over, the remaining processes keep serving.
  */
 import { cutFaultText } from "../model/readiness.js";
 
 /** When the absence of one process counts. */
 export interface WatchRule {
-  /** It may be absent for so long. Unit: ms. */
+  /** How long it may be absent. Unit: ms. */
   readonly confirmMs: number;
   /** It runs only while the site serves, because a hook starts it. */
   readonly isOnlyAtPrimary: boolean;
 }
 
-/** What a hook has just started may not have been found yet. Unit: ms. */
+/** The grace period for finding a process that a hook has just started. Unit: ms. */
 const START_MS = 3000;
 
 export class Watches {
-  /** Why the group cannot be served here, as judged last; null: all runs. */
+  /** Why the group cannot be served here, as last evaluated; null if every process is running. */
   trouble: string | null = null;
   private readonly rules: readonly WatchRule[];
-  /** By the place of its rule. */
+  /** By the index of the rule. */
   private readonly absent = new Map<number, { readonly why: string; readonly sinceMonoMs: number }>();
   private servingSinceMonoMs: number | null = null;
 
@@ -27,7 +27,7 @@ export class Watches {
     this.rules = rules;
   }
 
-  /** `why`: the process is absent, in words; null: it runs. */
+  /** `why`: the reason that the process is considered absent; null if it is running. */
   onWatched(watch: number, why: string | null, monoMs: number): void {
     if (why === null) this.absent.delete(watch);
     else this.absent.set(watch, { why, sinceMonoMs: this.absent.get(watch)?.sinceMonoMs ?? monoMs });

@@ -1,17 +1,18 @@
 /**
- * One witness's opinion of each agent, from what it hears itself: an agent that is silent for longer than its lease can
- * run has lost it, unless others hear it. Like every opinion it counts only with a majority's: one cut line moves
- * nothing.
+ * One witness's opinion of each agent, based on the reports that it receives directly. An agent that is silent for
+ * longer than its lease has lost it, unless other witnesses hear it. Like every opinion, this counts only as part of a
+ * majority: a single broken link moves nothing.
  *
- * One that is heard may serve nobody all the same: its host is too slow to open the gate while a lease lasts, or hears
- * no answer. It is down when it has let nothing in for longer than a lease, although there is a leader who renews it,
- * and had served well under its ticket before: whoever never did is not left for a site that may be no better, so that
- * a group does not go back and forth. (A switch to a site that does not open at all fails by itself.)
+ * An agent that reports may still serve nobody: its host is too slow to open the gate before a lease expires, or
+ * receives no replies. It is down if it has let no traffic in for longer than a lease although a leader renews it, and
+ * it had served steadily under its ticket before. A site that never did is not abandoned for one that may be no better,
+ * so that a group does not flap. (A switch to a site that never opens fails anyway.)
  *
- * If the site's checks use quick silence (quick-silence.ts), its agents are given just one lease on a line that has
- * been clean, and longer on one that has had bursts of loss.
+ * If the site's checks use quick silence (quick-silence.ts), its agents get just one lease period on a clean link, and
+ * longer on one that has had bursts of loss.
  *
- * Nobody has to ask: agents report at each renewal. What a stall of this witness swallowed is no agent's silence.
+ * No polling is needed: agents report at each renewal. Reports missed while this witness stalls do not count as
+ * silence.
  */
 import type { Epoch } from "../base/ids.js";
 import type { AgentHeard } from "../model/admin.js";
@@ -20,7 +21,7 @@ import type { ClusterConfig, TargetKey } from "../model/config.js";
 import { targetKey } from "../model/config.js";
 import { agentsAt, agentTarget, grantorWaitMs, type LeaseTerms, leaseTerms } from "../model/lease.js";
 import type { Evidence, Observation, Opinion } from "../model/observation.js";
-import { sayMs } from "./evidence-text.js";
+import { formatMs } from "./evidence-text.js";
 import { quickSilenceOf } from "./quick-silence.js";
 import type { HeardTimes } from "./unheard.js";
 
@@ -28,20 +29,20 @@ interface Watched {
   readonly agent: string;
   readonly group: string;
   readonly target: TargetKey;
-  /** Since when the document names it with these terms; an agent that nobody expected had no reason to speak. */
+  /** Since when the agent has been configured with these terms; before that it had no reason to report. */
   readonly sinceMonoMs: number;
-  /** A check that its site needs is quick to call it silent. */
+  /** A required check of its site uses quick silence. */
   readonly isQuick: boolean;
 }
 
-/** What is said of an agent in most cases; always the same. */
+/** The usual opinion of an agent, shared as a constant. */
 const REPORTS = { opinion: "up", evidence: evidence("ok", "reports") } as const;
 
 interface Heard {
   readonly atMonoMs: number;
-  /** The longest time without a report that was shorter than a lease, fading. */
+  /** The longest gap between reports that was shorter than a lease; decays over time. */
   readonly gapMs: number;
-  /** When its reports last began, or came again after more than a lease. */
+  /** When its reports last began, or resumed after a gap of more than a lease. */
   readonly backAtMonoMs: number;
   readonly report: AgentReport;
   /** The groups of that report. */
@@ -51,15 +52,15 @@ interface Heard {
 interface Served {
   readonly epoch: Epoch;
   readonly sinceMonoMs: number;
-  /** It did for longer than any one lease lasts. */
+  /** It has served for longer than any single lease lasts. */
   readonly isSteady: boolean;
 }
 
-/** So many leases without a break are no lucky moment of a slow host. */
+/** Serving for this many leases without a break cannot be luck on a slow host. */
 const STEADY_LEASES = 2;
-/** A quick witness waits so many times the longest gap between two reports. */
+/** With quick silence, a witness waits this multiple of the longest gap between two reports. */
 const GAP_FACTOR = 3;
-/** A gap counts half after this time. Unit: ms. */
+/** The half-life of a gap. Unit: ms. */
 const GAP_HALF_LIFE_MS = 600_000;
 
 export class AgentWatch {
@@ -68,35 +69,35 @@ export class AgentWatch {
   private readonly served = new Map<string, Served>();
   /** Since when an agent has let nothing in although a leader says that it may, by agent and group. */
   private readonly shut = new Map<string, number>();
-  /** Since when this witness listens without a gap. */
+  /** Since when this witness has been listening without interruption. */
   private sinceMonoMs: number | null = null;
   private watched: {
     readonly config: ClusterConfig;
     readonly terms: LeaseTerms;
     readonly agents: readonly Watched[];
-    /** Where a target stands in `agents`, and in `observations`. */
+    /** A target's index in `agents` and in `observations`. */
     readonly places: ReadonlyMap<TargetKey, number>;
   } | null = null;
-  /** When an agent was last well, by target: its report came then. */
-  private readonly wellMs = new Map<TargetKey, number>();
-  /** What this witness thinks of every agent of the document, as judged last. */
+  /** By target: when the agent's last healthy report arrived. */
+  private readonly healthyMs = new Map<TargetKey, number>();
+  /** This witness's latest opinion of every configured agent. */
   observations: readonly Observation[] = [];
 
-  /** It stood still, or begins: who was not heard meanwhile may have spoken. */
+  /** This witness has started or was paused, so it may have missed reports. */
   restart(monoMs: number): void {
     this.sinceMonoMs = monoMs;
     this.onNewLeader();
   }
 
-  /** Nobody could be renewed for a while: agents have a whole lease again to let traffic in. */
+  /** No lease could be renewed for a while: agents get another full lease period to let traffic in. */
   onNewLeader(): void {
     this.shut.clear();
   }
 
-  /** An agent spoke to this witness itself. */
+  /** An agent has reported directly to this witness. */
   onReport(report: AgentReport, monoMs: number): void {
     const last = this.heard.get(report.agent)?.report;
-    // It speaks over several connections, and one may be slower.
+    // An agent reports over several connections, so reports may arrive out of order.
     if (last?.incarnation === report.incarnation && report.seq < last.seq) return;
     const claims = new Map(report.groups.map((claim) => [claim.group, claim]));
     this.heard.set(report.agent, { atMonoMs: monoMs, ...this.gapsAfter(report, monoMs), report, claims });
@@ -104,7 +105,7 @@ export class AgentWatch {
       this.onServing(placeOf(report.agent, group), serving, monoMs);
   }
 
-  /** A restart, this witness's own stall, and an outage with the reconnections after it say nothing of losses. */
+  /** A restart, this witness's own stall, and an outage with its reconnections say nothing about packet loss. */
   private gapsAfter(
     { agent, incarnation }: AgentReport,
     monoMs: number,
@@ -136,7 +137,7 @@ export class AgentWatch {
     this.served.set(place, { epoch, sinceMonoMs, isSteady });
   }
 
-  /** The leader's reply to an agent came by here. `isMoving`: a plan of that group is under way. */
+  /** The leader's reply to an agent passed through this witness. `isMoving`: that group has a running plan. */
   onReply({ agent, groups }: AgentReply, isMoving: (group: string) => boolean, monoMs: number): void {
     for (const { group, held, serve } of groups) {
       const place = placeOf(agent, group);
@@ -147,17 +148,17 @@ export class AgentWatch {
     }
   }
 
-  /** What the agent last reported of the group. */
+  /** The agent's latest report on the group. */
   claimOf(agent: string, group: string): AgentGroupReport | undefined {
     return this.heard.get(agent)?.claims.get(group);
   }
 
-  /** What this witness thinks of one agent of the document, as judged last. */
+  /** This witness's latest opinion of one configured agent. */
   observationOf(target: TargetKey): Observation | undefined {
     return this.observations[this.watched?.places.get(target) ?? -1];
   }
 
-  /** Every agent that was ever heard here, by name. */
+  /** Every agent that has ever reported here, sorted by name. */
   contacts(monoMs: number): readonly AgentHeard[] {
     return [...this.heard.values()]
       .map(({ atMonoMs, report }) => ({
@@ -168,7 +169,7 @@ export class AgentWatch {
       .sort((a, b) => (a.agent < b.agent ? -1 : 1));
   }
 
-  /** Judges every agent of the document anew; true when an opinion has changed. */
+  /** Re-evaluates every configured agent; returns true if an opinion has changed. */
   judge(config: ClusterConfig, monoMs: number): boolean {
     this.sinceMonoMs ??= monoMs;
     if (this.watched?.config === config && this.watched.agents.length === 0) return false;
@@ -195,16 +196,16 @@ export class AgentWatch {
   timesOf(target: TargetKey): HeardTimes | undefined {
     const opinion = this.observationOf(target)?.opinion;
     if (opinion === undefined) return undefined;
-    const answeredMs = this.wellMs.get(target) ?? null;
+    const answeredMs = this.healthyMs.get(target) ?? null;
     const dueMs = (answeredMs ?? 0) + (this.watched?.terms.renewEveryMs ?? 0);
     const isDown = opinion === "down";
     return { isDown, answeredMs, failingSinceMs: isDown ? dueMs : null };
   }
 
-  /** Every agent of the document, once for each group that it serves. */
+  /** Every configured agent, once for each group that it serves. */
   private agentsOf(config: ClusterConfig, terms: LeaseTerms, monoMs: number): readonly Watched[] {
     if (this.watched?.config !== config) {
-      // Until an agent hears of other terms it goes on at its old pace.
+      // An agent keeps its old reporting interval until it learns of new terms.
       const isSame = JSON.stringify(this.watched?.terms) === JSON.stringify(terms);
       const since = new Map(isSame ? this.watched?.agents.map((one) => [one.target, one.sinceMonoMs]) : []);
       const agents = config.groups.flatMap((group) =>
@@ -230,7 +231,7 @@ export class AgentWatch {
   ): { readonly opinion: Opinion; readonly evidence: Evidence } {
     const heard = this.heard.get(agent);
     const silentMs = monoMs - Math.max(heard?.atMonoMs ?? 0, this.sinceMonoMs ?? monoMs, sinceMonoMs);
-    if (silentMs > (isQuick && heard !== undefined ? quickPatienceMs(heard, terms) : patienceMs)) {
+    if (silentMs > (isQuick && heard !== undefined ? quickSilenceLimitMs(heard, terms) : patienceMs)) {
       const text =
         heard === undefined
           ? `agent ${agent} has never reported here: does it run, and does its file list this witness?`
@@ -244,18 +245,18 @@ export class AgentWatch {
       return { opinion: "down", evidence: evidence("definite", text) };
     }
     if (claim.trouble !== null) return { opinion: "down", evidence: evidence("definite", claim.trouble) };
-    // Until its last report: what it has done since is not known here.
+    // Measured up to its last report: what it has done since is unknown here.
     const shutMs = heard.atMonoMs - (this.shut.get(placeOf(agent, group)) ?? monoMs);
     if (shutMs > patienceMs + terms.renewEveryMs) {
-      const text = `agent ${agent} is reporting, but has let no traffic in for ${sayMs(shutMs)} although its site holds the ticket: its host is too slow, or does not hear the leader`;
+      const text = `agent ${agent} is reporting, but has let no traffic in for ${formatMs(shutMs)} although its site holds the ticket: its host is too slow, or does not hear the leader`;
       return { opinion: "down", evidence: evidence("definite", text) };
     }
-    this.wellMs.set(target, heard.atMonoMs);
+    this.healthyMs.set(target, heard.atMonoMs);
     return REPORTS;
   }
 }
 
-function quickPatienceMs({ gapMs }: Heard, terms: LeaseTerms): number {
+function quickSilenceLimitMs({ gapMs }: Heard, terms: LeaseTerms): number {
   return Math.max(grantorWaitMs(terms), GAP_FACTOR * gapMs);
 }
 

@@ -1,14 +1,14 @@
 /**
- * One witness's opinion of every target (`Detector`), and the quorum's verdict on them (`judge…`).
+ * One witness's opinion of every target (`Detector`), and the quorum's verdict on them (verdict.ts).
  *
- * The detector says which probes to start, takes in how they ended, and gives the view to be sent: whole, or group by
- * group. A change is to be sent soon (`takeChanged`), and the view again at a steady pace: a lost message delays and
- * never hides. The result of a probe costs no more than its own group.
+ * The detector schedules probes, takes their results, and produces the view to send: whole, or group by group. A change
+ * should be sent promptly (`takeChanged`), and the view repeated periodically, so that a lost message can delay a
+ * change but never hide it. Processing a probe result touches only its own group.
  *
- * Time is an input: monotonic milliseconds. A gap between two inputs longer than `stallMs` means that this process was
- * itself stopped (swap, SIGSTOP, a frozen virtual machine). Then it distrusts itself, not the others: probes under way
- * are forgotten, runs of silence start again, and it abstains until each target has brought a fresh result. (Compare
- * Redis Sentinel's TILT, and the self-awareness of Lifeguard, Dadgar et al. 2018.)
+ * Time is an input, in monotonic milliseconds. A gap of more than `stallMs` between two inputs means that this process
+ * was paused (swap, SIGSTOP, a frozen virtual machine). It then distrusts itself, not the others: it discards probes in
+ * flight, resets runs of silence, and abstains until every target has a fresh result. (Compare Redis Sentinel's TILT,
+ * and the self-awareness of Lifeguard, Dadgar et al. 2018.)
  */
 
 import { checkSpecOf } from "../../kinds/checks/specs.js";
@@ -43,17 +43,16 @@ import { type Path, TargetWatch } from "./target-watch.js";
 import { unheardSites } from "./unheard.js";
 import * as verdict from "./verdict.js";
 
-/** The majority's conclusion on one target (verdict.ts). */
+/** The majority's verdict on one target (verdict.ts). */
 export const judgeTarget = verdict.judgeTarget;
-/** The conclusion on one site of a group (verdict.ts). */
+/** The verdict on one site of a group (verdict.ts). */
 export const judgeSite = verdict.judgeSite;
-/** The conclusions on all sites of a group, in its order of priority (verdict.ts). */
+/** The verdicts on all sites of a group, in priority order (verdict.ts). */
 export const judgeGroup = verdict.judgeGroup;
 
 /**
- * How many silences in a row take a target down on a path of which nothing is known, `fall` apart; a path
- * that was clean of late needs as many or one fewer, one that loses needs more. For the published bound on
- * detection.
+ * How many consecutive silences mark a target down on a path without history, ignoring `fall`. A recently clean path
+ * needs as many or one fewer; a lossy one needs more. Used for the published bound on detection time.
  */
 export function silencesNeeded(falseAlarm: number): number {
   return UNUSED_PATH.requiredRun(falseAlarm);
@@ -61,7 +60,7 @@ export function silencesNeeded(falseAlarm: number): number {
 
 const UNUSED_PATH: Pick<PathLoss, "requiredRun"> = new PathLoss();
 
-/** How long one witness takes to call a target down that is silent from a random moment on, on average. Unit: ms. */
+/** The average time that one witness takes to mark a target down that falls silent at a random moment. Unit: ms. */
 export function expectedSilenceMs(target: TargetConfig): number {
   const { intervalMs, timeoutMs, fall, falseAlarm } = target;
   if (target.probe.kind === "heartbeat") return beatLimitMs(target) - intervalMs / 2;
@@ -79,7 +78,7 @@ export interface DetectorOptions {
   readonly witness: WitnessId;
   /** Spreads the probes of the targets over their intervals. */
   readonly seed: number;
-  /** Distinguishes incarnations of the process; stands in each view. */
+  /** Distinguishes incarnations of the process; included in each view. */
   readonly incarnation: number;
   /** A longer gap between two inputs is a stall of this witness. */
   readonly stallMs: number;
@@ -91,7 +90,7 @@ export interface ProbeOrder {
   readonly probe: number;
   readonly spec: ProbeSpec;
   readonly timeoutMs: number;
-  /** If the target allows it, the connection stays open for so long, and its end is reported. Absent: it is closed. */
+  /** How long to keep the connection open, if the target allows it; its end is reported. Absent: close it at once. */
   readonly keepOpenMs?: number;
 }
 
@@ -99,11 +98,11 @@ export interface ProbeOrder {
 interface Schedule {
   readonly watch: TargetWatch;
   group: GroupConfig;
-  /** One of many new targets waits for its turn until then. */
+  /** When many targets are added at once, the time until which this one waits. */
   readonly startsAtMs?: number;
   /** The next regular probe: on a grid of `intervalMs` with a random phase. */
   gridMs: number;
-  /** The next probe is due: the regular one, or one before it. Null before the first tick. */
+  /** When the next probe is due, whether regular or brought forward. Null before the first tick. */
   dueMs: number | null;
   /** When a sign of a failure last brought a probe forward. */
   askedAgainMs?: number;
@@ -125,16 +124,16 @@ export class Detector {
   readonly #heartbeats = new HeartbeatWatch();
   readonly #pace = new ProbePace();
   #config: ClusterConfig;
-  /** The schedules, and where the next tick begins among them: with those that the last one had to leave out. */
+  /** The schedules, and the position at which the next tick starts: the first one that the last tick left out. */
   #turns: readonly Schedule[] = [];
   #turn = 0;
   #groupsWithAgents: readonly GroupConfig[] = [];
   #nowMs: number | null = null;
   #probe = 0;
   #seq = 0;
-  /** The targets that have brought no result since a stall; while there are any, this witness abstains. */
+  /** The targets without a result since a stall; this witness abstains while there are any. */
   readonly #unprobed = new Set<TargetKey>();
-  /** By group: on so many sites a failover may wait that were not heard when its last view was made. */
+  /** By group: the number of sites that were unheard in its last view, and that a failover may be waiting for. */
   readonly #awaited = new Map<string, number>();
   #changed = false;
   /** The groups whose view may have changed since `takeTouched`. */
@@ -150,12 +149,12 @@ export class Detector {
     this.#watchAll(options.config);
   }
 
-  /** The document by which it judges. */
+  /** The configuration in use. */
   get config(): ClusterConfig {
     return this.#config;
   }
 
-  /** True when an opinion has changed since `takeChanged` was called last. */
+  /** True when an opinion has changed since the last call of `takeChanged`. */
   get changed(): boolean {
     return this.#changed;
   }
@@ -181,10 +180,9 @@ export class Detector {
   }
 
   /**
-   * Time has come to `nowMs`: which probes to start now, and whether a stall was noticed since the last tick.
-   * A probe that is due while another of its target runs starts at the tick after that one's end, unless it is to
-   * confirm a silence (quick-silence.ts).
-   * `busy`: see `ProbePace.onTick`.
+   * Advances time to `nowMs`. Returns the probes to start, and whether a stall was noticed since the last tick. A probe
+   * that falls due while its target has one in flight starts on the tick after that one ends, unless it confirms a
+   * silence (quick-silence.ts). `busy`: see `ProbePace.onTick`.
    */
   tick(nowMs: number, busy = 0): { readonly probes: readonly ProbeOrder[]; readonly stalled: boolean } {
     this.#passTo(nowMs);
@@ -211,13 +209,13 @@ export class Detector {
     }
   }
 
-  /** A target has sent a beat to this witness itself. It counts from the next tick on. */
+  /** A target has sent a beat directly to this witness. It counts from the next tick on. */
   onBeat(name: string, nowMs: number): void {
     this.#passTo(nowMs);
     this.#heartbeats.onBeat(name, nowMs);
   }
 
-  /** Another witness says when beats came to it. */
+  /** Another witness reports when it received beats. */
   onBeatAges(ages: readonly BeatAge[], nowMs: number): void {
     this.#passTo(nowMs);
     this.#heartbeats.onAges(ages, nowMs);
@@ -233,45 +231,45 @@ export class Detector {
     if (this.#awaited.size > 0) for (const group of this.#groupsWithAgents) this.#noteHeard(group);
   }
 
-  /** What this witness hears of agents itself. */
+  /** The agents that report directly to this witness. */
   agentsHeard(nowMs: number): readonly AgentHeard[] {
     return this.#agents.contacts(nowMs);
   }
 
-  /** What the agent found of the group at its host before it ran there for the first time; undefined: nothing. */
+  /** What the agent found serving the group on its host before its first run there; undefined if nothing. */
   foundByAgent(agent: string, group: string): string | undefined {
     return this.#agents.claimOf(agent, group)?.found;
   }
 
-  /** What the agent's preflight check found; nothing while it is not heard, since its last report may be old. */
+  /** The faults from the agent's preflight check; none while it is silent, since its last report may be outdated. */
   faultsOfAgent(agent: string, group: string, site: SiteId): readonly HostFault[] {
     const faults = this.#agents.claimOf(agent, group)?.faults;
     if (faults === undefined) return [];
     const seen = this.#agents.observationOf(targetKey(group, site, agentTarget(agent)));
-    // An agent that is down by its own report is heard, and its faults say why.
+    // An agent that reports itself down is not silent, and its faults give the reason.
     return seen?.opinion === "up" || seen?.evidence.kind === "definite" ? faults : [];
   }
 
-  /** An agent spoke to this witness itself, and not by way of another one. */
+  /** An agent has reported directly to this witness, not through another one. */
   onAgentReport(report: AgentReport, nowMs: number): void {
     this.#passTo(nowMs);
     this.#agents.onReport(report, nowMs);
     this.#judgeAgents(nowMs);
   }
 
-  /** The leader's reply to an agent came by this witness. `isMoving`: a plan of that group is under way. */
+  /** The leader's reply to an agent passed through this witness. `isMoving`: that group has a running plan. */
   onAgentReply(reply: AgentReply, isMoving: (group: string) => boolean, nowMs: number): void {
     this.#agents.onReply(reply, isMoving, nowMs);
   }
 
-  /** Somebody else leads, or nobody. */
+  /** The leader has changed, or there is none. */
   onNewLeader(): void {
     this.#agents.onNewLeader();
   }
 
   /**
-   * A probe ended at `nowMs`. True when an opinion changed. Results of unknown, repeated or given-up probes,
-   * and of those started before a stall, are ignored.
+   * A probe ended at `nowMs`. Returns true if an opinion changed. Results of unknown, repeated or abandoned probes, and
+   * of those started before a stall, are ignored.
    */
   onProbed(target: TargetKey, probe: number, result: ProbeResult, nowMs: number): boolean {
     const stalled = this.#passTo(nowMs);
@@ -280,14 +278,14 @@ export class Detector {
     if (schedule === undefined || running === undefined) return stalled;
     const changed = this.#takeResult(schedule, result, running, nowMs);
     if (result.kind === "definite") this.#confirm(schedule, nowMs);
-    if (changed && schedule.watch.opinion === "down") this.#askUnheard(schedule.group, nowMs);
+    if (changed && schedule.watch.opinion === "down") this.#probeUnheard(schedule.group, nowMs);
     else if (result.kind === "ok") this.#noteHeard(schedule.group);
     return this.#onFresh(target) || changed;
   }
 
   /**
-   * There is a sign that the target has failed. If it has `confirm`, it is probed at the next tick, but only once in an
-   * interval: neither a server that closes every connection nor another witness can cause a flood.
+   * There is a sign that the target has failed. If it has `confirm`, it is probed on the next tick, but only once per
+   * interval, so that neither a server that closes every connection nor another witness can cause a flood.
    */
   askAgain(target: TargetKey, nowMs: number): void {
     const schedule = this.#schedules.get(target);
@@ -304,7 +302,7 @@ export class Detector {
     return this.#refused.splice(0);
   }
 
-  /** The target has refused. The standbys are asked too, because a failover waits for their answers (unheard.ts). */
+  /** The target has refused. The standbys are probed too, because a failover waits for their answers (unheard.ts). */
   #confirm(schedule: Schedule, nowMs: number): void {
     const { watch, group } = schedule;
     if (watch.config.confirmMs === undefined) return;
@@ -331,7 +329,7 @@ export class Detector {
     return changed;
   }
 
-  /** The header of the next sending; its number grows with each call. */
+  /** The header for the next view to send; its sequence number grows with each call. */
   nextHeader(): ViewHeader {
     const { witness, incarnation } = this.#options;
     const abstaining = this.#unprobed.size > 0;
@@ -345,7 +343,7 @@ export class Detector {
     return { ...this.nextHeader(), observations, unheard: groups.flatMap(({ unheard }) => unheard), looks };
   }
 
-  /** The view of one group of the document, to be sent. */
+  /** The view of one configured group, to be sent. */
   viewOf(id: string, looks: readonly Look[]): GroupView {
     const group = findGroup(this.#config, id);
     assert(group !== undefined, () => `no group ${id} is watched`);
@@ -358,7 +356,7 @@ export class Detector {
       if (watch === undefined)
         return this.#heartbeats.observationOf(key) ?? this.#agents.observationOf(key) ?? [];
       if (this.#unprobed.size > 0) return watch.abstention();
-      return watch.observation(this.#blindnessRemark());
+      return watch.observation(this.#ownNetworkHint());
     });
     return { group: id, observations, unheard, looks };
   }
@@ -370,14 +368,14 @@ export class Detector {
     return isFailing ? unheardSites({ groups: [group] }, timesOf, since) : [];
   }
 
-  /** A site of which the last view said that it was not heard may have been heard: a failover may wait for that. */
+  /** Flags a change if a site that was unheard in the last view has answered: a failover may be waiting for that. */
   #noteHeard(group: GroupConfig): void {
     const awaited = this.#awaited.get(group.id);
     if (awaited !== undefined && this.#unheardSince(group, "down").length < awaited) this.#changed = true;
   }
 
-  /** Something of the group is down. What else could serve is asked soon, however seldom it is asked else. */
-  #askUnheard(group: GroupConfig, nowMs: number): void {
+  /** A target of the group is down: probe the other sites soon, however long their intervals are. */
+  #probeUnheard(group: GroupConfig, nowMs: number): void {
     const sites = this.#unheardSince(group, "down").map(({ site }) => site);
     for (const { key, site } of watchedOf(group)) {
       const schedule = this.#schedules.get(key);
@@ -386,7 +384,7 @@ export class Detector {
     }
   }
 
-  /** Another document: targets whose probe is the same keep their opinion, others start anew. */
+  /** Applies a new configuration: targets with an unchanged probe keep their opinion, and the others start afresh. */
   reconfigure(config: ClusterConfig, nowMs: number): void {
     this.#passTo(nowMs);
     this.#config = config;
@@ -422,7 +420,7 @@ export class Detector {
         this.#schedules.set(key, kept);
       } else {
         const watch = new TargetWatch(key, target, path);
-        const waitMs = (1000 * Math.floor(newCount++ / NEW_A_SECOND)) % target.intervalMs;
+        const waitMs = (1000 * Math.floor(newCount++ / NEW_PER_SECOND)) % target.intervalMs;
         const turn = this.#nowMs === null || waitMs === 0 ? {} : { startsAtMs: this.#nowMs + waitMs };
         this.#schedules.set(key, { watch, group, ...turn, gridMs: 0, dueMs: null, running: [] });
       }
@@ -469,7 +467,7 @@ export class Detector {
       if (this.#waitsForTurn(schedule)) continue;
       schedule.running = [];
       schedule.watch.onStall(gapMs);
-      // What is asked once in an hour is asked now: until then this witness would have nothing to say.
+      // Probe now even if the interval is an hour, or this witness would have no opinion until then.
       if (schedule.dueMs !== null)
         schedule.dueMs = Math.min(schedule.dueMs, nowMs + this.#phaseOf(schedule, REVIVAL_MS));
     }
@@ -481,7 +479,7 @@ export class Detector {
     return true;
   }
 
-  /** Somewhere in `withinMs`, the same for each target: they are not all asked at once. */
+  /** A fixed offset within `withinMs` for each target, so that they are not all probed at once. */
   #phaseOf({ watch }: Schedule, withinMs: number): number {
     return nextFraction(randomState(this.#options.seed, `probe phase of ${watch.key}`)) * withinMs;
   }
@@ -491,13 +489,13 @@ export class Detector {
     const { intervalMs, timeoutMs, confirmMs, probe: spec } = watch.config;
     if (schedule.dueMs === null) {
       if (this.#waitsForTurn(schedule)) return null;
-      // What is asked once in an hour is asked now too: a witness that was restarted has nothing to say until then.
+      // Probe now even if the interval is an hour, or a restarted witness would have no opinion until then.
       schedule.dueMs = nowMs + this.#phaseOf(schedule, Math.min(intervalMs, REVIVAL_MS));
       schedule.gridMs = nowMs + this.#phaseOf(schedule, intervalMs);
     }
     const oldest = schedule.running[0];
     if (oldest !== undefined && nowMs >= oldest.giveUpMs) {
-      // The driver owes a result within the timeout; that it brought none is no evidence about the target.
+      // The driver must return a result within the timeout; a missing result says nothing about the target.
       const { sentMs } = oldest;
       const text = `the probe gave no result within ${Math.round(nowMs - sentMs)} ms, though its timeout is ${timeoutMs} ms`;
       this.#takeResult(schedule, { kind: "failed", text }, oldest, nowMs);
@@ -505,7 +503,7 @@ export class Detector {
     }
     if ((schedule.running.length > 0 || nowMs < schedule.dueMs) && !watch.isDueInRun(nowMs)) return null;
     if (watch.silent) watch.onSentInRun(nowMs);
-    // Back on the grid: neither drift from late ticks, nor a volley to make up for what was missed.
+    // Return to the grid: late ticks cause neither drift nor a burst of catch-up probes.
     schedule.gridMs += intervalMs * (Math.floor((nowMs - schedule.gridMs) / intervalMs) + 1);
     schedule.dueMs = schedule.gridMs;
     if (watch.isNew) schedule.dueMs = Math.min(schedule.dueMs, nowMs + Math.max(REVIVAL_MS, timeoutMs));
@@ -516,7 +514,7 @@ export class Detector {
     return confirmMs === undefined ? order : { ...order, keepOpenMs: intervalMs + timeoutMs };
   }
 
-  /** The target has brought a result. True when abstention ended with that. */
+  /** The target has a fresh result. Returns true if that ends the abstention. */
   #onFresh(target: TargetKey): boolean {
     if (!this.#unprobed.delete(target) || this.#unprobed.size > 0) return false;
     this.#changed = true;
@@ -524,21 +522,23 @@ export class Detector {
     return true;
   }
 
-  /** All hosts silent at once is more likely this witness's own network; the quorum decides, but people should know. */
-  #blindnessRemark(): string {
+  /**
+   * If all hosts are silent, this witness's network is the likely cause. The quorum decides, but operators should know.
+   */
+  #ownNetworkHint(): string {
     if (this.#paths.size < 2 || this.#silentCount < this.#turns.length) return "";
     return "; no target answers this witness, so its own network may be the cause";
   }
 }
 
-/** A target that is asked seldom is asked within this time after a start, a stall, or a failure elsewhere. Unit: ms. */
+/** The longest wait for a target's probe after a start, a stall, or a failure elsewhere. Unit: ms. */
 const REVIVAL_MS = 1000;
 /**
- * So many targets that a change brings are begun each second, in the order of the document and within their interval.
- * Each first result travels and is written to the log: thousands at once would cost the cluster its leader.
+ * The number of newly configured targets that start per second, in configuration order and within their interval. Each
+ * first result is sent and written to the log: thousands at once would cost the cluster its leader.
  */
-const NEW_A_SECOND = 100;
-/** On top of twice the timeout: how long a probe's result is waited for before the driver is given up on. */
+const NEW_PER_SECOND = 100;
+/** How long to wait for a probe's result, on top of twice its timeout, before giving up on the driver. */
 const GIVE_UP_MS = 5000;
 
 /** What a path leads to: the host of the probe. Commands, monitors and combined checks have no single one. */

@@ -1,32 +1,32 @@
 /**
- * One witness's opinion of the targets that send beats, and what it tells the other witnesses of them.
+ * One witness's opinion of the targets that send beats, and what it tells the other witnesses about them.
  *
  *   up       the last beat is younger than the limit (model/heartbeat.ts)
  *   down     this witness has listened for that long, and no beat came
  *   unknown  otherwise: after its start, a change of the target, or its own stall
  *
- * A beat needs to reach only one witness, which tells the others its age, at once and again at a steady pace. Nobody
- * passes on what it was told: a message seems younger by its time on the way, and in a circle a beat would never age.
+ * A beat needs to reach only one witness, which sends its age to the others, at once and then periodically. Ages are
+ * never forwarded: transit time makes a beat seem younger, so one that circulated would never age.
  */
 import { allTargets, type ClusterConfig, type TargetConfig, type TargetKey } from "../model/config.js";
 import { type BeatAge, beatLimitMs, overdueMs } from "../model/heartbeat.js";
 import type { EvidenceKind, Observation, Opinion } from "../model/observation.js";
-import { sayMs } from "./evidence-text.js";
+import { formatMs } from "./evidence-text.js";
 import type { HeardTimes } from "./unheard.js";
 
-/** The first three are up. `back`: its beats have only just come back. */
-type Standing = "beating" | "back" | "overdue" | "unknown" | "down";
+/** The first three count as up. `back`: the beats have only just resumed. */
+type BeatStatus = "beating" | "back" | "overdue" | "unknown" | "down";
 
 interface Watched {
   readonly group: string;
   readonly name: string;
   readonly config: TargetConfig;
   readonly sinceMs: number;
-  /** It is not down before this, whenever its last beat was. */
+  /** The target is not down before this time, however old its last beat is. */
   listensUntilMs: number;
-  /** When its beats last came back after some were missed. */
+  /** When its beats last resumed after some were missed. */
   backMs: number;
-  standing: Standing;
+  status: BeatStatus;
 }
 
 /** Times are monotonic ms. */
@@ -34,11 +34,11 @@ export class HeartbeatWatch {
   #watched = new Map<TargetKey, Watched>();
   /** By name: the longest limit of its targets. */
   #limits = new Map<string, number>();
-  /** By name: the last beat that is known, and the last that came here itself. */
+  /** By name: the last known beat, and the last one that arrived here directly. */
   readonly #lastMs = new Map<string, number>();
   readonly #ownMs = new Map<string, number>();
-  /** The names whose last beat the others have not been told of. */
-  readonly #untold = new Set<string>();
+  /** The names whose last beat has not been reported to the other witnesses. */
+  readonly #unreported = new Set<string>();
 
   configure(config: ClusterConfig, nowMs: number): void {
     const old = this.#watched;
@@ -54,40 +54,40 @@ export class HeartbeatWatch {
         sinceMs: nowMs,
         listensUntilMs: nowMs + limitMs,
         backMs: Number.NEGATIVE_INFINITY,
-        standing: "unknown",
+        status: "unknown",
       } as const;
       this.#watched.set(key, { ...(isSame ? kept : fresh), group: group.id, name, config: target });
       this.#limits.set(name, Math.max(limitMs, this.#limits.get(name) ?? 0));
     }
-    for (const known of [this.#lastMs, this.#ownMs, this.#untold])
+    for (const known of [this.#lastMs, this.#ownMs, this.#unreported])
       for (const name of known.keys()) if (!this.#limits.has(name)) known.delete(name);
   }
 
-  /** A beat came to this witness itself. One that no target expects is ignored. */
+  /** A beat has arrived directly at this witness. It is ignored if no target expects it. */
   onBeat(name: string, nowMs: number): void {
     if (!this.#limits.has(name)) return;
     this.#lastMs.set(name, nowMs);
     this.#ownMs.set(name, nowMs);
-    this.#untold.add(name);
+    this.#unreported.add(name);
   }
 
-  /** Another witness says when beats came to it. */
+  /** Another witness reports when it received beats. */
   onAges(ages: readonly BeatAge[], nowMs: number): void {
     for (const { name, ageMs } of ages)
       if (this.#limits.has(name)) this.#lastMs.set(name, Math.max(nowMs - ageMs, this.#last(name)));
   }
 
-  /** What the others are to be told now: of the new beats, or of `all` that still count. */
+  /** The ages to send to the other witnesses now: of the `new` beats, or of `all` that still count. */
   takeAges(which: "new" | "all", nowMs: number): readonly BeatAge[] {
-    const ages = [...(which === "all" ? this.#ownMs.keys() : this.#untold)].map((name) => ({
+    const ages = [...(which === "all" ? this.#ownMs.keys() : this.#unreported)].map((name) => ({
       name,
       ageMs: Math.round(nowMs - (this.#ownMs.get(name) ?? nowMs)),
     }));
-    this.#untold.clear();
+    this.#unreported.clear();
     return ages.filter(({ name, ageMs }) => ageMs <= (this.#limits.get(name) ?? 0));
   }
 
-  /** This witness stood still until now, and may have missed beats: that time is not held against their senders. */
+  /** This witness was paused until now and may have missed beats: that time does not count against their senders. */
   onStall(gapMs: number, nowMs: number): void {
     for (const one of this.#watched.values()) {
       const limitMs = beatLimitMs(one.config);
@@ -95,44 +95,44 @@ export class HeartbeatWatch {
     }
   }
 
-  /** Judges every target anew; gives the groups of those that stand otherwise than before. */
+  /** Re-evaluates every target; returns the groups of those whose status has changed. */
   judge(nowMs: number): readonly string[] {
     const changed: string[] = [];
     for (const one of this.#watched.values()) {
-      const wasMissed = one.standing === "overdue" || one.standing === "down";
+      const wasMissed = one.status === "overdue" || one.status === "down";
       if (wasMissed && nowMs - this.#last(one.name) <= overdueMs(one.config)) one.backMs = nowMs;
-      const standing = this.#standingOf(one, nowMs);
-      if (standing !== one.standing) changed.push(one.group);
-      one.standing = standing;
+      const status = this.#statusOf(one, nowMs);
+      if (status !== one.status) changed.push(one.group);
+      one.status = status;
     }
     return changed;
   }
 
-  /** As judged last; undefined: that target sends no beats. */
+  /** The latest opinion; undefined if the target sends no beats. */
   observationOf(target: TargetKey): Observation | undefined {
     const one = this.#watched.get(target);
     if (one === undefined) return undefined;
-    const [opinion, kind, text] = wordsOf(one, this.#lastMs.has(one.name));
+    const [opinion, kind, text] = describeStatus(one, this.#lastMs.has(one.name));
     return { target, opinion, evidence: { kind, text, count: 1, falseAlarm: null, rttMs: null, loss: null } };
   }
 
   /**
-   * See `HeardTimes`. A target cannot be asked for a beat, so no failover waits for one that is not due yet. One cause
-   * that stops the beats of two sites is seen all the same: when one of them is down, the other is overdue. And
-   * when that cause ends, the site that beats first waits for the other's next beat.
+   * See `HeardTimes`. A beat cannot be requested, so no failover waits for one that is not yet due. A common cause that
+   * stops the beats of two sites is still detected: when one is down, the other is overdue. When that cause ends, the
+   * site that beats first waits for the other's next beat.
    */
   timesOf(target: TargetKey): HeardTimes | undefined {
     const one = this.#watched.get(target);
     if (one === undefined) return undefined;
     const well = { isDown: false, answeredMs: Number.POSITIVE_INFINITY, failingSinceMs: null };
-    if (one.standing === "back") return { ...well, recoveredMs: one.backMs };
-    if (one.standing === "beating") return well;
+    if (one.status === "back") return { ...well, recoveredMs: one.backMs };
+    if (one.status === "beating") return well;
     const lastMs = this.#lastMs.get(one.name);
     const failingSinceMs = lastMs === undefined ? one.sinceMs : lastMs + one.config.intervalMs;
-    return { isDown: one.standing === "down", answeredMs: null, failingSinceMs };
+    return { isDown: one.status === "down", answeredMs: null, failingSinceMs };
   }
 
-  #standingOf(one: Watched, nowMs: number): Standing {
+  #statusOf(one: Watched, nowMs: number): BeatStatus {
     const ageMs = nowMs - this.#last(one.name);
     if (ageMs <= overdueMs(one.config))
       return nowMs - one.backMs <= overdueMs(one.config) ? "back" : "beating";
@@ -149,9 +149,12 @@ export class HeartbeatWatch {
   }
 }
 
-function wordsOf({ name, config, standing }: Watched, wasHeard: boolean): [Opinion, EvidenceKind, string] {
-  const limit = sayMs(beatLimitMs(config));
-  switch (standing) {
+function describeStatus(
+  { name, config, status }: Watched,
+  wasHeard: boolean,
+): [Opinion, EvidenceKind, string] {
+  const limit = formatMs(beatLimitMs(config));
+  switch (status) {
     case "beating":
     case "back":
       return ["up", "ok", `heartbeat ${name} arrives`];

@@ -1,23 +1,21 @@
 /**
  * Silence of a whole host: when all its targets are silent, their probes count together.
  *
- * The results of all targets of one host, in the order in which they come, are one more sequence, judged with
- * the same arithmetic (silence.ts) from its own experience: if the targets usually fall silent together, this
- * sequence has learnt it. On a line that loses half of the probes three targets say in ten rounds what one
- * says in thirty.
+ * The results of all targets of one host, in order of arrival, form one more sequence. It is evaluated with the same
+ * statistics (silence.ts) but has its own history, so it learns whether the targets usually fall silent together. On a
+ * link that loses half of the probes, three targets give in ten rounds the evidence that one gives in thirty.
  *
- * It may shorten the wait on a path that is known to lose, but never below what a path that is not known
- * needs from one target alone (8 silences at one in a million): three probes in one second are three, but a
- * blackout of that second is one.
+ * This may shorten the wait on a path known to be lossy, but never below what a single target needs on an unknown path
+ * (8 silences at one in a million): three probes in one second may all be lost to a single outage.
  */
 import { PathLoss } from "./silence.js";
 
 export class HostSilence {
   readonly #loss = new PathLoss();
   #run = 0;
-  #calledAt: number | null = null;
+  #declaredDeadAt: number | null = null;
 
-  /** How many probes of the host in a row, of whatever target, were silent. */
+  /** The number of consecutive silent probes of the host, across all its targets. */
   get length(): number {
     return this.#run;
   }
@@ -27,34 +25,34 @@ export class HostSilence {
     this.#run++;
   }
 
-  /** Some target of the host answered, well or badly. */
+  /** Some target of the host answered, with success or failure. */
   onAnswer(isOk: boolean): void {
-    if (this.#calledAt === null) this.#loss.learn(this.#run);
-    else if (isOk) this.#loss.learnAlarm(this.#run, this.#calledAt);
+    if (this.#declaredDeadAt === null) this.#loss.learn(this.#run);
+    else if (isOk) this.#loss.learnAlarm(this.#run, this.#declaredDeadAt);
     this.#run = 0;
-    this.#calledAt = null;
+    this.#declaredDeadAt = null;
   }
 
   /**
-   * The chance that a living host is silent for so long, when one of its targets has been for `own` probes in a row; 1
-   * when that is too short for the neighbours to count.
+   * The probability that a live host is silent for this long, given that one of its targets has missed `own` probes in
+   * a row; 1 if that is too few for the other targets to count.
    */
   chance(own: number, falseAlarm: number): number {
     if (this.#run <= own || own < UNKNOWN_PATH.requiredRun(falseAlarm)) return 1;
     return this.#loss.chance(this.#run);
   }
 
-  /** The witness itself was blind: what came before is no run any more. */
+  /** The witness itself could not observe: discard the current run. */
   forget(): void {
     this.#run = 0;
-    this.#calledAt = null;
+    this.#declaredDeadAt = null;
   }
 
-  /** A target of the host was taken for dead: if it is the host, its silence must not teach. */
-  onCalled(): void {
-    this.#calledAt ??= this.#run;
+  /** A target of the host was declared dead. If the whole host is, its silence must not be learned as loss. */
+  onDeclaredDead(): void {
+    this.#declaredDeadAt ??= this.#run;
   }
 }
 
-/** A path of which nothing is known: what the prior alone says. */
+/** A path without history, which reflects only the prior. */
 const UNKNOWN_PATH = new PathLoss();

@@ -1,24 +1,24 @@
 /**
- * Targets with a short `confirm` are also quick to be called silent: after an unanswered probe the next ones follow
- * close together, and overlap.
+ * Targets with a short `confirm` also have their silence confirmed quickly: after an unanswered probe, the next ones
+ * are sent in quick succession and overlap.
  *
- * Losses come in bursts, and ten probes within one burst say no more than one. So these runs are measured in time: the
- * path learns how many steps of time its silences last (silence.ts), and no run counts that is shorter than a restart
- * which passes without `confirm`.
+ * Losses come in bursts, and ten probes within one burst are no more evidence than one. So these runs are measured in
+ * time: the path learns how many time steps its silences last (silence.ts), and a run does not count if it is shorter
+ * than a restart that would be tolerated without `confirm`.
  */
 
 import { checkSpecOf } from "../../kinds/checks/specs.js";
 import type { TargetConfig } from "../model/config.js";
 import { isSingleProbe } from "../model/config.js";
 
-/** So many probes are sent in the time that one silent probe takes at the regular pace. */
+/** The number of probes sent in the time that one silent probe takes at the regular pace. */
 export const SPEED_UP = 4;
 
 /** Unit: ms. */
 export interface QuickSilence {
   /** From one probe of a run to the next. */
   readonly stepMs: number;
-  /** The least time from sending the first unanswered probe to sending the last. */
+  /** The minimum time from sending the first unanswered probe to sending the last. */
   readonly leastMs: number;
 }
 

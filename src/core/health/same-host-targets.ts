@@ -1,14 +1,14 @@
 /**
- * What the other targets of the same host say about the path at this moment.
+ * Estimates the current loss on a path from the other targets of the same host.
  *
- * The memory of a path (silence.ts) knows how it was; when a line turns bad, six silences in a row come long before
- * the memory has changed. But if other targets of the host answered while this one was silent, the host is alive, and
- * the share of their probes that stayed silent is the loss of the path now. It becomes a floor under every h.
+ * A path's history (silence.ts) lags behind: when a link turns bad, six silences in a row occur long before the history
+ * reflects it. But if other targets of the host answered while this one was silent, the host is alive, and the fraction
+ * of their probes that went unanswered is the current loss. That becomes a lower bound for every h.
  *
- * Counted are probes sent since this target fell silent, up to the last one that was answered: after that the
- * host may have died, and silence of the dead says nothing about the path. Where no neighbour answered, there
- * is no floor. A hung service beside healthy ones therefore gets no delay, nor does a dead host: only a path
- * that loses some and not all.
+ * Only probes sent since this target fell silent count, up to the last one that was answered: after that the host may
+ * have died, and a dead host's silence says nothing about the path. If no other target answered, there is no lower
+ * bound. So this delays neither the detection of a hung service next to healthy ones nor that of a dead host; it only
+ * affects a path that loses some probes but not all.
  */
 import type { TargetKey } from "../model/config.js";
 import { upperShare } from "./silence.js";
@@ -27,7 +27,7 @@ export class SameHostTargets {
   }
 
   /**
-   * Upper estimate of the loss now, from the neighbours of `target`, which is silent since `sinceMs`; 0 if
+   * An upper estimate of the current loss, from the host's other targets since `target` fell silent at `sinceMs`; 0 if
    * none answered.
    */
   floor(target: TargetKey, sinceMs: number): number {

@@ -1,34 +1,34 @@
 /**
- * How surprising is a run of silences? The arithmetic behind "down because nothing answers".
+ * How unlikely is a run of silences? The statistics behind "down because nothing answers".
  *
- * A path is the way from this witness to one host. A living target gives a run of n silences when n probes are lost
- * one after the other:
+ * A path is the network route from this witness to one host. A live target produces a run of n silences when n
+ * consecutive probes are lost:
  *
  *     chance(n) = h(0) · h(1) · … · h(n−1),   h(d) = P(silence | alive, and the d probes before were silent)
  *
- * With one h for all d this is independent loss, with h(0) and one other a first-order Markov chain. Neither
- * is safe: on a line with short blackouts beside thin random loss (Gilbert-Elliott) h *grows* with d, and the
- * average of both kinds promises runs of twenty to be impossible that come every hour. So h is kept by depth,
- * in classes that double: 0, 1, 2, 3-4, 5-8, 9-16, 17 and more.
+ * A single h for all d models independent loss; h(0) and one other value model a first-order Markov chain. Neither is
+ * safe: on a link with short outages as well as light random loss (Gilbert-Elliott), h *grows* with d, and averaging
+ * the two kinds would rate runs of twenty as impossible although they occur every hour. So h is kept by depth, in
+ * classes that double in size: 0, 1, 2, 3-4, 5-8, 9-16, 17 and more.
  *
- * What a class is taught: of the probes sent to a living target at that depth, how many were silent. A run
- * counts only once the target's own answer (good or bad) has ended it, and not when the target had been
- * called dead by then: a dead host must not teach its path that it is lossy. Except the second time that a
- * target called dead answers well soon after: that was no death, and a path that does such things must be
- * known for it. Counts fade by 1/MEMORY a probe. All targets of a host teach one path; a deep class is taught
- * by those that get there, the ones that lose most, so sharing errs to the safe side.
+ * Each class counts how many of the probes sent to a live target at that depth were silent. A run counts only once the
+ * target's own answer (success or failure) has ended it, and not if the target had been declared dead by then: a dead
+ * host must not make its path look lossy. The exception is the second time that a target declared dead answers
+ * successfully soon afterwards: that was a false alarm, and the path's history must reflect it. Counts decay by
+ * 1/MEMORY per probe. All targets of a host share one path; a deep class is fed by the targets that reach it, which
+ * lose the most, so sharing errs on the safe side.
  *
- * From counts to a bound: each h is the mean of silent/sent with a prior, plus one standard deviation (Z).
- * Prior of depths 0 and 1: 8 % with the weight of 8 probes; of deeper classes: the class before, with the
- * same weight. h(0), how often runs begin, is also counted over the last sixty probes, and the larger counts:
- * a path that turns bad is believed in seconds. At one in a million a path not yet known gets n = 8, one with
- * 300 answers 7, one that loses half of the probes about 28 (test/core/health/silence.test.ts measures them).
+ * From counts to a bound: each h is the mean of silent/sent with a prior, plus one standard deviation (Z). The prior
+ * for depths 0 and 1 is 8 %, with the weight of 8 probes; for deeper classes it is the previous class, with the same
+ * weight. h(0), the rate at which runs begin, is also measured over the last sixty probes, and the larger value is
+ * used, so a path that turns bad is recognized within seconds. At one in a million, an unknown path gets n = 8, one
+ * with 300 answers 7, and one that loses half of the probes about 28 (test/core/health/silence.test.ts measures these).
  *
- * What this cannot know: a path that turns bad at this very moment. Against that stand the neighbours on the same host
- * (same-host-targets.ts), and the quorum, whose paths differ.
+ * This cannot account for a path that turns bad at this very moment. The other targets on the same host
+ * (same-host-targets.ts) and the quorum, whose paths differ, guard against that.
  */
 
-/** How many probes of a path are remembered: counts fade by 1/MEMORY with each. */
+/** How many probes of a path are remembered: counts decay by 1/MEMORY with each. */
 const MEMORY = 1000;
 /** The shorter memory of how often runs begin. */
 const MEMORY_RECENT = 60;
@@ -38,10 +38,10 @@ const PRIOR_SHARE = 0.08;
 const PRIOR_WEIGHT = 8;
 
 /**
- * A run of so many silences is taken for death however lossy the path is. Cost: on a path that loses more
- * than 89 % of its probes (0.89^120 = 1e-6) false alarms come more often than promised. Gain: a dead host is
- * found after 120 probes at the latest (12 s at ten a second, two minutes at one a second). On such a path a
- * longer timeout, within which TCP sends again, helps more than any arithmetic.
+ * A run of this many silences means dead, however lossy the path is. The cost: on a path that loses more than 89 % of
+ * its probes (0.89^120 = 1e-6), false alarms are more frequent than promised. The gain: a dead host is detected after
+ * at most 120 probes (12 s at ten per second, two minutes at one per second). On such a path a longer timeout, within
+ * which TCP retransmits, helps more than any statistics.
  */
 export const RUN_MAX = 120;
 
@@ -52,7 +52,7 @@ function classOf(depth: number): number {
   return depth < 2 ? depth : Math.min(CLASSES - 1, 33 - Math.clz32(depth - 1));
 }
 
-/** Fading counts of probes that were sent, and of those that stayed silent. */
+/** Decaying counts of the probes sent, and of those that went unanswered. */
 interface Counts {
   sent: number;
   silent: number;
@@ -62,10 +62,10 @@ interface Counts {
 export class PathLoss {
   readonly #classes: readonly Counts[] = Array.from({ length: CLASSES }, () => ({ sent: 0, silent: 0 }));
   readonly #recent: Counts = { sent: 0, silent: 0 };
-  /** Fading count of targets called dead that soon answered well. */
+  /** A decaying count of false alarms: targets declared dead that soon answered successfully. */
   #alarms = 0;
 
-  /** A living target answered after `run` silences in a row (0: the probe before was answered too). */
+  /** A live target answered after `run` silences in a row (0: the previous probe was answered too). */
   learn(run: number): void {
     for (let depth = 0; depth <= run; depth++) {
       const silent = depth < run ? 1 : 0;
@@ -77,24 +77,24 @@ export class PathLoss {
     }
   }
 
-  /** A target that was called dead at `calledAt` silences answered well after `run` of them. */
-  learnAlarm(run: number, calledAt: number): void {
-    // Nothing that died comes back so soon, except a service that was restarted; one such is forgiven.
-    if (run > Math.max(12, 2 * calledAt)) return;
+  /** A target that was declared dead after `declaredDeadAt` silences answered successfully after `run` of them. */
+  learnAlarm(run: number, declaredDeadAt: number): void {
+    // Only a restarted service comes back from the dead this soon, so the first such event is ignored.
+    if (run > Math.max(12, 2 * declaredDeadAt)) return;
     const before = this.#alarms;
     this.#alarms++;
     if (before > 0.5) this.learn(run);
   }
 
-  /** Recent share of silent probes among those sent to living targets, 0 to 1; null before any. */
+  /** The recent fraction of silent probes among those sent to live targets, 0 to 1; null before the first. */
   get loss(): number | null {
     const sent = this.#classes.reduce((sum, counts) => sum + counts.sent, 0);
     return sent === 0 ? null : this.#classes.reduce((sum, counts) => sum + counts.silent, 0) / sent;
   }
 
   /**
-   * Upper estimate of the chance that a healthy target on this path gives `run` silences in a row; 1 for none.
-   * `floor`: no h is taken to be lower (what the neighbours see at this moment).
+   * An upper estimate of the probability that a healthy target on this path produces `run` silences in a row; 1 for
+   * none. `floor`: a lower bound for every h, from the current loss of the host's other targets.
    */
   chance(run: number, floor = 0): number {
     const bounds = this.#bounds();
@@ -103,7 +103,7 @@ export class PathLoss {
     return chance;
   }
 
-  /** The least run whose chance is below `falseAlarm`, at most `RUN_MAX`. */
+  /** The shortest run whose probability is below `falseAlarm`, at most `RUN_MAX`. */
   requiredRun(falseAlarm: number, floor = 0): number {
     const bounds = this.#bounds();
     let chance = 1;

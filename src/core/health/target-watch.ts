@@ -4,33 +4,33 @@
  *   up     after `rise` successes
  *   down   after `fall` definite failures that span `confirm`, or after a run of silences that a healthy target on this
  *          path gives with a chance below `falseAlarm` (silence.ts), and not before `fall` silences
- *          (with a short `confirm`: not before a least time, quick-silence.ts)
+ *          (with a short `confirm`: not before a minimum time, quick-silence.ts)
  *   unknown at the start, after a stall of the witness, when it cannot probe at all, or when checks give no opinion
  *
- * Successes and definite failures reset each other. Silence in between neither counts nor resets: on a line that loses
- * half of the probes a killed service is seen with `fall` delivered refusals, and a healed one comes back with
- * `rise` delivered answers. Any answer ends a run of silences: whoever refuses is there.
+ * Successes and definite failures reset each other's count. Silence in between neither counts nor resets: on a link
+ * that loses half of the probes, a killed service is detected after `fall` delivered refusals, and a recovered one
+ * after `rise` delivered answers. Any answer ends a run of silences: a target that refuses is reachable.
  *
- * After a stall the opinion from before is not trusted, but one fresh result that agrees with it brings it
- * back: a pause of the witness must not cost a standby its stability. Silence never brings it back.
+ * After a stall the previous opinion is suspended, but one fresh result that agrees with it restores it: a pause of the
+ * witness must not cost a standby its stability. Silence never restores it.
  */
 import type { TargetConfig, TargetKey } from "../model/config.js";
 import type { Evidence, EvidenceKind, Observation, Opinion, ProbeResult } from "../model/observation.js";
-import { sayChance, sayCount, sayLoss, sayMs } from "./evidence-text.js";
+import { formatChance, formatCount, formatLoss, formatMs } from "./evidence-text.js";
 import type { HostSilence } from "./host-silence.js";
 import { quickSilenceOf, SPEED_UP } from "./quick-silence.js";
 import type { SameHostTargets } from "./same-host-targets.js";
 import { type PathLoss, RUN_MAX } from "./silence.js";
 import type { HeardTimes } from "./unheard.js";
 
-/** The way to a host: shared by all its targets. */
+/** The network path to a host, shared by all its targets. */
 export interface Path {
   readonly loss: PathLoss;
   readonly neighbours: SameHostTargets;
   readonly host: HostSilence;
 }
 
-/** What was settled last, with the evidence of that moment. */
+/** The latest conclusion, with the evidence at that time. */
 interface Settled {
   readonly opinion: Opinion;
   readonly kind: EvidenceKind;
@@ -64,15 +64,15 @@ export class TargetWatch {
   #silentSinceMs = 0;
   /** When the next probe of the run is due, if they follow close together. */
   #nextInRunMs = 0;
-  /** The length at which the run was taken for death; null while it is not. */
-  #calledAt: number | null = null;
+  /** The length of the run when the target was declared dead; null until then. */
+  #declaredDeadAt: number | null = null;
   #lastText = "";
   /** False where the witness itself could not probe. */
   #lastRan = false;
   #rttMs: number | null = null;
-  /** When the last probe was sent that got a good answer. */
+  /** When the last successful probe was sent. */
   #answeredMs: number | null = null;
-  /** When the first probe was sent that failed since the target was last well; null: none did. */
+  /** When the first failed probe since the target was last healthy was sent; null if none has failed. */
   #failingSinceMs: number | null = null;
 
   constructor(key: TargetKey, config: TargetConfig, path: Path) {
@@ -85,7 +85,7 @@ export class TargetWatch {
     return this.#settled.opinion;
   }
 
-  /** Nothing was concluded of it since this witness watches it. */
+  /** This witness has not yet reached any conclusion about the target. */
   get isNew(): boolean {
     return this.#settled.kind === "start";
   }
@@ -94,7 +94,7 @@ export class TargetWatch {
     return this.#fresh;
   }
 
-  /** The last probe, or more, brought no answer. */
+  /** At least the last probe went unanswered. */
   get silent(): boolean {
     return this.#silences > 0;
   }
@@ -104,7 +104,7 @@ export class TargetWatch {
     return this.#definites;
   }
 
-  /** When the next probe is due that confirms its failures; null: there is nothing to confirm, or no hurry. */
+  /** When the next probe to confirm the failures is due; null if there is nothing to confirm, or no hurry. */
   get confirmAtMs(): number | null {
     const { confirmMs, fall } = this.config;
     if (confirmMs === undefined || this.#definites === 0 || this.#isRefusing) return null;
@@ -113,7 +113,7 @@ export class TargetWatch {
 
   /** Whether a probe is due to confirm its silence, even while others are under way. */
   isDueInRun(nowMs: number): boolean {
-    const isOpen = this.#silences > 0 && this.#calledAt === null;
+    const isOpen = this.#silences > 0 && this.#declaredDeadAt === null;
     return isOpen && nowMs >= this.#nextInRunMs && quickSilenceOf(this.config) !== null;
   }
 
@@ -121,13 +121,13 @@ export class TargetWatch {
   onSentInRun(nowMs: number): void {
     const quick = quickSilenceOf(this.config);
     if (quick === null) return;
-    // Ticks round each wait up; the steps keep their length on average, and late ones bring no volley.
+    // Ticks round each wait up; this keeps the average step length, without a burst after a late tick.
     const nextMs = Math.max(this.#nextInRunMs + quick.stepMs, nowMs + quick.stepMs / 2);
     const enoughMs = this.#silentSinceMs + quick.leastMs;
     this.#nextInRunMs = nowMs < enoughMs ? Math.min(nextMs, enoughMs) : nextMs;
   }
 
-  /** It is down by its own word. */
+  /** The target is down because of definite failures, not silence. */
   get #isRefusing(): boolean {
     return this.opinion === "down" && this.#definites >= this.config.fall;
   }
@@ -136,13 +136,13 @@ export class TargetWatch {
   get times(): HeardTimes {
     return {
       isDown: this.opinion === "down",
-      // With a long `confirm` it is still up long after it has begun to refuse, and no failover should go there.
+      // With a long `confirm` the target stays up long after it begins to refuse, but must not receive a failover.
       answeredMs: this.config.confirmMs !== undefined && this.#definites > 0 ? null : this.#answeredMs,
       failingSinceMs: this.#failingSinceMs,
     };
   }
 
-  /** Takes in how a probe sent at `sentMs` ended. True when the opinion changed. */
+  /** Records the result of a probe sent at `sentMs`. Returns true if the opinion changed. */
   onResult(result: ProbeResult, sentMs: number, nowMs: number): boolean {
     const before = this.opinion;
     this.#fresh = true;
@@ -159,14 +159,14 @@ export class TargetWatch {
     return this.opinion !== before;
   }
 
-  /** The witness itself was stopped for `gapMs`: own blindness is not evidence. True when the opinion changed. */
+  /** The witness itself was paused for `gapMs`, which says nothing about the target. True if the opinion changed. */
   onStall(gapMs: number): boolean {
     const before = this.opinion;
     if (before !== "unknown") this.#suspended = before;
     this.#fresh = false;
     this.#failingSinceMs = null;
     this.#forget();
-    this.#settle("unknown", "stall", `this witness itself stood still for ${sayMs(gapMs)}`, 0);
+    this.#settle("unknown", "stall", `this witness was paused for ${formatMs(gapMs)}`, 0);
     return before !== "unknown";
   }
 
@@ -184,9 +184,9 @@ export class TargetWatch {
     return { target: this.key, opinion, evidence };
   }
 
-  /** What is said of it while the witness distrusts itself: unknown, whatever has come in so far. */
+  /** The observation while the witness abstains: unknown, whatever results have arrived so far. */
   abstention(): Observation {
-    const text = "this witness itself stood still, and has no opinion until it has probed every target again";
+    const text = "this witness was paused, and has no opinion until it has probed every target again";
     const { evidence } = this.observation();
     return {
       target: this.key,
@@ -199,7 +199,7 @@ export class TargetWatch {
     this.#learn(result.kind === "ok", sentMs);
     this.path.host.onAnswer(result.kind === "ok");
     this.#silences = 0;
-    this.#calledAt = null;
+    this.#declaredDeadAt = null;
     this.#failures = 0;
     const { fall, rise, confirmMs } = this.config;
     if (result.kind === "ok") {
@@ -209,34 +209,34 @@ export class TargetWatch {
       const known = this.#agrees("up");
       if (this.#successes >= rise || known) this.#settle("up", "ok", result.text, this.#successes);
     } else {
-      // Counted from the answer, because the service may have been well when the probe was sent.
+      // Measured from the answer, because the service may have been healthy when the probe was sent.
       if (this.#definites === 0) this.#refusedSinceMs = nowMs;
       this.#definites++;
       this.#successes = 0;
       const known = this.#agrees("down");
       const hasLasted = !confirmMs || sentMs - this.#refusedSinceMs >= confirmMs;
       if ((this.#definites >= fall && hasLasted) || known) {
-        this.#settle("down", "definite", sayCount(result.text, this.#definites), this.#definites);
+        this.#settle("down", "definite", formatCount(result.text, this.#definites), this.#definites);
       }
     }
   }
 
-  /** Teaches the path the run that has ended with the answer to a probe sent at `sentMs`. */
+  /** Adds the run that ended with the answer to a probe sent at `sentMs` to the path's history. */
   #learn(isOk: boolean, sentMs: number): void {
     const quick = this.#silences === 0 ? null : quickSilenceOf(this.config);
     // The second probe of a run was sent when the first had timed out.
     const restMs = sentMs - this.#silentSinceMs - this.config.timeoutMs;
     const run = Math.max(this.#silences, quick === null ? 0 : 1 + Math.round(restMs / quick.stepMs));
-    if (this.#calledAt === null) this.path.loss.learn(Math.min(run, RUN_MAX));
-    else if (isOk) this.path.loss.learnAlarm(run, this.#calledAt * (quick === null ? 1 : SPEED_UP));
+    if (this.#declaredDeadAt === null) this.path.loss.learn(Math.min(run, RUN_MAX));
+    else if (isOk) this.path.loss.learnAlarm(run, this.#declaredDeadAt * (quick === null ? 1 : SPEED_UP));
   }
 
   #onSilence(sentMs: number, nowMs: number): void {
     this.#failures = 0;
     if (this.#silences === 0) [this.#silentSinceMs, this.#nextInRunMs] = [sentMs, nowMs];
     this.#silences++;
-    // One that is taken for dead alone (hung, say) has no more to say about its host.
-    if (this.#calledAt === null) this.path.host.onSilence();
+    // A target already declared dead (it may be hung) gives no further evidence about its host.
+    if (this.#declaredDeadAt === null) this.path.host.onSilence();
     const { fall, falseAlarm } = this.config;
     if (this.#silences < fall) return;
     const quick = quickSilenceOf(this.config);
@@ -245,18 +245,18 @@ export class TargetWatch {
     // Probes of several targets within one step of time are lost together.
     const together = quick === null ? this.path.host.chance(this.#silences, falseAlarm) : 1;
     const chance = Math.min(alone, together);
-    if (chance >= falseAlarm && this.#silences < RUN_MAX && this.#calledAt === null) return;
-    this.#calledAt ??= this.#silences;
-    this.path.host.onCalled();
-    // Answers from before the silence do not help it up again.
+    if (chance >= falseAlarm && this.#silences < RUN_MAX && this.#declaredDeadAt === null) return;
+    this.#declaredDeadAt ??= this.#silences;
+    this.path.host.onDeclaredDead();
+    // Successes from before the silence do not count towards `rise`.
     this.#successes = 0;
-    // The site's own word weighs more than silence: a definite "down" keeps its evidence.
+    // An answer is stronger evidence than silence: a definite "down" keeps its evidence.
     if (this.#isRefusing) return;
     const host = together < alone ? `, ${this.path.host.length} with those of the host's other targets` : "";
     const text =
-      `no answer for ${sayMs(nowMs - this.#silentSinceMs)}: ${this.#silences} unanswered probes in a row${host}` +
-      ` (${this.#lastText}), a healthy target on this path (${sayLoss(this.path.loss.loss)})` +
-      ` does that at most ${sayChance(chance)}`;
+      `no answer for ${formatMs(nowMs - this.#silentSinceMs)}: ${this.#silences} unanswered probes in a row${host}` +
+      ` (${this.#lastText}), a healthy target on this path (${formatLoss(this.path.loss.loss)})` +
+      ` does that at most ${formatChance(chance)}`;
     this.#settle("down", "ambiguous", text, this.#silences, chance);
   }
 
@@ -268,7 +268,7 @@ export class TargetWatch {
     this.#forget();
     this.#failures = failures;
     const what = this.#lastRan ? "the check gave no opinion" : "this witness cannot probe";
-    const text = sayCount(`${what}: ${this.#lastText}`, failures);
+    const text = formatCount(`${what}: ${this.#lastText}`, failures);
     this.#settle("unknown", "stall", text, failures);
   }
 
@@ -284,7 +284,7 @@ export class TargetWatch {
     return agrees;
   }
 
-  /** What the neighbours say of the path since this target fell silent. */
+  /** The loss that the host's other targets have seen since this target fell silent. */
   #floor(): number {
     return this.path.neighbours.floor(this.key, this.#silentSinceMs);
   }
@@ -294,23 +294,23 @@ export class TargetWatch {
     this.#definites = 0;
     this.#silences = 0;
     this.#failures = 0;
-    this.#calledAt = null;
+    this.#declaredDeadAt = null;
   }
 
-  /** What has been seen since that does not (yet) change the opinion. */
+  /** Describes the results since the latest conclusion that have not (yet) changed the opinion. */
   #meanwhile(): string {
     const { opinion, kind } = this.#settled;
     const parts: string[] = [];
     const { fall, rise, falseAlarm, confirmMs = 0 } = this.config;
     if (this.#successes > 0 && opinion !== "up")
-      parts.push(`${this.#successes} of the ${rise} answers that it needs to be up`);
+      parts.push(`${this.#successes} of the ${rise} successes needed to mark it up`);
     if (this.#definites >= fall && opinion !== "down")
-      parts.push(`failing (${this.#lastText}); down if that lasts ${sayMs(confirmMs)}`);
+      parts.push(`failing (${this.#lastText}); down if that lasts ${formatMs(confirmMs)}`);
     else if (this.#definites > 0 && opinion !== "down")
-      parts.push(`${this.#definites} of the ${fall} failures that mean down (${this.#lastText})`);
+      parts.push(`${this.#definites} of the ${fall} failures needed to mark it down (${this.#lastText})`);
     if (this.#silences > 0 && kind !== "ambiguous") {
       const needed = Math.max(fall, this.path.loss.requiredRun(falseAlarm, this.#floor()));
-      const of = opinion === "down" || this.#silences >= needed ? "" : ` of ${needed} that mean down`;
+      const of = opinion === "down" || this.#silences >= needed ? "" : ` of ${needed} needed to mark it down`;
       parts.push(
         `${this.#silences} unanswered ${this.#silences === 1 ? "probe" : "probes in a row"}${of} (${this.#lastText})`,
       );

@@ -1,9 +1,9 @@
 /**
- * One cause may hit both sites, and one is seen to fail before the other: a failover would then move to a site that is
- * dead as well. So a witness says of which sites it has had no good answer since another site of their group began to
- * fail, and policy does not count its word for them until it has (policy/candidates.ts).
+ * One cause may hit both sites but show at one of them first, and a failover would then move to a site that is dead as
+ * well. So a witness reports the sites that have not answered it successfully since another site of their group began
+ * to fail, and policy ignores its opinion of them until they do (policy/candidates.ts).
  *
- * All times are of this witness alone, so no clocks are compared.
+ * All times are local to this witness, so no clocks are compared.
  */
 import {
   type ClusterConfig,
@@ -15,14 +15,14 @@ import {
 import { agentsAt, agentTarget } from "../model/lease.js";
 import type { UnheardSite } from "../model/observation.js";
 
-/** What a witness has heard of one target. Unit: ms, monotonic. */
+/** When a witness last heard from one target. Unit: ms, monotonic. */
 export interface HeardTimes {
   readonly isDown: boolean;
-  /** When the question was asked that got the last good answer; null: none did. */
+  /** When the last successful probe was sent; null if none has succeeded. */
   readonly answeredMs: number | null;
-  /** When the question was asked that failed first since the target was last well; null: it is well. */
+  /** When the first failed probe since the target was last healthy was sent; null if it is healthy. */
   readonly failingSinceMs: number | null;
-  /** It was failing until then, and a site that failed with it may not have had the time to come back; else absent. */
+  /** When it recovered, if so recently that a site that failed with it may not be back yet; otherwise absent. */
   readonly recoveredMs?: number;
 }
 
@@ -30,8 +30,8 @@ export interface HeardTimes {
 type TimesOf = (key: TargetKey) => HeardTimes | undefined;
 
 /**
- * All such sites but those that are down. `from`: since a site began to be down, or also since a probe of it was lost:
- * it may be on its way down, but every line loses one now and then.
+ * The unheard sites, except those that are down. `from`: whether to count only from a site being down, or also from a
+ * lost probe. The latter may be the start of a failure, but every link loses a probe now and then.
  */
 export function unheardSites(
   { groups }: Pick<ClusterConfig, "groups">,
@@ -53,9 +53,9 @@ export function unheardSites(
 }
 
 /**
- * What is known of all that the site needs: since when there is a good answer of each, and when the last one began to
- * fail. One that is down counts before one that has only lost a probe; and not the first one, because a check that
- * never passed may have been failing for days when the cause strikes.
+ * Combines the times of all required targets of the site: since when each has answered, and when the last one began to
+ * fail. A target that is down takes precedence over one that only lost a probe. The earliest failure is not used,
+ * because a check that never passed may have been failing for days before the real failure.
  */
 function timesOfSite(
   group: GroupConfig,

@@ -1,5 +1,5 @@
 /**
- * What the quorum makes of the witnesses' opinions. Pure functions of the configuration and the replicated records.
+ * Combines the witnesses' opinions into verdicts. Pure functions of the configuration and the replicated records.
  *
  * The majority is of all configured witnesses, not of those that answered: with two of five cut off, three
  * must agree. A witness that is missing, stale or abstaining counts as unknown, never as up or down.
@@ -7,10 +7,10 @@
  *   target: up or down when a majority says so, else unknown
  *   site:   down when any required target is down; up when all required targets are up; else unknown. A site without
  *           required targets (which configuration refuses) is unknown: absence of evidence is not health.
- *           A check for promotion is not required: policy asks it of a site that is to become primary.
- *           The agents that hold the site's ticket are required: all, or one where the document says `any`.
- *           A check that is new is not required of the site that holds the ticket: that it fails is more likely its own
- *           fault than the site's.
+ *           A check for promotion is not required: policy applies it only to a site that is to become primary.
+ *           The agents that hold the site's ticket are required: all of them, or one if configured as `any`.
+ *           A new check is not required of the site that holds the ticket: if it fails, the check is more likely at
+ *           fault than the site.
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import {
@@ -29,10 +29,10 @@ import type { GroupState, State } from "../model/state.js";
 
 type Records = State["witnesses"];
 
-/** What a target is asked for. */
+/** The role of a target in its site's verdict. */
 type AskedTarget = Pick<TargetConfig, "id" | "required" | "forPromotion" | "weight">;
 
-/** The majority's conclusion on one target, with the evidence of those that say down. */
+/** The majority's verdict on one target, with the evidence of the witnesses that see it down. */
 export function judgeTarget(
   config: ClusterConfig,
   target: TargetKey,
@@ -48,7 +48,7 @@ export function judgeTarget(
     const heard = record !== undefined && observation !== undefined && !record.stale && !record.abstaining;
     const opinion = heard ? observation.opinion : "unknown";
     voters[opinion].push(id);
-    // An opinion counts from when it was formed and from when its witness could be believed again.
+    // An opinion counts from when it was formed or its witness became trusted again, whichever is later.
     if (heard) since[opinion].push(Math.max(observation.sinceMs, record.sinceMs));
     if (heard && opinion === "down") reasons.push({ witness: id, text: observation.evidence.text });
   }
@@ -67,15 +67,15 @@ export function judgeTarget(
 }
 
 /**
- * Since when a majority agrees: the `quorum`-th smallest of the times at which each that agrees began to. At
- * that moment the last one needed had joined, and those first `quorum` have not wavered since. (Another
- * majority may have held before; it is not counted, so a time of stability is never overstated.)
+ * Since when a majority has agreed: the `quorum`-th earliest time at which an agreeing witness formed its opinion. The
+ * majority was complete at that moment, and none of its members has changed its opinion since. (An earlier, different
+ * majority is not counted, so stability is never overstated.)
  */
 function quorumSince(times: readonly number[], quorum: number): number | null {
   return [...times].sort((a, b) => a - b)[quorum - 1] ?? null;
 }
 
-/** The conclusion on one site of a group. */
+/** The verdict on one site of a group. */
 export function judgeSite(
   config: ClusterConfig,
   group: GroupConfig,
@@ -113,7 +113,7 @@ function requireBest(agents: readonly TargetVerdict[]): TargetVerdict[] {
   return agents.map((agent) => ({ ...agent, required: agent === best }));
 }
 
-/** The conclusions on all sites of a group, in its order of priority. `current`: the group as it is replicated. */
+/** The verdicts on all sites of a group, in priority order. `current`: the group's replicated state. */
 export function judgeGroup(
   config: ClusterConfig,
   group: GroupConfig,
@@ -129,7 +129,7 @@ export function judgeGroup(
   return verdicts.map((verdict) => ({ ...verdict, ...faultsAt(group, verdict.site, reports) }));
 }
 
-/** `reports`: the faults of each witness that is heard. */
+/** `reports`: the faults reported by each witness that is not stale. */
 function faultsAt(
   group: GroupConfig,
   site: SiteId,

@@ -6,18 +6,18 @@ import type { StepKey, StepName, StepOutcome, StepRecord } from "../model/state.
 import { deadlineMs, leaderRuns } from "./steps.js";
 import type { PlanInput } from "./types.js";
 
-/** What is looked at where agents have a part in a step. */
+/** The input needed for a step in which agents take part. */
 type AgentsInput = Pick<PlanInput, "group" | "state" | "verdicts" | "agents" | "nowMs">;
 
-/** The step is carried out by agents alone: the leader orders nothing, and watches. */
-export function isAgents({ group, state }: PlanInput, step: StepName): boolean {
+/** Whether agents alone carry out the step, while the leader only watches. */
+export function isAgentsOnly({ group, state }: PlanInput, step: StepName): boolean {
   if (step !== "fence") return !leaderRuns(group, step);
   return group.fence.kind === "agent" || (group.fence.kind === "none" && isLeased(state.ticket));
 }
 
 /**
- * What became of a step that the leader itself ran: it is done when the agents are done with their part too, the hooks
- * of that name, or to let traffic in. Null: they are not.
+ * The overall outcome of a step that the leader ran itself. It is done when the agents have also done their part: run
+ * the hook of that name, or let traffic in. Null until then.
  */
 export function outcomeWithAgents(
   input: AgentsInput,
@@ -26,7 +26,7 @@ export function outcomeWithAgents(
 ): StepOutcome | null {
   const { group, agents, nowMs } = input;
   const { key, outcome } = ended;
-  // A document may give the fence to a command while what agents were given still runs: then it takes both.
+  // The configuration may change to a fence command while agents' leases still run: then both are needed.
   const isFence = key.step === "fence";
   const isShared = isFence
     ? isLeased(input.state.ticket)
@@ -42,7 +42,7 @@ export function outcomeWithAgents(
   return nowMs < (record.begunAtMs ?? 0) + allowedMs ? null : overdue(key.step, allowedMs);
 }
 
-/** A drain that waits for agents of a site that was lost meanwhile would only put off the switch away from it. */
+/** Waiting for the agents of a lost site to drain it would only delay the switch away from it. */
 export function nobodyDrains({ group, state, verdicts }: AgentsInput, step: StepName): StepOutcome | null {
   const { lease, site } = state.ticket;
   if (step !== "drain" || lease === undefined || site === null) return null;
@@ -56,7 +56,7 @@ export function nobodyDrains({ group, state, verdicts }: AgentsInput, step: Step
   return { kind: "done", code: "ok", message, retriable: true, detail: "" };
 }
 
-/** A step of agents that took too long. */
+/** The outcome of a step that the agents did not finish in time. */
 export function overdue(step: StepName, allowedMs: number): StepOutcome {
   return {
     kind: "unknown",

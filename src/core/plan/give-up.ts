@@ -46,7 +46,7 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
     }
     if (plan.from !== null) {
       return failed(
-        `${how}: ${told} It stopped half-way, because the configuration asks for a person when ${step} fails: see which site serves, then switch over to the one that should`,
+        `${how}: ${told} It stopped half-way, because the configuration requires an operator when ${step} fails: see which site serves, then switch over to the one that should`,
       );
     }
     return failed(

@@ -1,34 +1,35 @@
 /**
  * Plans: what the leader does next for a decision that is in the log.
  *
- * The plan itself is replicated data; this folder only reads it and names the next thing to write or to run. A leader
- * that keeps asking `nextAction` and does as it says ends every plan: done, failed with the next candidate up to
- * policy, rolled back, or on hold with a sentence that tells a person what to do. Whichever leader finishes it, a plan
- * uses one epoch.
+ * The plan itself is replicated data; this folder only reads it and returns the next thing to write or run. A leader
+ * that keeps calling `nextAction` and following it ends every plan: done, failed with the next candidate left to
+ * policy, rolled back, or on hold with instructions for the operator. A plan uses one epoch, whichever leader finishes
+ * it.
  *
- * How failures end, after the last attempt or at once where trying again cannot help, unless the document says
- * otherwise of the step (failure.ts):
- * - somebody else changed the record, or it carries a higher epoch: hold. Nothing is written over a stranger's record,
- *   and no rollback either.
+ * After the last attempt, or at once if a retry cannot help, a failure ends as follows (give-up.ts), unless the step's
+ * configuration says otherwise (failure.ts):
+ * - somebody else changed the record, or it carries a higher epoch: hold. A foreign record is never overwritten, not
+ *   even by a rollback.
  * - fence, in any plan that is not rolled back: hold. The old primary may still serve; another candidate would not
  *   change that.
- * - switchover and failback: closed as `rolled_back`; that owes a rollback, which policy decides next under the next
- *   epoch. A rollback is never rolled back: hold. A switchover that took the ticket from nobody has no way back: hold.
- * - a switchover from a site that was already down, once the new site has the ticket: hold. A failed fence also
- *   ends in a hold, unless the move includes a drain or the step has `onFailure: rollback`.
- * - failover and first grant: as `onFailure` says, the next candidate, or hold.
- * - what one witness lacks, such as a key, ends nothing before every witness has tried; and a failover does not give up
- *   its route while the names lead to a site that is down and the name server may still take the change.
- * - announce: the plan goes on without it. Verify is not so lenient: if the servers or the listed resolvers do not
- *   agree in the end, clients may still go to the old site, and the plan has failed.
+ * - switchover and failback: closed as `rolled_back`. Policy then decides the rollback under the next epoch. A failed
+ *   rollback is never rolled back: hold. A switchover without a previous holder has no site to return to: hold.
+ * - a switchover from a site that was already down, once the new site has the ticket: hold. A failed fence also ends in
+ *   a hold, unless the move includes a drain or the step has `onFailure: rollback`.
+ * - failover and first grant: the next candidate or a hold, according to `onFailure`.
+ * - a prerequisite that one witness lacks, such as a key, ends nothing until every witness has tried. A failover keeps
+ *   retrying its route step while the names point to a site that is down and the name server may still accept the
+ *   change.
+ * - announce: the plan continues without it. Verify is stricter: if the servers or the listed resolvers never agree,
+ *   clients may still reach the old site, and the plan has failed.
  *
- * A step that another leader (or this one in another leadership) began and did not finish is begun again, as a new
- * attempt, once nothing of the old one runs any more. After `takeoverMs` the other has noticed that it leads no longer,
- * and stopped what it ran. If it was killed or stands still, a hook that it had started may go on without it, and two
- * hooks at once, or an old one beside the way back, are what nobody has tested: a hook's own deadline is waited for,
- * which is why it is counted from the `begin` in the log and not from the start. Name servers compare epochs, and what
- * only reads does no harm: these are not waited for. Takeovers may exceed `retry.limit`, by one a witness: a step that
- * kills its leader ends too. A hold by an operator does not stop a running plan, nor the rollback that it owes.
+ * A step left unfinished by another leader (or by this one in an earlier term) is restarted as a new attempt once the
+ * old attempt can no longer be running. After `takeoverMs` the former leader has noticed that it was deposed and has
+ * stopped its work. But if it was killed or is paused, a hook that it started may keep running, and nobody tests their
+ * hooks running twice at once or alongside a rollback. So the new leader waits for the hook's deadline, which is
+ * therefore counted from the `begin` in the log and not from the hook's start. It does not wait for name servers, which
+ * compare epochs, or for read-only steps. Takeovers may exceed `retry.limit` by one attempt per witness, so even a step
+ * that kills its leader ends. An operator's hold stops neither a running plan nor its rollback.
  */
 import { assert } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
@@ -47,10 +48,10 @@ import type {
   Ticket,
 } from "../model/state.js";
 import { lacksMeans, mayPass } from "../model/step.js";
-import { isAgents, nobodyDrains, outcomeWithAgents, overdue } from "./agent-steps.js";
+import { isAgentsOnly, nobodyDrains, outcomeWithAgents, overdue } from "./agent-steps.js";
 import { failureOf, isForeignChange } from "./failure.js";
 import { giveUp } from "./give-up.js";
-import { isLookDue, LOOK_MS, precheck } from "./precheck.js";
+import { isPreflightDue, PREFLIGHT_MS, precheck } from "./precheck.js";
 import { previewSteps } from "./preview.js";
 import { attemptsOf, canRetry, deadlineMs, mayOutliveLeader, retryAtMs, retryOf, stepsOf } from "./steps.js";
 import { stopAction } from "./stop.js";
@@ -60,15 +61,15 @@ import type { PlanAction, PlanInput } from "./types.js";
 export type { AgentsJudge, PlanAction, PlanInput } from "./types.js";
 export { outcomeWithAgents };
 
-/** Another witness leads within this time after it was asked to, or will not. Unit: ms. */
-const TAKES_OVER_MS = 2_000;
+/** If a leadership transfer succeeds at all, it does so within this time. Unit: ms. */
+const TRANSFER_MS = 2_000;
 
 /** The longest that one attempt of the group's route step may take. Unit: ms. */
 export function routeDeadlineMs(group: GroupConfig): number {
   return deadlineMs(group, "route");
 }
 
-/** How many attempts the document allows the step; infinite if it is tried until it succeeds. */
+/** The configured maximum number of attempts; infinite if the step is retried until it succeeds. */
 export function attemptLimit(group: GroupConfig, step: StepName): number {
   return attemptsOf(group, step);
 }
@@ -84,8 +85,8 @@ export function planSteps(
 }
 
 /**
- * The steps of the rollback that the group owes. When the failed plan touched nothing, the old primary serves as before
- * and the names point at it: it gets its ticket back, and the names the new epoch.
+ * The steps of the group's pending rollback. If the failed plan changed nothing, the old primary still serves and the
+ * names point to it: it only gets its ticket back, and the names get the new epoch.
  */
 export function rollbackSteps(
   group: GroupConfig,
@@ -93,8 +94,8 @@ export function rollbackSteps(
   from: SiteId | null,
 ): readonly StepName[] {
   const isUntouched = plan?.steps.every(({ step, attempt }) => step === "precheck" || attempt === 0) ?? false;
-  // Its own plan had routed to it: what stands there is what that plan left, and not half of another one. Where there
-  // are no routes, its promotion was the last step that mattered.
+  // The holder's own plan completed its route step, so the routes are that plan's result and not part of another's.
+  // Without routes, the promotion was the last step that mattered.
   const isRouted = routed?.site === ticket.site && routed?.epoch === grantEpoch(ticket);
   const isPromoted = group.route.length === 0 && ticket.unpromoted !== true;
   const isInPlace = from === null && (isRouted || isPromoted);
@@ -104,8 +105,8 @@ export function rollbackSteps(
 
 function stopPlan(input: PlanInput, plan: Plan): PlanAction {
   const record = currentStep(plan);
-  // The state alone says how a precheck ends, and agents do nothing for a plan that is over.
-  const isLeaders = record !== null && record.step !== "precheck" && !isAgents(input, record.step);
+  // A precheck's outcome follows from the state alone, and agents do nothing for a plan that has ended.
+  const isLeaders = record !== null && record.step !== "precheck" && !isAgentsOnly(input, record.step);
   return stopAction(input, plan, {
     isLeaders,
     takeoverAtMs: record === null ? input.nowMs : takeoverAtMs(input, record),
@@ -176,8 +177,8 @@ export function judgeOutcome(
 }
 
 /**
- * The note on a step that has had its usual attempts and is still tried again; null: it is no such step.
- * Only for a plan that goes on. `turns`: see `turnsOf`.
+ * The note for a step that has used up its normal attempts and is still being retried; null for any other step. Only
+ * for a plan that continues. `turns`: see `turnsOf`.
  */
 export function retryNote(group: GroupConfig, plan: Plan, turns: number): string | null {
   const record = currentStep(plan);
@@ -190,16 +191,16 @@ export function retryNote(group: GroupConfig, plan: Plan, turns: number): string
 function begunAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAction {
   const { group, nowMs } = input;
   const key = keyOf(plan, record.step, record.attempt);
-  // Judged from the state, so any leader may say how it ended, and needs no takeover.
+  // Evaluated from the state, so any leader can report the outcome without a takeover.
   if (record.step === "precheck") {
     const outcome = precheck(input, plan);
     if (outcome === null)
       return { kind: "wait", untilMs: null, why: "this leader has not yet heard what every witness sees" };
-    return outcome.kind === "done" && isLookDue(input, plan, record, key)
-      ? { kind: "run", key, deadlineMs: LOOK_MS }
+    return outcome.kind === "done" && isPreflightDue(input, plan, record, key)
+      ? { kind: "run", key, deadlineMs: PREFLIGHT_MS }
       : finishAction(input, plan, key, outcome);
   }
-  if (isAgents(input, record.step)) return agentsAction(input, plan, record, key);
+  if (isAgentsOnly(input, record.step)) return agentsAction(input, plan, record, key);
   if (input.mine(key)) {
     const allowedMs = deadlineMs(group, record.step);
     const overdueAtMs = (record.begunAtMs ?? 0) + allowedMs + input.takeoverMs;
@@ -239,7 +240,7 @@ function agentsAction(input: PlanInput, plan: Plan, record: StepRecord, key: Ste
   const { step } = record;
   const outcome = step === "fence" ? agents.fenced() : (agents.done(key) ?? nobodyDrains(input, step));
   if (outcome !== null) return finishAction(input, plan, key, outcome);
-  // A lease ends by itself, and nothing goes on before it has: there is no deadline for that.
+  // A lease expires by itself, and the plan cannot continue before that, so there is no deadline.
   if (step === "fence")
     return { kind: "wait", untilMs: null, why: "the lease of the old primary has not expired yet" };
   const allowedMs = deadlineMs(group, step);
@@ -282,20 +283,20 @@ function failedAction(input: PlanInput, plan: Plan, record: StepRecord): PlanAct
 }
 
 /**
- * The cluster time from which this leader tries again. What another witness lacked says nothing of this one, which
- * tries at once, until all have tried; and whoever lacks something leaves the next attempt to another one.
+ * The cluster time at which this leader retries. A prerequisite that another witness lacked may be present here, so it
+ * retries at once until all have tried. A witness that lacks one leaves the next attempt to another.
  */
 function tryAgainAtMs(input: PlanInput, record: StepRecord, outcome: StepOutcome) {
   const { group, me, nowMs } = input;
   const atMs = retryAtMs(group, record);
   if (!lacksMeans(outcome) || record.attempt >= turnsIn(input)) return atMs;
-  return record.by === me ? Math.max(atMs, (record.finishedAtMs ?? 0) + TAKES_OVER_MS) : nowMs;
+  return record.by === me ? Math.max(atMs, (record.finishedAtMs ?? 0) + TRANSFER_MS) : nowMs;
 }
 
 /**
- * The traffic still goes to a site that is down, and what keeps it there may pass: whoever gave up now would leave it
- * there until a person comes. Not so when the new site is lost too, when the document says what follows, or when a
- * person has put the group on hold: such a plan cannot be aborted.
+ * Whether to keep retrying: traffic still goes to a site that is down, and the error may be temporary. Giving up would
+ * leave it there until an operator acts. This does not apply if the new site is down too, if `onFailure` is configured,
+ * or if an operator has put the group on hold, as such a plan cannot be aborted.
  */
 function isWaitedFor(
   { group, state, verdicts }: PlanInput,
@@ -303,12 +304,12 @@ function isWaitedFor(
   step: StepName,
   outcome: StepOutcome,
 ): boolean {
-  const word = group.steps?.[step]?.onFailure ?? null;
-  if (step !== "route" || word !== null || state.mode === "hold" || !mayPass(outcome)) return false;
+  const configured = group.steps?.[step]?.onFailure ?? null;
+  if (step !== "route" || configured !== null || state.mode === "hold" || !mayPass(outcome)) return false;
   const verdictOf = (site: SiteId) => verdicts.find((one) => one.site === site)?.verdict ?? "unknown";
   const { routed } = state;
-  const leadsAstray = routed !== null && routed.site !== plan.to && verdictOf(routed.site) !== "up";
-  return leadsAstray && verdictOf(plan.to) !== "down";
+  const pointsToDownSite = routed !== null && routed.site !== plan.to && verdictOf(routed.site) !== "up";
+  return pointsToDownSite && verdictOf(plan.to) !== "down";
 }
 
 function finishAction(input: PlanInput, plan: Plan, key: StepKey, outcome: StepOutcome): PlanAction {

@@ -2,15 +2,15 @@
 import type { Plan, StepKey, StepOutcome, StepRecord } from "../model/state.js";
 import type { PlanInput } from "./types.js";
 
-/** A look at hooks and keys takes no longer, unless a file system does not answer. Unit: ms. */
-export const LOOK_MS = 2_000;
+/** The deadline for checking hooks and keys; only a hung file system takes longer. Unit: ms. */
+export const PREFLIGHT_MS = 2_000;
 
-/** Is the target fit to take over at this moment? Null: what this leader has not heard yet may say so. */
+/** Whether the target can take over now. Null if views that this leader still awaits may show that it can. */
 export function precheck(input: PlanInput, plan: Plan): StepOutcome | null {
   const site = input.verdicts.find((candidate) => candidate.site === plan.to);
   const verdict = site?.verdict ?? "unknown";
   const detail = (site?.targets ?? []).map((target) => `${target.target}: ${target.verdict}`).join("\n");
-  const unfit = isJudgedAlone(input, plan)
+  const unfit = needsPromotionChecks(input, plan)
     ? (site?.targets ?? []).filter(
         ({ forPromotion, verdict: seen }) => forPromotion === true && seen !== "up",
       )
@@ -21,7 +21,7 @@ export function precheck(input: PlanInput, plan: Plan): StepOutcome | null {
     const message = `site ${plan.to} no longer passes its checks for promotion: ${names}`;
     return { kind: "failed", code: "target_unfit", message, retriable: true, detail };
   }
-  // The way back may have been fenced or drained by us a moment ago: what is seen of it is told and does not decide.
+  // The plan may just have fenced or drained a rollback's target, so its verdict is reported but does not count.
   if (verdict === "up" || plan.kind === "rollback") {
     return {
       kind: "done",
@@ -36,28 +36,28 @@ export function precheck(input: PlanInput, plan: Plan): StepOutcome | null {
     kind: "failed",
     code: verdict === "down" ? "target_down" : "target_unknown",
     message: `site ${plan.to} is ${verdict} for a majority of the witnesses`,
-    // Silence may pass in a moment; a site that is down is left for another candidate.
+    // Silence may end soon; a site that is down is abandoned for another candidate.
     retriable: verdict === "unknown",
     detail,
   };
 }
 
-/** Whether nobody answers for the data of the new site: a person who asks for it was told, and the holder has them. */
-function isJudgedAlone({ state }: PlanInput, { kind, to, by }: Plan): boolean {
+/** Whether the checks for promotion apply. An operator was warned of them, and the holder already has the data. */
+function needsPromotionChecks({ state }: PlanInput, { kind, to, by }: Plan): boolean {
   return (kind !== "switchover" || by === "policy") && kind !== "rollback" && state.ticket.site !== to;
 }
 
 /**
- * A planned move is not urgent, and its way back needs what the way there needs: the leader that began it first looks
- * whether it could carry out every step, as long as the old site serves.
+ * A planned move is not urgent, and its rollback has the same prerequisites. So while the old site still serves, the
+ * leader that began the move first checks that it could carry out every step.
  */
-export function isLookDue(
+export function isPreflightDue(
   input: PlanInput,
   { kind }: Plan,
   { begunAtMs }: StepRecord,
   key: StepKey,
 ): boolean {
   const isPlanned = kind === "switchover" || kind === "failback";
-  const isInTime = input.nowMs < (begunAtMs ?? 0) + LOOK_MS + input.takeoverMs;
+  const isInTime = input.nowMs < (begunAtMs ?? 0) + PREFLIGHT_MS + input.takeoverMs;
   return isPlanned && input.hasLooked !== true && input.mine(key) && isInTime;
 }

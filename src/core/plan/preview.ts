@@ -1,7 +1,4 @@
-/**
- * What a switchover would do, step by step, before anybody asks for it: what each step runs, how long it may take at
- * the most, and how long it took the last times.
- */
+/** Previews a switchover step by step: what each step runs, its maximum duration, and how long it took recently. */
 import type { SiteId } from "../base/ids.js";
 import type { PlanPreview, StepPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
@@ -10,12 +7,12 @@ import { movesOf } from "../model/move.js";
 import type { AuditRecord, GroupState, StepName } from "../model/state.js";
 import { attemptsOf, deadlineMs, retryAtMs, stepsOf } from "./steps.js";
 
-/** So many of the latest runs of a step count. */
+/** The number of recent runs of a step that are considered. */
 const RUNS_MAX = 21;
 
 /**
- * The steps of a switchover to `to`, as the document has them now. `history`: the retained records, oldest first; they
- * tell how long steps took while the group has kept no move.
+ * The steps of a switchover to `to` under the current configuration. `history`: the retained records, oldest first;
+ * they supply the steps' durations if the group has no recorded moves.
  */
 export function previewSteps(
   group: GroupConfig,
@@ -54,7 +51,7 @@ function longestMs(group: GroupConfig, step: StepName, attempts: number): number
   return ms;
 }
 
-/** How long the latest runs of the step took that ended well. */
+/** The durations of the step's latest successful runs. */
 function durations(history: readonly AuditRecord[], group: string, step: StepName): number[] {
   const own = history.filter((record) => record.group === group && record.step === step);
   const took = own.flatMap((record, i) => {

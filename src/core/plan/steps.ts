@@ -18,14 +18,14 @@ import { isForeignChange } from "./failure.js";
  * Unit: ms.
  */
 const OVERHEAD_MS = 1_000;
-/** Agents that were granted the ticket let traffic in within this time, or something is wrong with them. Unit: ms. */
+/** Agents that were granted the ticket must let traffic in within this time. Unit: ms. */
 const AGENT_OPENS_MS = 10_000;
 
 /**
- * The steps of a plan, in order. `from`: who gives the ticket up; where nobody does there is nobody to drain
- * or to fence. A drain asks the old site to stop gracefully, so only planned moves have it, and before the
- * fence, which may switch the site off (docs/decisions.md, "Drain before fence"); a rollback fences what it takes the
- * ticket from. A ticket that is held as a lease is fenced whatever the document says by now: the lease runs on.
+ * The steps of a plan, in order. `from`: the site that gives up the ticket; without one there is nothing to drain or
+ * fence. A drain asks the old site to stop gracefully, so only planned moves have one. It precedes the fence, which may
+ * power the site off (docs/decisions.md, "Drain before fence"). A rollback fences the site that it takes the ticket
+ * from. A leased ticket is always fenced, whatever the configuration now says, because the lease keeps running.
  */
 export function stepsOf(
   group: GroupConfig,
@@ -55,7 +55,7 @@ export function deadlineMs(group: GroupConfig, step: StepName): number {
   return group.steps?.[step]?.deadlineMs ?? neededMs(group, step);
 }
 
-/** What the parts of the step may take by their own limits. */
+/** The time that the parts of the step may take according to their own timeouts. */
 function neededMs(group: GroupConfig, step: StepName): number {
   switch (step) {
     case "precheck":
@@ -79,7 +79,7 @@ function neededMs(group: GroupConfig, step: StepName): number {
   }
 }
 
-/** The leader has a part of its own in the step, beside what agents do. */
+/** Whether the leader has its own part in the step, in addition to that of any agents. */
 export function leaderRuns(group: GroupConfig, step: StepName): boolean {
   switch (step) {
     case "drain":
@@ -93,7 +93,7 @@ export function leaderRuns(group: GroupConfig, step: StepName): boolean {
   }
 }
 
-/** The leader starts a program for the step, which goes on when its leader is killed, until its own time is up. */
+/** Whether the leader starts a program for the step, which would survive the leader until its own timeout. */
 export function mayOutliveLeader(group: GroupConfig, step: StepName): boolean {
   switch (step) {
     case "fence":
@@ -114,20 +114,20 @@ function drainMs(group: GroupConfig): number {
   return routeDrainMs(group.route) + (group.drain?.timeoutMs ?? 0);
 }
 
-/** How often the step is tried, and how soon again. */
+/** The step's retry limit and backoff. */
 export function retryOf(group: GroupConfig, step: StepName): RetryConfig {
   return group.steps?.[step]?.retry ?? group.retry;
 }
 
-/** How many attempts the step has; without end where the document wants it tried until it succeeds. */
+/** The maximum number of attempts; infinite if the step is configured to be retried until it succeeds. */
 export function attemptsOf(group: GroupConfig, step: StepName): number {
   const isEndless = group.steps?.[step]?.onFailure === "retry";
   return isEndless ? Number.POSITIVE_INFINITY : retryOf(group, step).limit;
 }
 
 /**
- * Whether the step is tried again after an attempt that ended so. Whatever the limit, it gets `turns` attempts where
- * one witness lacks what another may have, and a second witness tries a server that the first could not reach.
+ * Whether the step is retried after this outcome. Regardless of the limit, it gets `turns` attempts if one witness
+ * lacks a prerequisite that another may have, and a second witness tries a server that the first could not reach.
  */
 export function canRetry(
   group: GroupConfig,

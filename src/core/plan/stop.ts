@@ -1,22 +1,21 @@
 /**
- * The end of a plan that a person stops (state-machine/abort.ts says when that is possible).
+ * Ends a plan that an operator has aborted (state-machine/abort.ts says when that is possible).
  *
- * What runs is told to end, and its end is waited for: the way back must not run beside the way there. Then the plan
- * is closed as any other that failed, so the rollback that it owes is the usual one, under the next epoch. A plan that
- * policy began by itself would be begun by it again: the group is put on hold with it, unless a person is asked
- * anyway.
+ * The leader stops the running step and waits for it to end, because the rollback must not overlap with it. The plan is
+ * then closed like any failed plan, so an ordinary rollback follows under the next epoch. Policy would restart a plan
+ * that it began automatically, so the group is also put on hold, unless switches need approval anyway.
  */
 import { assert } from "../base/assert.js";
 import { currentStep } from "../model/group.js";
 import type { Plan, StepKey, StepOutcome } from "../model/state.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
-/** A step that was told to stop has ended after so long, or has been left behind. Unit: ms. */
+/** A step that has not ended this long after the abort is abandoned. Unit: ms. */
 const STOP_MS = 3_000;
 
 /**
- * What a leader does next for a plan that is being stopped. `isLeaders`: the current step is one that a leader runs;
- * `takeoverAtMs`: when it is over, if a former leader began it.
+ * The leader's next action for a plan that is being aborted. `isLeaders`: the leader runs the current step.
+ * `takeoverAtMs`: when that step is certainly over, if a former leader began it.
  */
 export function stopAction(
   input: PlanInput,
@@ -28,7 +27,7 @@ export function stopAction(
   const record = currentStep(plan);
   if (record === null || record.status !== "begun") return closeAction(input, plan);
   const key: StepKey = { group: plan.group, epoch: plan.epoch, step: record.step, attempt: record.attempt };
-  const over: PlanAction = { kind: "finish", key, outcome: cutShort(aborted.by), next: false };
+  const over: PlanAction = { kind: "finish", key, outcome: interruptedOutcome(aborted.by), next: false };
   if (!step.isLeaders) return over;
   if (input.mine(key)) return input.nowMs < aborted.atMs + STOP_MS ? { kind: "stop", key } : over;
   const untilMs = step.takeoverAtMs;
@@ -37,7 +36,7 @@ export function stopAction(
   return { kind: "wait", untilMs, why: `${by} began ${record.step}, and it may still run` };
 }
 
-function cutShort(by: string): StepOutcome {
+function interruptedOutcome(by: string): StepOutcome {
   const message = `interrupted, because ${by} stopped the plan; it may have happened`;
   return { kind: "unknown", code: "aborted", message, retriable: false, detail: "" };
 }
@@ -48,7 +47,7 @@ function closeAction({ state }: PlanInput, plan: Plan): PlanAction {
   const isBack = plan.from !== null;
   const comesAgain =
     state.mode === "automatic" && (plan.kind !== "switchover" || plan.by === "policy" || !isBack);
-  const hold = `the ${plan.kind} to ${plan.to} was ${why}. Resume when the group may decide by itself again`;
+  const hold = `the ${plan.kind} to ${plan.to} was ${why}. Resume when the group may switch automatically again`;
   return {
     kind: "close",
     status: isBack ? "rolled_back" : "failed",

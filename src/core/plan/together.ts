@@ -1,9 +1,9 @@
 /**
  * What the other plans of a move (model/together.ts) mean for this one.
  *
- * The group whose step failed decides by its own `onFailure`. If it is rolled back, so are all. If it ends as failed,
- * the plans that come after it end too, as do those that have not begun while it has not got the new site. The others
- * finish. Policy then moves the whole set to the next site, unless that group is on hold.
+ * The group whose step failed follows its own `onFailure`. If it is rolled back, so are all the others. If it ends as
+ * failed, so do the plans ordered after it and, unless it was granted the new site, those that have not begun. The
+ * others finish. Policy then moves the whole set to the next site, unless that group is on hold.
  */
 import { isGranted } from "../model/group.js";
 import type { Plan } from "../model/state.js";
@@ -18,11 +18,11 @@ import {
 } from "../model/together.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
-/** What to do instead of going on, while no step of the plan runs; null: go on. */
+/** The action to take instead of continuing, while no step of the plan runs; null to continue. */
 export function togetherAction({ config, state, partners = [] }: PlanInput, plan: Plan): PlanAction | null {
   if (partners.length === 0) return null;
   const own = { state, plan };
-  // A rollback goes on whatever becomes of the others.
+  // A rollback continues whatever happens to the other plans.
   const shares = plan.kind === "rollback" ? [] : sharesOf(plan, partners);
   const end = ({ group, status, aborted }: Plan, isUndone: boolean): PlanAction => ({
     kind: "close",

@@ -1,6 +1,4 @@
-/**
- * What a leader asks of a plan and what it is told to do next.
- */
+/** The input of `nextAction`, and the actions that it returns to the leader. */
 import type { Epoch, SiteId, WitnessId } from "../base/ids.js";
 import type { ClusterConfig, GroupConfig } from "../model/config.js";
 import type { SiteVerdict } from "../model/observation.js";
@@ -10,12 +8,9 @@ import type { Partner } from "../model/together.js";
 export type PlanAction =
   /** Propose `begin`. */
   | { readonly kind: "begin"; readonly key: StepKey }
-  /**
-   * Hand to the actuator, once a key; it may take `deadlineMs` in all. Given again and again until the step
-   * is finished.
-   */
+  /** Pass to the actuator, once per key; it may take `deadlineMs` in total. Repeated until the step is finished. */
   | { readonly kind: "run"; readonly key: StepKey; readonly deadlineMs: number }
-  /** End what runs for that key, and wait for its outcome. Given again and again, as `run` is. */
+  /** Stop the attempt with that key and wait for its outcome. Repeated like `run`. */
   | { readonly kind: "stop"; readonly key: StepKey }
   | { readonly kind: "grant"; readonly epoch: Epoch; readonly site: SiteId }
   /** Propose `finish`: the core itself knows the outcome. */
@@ -39,13 +34,13 @@ export interface PlanInput {
   /** The other groups that move together with it. Absent: none. */
   readonly partners?: readonly Partner[];
   readonly verdicts: readonly SiteVerdict[];
-  /** Every witness that is not silent was heard in this leadership: what is unknown now is not about to be known. */
+  /** This leader has heard from every witness that is not silent, so waiting will not resolve unknown verdicts. */
   readonly isComplete: boolean;
   readonly nowMs: number;
   readonly me: WitnessId;
-  /** This leader, in this leadership, began that attempt and can know its outcome. */
+  /** Whether this leader began the attempt in its current term, and so can learn its outcome. */
   readonly mine: (key: StepKey) => boolean;
-  /** This leader has looked whether it could carry out every step, and found nothing against it. */
+  /** This leader has checked that it could carry out every step, and found no fault. */
   readonly hasLooked?: boolean;
   readonly takeoverMs: number;
   /** `turnsOf` the present step; absent: one for each witness. */
@@ -56,12 +51,12 @@ export interface PlanInput {
 }
 
 /**
- * The end of a step that agents carry out, as the leader sees it; null while it is open. Any leader may say it and
- * needs no takeover: agents tell all of them the same.
+ * The outcome of a step that agents carry out, as the leader sees it; null while it is unfinished. Any leader can
+ * report it without a takeover, because agents send the same reports to all witnesses.
  */
 export interface AgentsJudge {
-  /** Nobody can let traffic in any more under the ticket that was taken away. */
+  /** No agent can let traffic in under the revoked ticket any more. */
   fenced(): StepOutcome | null;
-  /** Their part of `drain` or `promote`, which is a hook of their own, or of `route`: the new site lets traffic in. */
+  /** The agents' part of a step: their own hook for `drain` or `promote`; for `route`, letting traffic in. */
   done(key: StepKey): StepOutcome | null;
 }

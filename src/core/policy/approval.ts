@@ -1,11 +1,11 @@
 /**
- * Mode `approve`: what policy wants becomes a proposal, and a person's word makes it a plan.
+ * Mode `approve`: what policy wants becomes a proposal, and an operator's approval turns it into a plan.
  *
- * A proposal is as old as its evidence, so it is never carried out as it was written: when a person approves it,
- * policy is asked again, and only the very switch that it wants at that moment begins. It is withdrawn when its cause
- * is gone; not when the majority merely has no opinion for a moment, which would take it from under the reader's eyes.
- * Nobody's answer in time makes it anew, with fresh evidence, so that whoever watches is told again. A rejected one is
- * left alone while policy wants the same; another target, or a cause that went and came back, is another question.
+ * A proposal is as old as its evidence, so it is never carried out as written: on approval, policy is evaluated again,
+ * and the switch starts only if policy still wants exactly that one. A proposal is withdrawn when its cause is gone,
+ * but not when the majority briefly has no verdict, or it could vanish while someone reads it. An expired proposal is
+ * made again with fresh evidence, so that watchers are notified again. A rejected one is not repeated while policy
+ * wants the same switch; a different target, or a cause that went away and returned, makes a new proposal.
  */
 import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
@@ -15,7 +15,7 @@ import type { Proposal } from "../model/state.js";
 import type { PolicyInput } from "./candidates.js";
 import { duration } from "./evidence-text.js";
 
-/** A switch, and why. `from`: who gives the ticket up; null when nobody does. */
+/** A switch and its reason. `from`: the site that gives up the ticket, or null. */
 export interface Move extends Switch {
   readonly reason: string;
   readonly evidence: readonly string[];
@@ -23,7 +23,7 @@ export interface Move extends Switch {
   readonly others?: readonly (Move & { readonly group: string })[];
 }
 
-/** What policy wants, whoever has to agree. */
+/** What policy wants, before any approval. */
 export type Wanted =
   | ({ readonly kind: "switch" } & Move)
   | { readonly kind: "stay"; readonly standing: PolicyStatus };
@@ -31,9 +31,9 @@ export type Wanted =
 /** What should be done with a group now. */
 export type Decision =
   | Wanted
-  /** Put the switch before a person; an older proposal makes room. */
+  /** Propose the switch to an operator, replacing any older proposal. */
   | ({ readonly kind: "propose"; readonly standing: PolicyStatus } & Move)
-  /** The cause of the standing proposal is gone. */
+  /** The cause of the current proposal is gone. */
   | {
       readonly kind: "withdraw";
       readonly proposal: Proposal;
@@ -41,10 +41,10 @@ export type Decision =
       readonly standing: PolicyStatus;
     };
 
-/** Nobody says that the cause is gone; it is only not seen at this moment. */
+/** Codes under which the cause is not known to be gone, only not visible at the moment. */
 const SILENCE: ReadonlySet<string> = new Set(["primary_unknown", "initial_unknown", "failover_waits"]);
 
-/** What mode `approve` makes of what policy wants. */
+/** Applies mode `approve` to what policy wants. */
 export function requireApproval(input: PolicyInput, wanted: Wanted): Decision {
   const { proposal } = input.state;
   const isOver = proposal !== null && isExpired(proposal, input.nowMs);
@@ -71,11 +71,8 @@ export function requireApproval(input: PolicyInput, wanted: Wanted): Decision {
   return { kind: "stay", standing: say("awaits_approval", message) };
 }
 
-/**
- * Whether a person's approval begins a switch now. `to`: the site that the person has read; null: whichever is
- * proposed.
- */
-export function judgeAnswer(
+/** Whether an approval starts a switch now. `to`: the site that the operator saw; null accepts any proposed site. */
+export function validateApproval(
   input: PolicyInput,
   to: SiteId | null,
   wanted: Wanted,
@@ -95,10 +92,10 @@ export function judgeAnswer(
   if (isExpired(proposal, nowMs))
     return refuse("outdated", `nobody answered ${what} in time; it is proposed again if it is still needed`);
   if (wanted.kind === "stay")
-    return refuse("outdated", `${what} is not wanted any more: ${wanted.standing.message}`);
+    return refuse("outdated", `${what} is no longer needed: ${wanted.standing.message}`);
   if (!isSameSwitch(proposal, wanted)) {
     const now = `a ${wanted.plan} to ${wanted.to} is: ${wanted.reason}`;
-    return refuse("outdated", `${what} is not wanted any more, and ${now}`);
+    return refuse("outdated", `${what} is no longer needed, and ${now}`);
   }
   const unasked = wanted.others?.find((move) => {
     const other = input.partners?.find((one) => one.group.id === move.group)?.state;
@@ -121,7 +118,7 @@ export function judgeAnswer(
   return { ...wanted, kind: "ok", proposal };
 }
 
-/** What a person has to say for the group to move, as lines of an explanation. */
+/** The approval that the group needs in order to move, as lines of an explanation. */
 export function missingApproval(proposal: (Switch & Pick<Proposal, "rejected">) | null): readonly string[] {
   if (proposal === null) return [];
   const what = `the proposed ${proposal.plan} to ${proposal.to}`;

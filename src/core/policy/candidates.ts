@@ -1,9 +1,9 @@
 /**
  * Which sites could become primary, and why the others could not.
  *
- * A candidate is up in the majority's view, has been so for the group's stability, passes its checks for promotion, and
- * was not left behind by a failed switch. A site that the majority has no opinion of is not a candidate: moving to the
- * unknown is worse than waiting.
+ * A candidate is up in the majority's view, has been up for the group's stability period, passes its checks for
+ * promotion, and was not excluded after a failed switch. A site without a majority verdict is not a candidate: moving
+ * to a site in an unknown state is worse than waiting.
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { type ClusterConfig, type GroupConfig, majority } from "../model/config.js";
@@ -12,26 +12,26 @@ import type { Look, SiteVerdict, TargetVerdict, UnheardSite } from "../model/obs
 import type { GroupState } from "../model/state.js";
 import { duration, siteBecause, targetsBecause } from "./evidence-text.js";
 
-/** All that policy looks at. `nowMs`: cluster time. */
+/** Everything that policy depends on. `nowMs`: cluster time. */
 export interface PolicyInput {
   readonly config: ClusterConfig;
   readonly group: GroupConfig;
   readonly state: GroupState;
   readonly verdicts: readonly SiteVerdict[];
   readonly nowMs: number;
-  /** The newest view of each witness. Absent: what only views tell is not asked. */
+  /** The newest view of each witness. If absent, conditions that depend on views are skipped. */
   readonly heard?: readonly HeardView[];
   /** The other groups that move together with it, each without partners of its own. Absent: none. */
   readonly partners?: readonly PolicyInput[];
   readonly maintenance?: readonly Maintenance[] | undefined;
-  /** The failback windows that are open now, as the configuration writes them. Absent: none. */
+  /** The failback windows that are open now, as written in the configuration. Absent: none. */
   readonly openWindows?: readonly string[] | undefined;
 }
 
-/** What is known here of one witness's view. */
+/** What this witness knows about one witness's view. */
 export interface HeardView {
   readonly witness: WitnessId;
-  /** How long ago it came. */
+  /** The time since the view arrived. */
   readonly ageMs: number;
   readonly unheard: readonly UnheardSite[];
   readonly looks: readonly Look[];
@@ -51,10 +51,7 @@ export function verdictOn(input: PolicyInput, site: SiteId): SiteVerdict {
   );
 }
 
-/**
- * Why `site` is not up and stable for `upForMs`, as the end of a sentence that begins with its name; null
- * when it is.
- */
+/** Why `site` has not been up for `upForMs`, as a phrase to follow its name; null if it has. */
 export function whyNotUp(input: PolicyInput, site: SiteId, upForMs: number): string | null {
   const verdict = verdictOn(input, site);
   if (verdict.verdict === "down") return `is down (${siteBecause(verdict)})`;
@@ -64,8 +61,8 @@ export function whyNotUp(input: PolicyInput, site: SiteId, upForMs: number): str
 }
 
 /**
- * Which check for promotion `site` does not pass in the majority's view, as the end of a sentence that begins with its
- * name; null: none. The site that holds the ticket was judged when it got it, and its data are the ones that count.
+ * Which checks for promotion `site` fails in the majority's view, as a phrase to follow its name; null if none. The
+ * ticket's holder is exempt: it was checked when it got the ticket, and its data is authoritative.
  */
 export function whyUnfit(input: PolicyInput, site: SiteId): string | null {
   if (input.state.ticket.site === site) return null;
@@ -74,7 +71,7 @@ export function whyUnfit(input: PolicyInput, site: SiteId): string | null {
   return failed.length === 0 ? null : `fails its checks for promotion (${targetsBecause(failed)})`;
 }
 
-/** Why `site` waits for a person, as the end of a sentence that begins with its name; null: it does not. */
+/** Why `site` is excluded until an operator acts, as a phrase to follow its name; null if it is not. */
 export function whyExcluded(input: PolicyInput, site: SiteId): string | null {
   if (input.state.failedSites.includes(site))
     return "is excluded since a switch to it failed (`pointsman resume` admits it again)";
@@ -83,14 +80,15 @@ export function whyExcluded(input: PolicyInput, site: SiteId): string | null {
     : null;
 }
 
-/** Why `site` is not a candidate, as the end of a sentence that begins with its name; null when it is one. */
+/** Why `site` is not a candidate, as a phrase to follow its name; null if it is one. */
 export function whyNotCandidate(input: PolicyInput, site: SiteId, upForMs: number): string | null {
   return whyExcluded(input, site) ?? whyNotUp(input, site, upForMs) ?? whyUnfit(input, site);
 }
 
 /**
- * Whether a majority has had good answers of all that `site` needs since `failing`, which is down, began to fail. A
- * witness that does not see that one down has to have spoken since a majority does: by then it would have noticed.
+ * Whether a majority has probed every required target of `site` successfully since `failing`, which is down, began to
+ * fail. A witness that does not see `failing` down counts only if its view is newer than the majority's verdict: by
+ * then it would have noticed the failure.
  */
 export function isHeardSince(input: PolicyInput, site: SiteId, failing: SiteId): boolean {
   const { config, group, heard, nowMs } = input;
@@ -112,7 +110,7 @@ export function isHeardSince(input: PolicyInput, site: SiteId, failing: SiteId):
   return required.every(({ up }) => up.filter(hasHeard).length >= majority(config));
 }
 
-/** What a switch to `site` would fail at, as the end of a sentence that begins with its name; null: nothing known. */
+/** Why a switch to `site` would fail, as a phrase to follow its name; null if no fault is known. */
 export function whyUnable(input: PolicyInput, site: SiteId): string | null {
   const { fault } = verdictOn(input, site);
   return fault === undefined ? null : `fails a preflight check (${fault})`;
@@ -129,8 +127,8 @@ export function unseenWithout(input: PolicyInput, site: SiteId, lost: SiteId): T
 }
 
 /**
- * Why `site` may stop being a candidate in a moment, as the end of a sentence that begins with its name; null: no
- * reason. The witnesses at a primary that is down may be lost with it, and still count until they are missed.
+ * Why `site` may soon stop being a candidate, as a phrase to follow its name; null if there is no reason. The witnesses
+ * at a failed primary may have been lost with it, but still count until they time out.
  */
 function whyDoubtful(input: PolicyInput, site: SiteId): string | null {
   const primary = input.state.ticket.site;
@@ -142,8 +140,8 @@ function whyDoubtful(input: PolicyInput, site: SiteId): string | null {
 }
 
 /**
- * The first candidate of `sites`, and a line on each one that was passed over. A doubtful one is the second choice. One
- * that fails a preflight check is the last: the check may be wrong, and nothing is lost by trying.
+ * The first candidate among `sites`, with a line for each site that was skipped. A doubtful site is the second choice.
+ * One that fails a preflight check is the last resort: the check may be wrong, and trying costs nothing.
  */
 export function firstCandidate(
   input: PolicyInput,

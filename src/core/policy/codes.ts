@@ -1,6 +1,6 @@
 /** The codes that say why a group moves or stays, and which of them need attention. */
 
-/** Every code of a standing, and what it means. Stable: programs branch on them. */
+/** Every policy status code and its meaning. The codes are stable: programs branch on them. */
 export const POLICY_CODES = {
   initial: "the group gets its first primary",
   failover: "the primary is down and a candidate takes over",
@@ -38,7 +38,7 @@ export const POLICY_CODES = {
 
 export type PolicyCode = keyof typeof POLICY_CODES;
 
-/** The stays that are worth a note: something is wrong, and nothing is done about it. */
+/** The reasons to stay that deserve a note: something is wrong, and policy does nothing about it. */
 export const NOTEWORTHY: ReadonlySet<PolicyCode> = new Set<PolicyCode>([
   "primary_unknown",
   "primary_degraded",

@@ -9,7 +9,7 @@ import { allEvidence, stay, switchTo } from "./decisions.js";
 import { degrading } from "./degraded.js";
 import { names } from "./evidence-text.js";
 import { decideAlone } from "./failover.js";
-import { planStanding } from "./plan-status.js";
+import { runningPlanStatus } from "./plan-status.js";
 import { betterSites } from "./site-order.js";
 import { decideTogether, isPrimaryDown, membersOf } from "./together.js";
 
@@ -17,13 +17,13 @@ import { decideTogether, isPrimaryDown, membersOf } from "./together.js";
 export function decide(input: PolicyInput): Decision {
   const { state } = input;
   const plan = runningPlan(state);
-  if (plan !== null) return { kind: "stay", standing: planStanding(input, plan) };
+  if (plan !== null) return { kind: "stay", standing: runningPlanStatus(input, plan) };
   const owed = rollbackOwed(state);
   if (owed !== null) return rollBack(input, owed);
   const wanted = wantedOf(input);
   switch (state.mode) {
     case "automatic":
-      return unlessPartnerAsks(input, wanted);
+      return unlessPartnerNeedsApproval(input, wanted);
     case "approve":
       return requireApproval(input, wanted);
     case "hold":
@@ -44,7 +44,7 @@ export function standing(input: PolicyInput): PolicyStatus {
   };
 }
 
-/** Whether `decide` gives the same until the group or a verdict changes: neither time nor the views have a say. */
+/** Whether `decide` returns the same result until the group or a verdict changes, regardless of time and views. */
 export function isAtRest(input: PolicyInput): boolean {
   const { group, state } = input;
   const { status, site } = state.ticket;
@@ -57,7 +57,7 @@ export function isAtRest(input: PolicyInput): boolean {
   return isUp(site) && (group.failback.kind === "manual" || !betterSites(input, site).some(mayReturn));
 }
 
-/** What policy wants, whether or not it may do it by itself. */
+/** What policy wants, whether or not it may act automatically. */
 export function wantedOf(input: PolicyInput): Wanted {
   if (input.partners === undefined) return decideAlone(input);
   const decision = decideTogether(input, decideAlone);
@@ -79,7 +79,7 @@ export function wantedOf(input: PolicyInput): Wanted {
   return { ...moveOf(input), ...(others.length === 0 ? {} : { others }) };
 }
 
-/** The groups of one move go back together, once all of their plans have ended. */
+/** The groups of one move are rolled back together, once all of their plans have ended. */
 function rollBack(input: PolicyInput, to: SiteId): Wanted {
   const { state, partners = [] } = input;
   const back = (member: PolicyInput, site: SiteId): Move => {
@@ -102,8 +102,8 @@ function rollBack(input: PolicyInput, to: SiteId): Wanted {
   return { ...back(input, to), kind: "switch", ...(others.length === 0 ? {} : { others }) };
 }
 
-/** A move is not begun automatically if a person has to approve it for another of its groups. */
-function unlessPartnerAsks(input: PolicyInput, wanted: Wanted): Wanted {
+/** A move does not start automatically if another of its groups needs an operator's approval. */
+function unlessPartnerNeedsApproval(input: PolicyInput, wanted: Wanted): Wanted {
   if (wanted.kind === "stay") return wanted;
   const asking = input.partners?.find(
     ({ group, state }) => state.mode === "approve" && wanted.others?.some((move) => move.group === group.id),
@@ -113,7 +113,7 @@ function unlessPartnerAsks(input: PolicyInput, wanted: Wanted): Wanted {
   return stay(input, "partner_blocks", message);
 }
 
-/** What a hold makes of a decision. */
+/** Applies a hold to a decision. */
 function held(input: PolicyInput, wanted: Wanted): Wanted {
   const hold = `on hold (${input.state.holdReason ?? "no reason given"})`;
   if (wanted.kind === "switch") {

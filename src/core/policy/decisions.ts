@@ -14,7 +14,7 @@ export function stay(input: PolicyInput, code: PolicyCode, message: string): Wan
       action: "stay",
       code,
       message,
-      // A leader judges at every tick, and hardly ever does anybody read why all is well.
+      // Computed lazily: the leader evaluates policy on every tick, and the evidence is rarely read.
       get evidence() {
         return allEvidence(input);
       },

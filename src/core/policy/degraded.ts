@@ -1,10 +1,11 @@
 /**
- * Sites that are up, and degraded: targets with a `weight` are down there. The weights add up, and the site with the
- * smaller sum is the better one.
+ * Degraded sites: those that are up, but where targets with a `weight` are down. The weights add up, and the site with
+ * the smaller sum is better.
  *
- * A site that serves is left only for one that is certainly better. So at the primary a weight counts when its target
- * has been down for the group's stability, and at any other site until its target has been up for that long. Then no
- * two sites are better than each other, and nothing moves for a short failure or for lack of knowledge.
+ * The group leaves a serving site only for one that is certainly better. So at the primary a weight counts once its
+ * target has been down for the group's stability period, and at any other site until its target has been up for that
+ * long. As a result, two sites are never each better than the other, and neither a short failure nor missing
+ * information causes a move.
  */
 import type { SiteId } from "../base/ids.js";
 import type { TargetVerdict } from "../model/observation.js";
@@ -27,7 +28,7 @@ function listed(targets: readonly TargetVerdict[]): string {
   return names(targets.map(({ target, weight }) => `${target.split("/").at(-1)} (weight ${weight})`));
 }
 
-/** The targets that degrade the site now. A check that has never passed is more likely wrong itself. */
+/** The targets that degrade the site now. A check that has never passed is ignored: it is probably misconfigured. */
 export function degrading(input: PolicyInput, site: SiteId): readonly TargetVerdict[] {
   return weighted(input, site).filter(({ verdict, isNew }) => verdict === "down" && isNew !== true);
 }
@@ -37,7 +38,7 @@ export function leastDegradedFirst(input: PolicyInput, sites: readonly SiteId[])
   return sites.toSorted((a, b) => sumOf(degrading(input, a)) - sumOf(degrading(input, b)));
 }
 
-/** What degrades the site, for the middle of a sentence; null: nothing has for the group's stability. */
+/** What has degraded the site for the group's stability period, as a clause; null if nothing has. */
 export function whyDegraded(input: PolicyInput, site: SiteId): string | null {
   const failed = lastingFailures(input, site);
   return failed.length === 0 ? null : `${listed(failed)} ${failed.length === 1 ? "is" : "are"} down`;
@@ -47,10 +48,7 @@ function lastingFailures(input: PolicyInput, site: SiteId): readonly TargetVerdi
   return degrading(input, site).filter((target) => hasLasted(input, target));
 }
 
-/**
- * Why `site` may not be `wanted`, compared with `primary`, as the end of a sentence that begins with its name; null: it
- * certainly is.
- */
+/** Why `site` may not be `wanted` compared with `primary`, as a phrase to follow its name; null if it certainly is. */
 export function whyNotHealthy(
   input: PolicyInput,
   site: SiteId,

@@ -1,9 +1,7 @@
-/**
- * Evidence in words: what each witness says of each target, one line each, the same in status, audit and notes.
- */
+/** Formats evidence: each witness's opinion of each target, worded the same in status, audit records and notes. */
 import type { SiteVerdict, TargetVerdict } from "../model/observation.js";
 
-/** A duration for people: `850 ms`, `12.3 s`, `4 min 10 s`, `3 h 12 min`. */
+/** Formats a duration: `850 ms`, `12.3 s`, `4 min 10 s`, `3 h 12 min`. */
 export function duration(ms: number): string {
   if (ms < 1000) return `${Math.max(0, Math.round(ms))} ms`;
   if (ms < 60_000) return `${(Math.floor(ms / 100) / 10).toString()} s`;
@@ -12,7 +10,7 @@ export function duration(ms: number): string {
   return `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }
 
-/** Names in a row, `nobody` for none. */
+/** A comma-separated list, or `nobody` if it is empty. */
 export function names(list: readonly string[]): string {
   return list.length === 0 ? "nobody" : list.join(", ");
 }
@@ -25,7 +23,7 @@ export function siteEvidence(verdict: SiteVerdict, nowMs: number): string[] {
   ]);
 }
 
-/** One line: the verdict on a target, since when, and who says what. */
+/** One line: the verdict on a target, its age, and each witness's opinion. */
 function targetLine(target: TargetVerdict, nowMs: number): string {
   const since = target.sinceMs === null ? "" : ` for ${duration(nowMs - target.sinceMs)}`;
   const optional = target.required
@@ -43,7 +41,7 @@ function targetLine(target: TargetVerdict, nowMs: number): string {
   return `${target.target}${optional}: ${verdict}; ${sides.join("; ")}`;
 }
 
-/** Why a site has the verdict that it has, short enough for the middle of a sentence. */
+/** The reason for a site's verdict, short enough to embed in a sentence. */
 export function siteBecause(verdict: SiteVerdict): string {
   const telling = verdict.targets.filter(
     (target) => target.required && (target.verdict === verdict.verdict || isWaitedFor(verdict, target)),
@@ -51,14 +49,14 @@ export function siteBecause(verdict: SiteVerdict): string {
   return verdict.verdict === "up" || telling.length === 0 ? verdict.verdict : targetsBecause(telling);
 }
 
-/** The same of single targets, none of them up. */
+/** The same for individual targets, none of which is up. */
 export function targetsBecause(targets: readonly TargetVerdict[]): string {
   const said = targets.map((target) => ({
     id: `${target.target.split("/").at(-1) ?? target.target}${isNewText(target)}`,
     isDown: target.verdict === "down",
-    by: target.verdict === "down" ? `seen down by ${names(target.down)}` : dividedWords(target),
+    by: target.verdict === "down" ? `seen down by ${names(target.down)}` : formatSplitOpinions(target),
   }));
-  // Targets of which the same is said are named together: a silent witness is silent on all of them.
+  // Group the targets that have the same opinions: a silent witness is silent on all of them.
   const ways = [...new Set(said.map(({ by }) => by))];
   return ways
     .map((by) => {
@@ -71,7 +69,7 @@ export function targetsBecause(targets: readonly TargetVerdict[]): string {
     .join("; ");
 }
 
-/** A new check that has not passed is why nobody can say how the site is. */
+/** Whether the site's verdict is unknown because this new check has not passed. */
 function isWaitedFor({ verdict }: SiteVerdict, { isNew, verdict: seen }: TargetVerdict): boolean {
   return verdict === "unknown" && isNew === true && seen !== "up";
 }
@@ -80,8 +78,8 @@ function isNewText({ isNew }: TargetVerdict): string {
   return isNew === true ? " (new, and has not passed yet)" : "";
 }
 
-/** Who says what of a target that no majority judges. */
-function dividedWords({ up, down, unknown }: TargetVerdict): string {
+/** Each witness's opinion of a target without a majority verdict. */
+function formatSplitOpinions({ up, down, unknown }: TargetVerdict): string {
   return [
     up.length === 0 ? "" : `up for ${names(up)}`,
     down.length === 0 ? "" : `down for ${names(down)}`,

@@ -10,7 +10,7 @@ import { describePlan } from "./plan-status.js";
 import { failbackObstacles } from "./planned-moves.js";
 import { otherSites } from "./site-order.js";
 
-/** What would have to change for the group to move by itself, one line each; empty when it is about to. */
+/** What must change for the group to move automatically, one line each; empty when it is about to move. */
 export function explainMissing(input: PolicyInput): readonly string[] {
   const { config, group, state } = input;
   const plan = runningPlan(state);
@@ -33,7 +33,7 @@ export function explainMissing(input: PolicyInput): readonly string[] {
     const counts = verdict.targets
       .filter((target) => target.required)
       .map((target) => `${target.target} ${target.down.length}`);
-    lines.push(`${needed}; now: ${counts.length === 0 ? "no target is judged" : counts.join(", ")}`);
+    lines.push(`${needed}; now: ${counts.length === 0 ? "no target has a verdict" : counts.join(", ")}`);
   }
   if (primary !== null && holdDownLeftMs(input) > 0) {
     lines.push(`the hold-down has to end, in ${duration(holdDownLeftMs(input))}`);

@@ -11,9 +11,9 @@ import { placementOf } from "./placement.js";
 import { primaryUp } from "./planned-moves.js";
 import { otherSites } from "./site-order.js";
 
-/** The same of a group that moves alone. */
+/** What policy wants for a group without partners. */
 export function decideAlone(input: PolicyInput): Wanted {
-  const wanted = decideFreely(input);
+  const wanted = decideByVerdict(input);
   if (wanted.kind === "stay") return wanted;
   const why = wanted.from === null ? null : whyUngated(input);
   if (why !== null) return stay(input, "agents_missing", why);
@@ -29,7 +29,7 @@ export function decideAlone(input: PolicyInput): Wanted {
   return stay(input, "failover_waits", doubt);
 }
 
-function decideFreely(input: PolicyInput): Wanted {
+function decideByVerdict(input: PolicyInput): Wanted {
   const { ticket } = input.state;
   if (isLastPlanFailed(input.state) || ticket.status === "revoked") return settle(input);
   if (ticket.site === null) return firstGrant(input);
@@ -65,7 +65,7 @@ function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
   return switchTo(input, "failover", site, [down, ...passed, `site ${site} is up and stable`].join("; "));
 }
 
-/** The last plan failed for good and left the ticket where it was: go on with the best candidate. */
+/** The last plan failed permanently and left the ticket where it was: continue with the best candidate. */
 function settle(input: PolicyInput): Wanted {
   const { plan, ticket } = input.state;
   if (isAllDown(input)) return allDown(input);
@@ -82,7 +82,7 @@ function settle(input: PolicyInput): Wanted {
   }
   const placement = ticket.site === null ? placementOf(input) : null;
   if (placement !== null && placement.kind !== "order") return unplaced(input, placement);
-  // Whoever had the ticket last comes first, taken from it or not: it serves still, or its data are the newest.
+  // The last holder comes first, even if its ticket was revoked: it still serves, or has the newest data.
   const order = placement?.sites ?? [
     ...(ticket.site === null ? [] : [ticket.site]),
     ...otherSites(input, ticket.site),

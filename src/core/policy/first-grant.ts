@@ -49,14 +49,14 @@ export function firstGrant(input: PolicyInput): Wanted {
   );
 }
 
-/** Nobody has the ticket, and it is not clear who serves. */
+/** No site holds the ticket, and it is unclear which one serves. */
 export function unplaced(
   input: PolicyInput,
   placement: Exclude<Placement, { readonly kind: "order" }>,
 ): Wanted {
   if (placement.kind === "waits")
     return stay(input, "initial_waits", `there is no primary yet; ${placement.message}`);
-  const remedy = `${placement.kind === "unknown" ? "if that stays so, " : ""}see which site serves, and say so: \`pointsman switchover ${input.group.id} --to SITE\``;
+  const remedy = `${placement.kind === "unknown" ? "if that persists, " : ""}check which site serves, and name it: \`pointsman switchover ${input.group.id} --to SITE\``;
   const code = placement.kind === "unknown" ? "initial_unknown" : "initial_unclear";
   return stay(input, code, `there is no primary yet; ${placement.message}; ${remedy}`);
 }

@@ -10,8 +10,8 @@ export function holdDownLeftMs(input: PolicyInput): number {
 }
 
 /**
- * When the budget of automatic switches lets the next one come; 0: now. The oldest of a full budget has to be older
- * than its span. What a person approves costs none. Unit: ms from now.
+ * The time until the budget allows another automatic switch, or 0. When the budget is spent, its oldest switch must
+ * first leave the window. Approved switches do not count. Unit: ms.
  */
 export function budgetLeftMs({ group: { budget }, state, nowMs }: PolicyInput): number {
   const oldestMs = budget === undefined ? undefined : state.automaticAtMs?.at(-budget.switches);
@@ -29,13 +29,13 @@ export function limitsOf(input: PolicyInput): string[] {
   ];
 }
 
-/** Why a spent budget lets no automatic switch through, and until when. */
+/** Says that the budget of automatic switches is spent, and until when. */
 export function describeBudget(input: PolicyInput): string {
   const { switches = 0, withinMs = 0 } = input.group.budget ?? {};
   return `the limit of ${switches} automatic switches in ${duration(withinMs)} is reached: the next one is possible in ${duration(budgetLeftMs(input))}, or after \`pointsman resume ${input.group.id}\``;
 }
 
-/** What has to be done before the ticket can be taken from a site that served before it had agents; null: nothing. */
+/** What must happen before the ticket can leave a site that served before it had agents; null if nothing. */
 export function whyUngated({ group, state: { ticket } }: PolicyInput): string | null {
   if (!isUngated(group, ticket) || ticket.site === null) return null;
   const agents = names(ticket.ungated?.agents ?? []);

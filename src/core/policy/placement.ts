@@ -1,7 +1,7 @@
 /**
- * Which site becomes the first primary. What serves already goes on serving: the site to which the group's names point,
- * whose agent found the group's address at its host, or where a check passes that only a primary passes (`passesAt`).
- * Where two sites look like that, a person chooses. Where none does, it is the first one that is up, by priority.
+ * Which site becomes the first primary. A site that already serves keeps serving: the one that the group's names point
+ * to, whose agent found the group's address on its host, or that passes a primary-only check (`passesAt`). If two sites
+ * appear to serve, an operator chooses. If none does, the highest-priority site that is up wins.
  */
 import type { SiteId } from "../base/ids.js";
 import { targetKey } from "../model/config.js";
@@ -10,21 +10,21 @@ import { type PolicyInput, verdictOn } from "./candidates.js";
 import { siteBecause, targetsBecause } from "./evidence-text.js";
 
 export type Placement =
-  /** The sites that may be the first primary, the preferred one first, and what is to be said of the others. */
+  /** The sites that may be the first primary, in order of preference, and the reasons for leaving out others. */
   | {
       readonly kind: "order";
       readonly sites: readonly SiteId[];
       readonly because: readonly string[];
-      /** The one site that is named serves already. */
+      /** The only listed site already serves. */
       readonly isServing?: true;
     }
-  /** The names have not been looked at yet. */
+  /** The names have not been looked up yet. */
   | { readonly kind: "waits"; readonly message: string }
-  /** A check that tells where the primary is has no result yet, or cannot run. */
+  /** A check that identifies the primary has no result yet, or cannot run. */
   | { readonly kind: "unknown"; readonly message: string }
   | { readonly kind: "unclear"; readonly message: string };
 
-/** Of a group that has never had a primary. */
+/** The placement of a group that has never had a primary. */
 export function placementOf(input: PolicyInput): Placement {
   const { group, heard } = input;
   const all = group.sites.map(({ site }) => site);
@@ -36,13 +36,13 @@ export function placementOf(input: PolicyInput): Placement {
   if (found.length === 0) {
     const [first] = looks;
     const haveAllLooked = recent.every((view) => view.looks.some((look) => look.group === group.id));
-    // One may lack the key, and another have found a record that no site has.
+    // One witness may lack the key, while another found a record that matches no site.
     const problems = [...new Set(looks.map(({ problem }) => problem))].join("; ");
     const who = heard.some(({ isMissing }) => isMissing) ? "this witness cannot" : "no witness can";
     if (first !== undefined && haveAllLooked)
       return { kind: "unclear", message: `${who} find out which site serves: ${problems}` };
     const soFar = first === undefined ? "" : `; one of them cannot: ${first.problem}`;
-    return { kind: "waits", message: `the witnesses are finding out where its names point${soFar}` };
+    return { kind: "waits", message: `the witnesses are looking up where its names point${soFar}` };
   }
   const signs = all.flatMap((site) =>
     [
@@ -56,12 +56,12 @@ export function placementOf(input: PolicyInput): Placement {
   const because = signs.map(({ site, text }) => `site ${site} serves already: ${text}`);
   const [only, ...others] = serving;
   if (others.length > 0) return { kind: "unclear", message: `${because.join("; ")}` };
-  // It may pass a moment later, where nobody would expect the primary.
+  // An undecided check may pass a moment later, at a site where nobody expects the primary.
   const open = all.flatMap((site) =>
     isGone(input, site)
       ? []
       : checksOfPrimary(input, site, "unknown").map(
-          ({ id, seen }) => `check ${id} does not tell yet whether site ${site} serves (${seen})`,
+          ({ id, seen }) => `check ${id} does not yet show whether site ${site} serves (${seen})`,
         ),
   );
   if (open.length > 0) return { kind: "unknown", message: [...because, ...open].join("; ") };
@@ -76,7 +76,7 @@ function isGone(input: PolicyInput, site: SiteId): boolean {
   return verdictOn(input, site).targets.every(({ required, verdict }) => !required || verdict === "down");
 }
 
-/** The site's checks that only a primary passes, and of which a majority says this. `seen`: who says what. */
+/** The site's primary-only checks that have the verdict `opinion`. `seen`: each witness's opinion. */
 function checksOfPrimary(
   input: PolicyInput,
   site: SiteId,

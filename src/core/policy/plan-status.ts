@@ -7,7 +7,7 @@ import type { PolicyInput } from "./candidates.js";
 import type { PolicyCode } from "./codes.js";
 import { duration } from "./evidence-text.js";
 
-export function planStanding(input: PolicyInput, plan: Plan): PolicyStatus {
+export function runningPlanStatus(input: PolicyInput, plan: Plan): PolicyStatus {
   const awaited = awaitedBy(input.config, { state: input.state, plan }, input.partners ?? []);
   return {
     action: "plan",
@@ -18,7 +18,7 @@ export function planStanding(input: PolicyInput, plan: Plan): PolicyStatus {
   };
 }
 
-/** How a step stands, after its name. */
+/** A step's status, as a phrase to follow its name. */
 const STEP_STATUS: { readonly [Status in StepRecord["status"]]: string } = {
   pending: "is next",
   begun: "is running",

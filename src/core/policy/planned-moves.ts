@@ -12,18 +12,18 @@ export function primaryUp(input: PolicyInput, primary: SiteId): Wanted {
   const why = whyDegraded(input, primary);
   if (why === null) return failBack(input, primary);
   const degraded = `site ${primary} is primary and degraded: ${why}`;
-  const judged = otherSites(input, primary).map((site) => ({
+  const options = otherSites(input, primary).map((site) => ({
     site,
     flaw:
       whyNoPlannedMove(input, site, input.group.stabilityMs) ?? whyNotHealthy(input, site, primary, "better"),
   }));
-  const to = judged.find(({ flaw }) => flaw === null)?.site;
+  const to = options.find(({ flaw }) => flaw === null)?.site;
   const limits = limitsOf(input);
   if (to !== undefined && limits.length === 0)
     return switchTo(input, "switchover", to, `${degraded}; site ${to} is healthier`);
   const back = failBack(input, primary);
   if (back.kind === "switch") return back;
-  const obstacles = to === undefined ? judged.map(({ site, flaw }) => `site ${site} ${flaw}`) : limits;
+  const obstacles = to === undefined ? options.map(({ site, flaw }) => `site ${site} ${flaw}`) : limits;
   return stay(input, "primary_degraded", [degraded, ...obstacles].join("; "));
 }
 
@@ -56,8 +56,8 @@ function whyNoFailback(input: PolicyInput, site: SiteId, primary: SiteId, upForM
 }
 
 /**
- * Why policy begins no planned move to `site` now, as the end of a sentence that begins with its name; null: it may.
- * One that failed in its precheck blames no site, so without a pause it would be repeated without end.
+ * Why policy cannot start a planned move to `site` now, as a phrase to follow the site's name; null if it can. A move
+ * that fails its precheck excludes no site, so without a pause it would be retried forever.
  */
 function whyNoPlannedMove(input: PolicyInput, site: SiteId, upForMs: number): string | null {
   const { group, state, nowMs } = input;
@@ -85,7 +85,7 @@ export function failbackObstacles(input: PolicyInput, primary: SiteId): string[]
   return lines;
 }
 
-/** The windows of which one has to open for a failback; none while it may begin. */
+/** The windows that a failback is waiting for; empty if one is open or none is configured. */
 function awaitedWindows({ group: { failback }, openWindows = [] }: PolicyInput): readonly string[] {
   const windows = (failback.kind === "automatic" && failback.within) || [];
   return windows.some((one) => openWindows.includes(one)) ? [] : windows;

@@ -1,27 +1,27 @@
 /**
- * Policy: what should happen to a group's ticket, and why.
+ * Policy: what should happen to a group's ticket, and why. Other folders import policy through this file.
  *
- * A pure function of the replicated state, the majority's verdicts and cluster time. It moves a ticket only
- * on a positive finding (the primary is down and a candidate is up), never on a lack of knowledge, and it
- * answers "why not" with the same care as "why": every stay has a stable code, a sentence and the evidence.
+ * Policy is a pure function of the replicated state, the majority's verdicts and cluster time. It moves a ticket only
+ * on positive evidence (the primary is down and a candidate is up), never for lack of information. It explains "why
+ * not" as carefully as "why": every decision to stay has a stable code, a message and the evidence.
  *
- * The order of the questions: a running plan or an owed rollback; a switch that failed and was not settled; no primary
- * yet; the primary's verdict. A hold is asked last, so that it can say what it holds back.
+ * It checks, in this order: a running plan or a pending rollback; an unresolved failed switch; a missing primary; the
+ * primary's verdict. A hold is checked last, so that its message can say what it prevents (decide.ts).
  *
- * Rules that are decisions of ours:
- * - First grant: to the site that serves already (placement.ts), else to the highest-priority one that is up and
- *   stable. One that is up but not stable yet, or that the majority has no opinion of, is waited for without limit:
- *   nothing is lost by waiting, and a person may switch over to another one at once.
- * - A switch that failed for good does not wait for the hold-down: the service is down, and since `failedSites` only
- *   grows until a person resumes, it cannot go round in circles. It is taken up again at the ticket's holder (a person
- *   resumed, or nothing was taken from it yet): that one serves, so only a positive finding moves the ticket away, to
- *   the next candidate in priority order.
- * - A failover waits until a majority has had a good answer of the new site to a question that was asked after the old
- *   one began to fail: what takes both down is often seen at one of them first.
- * - A site that served before its group had agents is not moved away from until they run: nothing else ends what it
- *   serves.
- * - A primary that is only degraded is left by a planned move, which obeys the hold-down and the budget (degraded.ts).
- * - The first grant starts no hold-down; every other finished plan does, a person's switchover too.
+ * Design decisions:
+ * - The first grant goes to the site that already serves (placement.ts), otherwise to the highest-priority site that is
+ *   up and stable. Policy waits indefinitely for a site that is up but not yet stable, or has no majority verdict:
+ *   waiting costs nothing, and an operator can switch over to another site at any time (first-grant.ts).
+ * - Recovery from a failed switch ignores the hold-down: the service is down, and it cannot loop because `failedSites`
+ *   only grows until an operator resumes. Recovery starts with the ticket's holder (an operator resumed, or its ticket
+ *   was never revoked). That site is serving, so only positive evidence moves the ticket on to the next candidate in
+ *   priority order (failover.ts).
+ * - A failover waits until a majority has probed the new site successfully since the old one began to fail: a cause
+ *   that takes both sites down often shows at one of them first.
+ * - A site that served before its group had agents keeps the ticket until they run: nothing else can stop it serving.
+ * - A primary that is only degraded is replaced by a planned move, which obeys the hold-down and the budget
+ *   (planned-moves.ts).
+ * - Every finished plan except the first grant starts a hold-down, including an operator's switchover.
  */
 import { POLICY_CODES } from "./codes.js";
 import { decide, isAtRest, standing } from "./decide.js";

@@ -3,7 +3,7 @@ import type { SiteId } from "../base/ids.js";
 import type { PlanRefusal, PlanRemedy } from "../model/admin.js";
 import type { RefusalCode } from "../model/code.js";
 import { isLastPlanFailed, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
-import { judgeAnswer } from "./approval.js";
+import { validateApproval } from "./approval.js";
 import { type PolicyInput, verdictOn, whyNotUp, whyUnable, whyUnfit } from "./candidates.js";
 import { wantedOf } from "./decide.js";
 import { allEvidence } from "./decisions.js";
@@ -11,7 +11,7 @@ import { names } from "./evidence-text.js";
 import { whyUngated } from "./limits.js";
 import { describePlan } from "./plan-status.js";
 
-/** A switchover that may begin. `despite`: what the site does not pass, and the person answers for; null: nothing. */
+/** An allowed switchover. `despite`: the failed check that the operator overrides; null if there is none. */
 interface Allowed {
   readonly from: SiteId | null;
   readonly evidence: readonly string[];
@@ -20,7 +20,7 @@ interface Allowed {
 
 type Refused = { readonly kind: "refused" } & Required<PlanRefusal>;
 
-/** As `judgeOwnSwitchover`, for the group and those that move with it. `others`: those that are not at `to` yet. */
+/** Like `judgeOwnSwitchover`, for the group and its partners. `others`: the partners that are not yet at `to`. */
 export function judgeSwitchover(
   input: PolicyInput,
   to: SiteId,
@@ -32,21 +32,21 @@ export function judgeSwitchover(
   if (own.kind === "refused" || input.partners === undefined) return own;
   const others: (Allowed & { readonly group: string })[] = [];
   for (const partner of input.partners) {
-    const judged = judgeOwnSwitchover(partner, to, despiteChecks);
-    if (judged.kind === "ok") others.push({ ...judged, group: partner.group.id });
-    else if (judged.code !== "already_primary")
+    const result = judgeOwnSwitchover(partner, to, despiteChecks);
+    if (result.kind === "ok") others.push({ ...result, group: partner.group.id });
+    else if (result.code !== "already_primary")
       return {
-        ...judged,
-        message: `${input.group.id} moves together with ${partner.group.id}, which cannot move: ${judged.message}`,
+        ...result,
+        message: `${input.group.id} moves together with ${partner.group.id}, which cannot move: ${result.message}`,
       };
   }
   return { ...own, others };
 }
 
 /**
- * Whether a person may switch the group over to `to` now. Neither hold nor hold-down stops a person, nor a failure of
- * that site in the past; a running plan, and a site that is not up and stable, do. The present primary is refused
- * unless its last switch failed or the names point elsewhere: then the switchover repairs it.
+ * Whether an operator may switch the group over to `to` now. A hold, the hold-down and an earlier failure of that site
+ * do not prevent it; a running plan does, and so does a site that is not up and stable. A switchover to the current
+ * primary is refused unless its last switch failed or the names point elsewhere, which the switchover then repairs.
  */
 export function judgeOwnSwitchover(
   input: PolicyInput,
@@ -105,8 +105,8 @@ export function judgeOwnSwitchover(
   return { kind: "ok", from: takenFrom(ticket, to), evidence: allEvidence(input), despite: unfit ?? unable };
 }
 
-/** What a person's word on a proposal would do now: approve it as it stands, or why that is refused. */
-export function judgeApproval(input: PolicyInput, to: SiteId | null): ReturnType<typeof judgeAnswer> {
+/** The result of approving the proposal now: the switch as proposed, or the reason for refusing. */
+export function judgeApproval(input: PolicyInput, to: SiteId | null): ReturnType<typeof validateApproval> {
   const { state } = input;
   const plan = runningPlan(state);
   if (plan !== null)
@@ -115,5 +115,5 @@ export function judgeApproval(input: PolicyInput, to: SiteId | null): ReturnType
       code: "plan_running",
       message: `${describePlan(plan)}; wait until it has ended`,
     };
-  return judgeAnswer(input, to, wantedOf(input));
+  return validateApproval(input, to, wantedOf(input));
 }

@@ -1,8 +1,8 @@
 /**
- * Policy for groups that move together (model/together.ts). The set is judged as one group that needs all that its
- * members need: a site is down if it is down for one of them, and a candidate if it is one for all.
+ * Policy for groups that move together (model/together.ts). The set is evaluated as one group with the requirements of
+ * all its members: a site is down if it is down for any of them, and a candidate if it is one for all.
  *
- * Members that have different primaries, such as after a change of the configuration, are not moved for that alone.
+ * Members with different primaries, for example after a configuration change, are not moved for that reason alone.
  */
 import type { SiteId } from "../base/ids.js";
 import type { GroupSite } from "../model/config.js";
@@ -17,9 +17,9 @@ import type { PolicyCode } from "./codes.js";
 import { budgetLeftMs } from "./limits.js";
 import { placementOf } from "./placement.js";
 
-/** What the set wants of one member. */
+/** The set's decision for one member. */
 export type SetDecision =
-  /** What policy wants of one group, to be taken as it is. */
+  /** Policy's decision for a single group, to be used unchanged. */
   | Wanted
   | { readonly kind: "wait"; readonly code: PolicyCode; readonly message: string }
   | {
@@ -27,7 +27,7 @@ export type SetDecision =
       readonly plan: PlanKind;
       readonly to: SiteId;
       readonly reason: string;
-      /** In the order of the set; the member that was asked about is among them. */
+      /** In the order of the set; includes the member being evaluated. */
       readonly movers: readonly PolicyInput[];
     };
 
@@ -61,7 +61,7 @@ export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDec
   const wanted = decideOne(joint);
   if (wanted.kind === "stay") return wait(wanted.standing.code as PolicyCode, wanted.standing.message);
   const { plan, to, reason } = wanted;
-  // Its ticket may be here, and it would try again here while the others leave.
+  // Such a member may hold its ticket at this site, and would retry here while the others leave.
   const unfinished = members.find((one) => !isPlaced(one) && isLastPlanFailed(one.state));
   const isPlanned = plan === "failback" || plan === "switchover";
   if (isPlanned && unfinished !== undefined)
@@ -97,7 +97,7 @@ export function decideTogether(input: PolicyInput, decideOne: DecideOne): SetDec
   return { kind: "move", plan, to, reason, movers };
 }
 
-/** What keeps one member from a site that the set wants, as the end of a sentence that begins with its name. */
+/** Why a member cannot move to the site that the set wants, as a phrase to follow the member's name. */
 function whyStuck(mover: PolicyInput, to: SiteId, isRetry: boolean): string | null {
   const { group, state } = mover;
   if (state.ticket.status === "held" && state.ticket.site === to) return null;
@@ -107,12 +107,12 @@ function whyStuck(mover: PolicyInput, to: SiteId, isRetry: boolean): string | nu
   return why === null ? null : `cannot: site ${to} ${why}`;
 }
 
-/** The members that have had a primary, as one group. A member without one has no say, or it could move the others. */
+/** Merges the members that have had a primary into one group. The rest are left out, or they could move these. */
 export function jointInput(input: PolicyInput): PolicyInput {
   const placed = membersOf(input).filter(isPlaced);
   const failed = placed.find((one) => !isSettled(one));
   const lead = failed ?? placed.find(isPrimaryDown) ?? placed[0] ?? input;
-  // After a failed switch the set goes on where members serve, unless that site is down or excluded.
+  // After a failed switch the set continues where members serve, unless that site is down or excluded.
   const holders = placed.filter(({ state }) => state.ticket.status === "held");
   const isHalfWay = ({ state }: PolicyInput): boolean =>
     state.plan?.status === "failed" && isGranted(state, state.plan);
@@ -174,7 +174,7 @@ function jointVerdicts({ group }: PolicyInput, members: readonly PolicyInput[]):
   });
 }
 
-/** A member that serves already stays where it serves. The others follow the first one that has a primary. */
+/** A member that already serves stays where it is. The others follow the first member that has a primary. */
 function firstPrimary(
   input: PolicyInput,
   members: readonly PolicyInput[],
@@ -208,7 +208,7 @@ function firstPrimary(
   return { kind: "move", plan: "initial", to: home, reason, movers: [input] };
 }
 
-/** It serves already, or that is not known yet. */
+/** The member already serves, or that is not known yet. */
 function mayServe(member: PolicyInput): boolean {
   const placement = placementOf(member);
   return siteOf(member) !== null || placement.kind !== "order" || placement.isServing === true;

@@ -10,7 +10,7 @@ import { budgetLeftMs, describeBudget, holdDownLeftMs, whyUngated } from "./limi
 import { otherSites } from "./site-order.js";
 import { jointInput } from "./together.js";
 
-/** What keeps the policy from a switch. `passes`: time alone ends it. */
+/** What prevents a switch. `passes`: it goes away with time alone. */
 export interface Hindrance {
   readonly code: PolicyCode;
   readonly message: string;
@@ -20,14 +20,14 @@ export interface Hindrance {
 interface Successor {
   readonly to: SiteId | null;
   readonly hindrance: Hindrance | null;
-  /** A preferred standby that may be stable by the time at which a failure is noticed, and is then chosen instead. */
+  /** A preferred standby that may be stable by the time a failure is detected, and would then be chosen instead. */
   readonly next?: SiteId;
 }
 
 /**
  * What `decide` would do if `primary`, which holds the ticket, were down now and the group not on hold. `to`: the site
- * that would take over, at once or when a hindrance has passed. `unseen`: a target of that site which no majority
- * would see up if the witnesses at `primary` failed too. `noticedMs`: how long a failure may take to be noticed.
+ * that would take over, at once or after the hindrance has passed. `unseen`: a target of that site that no majority
+ * would see up if the witnesses at `primary` failed too. `noticedMs`: how long it may take to detect a failure.
  */
 export function ifPrimaryFailed(
   input: PolicyInput,
@@ -67,7 +67,7 @@ function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId, notic
   if (to === null) return hindered("no_candidate", passed.join("; ") || "there is no other site", false);
   const ungated = whyUngated(now);
   if (ungated !== null) return hindered("agents_missing", ungated, false);
-  // It can last for a day, which nobody should wait for unawares.
+  // This can last for a day, so it is not reported as something that passes.
   if (budgetLeftMs(now) > 0) return hindered("budget_spent", describeBudget(now), false);
   const leftMs = holdDownLeftMs(now);
   if (leftMs > 0)

@@ -1,13 +1,13 @@
 /**
- * `abort`: a person stops a running plan, where there is a way back.
+ * `abort`: an operator stops a running plan, if it can still be undone.
  *
- * The question is always whether somebody can serve after it. A planned move took the ticket from a site that works,
- * and goes back there under a new epoch, from every step but the last. An unplanned one took it from a site that is
- * down: as long as nothing was touched that site can have its ticket back; after that the only way is on. The leader
- * asks here before it proposes, and `apply` asks again, because the plan goes on meanwhile.
- * The leader also refuses a return to a site that is still down (witness/judge-write.ts).
+ * The test is always whether some site can serve afterwards. A planned move took the ticket from a working site, and
+ * can return to it under a new epoch from every step but the last. An unplanned move took it from a site that is down:
+ * that site can have its ticket back as long as nothing was changed, but after that the plan must continue. The leader
+ * checks this before it proposes, and `apply` checks again, because the plan advances meanwhile. The leader also
+ * refuses a return to a site that is still down (witness/judge-write.ts).
  *
- * The mark in the plan stops new steps and the grant at once (apply-plan.ts); how it ends is plan/stop.ts.
+ * Marking the plan blocks new steps and the grant at once (apply-plan.ts); plan/stop.ts ends it.
  */
 import type { SiteId } from "../base/ids.js";
 import type { RefusalCode } from "../model/code.js";
@@ -44,12 +44,12 @@ export function abortRefusal(
   return tooLate(`${what} has no way back: ${why}. It goes on; switch over by hand when it has ended`);
 }
 
-/** The site that a planned move goes back to from any of its steps; null for the others. */
+/** The site that a planned move can return to from any of its steps; null for other plans. */
 function wayBack(plan: Plan): SiteId | null {
   return plan.kind === "switchover" || plan.kind === "failback" ? plan.from : null;
 }
 
-/** Marks the running plan: nothing more of it is begun. */
+/** Marks the running plan as aborted, so that no further step begins. */
 export function abort(state: State, stamp: Stamp, command: Extract<Command, { kind: "abort" }>): Change {
   const group = lookup(state.groups, command.group);
   const plan = group === undefined ? null : runningPlan(group);

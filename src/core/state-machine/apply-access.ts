@@ -8,7 +8,7 @@ import { type Refusal, refuse } from "../model/admin.js";
 import type { State } from "../model/state.js";
 import { type Change, refused } from "./change.js";
 
-/** Most entries of each list. */
+/** The maximum number of entries in each list. */
 const ENTRIES_MAX = 1000;
 
 /** Why the command cannot be applied to this state; null: it can. */
@@ -48,7 +48,7 @@ export function changeAccess(state: State, command: AccessCommand): Change {
   return {
     kind: "changed",
     state: { ...state, access },
-    // Not a kind of its own: older commands could then no longer read the history.
+    // Not a record kind of its own, or older command-line clients could no longer read the history.
     events: [{ kind: "note", group: null, epoch: null, step: null, message, detail: [] }],
   };
 }

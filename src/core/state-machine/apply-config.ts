@@ -1,11 +1,10 @@
 /**
- * `configure`: a newer document replaces the replicated one, and the state takes its form.
+ * `configure`: a newer configuration replaces the replicated one, and the state is reshaped to match.
  *
- * What a document may not do while it would strand something: change who votes (a membership change, which Raft
- * has to carry: apply-members.ts), take away a group or a site that a running plan or an owed rollback needs, or
- * the site that holds a ticket or that the names point at. Each refusal names the remedy. A group that goes away
- * is kept aside (`retired`): when it comes back its site may still serve, and the targets that compare epochs have seen
- * its last one.
+ * A configuration may not leave anything stranded. It cannot change the voters (that is a membership change, which goes
+ * through Raft: apply-members.ts), or remove a group or site that a running plan or a pending rollback needs, or the
+ * site that holds a ticket or that the names point to. Each refusal names the remedy. A removed group is kept
+ * (`retired`): if it returns, its site may still serve, and the targets that compare epochs have seen its last one.
  */
 
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
@@ -24,17 +23,17 @@ import { allWatched, newAgentsAt } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
 import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
-import { documentMembersRefusal, firstMembers, membersAfterDocument } from "./apply-members.js";
+import { configMembersRefusal, firstMembers, membersAfterConfig } from "./apply-members.js";
 import { withChangedRecords } from "./apply-records.js";
 import { preflightsAfter } from "./apply-view.js";
 import { type Change, refused, type Stamp } from "./change.js";
 import { authorText, changeRefusal, withVersion } from "./config-versions.js";
 import { changedChecks, newChecksUnder } from "./new-checks.js";
 
-/** So many groups, and so many new checks, are named in the history. */
+/** The maximum number of groups, and of new checks, named in the history. */
 const NAMED_MAX = 10;
 
-/** Why `config` may not replace the replicated document now, or null when it may. */
+/** Why `config` may not replace the replicated configuration now, or null if it may. */
 export function configureRefusal(state: State, config: ClusterConfig): string | null {
   const twice =
     duplicate(config.witnesses.map(({ id }) => id)) ??
@@ -47,7 +46,7 @@ export function configureRefusal(state: State, config: ClusterConfig): string | 
   if (config.cluster !== present.cluster)
     return `the document is of cluster ${config.cluster}, not ${present.cluster}`;
   if (config.version <= present.version) return `version ${config.version} is not above ${present.version}`;
-  const strange = documentMembersRefusal(state, config);
+  const strange = configMembersRefusal(state, config);
   if (strange !== null) return strange;
   for (const group of Object.values(state.groups)) {
     const next = findGroup(config, group.id);
@@ -77,7 +76,7 @@ export function newConfigRefusal(state: State, config: ClusterConfig): string | 
   return `groups.${group.id}.mode: "hold" pauses only a new group, so ${group.id} would fail over without approval. Keep "approve", and run \`pointsman hold ${group.id} --reason WHY\``;
 }
 
-/** Replaces the document, and gives each witness and group its record in the order of the new one. */
+/** Replaces the configuration, and gives each witness and group its record, in the new order. */
 export function configure(
   state: State,
   stamp: Stamp,
@@ -88,7 +87,7 @@ export function configure(
   const refusal = sourceRefusal(state, command) ?? configureRefusal(state, config);
   if (refusal !== null) return refused(refusal);
   const changed = changedChecks(state, config);
-  // What was seen of a check that asks something else now says nothing of it.
+  // Observations of a check no longer apply once the check has changed.
   const known = new Set(allWatched(config).flatMap(({ key }) => (changed.has(key) ? [] : [key])));
   const witnesses: Record<string, WitnessRecord> = {};
   for (const { id } of config.witnesses) {
@@ -124,7 +123,7 @@ export function configure(
       groups[group.id] = withChangedRecords(groups[group.id] as GroupState, before, group);
     }
   }
-  // Log version 0 took a group named like a property of every object, such as "constructor", for one that stays.
+  // Log version 0 treated a group named after a property of every object, such as "constructor", as not removed.
   const isGone = (id: string): boolean =>
     logVersionOf(state) >= 1 ? !Object.hasOwn(groups, id) : groups[id] === undefined;
   for (const old of Object.values(state.groups))
@@ -135,7 +134,7 @@ export function configure(
   const membership =
     state.config === null
       ? firstMembers(config.witnesses, command.disks ?? [], stamp.nowMs)
-      : { members: membersAfterDocument(state, config) };
+      : { members: membersAfterConfig(state, config) };
   const author = change === undefined ? `by ${stamp.leader}` : authorText(change);
   const fromFile = { by: `the file at ${stamp.leader}`, reason: "", text: null, summary: [] };
   const version = { version: config.version, wallMs: stamp.wallMs, ...(change ?? fromFile) };
@@ -186,12 +185,12 @@ function withKnownGroups(config: ClusterConfig, before: ClusterConfig | null): C
   return { ...config, groups };
 }
 
-/** From this log version on the state keeps former configurations, and knows which records are outdated. */
+/** From this log version on, the state keeps former configurations and tracks which records are outdated. */
 function keepsVersions(state: State): boolean {
   return logVersionOf(state) >= 5;
 }
 
-/** A file counts only while the cluster runs by files, and a person's change only for the version before it. */
+/** A file is accepted only while files are the source, and an operator's change only on top of its base version. */
 function sourceRefusal(
   state: State,
   { config, change }: Extract<Command, { kind: "configure" }>,
@@ -210,8 +209,9 @@ function duplicate(names: readonly string[]): string | null {
 }
 
 /**
- * Agents take a service over from whoever serves it: while that is not settled, whose gates would have to stand? So a
- * group gets its first ones, and the ticket's site one more, only while nothing moves.
+ * Agents take a service over from the site that serves it, and until that site is settled it is unclear whose gates
+ * must be in place. So a group gets its first agents, and the ticket's site an additional one, only while nothing
+ * moves.
  */
 function agentsRefusal(
   state: GroupState,
@@ -250,8 +250,8 @@ function groupRefusal(state: GroupState, next: GroupConfig | undefined): string 
 }
 
 /**
- * What the names say does not change with the document: the next switch has to know it again. `next`: undefined where
- * the document has the group no more; it may come back with other records.
+ * A new configuration does not change where the names point, and the next switch needs to know that. `next`: undefined
+ * if the group was removed; it may return with other records.
  */
 function routedUnder(
   next: GroupConfig | undefined,
@@ -278,7 +278,7 @@ function sitesIn(group: GroupConfig, sites: readonly SiteId[]): readonly SiteId[
   return sites.filter((site) => group.sites.some((at) => at.site === site));
 }
 
-/** The mode under the new document. A hold is a person's and stays; a proposal ends with the need for one. */
+/** The mode under the new configuration. A hold stays; a proposal is dropped if approval is no longer needed. */
 function working(group: GroupConfig, old: GroupState): Pick<GroupState, "mode" | "proposal"> {
   const mode = old.mode === "hold" ? "hold" : workingMode(group);
   const stays = mode === "approve" && group.sites.some(({ site }) => site === old.proposal?.to);

@@ -12,7 +12,7 @@ import { assertInvariants } from "./invariants.js";
 
 /** What one command of an entry did. */
 export interface AppliedCommand extends Omit<Applied, "state"> {
-  /** The group that it names, as it left it; null: it names none that exists. */
+  /** The state of the command's group afterwards; null if it names no existing group. */
   readonly group: GroupState | null;
 }
 
@@ -22,7 +22,7 @@ export function applyEntry(
   at: { readonly index: LogIndex; readonly term: Term },
   envelopes: readonly Envelope[],
 ): { readonly state: State; readonly commands: readonly AppliedCommand[] } {
-  /** Up to date but for `changed` and `added`. */
+  /** Up to date except for `changed` and `added`. */
   let state = before;
   const changed = new Map<string, GroupState>();
   const added: AuditRecord[] = [];
@@ -45,7 +45,7 @@ export function applyEntry(
       state = applied.state;
       return withoutState(applied, null);
     }
-    // The last record is there for the numbers of the next ones.
+    // The last record is kept so that the next ones can be numbered.
     const history = (added.length > 0 ? added : state.history).slice(-1);
     const applied = checked({ ...state, groups: { [group.id]: group }, history }, at, envelope);
     const after = applied.state.groups[group.id] ?? group;

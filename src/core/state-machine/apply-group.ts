@@ -1,8 +1,8 @@
 /**
- * `hold`, `resume`, `note` and `readiness`: what people say about a group, and what the leader notes without acting.
+ * `hold`, `resume`, `note` and `readiness`: operators' commands for a group, and what the leader notes without acting.
  *
- * A hold stops new automatic decisions and nothing else: a plan that runs goes on to its end, because a half-done
- * switch is worse than either side of it.
+ * A hold stops new automatic decisions and nothing else: a running plan continues to its end, because a half-finished
+ * switch is worse than either outcome.
  */
 import { epoch } from "../base/ids.js";
 import type { Command } from "../model/command.js";
@@ -13,7 +13,7 @@ import { type AuditEvent, type Change, refused, withGroup } from "./change.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
-/** Stops automatic decisions, a proposed one too; a second hold replaces the reason of the first. */
+/** Stops automatic decisions, including a proposed one; a second hold replaces the reason of the first. */
 export function hold(state: State, command: Of<"hold">): Change {
   const group = lookup(state.groups, command.group);
   if (group === undefined) return refused(`no group ${command.group} is configured`);
@@ -34,7 +34,7 @@ export function hold(state: State, command: Of<"hold">): Change {
   );
 }
 
-/** Whether there is anything that a resume would change. `budget`: the document's. */
+/** Whether a resume would change anything. `budget`: the configured budget. */
 export function isResumable(group: GroupState, { budget }: Pick<GroupConfig, "budget">): boolean {
   const isSpent = budget !== undefined && (group.automaticAtMs ?? []).length >= budget.switches;
   const isRejected = group.proposal !== null && group.proposal.rejected !== null;
@@ -42,8 +42,8 @@ export function isResumable(group: GroupState, { budget }: Pick<GroupConfig, "bu
 }
 
 /**
- * Allows decisions again, in the mode of the document; forgives the sites that a failed failover left behind,
- * forgets that a proposal was rejected, and gives the group its whole budget of automatic switches again.
+ * Allows decisions again, in the configured mode. Also readmits the sites excluded by a failed failover, clears a
+ * rejected proposal, and restores the group's full budget of automatic switches.
  */
 export function resume(state: State, command: Of<"resume">): Change {
   const group = lookup(state.groups, command.group);
@@ -63,8 +63,8 @@ export function resume(state: State, command: Of<"resume">): Change {
 }
 
 /**
- * A ticket that was restored goes on under a new epoch: what was decided after it was saved, and is forgotten, may have
- * taken its own away, and agents that heard of that obey no earlier one. A plan that runs brings its own.
+ * A restored ticket continues under a new epoch: a decision made after the backup, and now lost, may have revoked the
+ * old one, and agents that saw that decision obey no earlier epoch. A running plan supplies its own epoch.
  */
 function confirmed(group: GroupState, { fence }: GroupConfig): Pick<GroupState, "ticket" | "lastEpoch"> {
   const { unconfirmed, ...ticket } = group.ticket;
@@ -74,7 +74,7 @@ function confirmed(group: GroupState, { fence }: GroupConfig): Pick<GroupState, 
   return { ticket: { ...ticket, epoch: next, grantEpoch: grantEpoch(ticket) }, lastEpoch: next };
 }
 
-/** Records a standing reason for not acting, once. */
+/** Records the current reason for not acting, once. */
 export function note(state: State, command: Of<"note">): Change {
   const group = lookup(state.groups, command.group);
   if (group === undefined) return refused(`no group ${command.group} is configured`);
@@ -87,7 +87,7 @@ export function note(state: State, command: Of<"note">): Change {
   );
 }
 
-/** Records that the group is not ready for a failover, or is again; once. */
+/** Records, once, that the group is not ready for a failover, or is ready again. */
 export function readiness(state: State, { group: id, code, message }: Of<"readiness">): Change {
   const group = lookup(state.groups, id);
   if (group === undefined) return refused(`no group ${id} is configured`);

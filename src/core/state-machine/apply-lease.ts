@@ -1,10 +1,11 @@
 /**
- * How a ticket becomes one that agents hold, and what a newer document changes about it.
+ * How a ticket becomes a lease that agents hold, and how a new configuration affects it.
  *
- * What a host serves that had no agent goes through no gate, and has no end of its own. So a document that brings
- * agents to the site that holds the ticket, its first or one more, marks them in the ticket as `ungated`, and nobody
- * takes it away. `lease` ends that, and the leader proposes it when each of them has asked for a lease, since an agent
- * asks only behind a gate that is laid and shut. It names them: another document may have come in between.
+ * On a host that had no agent, traffic passes through no gate and never stops by itself. So a configuration that adds
+ * agents to the ticket's site, whether its first or additional ones, marks them as `ungated` in the ticket, which then
+ * cannot be revoked. `lease` clears the mark. The leader proposes it once each of them has requested a lease, since an
+ * agent does that only after its gate is installed and closed. The command names the agents, because the configuration
+ * may have changed in between.
  */
 
 import type { Command } from "../model/command.js";
@@ -26,13 +27,13 @@ import { type Change, refused, withGroup } from "./change.js";
 export function lease(state: State, command: Extract<Command, { kind: "lease" }>): Change {
   const group = lookup(state.groups, command.group);
   const { config } = state;
-  const document = config === null ? undefined : findGroup(config, command.group);
-  if (group === undefined || config === null || document === undefined)
+  const configured = config === null ? undefined : findGroup(config, command.group);
+  if (group === undefined || config === null || configured === undefined)
     return refused(`no group ${command.group} is configured`);
   const { ticket } = group;
   if (ticket.status !== "held" || ticket.site === null || ticket.epoch !== command.epoch)
     return refused(`epoch ${command.epoch} of ${group.id} is not held`);
-  const first = leaseAt(config, document, ticket.site);
+  const first = leaseAt(config, configured, ticket.site);
   if (first === undefined) return refused(`${group.id} has no agents`);
   const { ungated, ...gated } = ticket;
   if (ungated === undefined) return refused(`agents hold the ticket of ${group.id} already`);
@@ -48,8 +49,9 @@ export function lease(state: State, command: Extract<Command, { kind: "lease" }>
 }
 
 /**
- * A ticket under another document. Whoever the new one lists may ask for a lease from now on, and those that the old
- * one gave run on; where it lists none, the agents go on by its numbers. `old`: the document before.
+ * The ticket under a new configuration. The agents that it lists may request a lease from now on, and leases granted
+ * under the old one keep running. If it lists none, the agents continue with its timings. `old`: the previous
+ * configuration.
  */
 export function ticketUnderConfig(
   config: ClusterConfig,
@@ -82,14 +84,14 @@ function leaseUnder(
   return { ...ticket, lease: widerLease(running, next) };
 }
 
-/** A lease that runs, under a document that may take clocks for worse than the one before. */
+/** A running lease under a new configuration, which may assume less accurate clocks than the previous one. */
 function runningUnder(config: ClusterConfig, given: TicketLease, old: ClusterConfig | null): TicketLease {
   const { maxClockDrift } = leaseTerms(config.timings);
   const isWorse = old !== null && leaseTerms(old.timings).maxClockDrift < maxClockDrift;
   return isWorse ? leaseUnderDrift(given, maxClockDrift) : given;
 }
 
-/** The ticket of a group that this document does not have: what was given of it runs on. */
+/** The ticket of a group that this configuration removes: leases already granted keep running. */
 export function ticketOfRetiredGroup(
   config: ClusterConfig,
   ticket: Ticket,

@@ -1,11 +1,10 @@
 /**
- * `member_add`, `member_promote`, `member_remove`, `member_bind`, and what a document means to the members.
+ * `member_add`, `member_promote`, `member_remove`, `member_bind`, and how a configuration affects the members.
  *
- * Everything is compare-and-set on node ids, which are given once: a command that a deposed leader wrote finds
- * its id taken or gone and does nothing. Raft's own configuration follows the accepted commands
- * (`confChangeOf`), so the two cannot part. A change of the voters changes the replicated document with them,
- * because every majority of opinions counts its witnesses; the operators' files follow by a document of a higher
- * version.
+ * Every command is a compare-and-set on node ids, which are never reused: a command from a deposed leader finds its id
+ * taken or gone, and does nothing. Raft's own configuration follows the accepted commands (`confChangeOf`), so the two
+ * cannot diverge. Changing the voters also changes the replicated configuration, because majorities of opinions are
+ * counted over its witnesses; the operators' files catch up with a higher version.
  */
 import { type NodeId, nodeId } from "../base/ids.js";
 import type { Command } from "../model/command.js";
@@ -27,7 +26,7 @@ import { type AuditEvent, type Change, refused, type Stamp } from "./change.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
-/** One change of Raft's configuration, in etcd's words. */
+/** One change of Raft's configuration, in etcd's terms. */
 export interface MemberChange {
   readonly type:
     | "ConfChangeAddNode"
@@ -57,7 +56,7 @@ export function confChangeOf(state: Membership, command: Command): readonly Memb
   }
 }
 
-/** The members at bootstrap: the witnesses of the first document, nodes 1, 2, … in its order. */
+/** The members at bootstrap: the witnesses of the first configuration, numbered 1, 2, … in its order. */
 export function firstMembers(
   witnesses: readonly WitnessConfig[],
   disks: readonly string[],
@@ -202,10 +201,10 @@ export function addressHolder(
 }
 
 /**
- * Why a document's list of witnesses is not the list of the present voters, or null when it is. Members change
- * by commands, documents follow.
+ * Why a configuration's witnesses differ from the current voters, or null if they match. Members are changed by
+ * commands, and configurations follow.
  */
-export function documentMembersRefusal(state: Membership, config: ClusterConfig): string | null {
+export function configMembersRefusal(state: Membership, config: ClusterConfig): string | null {
   const voters = votersOf(state);
   for (const { id, peers } of config.witnesses) {
     if (!voters.some(({ witness }) => witness === id)) return notVoterRefusal(state, id);
@@ -233,19 +232,19 @@ function notVoterRefusal(state: Membership, id: WitnessConfig["id"]): string {
     : `the document lists witness ${id}, which is a learner: first \`pointsman members promote ${id}\``;
 }
 
-/** The members with what a document that was not refused says of them. */
-export function membersAfterDocument(state: Membership, config: ClusterConfig): readonly Member[] {
+/** The members, updated from an accepted configuration. */
+export function membersAfterConfig(state: Membership, config: ClusterConfig): readonly Member[] {
   return state.members.map((member) => {
     const said = config.witnesses.find(({ id }) => id === member.witness);
     if (said === undefined) return member;
     const { site, peers, admin, dns } = said;
-    // The document tells of the voter that is being replaced, not yet of the one that takes its place elsewhere.
+    // The configuration still describes the voter being replaced, not its replacement at another address.
     const told = member.role === "voter" || member.inDocument || samePeers(member.peers, peers);
     return told ? { ...member, site, peers, admin, dns, inDocument: true } : member;
   });
 }
 
-/** The state whose document and records follow the voters: `left` goes, `joined` comes, in its place if it has one. */
+/** Updates the configuration and records to match the voters: `left` is removed, and `joined` takes its position. */
 function withVoters(state: State, stamp: Stamp, left: Member | null, joined: Member | null): State {
   const { config } = state;
   if (config === null) return state;
@@ -267,7 +266,7 @@ function withVoters(state: State, stamp: Stamp, left: Member | null, joined: Mem
   return {
     ...state,
     config: { ...config, witnesses },
-    // No file says what the replicated document says now, until one of a higher version does: status tells so.
+    // No file matches the replicated configuration until one with a higher version does; status reports that.
     configHash: sameWitnesses(config.witnesses, witnesses) ? state.configHash : `members-${stamp.index}`,
     witnesses: records,
   };
@@ -290,7 +289,7 @@ function sameWitnesses(one: readonly WitnessConfig[], other: readonly WitnessCon
   );
 }
 
-/** A member in words. */
+/** Describes a member for messages. */
 export function memberLabel(member: Member): string {
   return `${member.witness} (node ${member.node})`;
 }
@@ -311,5 +310,5 @@ function changed(state: State, message: string): Change {
   return { kind: "changed", state, events: [told] };
 }
 
-/** Members of every kind at once: the voters, a replacement for each, and some that catch up. */
+/** The maximum number of members of all kinds: the voters, their replacements, and others that are catching up. */
 const MEMBERS_MAX = 2 * WITNESSES_MAX;

@@ -1,8 +1,8 @@
 /**
- * `notify_claim`, `notify_result` and `notify_warn`: the way of a message out of its outbox (model/notify.ts).
+ * `notify_claim`, `notify_result` and `notify_warn`: how a message leaves its outbox (model/notify.ts).
  *
- * Invariants: a receiver has at most one message under way, with at most one claim; and a message leaves the state
- * only when a witness has reported it as delivered, or with its receiver.
+ * Invariants: a receiver has at most one message in flight, with at most one claim; and a message leaves the state only
+ * when a witness reports it delivered, or its receiver is removed.
  */
 import {
   type CredentialWarning,
@@ -17,9 +17,9 @@ import type { State } from "../model/state.js";
 import { type AuditEvent, type Change, refused, type Stamp } from "./change.js";
 import { withOccurrences } from "./notices.js";
 
-/** In a burst the gap between two messages doubles, from twice the time of gathering up to so many times. */
+/** In a burst, the gap between messages doubles, from twice the gathering time up to this multiple of it. */
 const GAP_FACTOR_MAX = 30;
-/** Most keys of warnings that are remembered. */
+/** The maximum number of warning keys that are remembered. */
 const WARNED_MAX = 2000;
 /** Unit: characters. */
 const ERROR_MAX = 300;
@@ -37,7 +37,7 @@ export function changeNotifications(state: State, stamp: Stamp, command: NotifyC
     : result(state, stamp, outbox, command);
 }
 
-/** The first claim makes a message of all notices that wait, due or not: so they stay in order. */
+/** The first claim combines all waiting notices, due or not, into one message, so that they stay in order. */
 function claim(
   state: State,
   { nowMs, index, wallMs }: Stamp,

@@ -1,11 +1,11 @@
 /**
  * `decide`, `begin`, `finish`, `grant` and `close`: the life of a plan in the log.
  *
- * Everything is compare-and-set on the group's epoch, the step at the cursor and its attempt. The safety of the ticket
- * rests here and not on any leader's good sense:
+ * Every command is a compare-and-set on the group's epoch, the step at the cursor and its attempt. The ticket's safety
+ * depends on these rules, not on any leader behaving correctly:
  * - `decide` takes the next epoch and revokes the ticket in the same entry; a second decision finds the plan running;
  * - a ticket that agents hold as a lease is revoked by the `begin` of the fence instead: until then its site serves, is
- *   drained, and is renewed; from then on nobody renews it (docs/protocol.md);
+ *   drained, and has its lease renewed; after that nobody renews it (docs/protocol.md);
  * - `grant` gives it to the running plan's target only, and only when no step is left that has to come before; a leased
  *   one to another site only when the fence was seen to be done;
  * - a step that acts for the new primary cannot begin before the grant.
@@ -120,8 +120,8 @@ export function decideTogether(before: State, stamp: Stamp, { decisions }: Of<"d
 }
 
 /**
- * Kinds that only policy decides: a hold stops them, and in mode `approve` they need a person's word. A person's
- * switchover and a rollback that is owed pass both.
+ * Kinds of plan that only policy decides: a hold stops them, and in mode `approve` they need approval. Neither applies
+ * to an operator's switchover or a pending rollback.
  */
 const AUTOMATIC: ReadonlySet<PlanKind> = new Set<PlanKind>(["initial", "failover", "failback"]);
 
@@ -134,7 +134,7 @@ function decideRefusal(group: GroupState, command: Of<"decide">, isAutomatic: bo
   const from = takenFrom(group.ticket, command.to);
   if (command.from !== from)
     return `the ticket is taken from ${from ?? "nobody"}, not ${command.from ?? "nobody"}`;
-  // Decided before the hold was known: the two were on their way to the log together.
+  // Decided before the hold was known: both commands were in flight at the same time.
   if (group.mode === "hold" && isAutomatic) return `${group.id} is on hold`;
   if (group.ticket.ungated !== undefined && from !== null)
     return `nothing ends what ${from} serves before its agents run`;
@@ -149,7 +149,7 @@ function decideRefusal(group: GroupState, command: Of<"decide">, isAutomatic: bo
   return isOrdered(command.steps) ? null : `steps ${command.steps.join(", ")} are out of order`;
 }
 
-/** Whether the decision has the approval that it needs, and the approval is of this very switch. */
+/** Whether the decision has the approval that it needs, for exactly this switch. */
 function approvalRefusal(
   group: GroupState,
   command: Of<"decide">,
@@ -233,7 +233,7 @@ export function finish(state: State, stamp: Stamp, command: Of<"finish">): Chang
       `${step} stands at attempt ${record.attempt}, ${record.status}, not at attempt ${attempt}`,
     );
   }
-  // No document and no leader takes a plan past a step that its safety rests on.
+  // Neither a configuration nor a leader can make a plan skip a step that its safety depends on.
   if (next ? outcome.kind !== "done" && !isSkippable(step) : outcome.kind === "done") {
     return refused(`${step} ${outcome.kind} may not ${next ? "pass" : "stay"}`);
   }
@@ -326,7 +326,7 @@ export function close(state: State, stamp: Stamp, command: Of<"close">): Change 
     failedSites:
       command.because === undefined ? failedSitesAfter(state, group, plan, status) : group.failedSites,
     ...(status === "done" ? { notedCode: null } : {}),
-    // The first grant and one that goes back to its own site move nothing, so no hold-down follows them.
+    // The first grant, and a grant back to the same site, move nothing, so they start no hold-down.
     ...(status === "done" && plan.from !== null ? { lastSwitchAtMs: stamp.nowMs } : {}),
     ...(status === "done" ? automaticSwitches(state, group, plan, stamp) : {}),
     ...(command.hold === null ? {} : { mode: "hold" as const, holdReason: command.hold }),
@@ -342,8 +342,8 @@ export function close(state: State, stamp: Stamp, command: Of<"close">): Change 
 }
 
 /**
- * What a finished plan takes from the budget of automatic switches: a person's moves and the way back cost nothing, nor
- * does a ticket that goes back to its own site.
+ * What a finished plan costs from the budget of automatic switches. Operators' moves, rollbacks and grants back to the
+ * same site are free.
  */
 function automaticSwitches(
   state: State,
@@ -366,10 +366,10 @@ function endWords(plan: Plan, status: Of<"close">["status"]): string {
 }
 
 /**
- * Which sites are left behind after a plan. A target is blamed when the switch was already its own to carry
- * (the ticket was granted to it), not for a precheck or for a fence that failed elsewhere. A failback that
- * got past its precheck is blamed in any case, so that it is not tried again and again by itself, and so is
- * a switchover by policy; a person may try theirs again.
+ * Which sites are excluded after a plan. The target is blamed if the plan failed after it was granted the ticket, but
+ * not for a failed precheck or a fence that failed elsewhere. After a failback or a switchover by policy that got past
+ * its precheck, the target is always blamed, so that the move is not retried automatically forever. Operators may retry
+ * their own.
  */
 function failedSitesAfter(
   state: State,
@@ -385,12 +385,12 @@ function failedSitesAfter(
   return blamed && !group.failedSites.includes(plan.to) ? [...group.failedSites, plan.to] : group.failedSites;
 }
 
-/** The ticket taken from its holder: from the entry that does this on, nobody renews it. */
+/** The revoked ticket: nobody renews it from this log entry on. */
 function revoked(ticket: Ticket): Ticket {
   return ticket.status === "held" ? { ...ticket, status: "revoked" } : ticket;
 }
 
-/** The plan has seen to it that whoever held the ticket lets nothing in any more. */
+/** Whether the plan has ensured that the former holder lets no more traffic in. */
 function isFenced(plan: Plan): boolean {
   return plan.steps.some(({ step, status }) => step === "fence" && status === "done");
 }

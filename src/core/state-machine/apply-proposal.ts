@@ -1,9 +1,9 @@
 /**
- * `propose`, `withdraw` and `reject`: a switch that policy wants in mode `approve`, until a person has answered.
+ * `propose`, `withdraw` and `reject`: a switch that policy wants in mode `approve`, until an operator answers.
  *
- * A proposal takes nothing away: the ticket and the epoch stay as they are until a `decide` names it as approved
- * (apply-plan.ts), and that one is judged by the state which it finds. A proposal has the index of its entry as its
- * name, so that an answer never meets another one than the person has read.
+ * A proposal revokes nothing: the ticket and the epoch stay as they are until a `decide` cites it as approved
+ * (apply-plan.ts), and that command is validated against the state at that point. A proposal is identified by its log
+ * index, so an answer can never apply to a different proposal from the one that the operator read.
  */
 
 import type { Command } from "../model/command.js";
@@ -14,7 +14,7 @@ import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
-/** Puts a switch before a person; an older proposal makes room. */
+/** Proposes a switch to an operator, replacing any older proposal. */
 export function propose(state: State, stamp: Stamp, command: Of<"propose">): Change {
   const group = lookup(state.groups, command.group);
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
@@ -36,7 +36,7 @@ export function propose(state: State, stamp: Stamp, command: Of<"propose">): Cha
     rejected: null,
   };
   const message = `${plan} of ${group.id} to ${to} waits for approval: ${reason}`;
-  // The standing reason is told by this record; a note of its own would say it twice.
+  // This record already gives the reason for not acting; a separate note would repeat it.
   const after = { ...group, proposal, notedCode: AWAITS_APPROVAL };
   return withGroup(state, after, proposalEvent(group, message, evidence));
 }
@@ -56,7 +56,7 @@ function proposeRefusal(group: GroupState, command: Of<"propose">, nowMs: number
   return stands ? `the same is proposed already (${proposal.index})` : null;
 }
 
-/** Takes a proposal back whose cause is gone. */
+/** Withdraws a proposal whose cause is gone. */
 export function withdraw(state: State, command: Of<"withdraw">): Change {
   const at = findProposal(state, command);
   if (typeof at === "string") return refused(at);
@@ -66,7 +66,7 @@ export function withdraw(state: State, command: Of<"withdraw">): Change {
   return withGroup(state, { ...group, proposal: null, notedCode: null }, proposalEvent(group, message));
 }
 
-/** A person's no: it stands until the cause is gone, policy wants something else, or the group is resumed. */
+/** An operator's rejection. It lasts until the cause is gone, policy wants something else, or the group is resumed. */
 export function reject(state: State, stamp: Stamp, command: Of<"reject">): Change {
   const at = findProposal(state, command);
   if (typeof at === "string") return refused(at);

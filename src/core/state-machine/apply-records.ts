@@ -27,7 +27,7 @@ export function withChangedRecords(
   return { ...group, outdated: { after: group.lastEpoch, former } };
 }
 
-/** The zones without what only says how their servers are asked. */
+/** The zones, without the settings that only say how to reach their servers. */
 function zonesOf(group: GroupConfig): readonly object[] {
   return externalZonesOf(group).map((route) => ({ ...route, timeoutMs: 0, concurrency: 0 }));
 }

@@ -1,7 +1,7 @@
 /**
  * `upgrade`: the log gets a higher log version, because every member can read it (log-version.ts).
  *
- * Who was asked stands in the command: a member that joined in between has not told what it can read.
+ * The command lists the members that were asked: one that joined in between has not said what it can read.
  */
 
 import type { Command } from "../model/command.js";
@@ -25,7 +25,7 @@ export function upgrade(state: State, command: Extract<Command, { kind: "upgrade
     message: `every member can read log version ${version}, and the log has it from now on: no member can go back to an older release`,
     detail: [],
   };
-  // A cluster that has only its first document was never run by an older release.
+  // A cluster that has only its first configuration was never run by an older release.
   const isNew = state.history.length <= 1;
   return { kind: "changed", state: { ...state, logVersion: version }, events: isNew ? [] : [note] };
 }

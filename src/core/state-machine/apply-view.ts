@@ -1,9 +1,9 @@
 /**
- * `observe` and `stale`: what each witness is committed to see.
+ * `observe` and `stale`: each witness's view, as committed to the log.
  *
- * `sinceMs` and `index` of an observation move only with the opinion, so that "down since" is the moment of
- * the change and not of the last repetition; evidence is refreshed each time. Only changes of opinion, and a
- * witness that falls silent or is heard again, are told.
+ * `sinceMs` and `index` of an observation change only with the opinion, so that "down since" is the time of the change
+ * and not of the last repetition; the evidence is refreshed each time. The history records only changes of opinion, and
+ * a witness falling silent or returning.
  */
 
 import type { Command } from "../model/command.js";
@@ -16,7 +16,7 @@ import type { RecordedObservation, State, WitnessRecord } from "../model/state.j
 import { type AuditEvent, type Change, refused, type Stamp } from "./change.js";
 import { withoutPassed } from "./new-checks.js";
 
-/** Takes one witness's view into the state; targets that are not configured are dropped. */
+/** Stores one witness's view in the state; targets that are not configured are dropped. */
 export function observe(state: State, stamp: Stamp, command: Extract<Command, { kind: "observe" }>): Change {
   const before = lookup(state.witnesses, command.witness);
   if (before === undefined || state.config === null)
@@ -24,7 +24,7 @@ export function observe(state: State, stamp: Stamp, command: Extract<Command, { 
   const seen = new Map(command.observations.map((observation) => [observation.target, observation]));
   const observed: AuditEvent[] = [];
   const observations: Record<string, RecordedObservation> = {};
-  // Rebuilt in the order of the document, so that equal views have equal encodings.
+  // Rebuilt in configuration order, so that equal views have equal encodings.
   for (const { key, group, site, name } of allWatched(state.config)) {
     const old = lookup(before.observations, key);
     const now = seen.get(key);
@@ -54,7 +54,7 @@ export function observe(state: State, stamp: Stamp, command: Extract<Command, { 
   return { kind: "changed", state: passed.state, events: [...seenState.events, ...passed.events] };
 }
 
-/** The record's preflight reports with the `changed` ones, of the groups that the document has, and in its order. */
+/** The record's preflight reports merged with the `changed` ones, for the configured groups and in their order. */
 export function preflightsAfter(
   { preflights }: WitnessRecord,
   config: ClusterConfig,
@@ -69,7 +69,7 @@ export function preflightsAfter(
   return { preflights: Object.fromEntries(kept) };
 }
 
-/** Marks a witness as not heard of; all its opinions count as unknown from here. */
+/** Marks a witness as silent; all its opinions count as unknown from now on. */
 export function stale(state: State, stamp: Stamp, command: Extract<Command, { kind: "stale" }>): Change {
   const before = lookup(state.witnesses, command.witness);
   if (before === undefined) return refused(`no witness ${command.witness} is configured`);

@@ -1,13 +1,13 @@
 /**
  * `apply`: the fold of the replicated log into the replicated state. The one place where the state changes.
  *
- * A command is a wish of some leader, and may be committed by that leader's successor; so each is judged
- * again here, by compare-and-set against the state that it finds, and what no longer fits is a no-op with a
- * reason. Apply is total (bytes that make no sense are refused by the name of the wrong field), uses nothing
- * but its arguments, and so gives every witness the same state to the byte.
+ * A command is one leader's intention, and may be committed by its successor. So each is validated again here, by
+ * compare-and-set against the current state, and one that no longer fits is a no-op with a reason. Apply is total
+ * (malformed input is refused, naming the invalid field) and depends only on its arguments, so every witness reaches a
+ * byte-identical state.
  *
  * Invariants: cluster time, indices and epochs only grow; at most one plan of a group runs; at most one site holds a
- * group's ticket, under the epoch of the plan that granted it; a write that its client named is applied at most once.
+ * group's ticket, under the epoch of the plan that granted it; a write with a session key is applied at most once.
  */
 import type { LogIndex, Term } from "../base/ids.js";
 import type { Command, Envelope } from "../model/command.js";
@@ -40,7 +40,7 @@ export interface Applied {
   readonly accepted: boolean;
   /** Why it was refused; empty when accepted. */
   readonly reason: string;
-  /** What whoever asked for it is told; of a repeated write, what was told the first time. */
+  /** The result for the client; for a repeated write, the result of the first one. */
   readonly outcome: WriteOutcome;
 }
 
@@ -76,7 +76,7 @@ export function apply(
   return { ...applied, state: { ...applied.state, sessions: remembered } };
 }
 
-/** A command that is neither malformed nor a repetition, on the state that has its stamp already. */
+/** Applies a command that is neither malformed nor a repetition, to a state that is already stamped. */
 function decided(
   state: State,
   at: { readonly index: LogIndex; readonly term: Term },
@@ -90,7 +90,7 @@ function decided(
     const outcome = outcomeOf(at.index, command, [], change.reason);
     return { state, records: [], accepted: false, reason: change.reason, outcome };
   }
-  // An entry may hold several commands: their records are numbered on.
+  // An entry may hold several commands: their records are numbered consecutively.
   const before = state.history.at(-1);
   const firstSeq = before?.index === at.index ? before.seq + 1 : 0;
   const records = change.events.map(

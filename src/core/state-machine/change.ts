@@ -7,7 +7,7 @@ import type { AuditKind, GroupState, State, StepName } from "../model/state.js";
 /** The stamp under which a command is applied. */
 export interface Stamp {
   readonly index: LogIndex;
-  /** Cluster time, already made to grow. */
+  /** Cluster time, already made monotonic. */
   readonly nowMs: number;
   readonly wallMs: number;
   readonly leader: WitnessId;
@@ -33,7 +33,7 @@ export function refused(reason: string): Change {
   return { kind: "refused", reason };
 }
 
-/** The state with one group replaced, and what is told of it. */
+/** The state with one group replaced, and the audit events for that change. */
 export function withGroup(state: State, group: GroupState, ...events: readonly AuditEvent[]): Change {
   return { kind: "changed", state: { ...state, groups: { ...state.groups, [group.id]: group } }, events };
 }

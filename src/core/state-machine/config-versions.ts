@@ -12,7 +12,7 @@ import {
 import type { State } from "../model/state.js";
 import { type Change, refused, type Stamp } from "./change.js";
 
-/** Why a person's change of version `base` is refused whatever it holds; null: it is not. */
+/** Why an operator's change to version `base` is refused regardless of its content; null if it is not. */
 export function changeRefusal(state: State, base: number): Refusal | null {
   if (configSourceOf(state) === "cluster") return baseRefusal(state, base);
   return refuse(
@@ -21,7 +21,7 @@ export function changeRefusal(state: State, base: number): Refusal | null {
   );
 }
 
-/** Why the source of the configuration cannot be changed so; null: it can. */
+/** Why the source of the configuration cannot be changed as requested; null if it can. */
 export function adoptRefusal(state: State, { source, version }: ConfigAdopt): Refusal | null {
   if (configSourceOf(state) !== source) return baseRefusal(state, version);
   return refuse("config_conflict", `the configuration comes from ${SOURCES[source]} already`);
@@ -61,7 +61,7 @@ export function authorText({ by, reason }: Pick<ConfigVersion, "by" | "reason">)
   return reason === "" ? `asked for by ${by}` : `asked for by ${by}: ${reason}`;
 }
 
-/** The versions with `newest` as the last one, and without the oldest ones for which there is no room. */
+/** The versions with `newest` appended, and the oldest dropped if there is no room. */
 export function withVersion(state: State, newest: ConfigVersion): Pick<State, "configVersions"> {
   const older = (state.configVersions ?? []).filter(({ version }) => version < newest.version);
   const versions = [...older, newest].slice(-CONFIG_VERSIONS_MAX);

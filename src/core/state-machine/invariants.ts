@@ -1,9 +1,9 @@
 /**
- * What must hold between the state before a command and the state after it, whichever rule led from one to the other.
- * Every witness checks this for each command that it applies, and stops before anything rests on a broken state.
+ * Invariants between the states before and after a command, whichever rule applied it. Every witness checks them for
+ * each command, and halts before anything can depend on a corrupt state.
  *
- * Each assertion says what `apply` guarantees whatever the state was before and whatever the command says: old logs and
- * foreign bytes are refused by `apply`, and never stop a witness here.
+ * Each assertion is something that `apply` guarantees for any prior state and any command: `apply` refuses what does
+ * not fit in old logs or malformed input, so these never halt a witness here.
  */
 import { assert } from "../base/assert.js";
 import type { Command } from "../model/command.js";
@@ -57,7 +57,9 @@ function isGrantedToTarget({ ticket: from }: GroupState, to: GroupState): boolea
   return plan !== null && plan.to === site && plan.epoch === epoch;
 }
 
-/** Between two sites the ticket is revoked; and whoever had it is fenced, if the plan has a fence or agents held it. */
+/**
+ * A ticket is revoked before another site gets it, and its holder is fenced if it was leased or the plan has a fence.
+ */
 function isHandedOverAtOnce({ ticket: from }: GroupState, { ticket: to, plan }: GroupState): boolean {
   if (to.status !== "held" || from.site === null || from.site === to.site) return false;
   if (from.status === "held") return true;
@@ -85,7 +87,7 @@ function hasEnded({ steps }: Plan, at: number): boolean {
   return status === "done" || status === "skipped";
 }
 
-/** While the ticket stays with its site, whoever may hold a lease of it is remembered, and the longest wait for it. */
+/** While the ticket stays at its site, the state keeps every possible lease holder and the longest wait for expiry. */
 function isLeaseKept({ ticket: from }: GroupState, { ticket: to }: GroupState): boolean {
   if (from.lease === undefined || from.site !== to.site) return true;
   const { agents, waitMs } = from.lease;
@@ -96,7 +98,7 @@ function isLeaseKept({ ticket: from }: GroupState, { ticket: to }: GroupState): 
   );
 }
 
-/** Who was given a node id, or bound to a disk, stays who it is; and the configuration lists exactly the voters. */
+/** A member keeps its node id and the disk that it is bound to, and the configuration lists exactly the voters. */
 function assertMembers(before: State, after: State, command: Command): void {
   // Before the first configuration there are no members, and nothing to compare with.
   if (before.config === null) return;

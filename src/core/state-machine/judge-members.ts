@@ -1,10 +1,9 @@
 /**
- * What a leader says to a request that changes the members: the command that it proposes, or why not.
+ * The leader's answer to a membership request: the command to propose, or a refusal.
  *
- * Pure, and milder than `apply` nowhere: apply decides again by compare-and-set. What only the leader can know
- * is judged here: who is alive, who has caught up, whether an earlier change is finished. The rule behind the
- * refusals is that a change must not leave the cluster unable to decide, and that whoever asks at night is told
- * the next command to type.
+ * Pure, and never more lenient than `apply`, which validates again by compare-and-set. This file checks what only the
+ * leader can know: who is alive, who has caught up, and whether an earlier change has finished. A change must not leave
+ * the cluster unable to decide, and a refusal tells the operator which command to run next.
  */
 import type { LogIndex, NodeId, WitnessId } from "../base/ids.js";
 import {
@@ -34,17 +33,18 @@ export interface LeaderView {
   /** The leader itself; it counts as alive and caught up whatever `progress` says. */
   readonly node: NodeId;
   readonly lastIndex: LogIndex;
-  /** A change of Raft's configuration is in the log and not applied, or the joint one is not left yet. */
+  /** A change of Raft's configuration is in the log but not applied, or the joint configuration is still in effect. */
   readonly changeRunning: boolean;
   readonly progress: ReadonlyMap<NodeId, MemberProgress>;
 }
 
-/** A learner with no more entries than these to go has caught up: the rest is on its way. */
+/** A learner at most this many entries behind has caught up: the rest is in flight. */
 const CAUGHT_UP_LAG = 1000;
 
 /**
- * True when the member has the log but for what is on its way: it may vote without holding anybody up. A member with a
- * new disk is `recovering` and gives no vote until it has applied `member_bind`, which only a leader can send it.
+ * True when the member has the whole log except for entries in flight, so it can vote without delaying anyone. A member
+ * with a new disk is `recovering`, and does not vote until it has applied `member_bind`, which only a leader can send
+ * it.
  */
 export function isCaughtUp(progress: MemberProgress | null, lastIndex: LogIndex): boolean {
   return (
@@ -58,8 +58,8 @@ export function isCaughtUp(progress: MemberProgress | null, lastIndex: LogIndex)
 }
 
 /**
- * The command that ends a replacement that can be ended now, or null: the learner that takes another's place has
- * caught up and is bound to its disk. Nobody has to ask for it.
+ * The command that completes a replacement, or null if none is ready. It is ready when the learner has caught up and is
+ * bound to its disk; no request is needed.
  */
 export function promotionDue(state: State, view: LeaderView, by: string): MemberCommand | null {
   if (view.changeRunning) return null;
@@ -96,7 +96,7 @@ export function judgeMemberWrite(
   }
 }
 
-/** Who takes part, for the answer to a read. `view` is null on a witness that does not lead. */
+/** The members, for the answer to a read. `view` is null on a witness that is not the leader. */
 export function membersReport(
   state: State,
   asked: {
@@ -262,7 +262,7 @@ function isAlive(view: LeaderView, { node }: Member): boolean {
   return node === view.node || (progress?.active === true && progress.refused === null);
 }
 
-/** One that has lost part of its log answers, but does not vote until it has it back. */
+/** A member that has lost part of its log responds, but does not vote until it has recovered it. */
 function canVote(view: LeaderView, member: Member): boolean {
   return isAlive(view, member) && progressOf(view, member.node)?.recovering !== true;
 }

@@ -1,16 +1,16 @@
 /**
- * Each group keeps its own last moves, so that no other group can push them out, and keeping one costs the same however
- * many groups there are. Before log version 3 nothing is kept: an older release would come to another state.
+ * Each group keeps its own latest moves, so that no other group can push them out, and recording one costs the same
+ * however many groups there are. Nothing is kept before log version 3: an older release would reach a different state.
  */
 import { keepsMoves, MOVES_MAX, readMove, writeMove } from "../model/move.js";
 import type { GroupState, State } from "../model/state.js";
 
-/** The group with its plan among its moves, if that has ended. `wallMs`: now. */
+/** The group with its plan added to its moves, if the plan has ended. `wallMs`: now. */
 export function withMove(state: State, group: GroupState, wallMs: number): GroupState {
   const { plan, moves = [] } = group;
   if (!keepsMoves(state) || plan === null || plan.status === "running" || plan.endedAtMs === null)
     return group;
-  // A restore calls off the rollback that an ended plan owed: the same move then has another result.
+  // A restore cancels the pending rollback of an ended plan, which changes the result of the same move.
   const last = readMove(moves.at(-1) ?? "");
   const known = last?.epoch === plan.epoch ? last : null;
   const endedWallMs = known?.endedWallMs ?? wallMs;

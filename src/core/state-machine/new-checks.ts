@@ -1,9 +1,9 @@
 /**
- * Checks that no majority has seen pass since the document has them, or since they ask something else. A mistyped
- * address must not take down the site that serves, so such a check does not count there (health/verdict.ts). It is
- * replicated which ones are new: neither a restart nor another leader forgets it.
+ * Checks that no majority has seen pass since they were added or changed. A mistyped address must not take down the
+ * serving site, so such a check does not count there (health/verdict.ts). The set of new checks is replicated, so it
+ * survives restarts and leader changes.
  *
- * Log version 1 knew no new checks: what its documents had counts as passed.
+ * Log version 1 had no new checks: the checks in its configurations count as passed.
  */
 import {
   allTargets,
@@ -17,10 +17,10 @@ import { logVersionOf } from "../model/log-version.js";
 import type { GroupState, State } from "../model/state.js";
 import type { AuditEvent } from "./change.js";
 
-/** The log version from which on a check can be new. */
+/** The first log version in which a check can be new. */
 const SINCE_VERSION = 2;
 
-/** The checks of `config` that ask something else than those of the replicated document, or were not in it. */
+/** The checks of `config` that differ from those in the replicated configuration, or are not in it. */
 export function changedChecks(state: State, config: ClusterConfig): ReadonlySet<TargetKey> {
   if (logVersionOf(state) < SINCE_VERSION || state.config === null) return new Set();
   const before = new Map(allTargets(state.config).map(({ key, target }) => [key, target.probe]));
@@ -44,7 +44,7 @@ export function newChecksUnder(
   return newChecks.length === 0 ? {} : { newChecks };
 }
 
-/** The state in which every check that a majority sees pass is new no longer, and what is told of it. */
+/** The state in which checks that a majority sees pass are no longer new, and the audit events for that. */
 export function withoutPassed(state: State): {
   readonly state: State;
   readonly events: readonly AuditEvent[];

@@ -19,14 +19,14 @@ import { matchesGlob } from "../model/status-filter.js";
 import { STEP_RETRIED } from "../model/step.js";
 import type { AuditEvent, Stamp } from "./change.js";
 
-/** Most notices that wait for one receiver. */
+/** The maximum number of notices waiting for one receiver. */
 const NOTICES_MAX = 200;
 /** Unit: characters. */
 const TEXT_MAX = 500;
-/** Most causes whose changes are counted for one receiver. */
+/** The maximum number of causes whose changes are counted for one receiver. */
 const CAUSES_MAX = 1000;
-/** So many changes of one cause in a window are told at once: trouble, its end, and trouble again. */
-const CHANGES_TOLD = 3;
+/** The number of changes of one cause per window that are sent without delay: failure, recovery, and failure again. */
+const CHANGES_SENT_AT_ONCE = 3;
 
 /** Events that can flap, and the cause that they share. Policy already bounds switches, and people ask for holds. */
 const CAUSES: Readonly<Partial<Record<NotifyEvent, string>>> = {
@@ -38,7 +38,7 @@ const CAUSES: Readonly<Partial<Record<NotifyEvent, string>>> = {
   switch_blocked: "blocked",
 };
 
-/** The codes of notes on a group that ought to move and does not. */
+/** The codes of notes on a group that should move but does not. */
 const BLOCKED: ReadonlySet<string | null> = new Set([
   "agents_missing",
   "all_down",
@@ -62,7 +62,7 @@ const EVENT_OF_RECORD: Readonly<Record<string, NotifyEvent>> = {
 
 export type Occurrence = Pick<Notice, "event" | "subject" | "group" | "text" | "switch">;
 
-/** `after` with the notices of a command that led there from `before`, and wrote these audit `events`. */
+/** `after`, plus the notices for the command that produced it from `before` and wrote these audit `events`. */
 export function withNotices(
   before: State,
   after: State,
@@ -78,7 +78,7 @@ export function withNotices(
   return withOccurrences(state, stamp, occurrences);
 }
 
-/** The state in which each receiver that wants these is owed them. */
+/** The state with these occurrences queued for each receiver that wants them. */
 export function withOccurrences(state: State, stamp: Stamp, occurrences: readonly Occurrence[]): State {
   const notifications = state.notifications ?? NO_NOTIFICATIONS;
   let { outboxes } = notifications;
@@ -108,7 +108,7 @@ function ofWitness(before: State, command: Command, { message: text }: AuditEven
   const told = { subject: command.witness, group: null, text, switch: null };
   if (command.kind === "stale") return [{ event: "witness_lost", ...told }];
   const record = lookup(before.witnesses, command.witness);
-  // A new witness is stale too, until it is first heard of.
+  // A new witness is also stale, until its first view arrives.
   const wasLost = record?.stale === true && Object.keys(record.observations).length > 0;
   return wasLost ? [{ event: "witness_back", ...told }] : [];
 }
@@ -132,7 +132,7 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
   if (event === undefined) return [];
   const { plan } = group;
   if (plan === null || !event.startsWith("switch_")) return [{ event, ...told }];
-  // Naming the first primary moves nothing, so only its failure is news.
+  // Choosing the first primary moves nothing, so only its failure is reported.
   if (plan.kind === "initial" && event !== "switch_failed") return [];
   return [{ event, ...told, switch: { kind: plan.kind, from: plan.from, to: plan.to, epoch: plan.epoch } }];
 }
@@ -185,7 +185,7 @@ function countChange(
   const cause = `${CAUSES[event]} ${subject}`;
   // A cause that has flapped is remembered until a whole window has passed without a change.
   const recent = outbox.causes.filter(
-    ({ count, untilMs }) => nowMs < untilMs + (count > CHANGES_TOLD ? flapWindowMs : 0),
+    ({ count, untilMs }) => nowMs < untilMs + (count > CHANGES_SENT_AT_ONCE ? flapWindowMs : 0),
   );
   const known = recent.find((one) => one.cause === cause);
   const count = (known?.count ?? 0) + 1;
@@ -193,11 +193,11 @@ function countChange(
   const untilMs = nowMs < endMs ? endMs : endMs + flapWindowMs;
   return {
     causes: [...recent.filter((one) => one !== known), { cause, count, untilMs }].slice(-CAUSES_MAX),
-    dueAtMs: count > CHANGES_TOLD ? untilMs : nowMs + gatherMs,
+    dueAtMs: count > CHANGES_SENT_AT_ONCE ? untilMs : nowMs + gatherMs,
   };
 }
 
-/** A full outbox keeps only the count of its oldest notice of the least grave kind. */
+/** A full outbox drops its oldest notice of the lowest severity, and only counts it. */
 function bounded(outbox: Outbox): Outbox {
   const { notices, omitted } = outbox;
   if (notices.length <= NOTICES_MAX) return outbox;

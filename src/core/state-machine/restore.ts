@@ -2,15 +2,16 @@
  * Makes the first state of a new cluster from a saved one: from a backup, or from the log of the only witness that is
  * left.
  *
- * What was decided stays: tickets, epochs, holds, history, moves, sessions. Who takes part is new: the witnesses of the
- * document that the new cluster is started with, on disks of their own; what the old ones saw counts for nothing.
+ * Decisions are kept: tickets, epochs, holds, history, moves, sessions. The membership is new: the witnesses of the new
+ * cluster's configuration, on their own disks. The old witnesses' observations are discarded.
  *
- * The old cluster may have decided more than is known here, and carried it out. So nothing moves by itself until a
- * person has looked: every group is on hold, and a plan that was under way, or a rollback that was owed, is closed as
- * failed with the ticket as it stands (a resume decides anew from there). Agents get no lease of it before. And every
- * group leaves epochs out, more than can have been used meanwhile: an epoch is used by one plan only, and the targets
- * that compare epochs take the next.
- * Who did it and when are arguments, because all members of the new cluster must make the same state to the byte.
+ * The old cluster may have decided, and carried out, more than is known here. So nothing moves automatically until an
+ * operator has checked: every group is on hold, and a running plan or pending rollback is closed as failed, leaving the
+ * ticket as it is (a resume decides afresh from there). Agents get no lease until then. Every group also skips more
+ * epochs than can have been used meanwhile, so that each epoch is still used by only one plan, and targets that compare
+ * epochs accept the next.
+ *
+ * Who restored and when are arguments, because all members of the new cluster must produce a byte-identical state.
  */
 import {
   type Epoch,
@@ -36,7 +37,7 @@ import {
 import type { AuditEvent } from "./change.js";
 import { withMove } from "./moves.js";
 
-/** So many epochs every group leaves out, unless told otherwise. */
+/** The default number of epochs that every group skips. */
 export const SKIPPED_EPOCHS = 1000;
 
 /** What the new cluster begins with. */
@@ -44,31 +45,33 @@ export interface RestoreOptions {
   readonly config: ClusterConfig;
   /** The node of each witness of `config`, in its order. */
   readonly nodes: readonly NodeId[];
-  /** Above every node that was ever given. */
+  /** Higher than every node id ever assigned. */
   readonly nextNode: NodeId;
-  /** Where the restoring itself stands in the log; above all that the state holds. */
+  /** The log index of the restore itself; higher than any in the state. */
   readonly index: LogIndex;
   readonly term: Term;
   readonly by: WitnessId;
   readonly wallMs: number;
   readonly skippedEpochs: number;
-  /** What happened, in words that fit behind "on hold:". */
+  /** What happened, as text to follow "on hold:". */
   readonly what: string;
 }
 
 /**
- * So many places of the log are left out: more than the old cluster can have filled meanwhile. A place names one entry
- * only, for whoever resumes a watch there; and the disk of an old member that is taken for an empty one is behind the
- * first snapshot in any case, and takes it, instead of vouching for entries of its own.
+ * The number of log indices to skip: more than the old cluster can have used meanwhile. An index then still identifies
+ * only one entry, for clients that resume a watch there. And if an old member's disk is mistaken for an empty one, it
+ * is always behind the first snapshot, so it installs that instead of vouching for its own entries.
  */
 export const SKIPPED_INDICES = 1_000_000;
 
-/** The restoring's own place in the log: far after the last that the state holds. */
+/** The log index of the restore itself: far beyond the last one in the state. */
 export function indexAfterRestore(state: State): LogIndex {
   return logIndex(state.appliedIndex + SKIPPED_INDICES);
 }
 
-/** The state with the witnesses of `restoring.config` as its members, every group on hold, and the records of it. */
+/**
+ * The state with the witnesses of `restoring.config` as members, every group on hold, and the audit records for that.
+ */
 export function restoredState(state: State, restoring: RestoreOptions): State {
   const { config, index, term } = restoring;
   const { cluster, witnesses } = config;
@@ -128,7 +131,7 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
     appliedIndex: index,
     appliedTerm: term,
     config: state.config === null ? null : { ...state.config, cluster, witnesses },
-    // No file says what this one says, until the first leader replicates its own of a higher version.
+    // No file matches this configuration until the first leader replicates its own, with a higher version.
     configHash: `restored-${index}`,
     witnesses: records,
     members: [...members].sort((one, other) => one.node - other.node),
@@ -179,7 +182,7 @@ function groupAfter(
   };
 }
 
-/** The last plan, at its end in any case: whoever carried it out is gone, and a rollback would not ask for the hold. */
+/** The last plan, closed if need be: the leader that ran it is gone, and a rollback would ignore the hold. */
 function closedPlan(group: GroupState, what: string, nowMs: number): Plan | null {
   const { plan } = group;
   const running = runningPlan(group);

@@ -1,26 +1,26 @@
 /**
- * Client sessions: a write that is asked again after an unknown outcome is applied once (dissertation 6.3).
+ * Client sessions: a write that is retried after an unknown outcome is applied once (Raft dissertation, 6.3).
  *
- * A client names itself (a random id, its own choice) and counts its writes from 1; the name rides in the log
- * entry. `apply` keeps, per session, the last number and what became of it. A number that comes again changes
- * nothing and is answered as the first time; an older one is refused; a later one goes on. A session that is
- * not there is new with number 1, and with any other number it was forgotten: then nobody here can tell
- * whether the earlier copy was applied, and the write is refused by name instead of being applied again.
+ * A client picks a random id and numbers its writes from 1; both are stored in the log entry. For each session, `apply`
+ * keeps the last number and its outcome. A repeated number changes nothing and gets the original answer; an older one
+ * is refused; a later one proceeds. An unknown session is new if the number is 1, and otherwise has been evicted. Then
+ * nobody can tell whether an earlier copy was applied, so the write is explicitly refused instead of being applied
+ * again.
  *
- * The table is bounded by count and by cluster time, and both ways of forgetting follow from the log alone.
- * So the promise has a limit that can be told: a retry is recognised for `SESSION_KEEP_MS` while fewer than
- * `SESSIONS_MAX` other sessions wrote. Refusals are outcomes too, and the leader's own refusal of a write with
- * a name goes through the log (`refuse` in command.ts): else a copy that was delayed could be applied after its
- * client was told for certain that nothing was done.
+ * The table is bounded by count and by cluster time, and both kinds of eviction follow from the log alone. So the
+ * guarantee has a precise limit: a retry is recognised for `SESSION_KEEP_MS`, provided that fewer than `SESSIONS_MAX`
+ * other sessions have written. Refusals are outcomes too, and the leader's own refusal of a write with a session key
+ * goes through the log (`refuse` in command.ts). Otherwise a delayed copy could be applied after its client was told
+ * that nothing was done.
  */
 import type { LogIndex } from "../base/ids.js";
 import type { RefusalCode } from "../model/code.js";
 import { type Command, isMemberCommand } from "../model/command.js";
 import type { AuditRecord, SessionKey, SessionRecord, WriteOutcome } from "../model/state.js";
 
-/** Sessions that are remembered; past it the one that wrote longest ago is forgotten. */
+/** The maximum number of sessions; beyond it, the one that wrote least recently is evicted. */
 export const SESSIONS_MAX = 512;
-/** A session that wrote nothing for so long is forgotten. Unit: ms of cluster time. */
+/** A session that has not written for this long is evicted. Unit: ms of cluster time. */
 export const SESSION_KEEP_MS = 3_600_000;
 
 /** A refusal as it is recorded. */
@@ -29,8 +29,8 @@ export function refusedOutcome(code: RefusalCode, message: string): WriteOutcome
 }
 
 /**
- * What became of the write of that name, or why nobody can tell any more; null when it was not seen yet and
- * is to be decided. The leader asks before it judges, and `apply` asks again.
+ * The outcome of the write with that key, or why it is no longer known; null if the write is new and must be decided.
+ * The leader checks this before it validates the write, and `apply` checks again.
  */
 export function recall(sessions: readonly SessionRecord[], key: SessionKey): WriteOutcome | null {
   const known = sessions.find(({ id }) => id === key.id);
@@ -53,7 +53,7 @@ export function recall(sessions: readonly SessionRecord[], key: SessionKey): Wri
 
 /** The table without the sessions that are too old at cluster time `nowMs`. */
 export function freshSessions(sessions: readonly SessionRecord[], nowMs: number): readonly SessionRecord[] {
-  // The oldest stands first and times only grow: what is too old is a run at the beginning.
+  // The oldest session comes first and times only grow, so the expired sessions are a prefix.
   const from = sessions.findIndex(({ usedAtMs }) => nowMs - usedAtMs <= SESSION_KEEP_MS);
   return from < 0 ? [] : sessions.slice(from);
 }
@@ -69,7 +69,7 @@ export function remember(
   return [...sessions.filter(({ id }) => id !== key.id), record].slice(-SESSIONS_MAX);
 }
 
-/** What it means that the state changed between the leader's judgement and the command's place in the log. */
+/** The refusal code for a command that the leader accepted, but that no longer fits the state when it is applied. */
 function raceCode(command: Command): RefusalCode {
   switch (command.kind) {
     case "abort":
@@ -94,7 +94,7 @@ function raceCode(command: Command): RefusalCode {
   }
 }
 
-/** What the client is told of a command that was applied at `index`; `reason` is null when it was accepted. */
+/** The client's result for a command that was applied at `index`; `reason` is null if it was accepted. */
 export function outcomeOf(
   index: LogIndex,
   command: Command,
@@ -107,7 +107,7 @@ export function outcomeOf(
     return refusedOutcome(code, `the state changed before the request was decided: ${reason}`);
   }
   if (command.kind === "decide_together") {
-    // The group that a person named comes first.
+    // The group that the operator named comes first.
     const [first, ...others] = command.decisions;
     const message = `${records[0]?.message ?? "done"}; together with ${others.map(({ group }) => group).join(", ")}`;
     return { kind: "accepted", index, epoch: first?.epoch ?? null, message };

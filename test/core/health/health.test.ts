@@ -23,7 +23,10 @@ describe("fall and rise", () => {
     const bench = new Bench(one);
     bench.feed(ok, ok, refused, refused);
     assert.equal(bench.seen().opinion, "up");
-    assert.match(bench.seen().evidence.text, /2 of the 3 failures that mean down \(connection refused/);
+    assert.match(
+      bench.seen().evidence.text,
+      /2 of the 3 failures needed to mark it down \(connection refused/,
+    );
     bench.feed(refused);
     assert.equal(bench.seen().opinion, "down");
     assert.deepEqual(bench.seen().evidence.kind, "definite");
@@ -81,7 +84,7 @@ describe("silence", () => {
     assert.equal(bench.seen().opinion, "up");
     assert.match(
       bench.seen().evidence.text,
-      /since then 5 unanswered probes in a row of 7 that mean down \(connect timed out\)/,
+      /since then 5 unanswered probes in a row of 7 needed to mark it down \(connect timed out\)/,
     );
     bench.feed(silence, silence);
     const { opinion, evidence } = bench.seen();
@@ -146,7 +149,7 @@ describe("silence", () => {
     const bench = new Bench(one);
     bench.feed(...many(ok, 300), ...many(silence, 10), ok);
     assert.equal(bench.seen().opinion, "down");
-    assert.match(bench.seen().evidence.text, /since then 1 of the 2 answers that it needs to be up/);
+    assert.match(bench.seen().evidence.text, /since then 1 of the 2 successes needed to mark it up/);
     bench.feed(ok);
     assert.equal(bench.seen().opinion, "up");
   });
@@ -236,7 +239,7 @@ describe("stall of the witness itself", () => {
     assert.equal(bench.detector.view().abstaining, false);
     assert.equal(bench.seen("shop/a/web").opinion, "up");
     assert.equal(bench.seen("shop/a/db").opinion, "unknown", "silence confirms nothing");
-    assert.match(bench.seen("shop/a/db").evidence.text, /itself stood still for 3 s/);
+    assert.match(bench.seen("shop/a/db").evidence.text, /was paused for 3 s/);
   });
 
   test("what is asked once in ten minutes is asked at once after a stall: the witness does not stay silent so long", () => {

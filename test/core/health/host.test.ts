@@ -67,7 +67,7 @@ describe("a whole host", () => {
   test("that was dead teaches nothing, one that was merely silent does", () => {
     const before = silent(lossy(), 30).chance(10, 1e-6);
     const dead = silent(lossy(), 30);
-    dead.onCalled();
+    dead.onDeclaredDead();
     silent(dead, 200);
     dead.onAnswer(true);
     assert.ok(Math.abs(silent(dead, 30).chance(10, 1e-6) / before - 1) < 1e-9);

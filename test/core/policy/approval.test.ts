@@ -57,7 +57,7 @@ test("a proposal goes when its cause is gone, and stays while the majority only 
   assert.notEqual(log.group.proposal, null);
   assert.match(
     world.judge(),
-    /^outdated: the failover of shop to b is not wanted any more: .*no majority agrees/,
+    /^outdated: the failover of shop to b is no longer needed: .*no majority agrees/,
   );
   world.opinions["a"] = "up";
   rest(world);
@@ -71,7 +71,7 @@ test("a person who has read of one site does not approve another", () => {
   world.opinions["b"] = "down";
   assert.match(
     world.judge(),
-    /^outdated: .* to b is not wanted any more, and a failover to c is/,
+    /^outdated: .* to b is no longer needed, and a failover to c is/,
     "before the leader said so",
   );
   rest(world);

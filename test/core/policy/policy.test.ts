@@ -520,7 +520,7 @@ const CASES: readonly Case[] = [
     seen: ["up", "up", "up"],
     writable: ["down", "unknown", "down"],
     expect: "initial_unknown",
-    says: /check writable does not tell yet whether site b serves \(writable: .*`pointsman switchover shop --to SITE`/,
+    says: /check writable does not yet show whether site b serves \(writable: .*`pointsman switchover shop --to SITE`/,
   },
   {
     name: "where the names point to one site another may still take the writes",
@@ -1141,7 +1141,7 @@ test("each reason why witnesses cannot tell which site serves is told once", () 
       : view;
   });
   const { message } = standing({ ...input, heard });
-  assert.match(message, /which site serves: the key is wrong; www has A 203\.0\.113\.9; see which/);
+  assert.match(message, /which site serves: the key is wrong; www has A 203\.0\.113\.9; check which/);
 });
 
 test("approving one group does not overrule the rejection of its partner", () => {

@@ -27,7 +27,7 @@ export const ACCESS: readonly Mutant[] = [
   },
   {
     id: "R4",
-    what: "two grants that the leader judged at the same moment are both applied",
+    what: "two grants that the leader validated at the same moment are both applied",
     from: "own",
     breaks: BREAKS,
     edits: [stateMachine("apply-access", "if (refusal !== null)", "if (false)")],

@@ -28,7 +28,7 @@ export const CONFIG: readonly Mutant[] = [
   },
   {
     id: "K3",
-    what: "a change is applied to a cluster that runs by files",
+    what: "a change is applied to a cluster that is configured from files",
     from: "own",
     breaks: LOST,
     edits: [stateMachine("config-versions", 'configSourceOf(state) === "cluster"', "true")],
@@ -69,7 +69,7 @@ export const CONFIG: readonly Mutant[] = [
   },
   {
     id: "K8",
-    what: "a second change forgets the records of the first, which may stand at the name server",
+    what: "a second change forgets the records of the first, which may still be on the name server",
     from: "own",
     breaks: OWN,
     edits: [stateMachine("apply-records", "[...older, ...changed]", "[...changed]")],

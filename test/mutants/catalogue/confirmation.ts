@@ -51,12 +51,12 @@ const BUGS: readonly (readonly [what: string, breaks: string, ...edits: Edit[]])
     health("health", "this.#refused.push(watch.key);", ""),
   ],
   [
-    "the standby is not probed before its time, so the failover waits for it",
+    "the standby is not probed early, so the failover waits for it",
     TOO_LATE,
     health("health", "if (site !== failing)", "if (false)"),
   ],
   [
-    "every closed connection brings a probe",
+    "every closed connection triggers a probe",
     "S8 Cost",
     health("health", "schedule.askedAgainMs = nowMs;", ""),
   ],

@@ -6,7 +6,7 @@ const OWN = "own";
 export const DETECTION: readonly Mutant[] = [
   {
     id: "P1",
-    what: "a witness tells of changes only: one lost message, and a fault is never known",
+    what: "a witness reports only changes: one lost message, and a fault is never known",
     from: "ZooKeeper watches over a WAN (the original problem)",
     breaks: "S4 NoMissedEvent",
     edits: [
@@ -58,7 +58,7 @@ export const DETECTION: readonly Mutant[] = [
   },
   {
     id: "P4",
-    what: "a witness that stood still takes its own pause for the silence of the others",
+    what: "a witness that was paused mistakes its own pause for the silence of the others",
     from: "Keepalived, Heartbeat (false takeovers after a pause)",
     breaks: "S5 NoFalseSwitch",
     edits: [health("health", "if (gapMs <= this.#options.stallMs)", "if (gapMs >= 0)")],
@@ -86,7 +86,7 @@ export const DETECTION: readonly Mutant[] = [
       health("target-watch", "if (this.#silences < fall)", "if (this.#silences < 1)"),
       health(
         "target-watch",
-        "if (chance >= falseAlarm && this.#silences < RUN_MAX && this.#calledAt === null)",
+        "if (chance >= falseAlarm && this.#silences < RUN_MAX && this.#declaredDeadAt === null)",
         "if (false)",
       ),
     ],
@@ -100,7 +100,7 @@ export const DETECTION: readonly Mutant[] = [
   },
   {
     id: "P16",
-    what: "a witness that was restarted is not heard until it has said as much as before",
+    what: "a witness that was restarted is ignored until its sequence number catches up",
     from: OWN,
     breaks: "S4 NoMissedEvent",
     edits: [
@@ -216,7 +216,7 @@ export const DECISIONS: readonly Mutant[] = [
   },
   {
     id: "P22",
-    what: "a site that the majority does not judge may become primary",
+    what: "a site without a majority verdict may become primary",
     from: OWN,
     breaks: "S5 NoSwitchToTheDead",
     edits: [policy("candidates", 'if (verdict.verdict === "unknown")', "if (false)")],
@@ -230,7 +230,7 @@ export const DECISIONS: readonly Mutant[] = [
   },
   {
     id: "P24",
-    what: "a primary that nobody can judge is taken for dead",
+    what: "a primary without a verdict is treated as dead",
     from: "Heartbeat, keepalived",
     breaks: "S5 NoFalseSwitch",
     edits: [
@@ -397,7 +397,7 @@ export const PLANS: readonly Mutant[] = [
       ),
       policy(
         "decide",
-        'if (plan !== null)\n        return { kind: "stay", standing: planStanding(input, plan) };',
+        'if (plan !== null)\n        return { kind: "stay", standing: runningPlanStatus(input, plan) };',
         "",
       ),
       witness(
@@ -409,7 +409,7 @@ export const PLANS: readonly Mutant[] = [
   },
   {
     id: "P34",
-    what: "who applied a decision does not publish it",
+    what: "a witness that applied a decision does not publish it",
     from: OWN,
     breaks: "S7 NothingSilent",
     edits: [
@@ -422,7 +422,7 @@ export const PLANS: readonly Mutant[] = [
   },
   {
     id: "P35",
-    what: "the budget of automatic switches is not asked",
+    what: "the budget of automatic switches is ignored",
     from: OWN,
     breaks: "S5 Budget",
     edits: [
@@ -484,7 +484,7 @@ export const PLANS: readonly Mutant[] = [
   },
   {
     id: "P41",
-    what: "a fault is seen ten times as late as the document says",
+    what: "a fault is seen ten times as late as configured",
     from: "a second reader's",
     breaks: "S4 FaultIsSeen",
     edits: [
@@ -495,8 +495,8 @@ export const PLANS: readonly Mutant[] = [
       ),
       health(
         "target-watch",
-        "if (chance >= falseAlarm && this.#silences < RUN_MAX && this.#calledAt === null)",
-        "if (this.#silences < 40 && this.#calledAt === null)",
+        "if (chance >= falseAlarm && this.#silences < RUN_MAX && this.#declaredDeadAt === null)",
+        "if (this.#silences < 40 && this.#declaredDeadAt === null)",
       ),
     ],
   },
@@ -565,14 +565,14 @@ export const PLANS: readonly Mutant[] = [
   },
   {
     id: "P46",
-    what: "what the leader lacks ends a step before another witness has tried",
+    what: "a prerequisite that the leader lacks ends a step before another witness has tried",
     from: "one wrong TSIG secret, which cost a failover",
     breaks: "S6 GivenUpTooSoon",
     edits: [plan("steps", "(lacksMeans(outcome) && attempt < turns)", "false")],
   },
   {
     id: "P47",
-    what: "a leader that lacks what a step takes keeps the lead",
+    what: "a leader that lacks a step's prerequisites does not hand over",
     from: OWN,
     breaks: "S4 FaultIsActedUpon",
     edits: [
@@ -613,14 +613,14 @@ export const PLANS: readonly Mutant[] = [
   },
   {
     id: "P56",
-    what: "the first site of the document becomes primary although users are at another one",
+    what: "the first configured site becomes primary although users are at another one",
     from: OWN,
     breaks: "S5 FirstPrimaryServes",
     edits: [policy("placement", "if (heard === undefined)", "if (true)")],
   },
   {
     id: "P57",
-    what: "a cluster that cannot find out who serves begins anywhere",
+    what: "a cluster that cannot find out which site serves picks any",
     from: OWN,
     breaks: "S5 FirstPrimaryServes",
     edits: [policy("placement", 'looks.filter(({ problem }) => problem === "")', "looks")],

@@ -96,7 +96,7 @@ export const ELECTIONS: readonly Mutant[] = [
   },
   {
     id: "A9",
-    what: "the later term in a refused pre-vote is not taken over: who is behind asks in vain for ever",
+    what: "the later term in a refused pre-vote is not taken over: a member that is behind retries forever",
     from: "openraft #1796",
     breaks: "I17 Convergence",
     edits: [raft("step", '(m.type === "MsgPreVoteResp" && !m.reject)', 'm.type === "MsgPreVoteResp"')],
@@ -136,14 +136,14 @@ export const ELECTIONS: readonly Mutant[] = [
   },
   {
     id: "A15",
-    what: "a leader that can send and not receive reigns on and decides nothing",
+    what: "a leader that can send and not receive keeps leading and decides nothing",
     from: "Cloudflare, 2020-11-02; TigerBeetle's liveness post",
     breaks: "I17 Convergence",
     edits: [raft("tick", "if (r.settings.checkQuorum)", "if (false)")],
   },
   {
     id: "A16",
-    what: "a heartbeat of an old term is dropped in silence: who is ahead is never freed",
+    what: "a heartbeat of an old term is dropped silently: a member that is ahead stays stuck",
     from: "etcd, comment in raft.go and checkquorum.txt",
     breaks: "I17 Convergence",
     edits: [raft("step", "if ((checkQuorum || preVote) && (", "if (false && (")],
@@ -202,7 +202,7 @@ export const ELECTIONS: readonly Mutant[] = [
   },
   {
     id: "A24",
-    what: "a leader that hands over takes proposals for ever after when the heir does not",
+    what: "a leader that hands over takes proposals for ever after when its successor does not",
     from: "hashicorp #581; etcd 8b0d0e9 (the other way round)",
     breaks: "I17 Convergence",
     edits: [raft("tick", "r.leadTransferee = NO_NODE;\n", ";\n")],

@@ -52,7 +52,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, needs: Needs, ...e
     "a standby whose beat is overdue counts as heard",
     "S5 OneCauseMovesNothing",
     "heartbeats",
-    health("heartbeat-watch", 'if (one.standing === "beating")', 'if (one.standing !== "down")'),
+    health("heartbeat-watch", 'if (one.status === "beating")', 'if (one.status !== "down")'),
   ],
   [
     "the standby whose beats come back first gets the group",

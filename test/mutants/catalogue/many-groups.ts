@@ -6,7 +6,7 @@ const OWN = "own";
 export const MANY_GROUPS: readonly Mutant[] = [
   {
     id: "G1",
-    what: "a leader judges every group at every tick",
+    what: "a leader evaluates every group at every tick",
     from: OWN,
     breaks: "S8 Cost",
     edits: [witness("due-groups", "if (isWaiting)", "if (true)")],
@@ -34,7 +34,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
   },
   {
     id: "G5",
-    what: "an observation in the log does not make the leader judge its group",
+    what: "an observation in the log does not make the leader evaluate its group",
     from: OWN,
     breaks: "S4 FaultIsActedUpon",
     edits: [witness("conductor", "this.touch(groupOfTarget(target));", ";")],
@@ -105,7 +105,7 @@ export const MANY_GROUPS: readonly Mutant[] = [
   },
   {
     id: "G14",
-    what: "groups at rest are not judged by a new configuration",
+    what: "groups at rest are not re-evaluated under a new configuration",
     from: OWN,
     breaks: "S4 FaultIsActedUpon",
     edits: [witness("conductor", "this.due.touchSoon(ids.filter(mayWait));", "")],

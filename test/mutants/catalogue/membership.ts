@@ -11,7 +11,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
   },
   {
     id: "C2",
-    what: "a member stands with a change of the members committed and not applied",
+    what: "a member campaigns with a change of the members committed and not applied",
     from: "etcd #7625, e6ce296",
     breaks: "I13 ConfigSafety",
     edits: [raft("election", "if (r.log.hasUnappliedConfChange)\n        return;", "")],

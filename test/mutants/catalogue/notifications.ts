@@ -58,7 +58,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
   },
   {
     id: "N7",
-    what: "a warning about a token is told each time that a witness reports it",
+    what: "a warning about a token is sent each time a witness reports it",
     from: "own",
     breaks: ONCE,
     edits: [
@@ -68,7 +68,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
   },
   {
     id: "N8",
-    what: "the messages of a burst keep no distance",
+    what: "the messages of a burst are not spaced out",
     from: "own",
     breaks: "S7 FewMessages",
     edits: [stateMachine("apply-notify", "gapMs: nextGapMs(outbox, receiver, nowMs)", "gapMs: 0")],

@@ -1,4 +1,4 @@
-/** Family H: what services, name servers, strangers and clients decide that they must not. */
+/** Family H: what services, name servers, unauthenticated connections and clients must not be able to decide. */
 import { health, type Mutant, witness } from "../mutant.js";
 
 const OWN = "own";
@@ -6,7 +6,7 @@ const OWN = "own";
 export const OUTSIDERS: readonly Mutant[] = [
   {
     id: "H1",
-    what: "an answer that cannot be judged counts as a refusal",
+    what: "an answer that cannot be classified counts as a refusal",
     from: OWN,
     breaks: "S5 NoFalseAlarm",
     edits: [
@@ -19,7 +19,7 @@ export const OUTSIDERS: readonly Mutant[] = [
   },
   {
     id: "H2",
-    what: "an answer that cannot be judged counts as a good one",
+    what: "an answer that cannot be classified counts as a good one",
     from: OWN,
     breaks: "S8 UnjudgedIsUnknown",
     edits: [
@@ -32,7 +32,7 @@ export const OUTSIDERS: readonly Mutant[] = [
   },
   {
     id: "H3",
-    what: "one answer that cannot be judged makes a witness forget the refusals before it",
+    what: "one answer that cannot be classified makes a witness forget the refusals before it",
     from: OWN,
     breaks: "S8 RefusalsCount",
     edits: [

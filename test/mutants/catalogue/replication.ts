@@ -259,7 +259,7 @@ export const REPLICATION: readonly Mutant[] = [
   },
   {
     id: "B38",
-    what: "an append is taken although what stands before it differs",
+    what: "an append is taken although the preceding entry differs",
     from: "Raft, figure 2 (the consistency check, left out)",
     breaks: "I5 LogMatching",
     edits: [raft("log", "if (!this.matches(previous))", "if (previous.index > this.lastIndex)")],

@@ -101,7 +101,7 @@ export const SNAPSHOTS: readonly Mutant[] = [
   },
   {
     id: "D13",
-    what: "who took a snapshot is not fed again",
+    what: "a follower that installed a snapshot gets no more entries",
     from: "etcd #10308, d87942f; NuRaft #657",
     breaks: "I17 Convergence",
     edits: [raft("step-leader", "else if (progress.match + 1 >= r.log.firstIndex) {", "else if (false) {")],

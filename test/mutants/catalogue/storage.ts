@@ -17,7 +17,7 @@ export const STORAGE: readonly Mutant[] = [
   },
   {
     id: "F6",
-    what: "the disk of a leader stands still, its heartbeats go on, and nobody takes over",
+    what: "the disk of a leader stalls, its heartbeats go on, and nobody takes over",
     from: "hashicorp #503, #612, #666; consul #22064; tarantool #9399",
     breaks: "I17 Convergence",
     edits: [witness("replica", "return age > this.options.electionTick ? age : null;", "return null;")],
@@ -46,7 +46,7 @@ export const STORAGE: readonly Mutant[] = [
   },
   {
     id: "F12",
-    what: "a witness whose disk stands still stands for election",
+    what: "a witness whose disk has stalled stands for election",
     from: "tarantool #9399",
     breaks: "I17 Convergence",
     edits: [
@@ -82,7 +82,7 @@ export const STORAGE: readonly Mutant[] = [
   },
   {
     id: "F17",
-    what: "a witness does not learn that it leads no longer",
+    what: "a witness does not learn that it is no longer the leader",
     from: "hashicorp #384",
     breaks: "S3 NoStaleOrder",
     edits: [witness("witness", "this.conductor.end();\n            this.tickets.end();", "")],

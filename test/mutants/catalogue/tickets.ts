@@ -46,14 +46,14 @@ export const TICKETS: readonly Mutant[] = [
   },
   {
     id: "T5",
-    what: "the ticket is renewed on while its end is waited for",
+    what: "the ticket is still renewed while the leader waits for it to expire",
     from: "issue 5: revoke not committed before the wait",
     breaks: "S1 FencedIsShut",
     edits: [witness("agent-reply", 'return ticket.status === "held" && ', "return ")],
   },
   {
     id: "T6",
-    what: "a renewal is answered without asking a quorum, also by a leader that is one no longer",
+    what: "a renewal is answered without asking a quorum, also by a deposed leader",
     from: "issue 5",
     breaks: "S1 FencedIsShut",
     edits: [witness("tickets", "asks, index: null,", "asks, index: 0,")],
@@ -137,7 +137,7 @@ export const TICKETS: readonly Mutant[] = [
   },
   {
     id: "T19",
-    what: "a new document with a shorter lease, or fewer agents, is waited for as if no older lease ran",
+    what: "a new configuration with a shorter lease, or fewer agents, is waited for as if no older lease ran",
     from: "own",
     breaks: "S1 OnePrimary",
     edits: [stateMachine("apply-lease", "lease: widerLease(running, next) };", "lease: next };")],

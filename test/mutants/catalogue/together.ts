@@ -66,7 +66,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, ...edits: Edit[]])
     stateMachine("apply-plan", "command.because === undefined", "true"),
   ],
   [
-    "a group at rest is not judged again when something happens to its partner",
+    "a group at rest is not re-evaluated when something happens to its partner",
     AS_ONE,
     witness("conductor", "of setOf(config, group))", "of [])"),
   ],
