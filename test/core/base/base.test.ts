@@ -6,7 +6,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { crc32c } from "../../../src/core/base/crc32c.js";
 import { nextBelow, randomState } from "../../../src/core/base/random.js";
-import { decodeUtf8, encodeUtf8 } from "../../../src/core/base/utf8.js";
+import { decodeUtf8, encodeUtf8, utf8Length } from "../../../src/core/base/utf8.js";
 import { scaled } from "../../support/scale.js";
 
 test("CRC-32C agrees with the vectors of RFC 3720", () => {
@@ -36,6 +36,15 @@ test("UTF-8 agrees with the platform's encoder in both directions", () => {
     }),
     { numRuns: scaled(2000) },
   );
+});
+
+test("UTF-8 keeps a byte order mark, replaces lone surrogates and rejects malformed bytes", () => {
+  assert.equal(decodeUtf8(Uint8Array.of(0xef, 0xbb, 0xbf, 0x61)), "\ufeffa");
+  assert.deepEqual(encodeUtf8("\ud83d"), Uint8Array.of(0xef, 0xbf, 0xbd));
+  assert.equal(utf8Length("aé€😀\ude00"), 13);
+  for (const hex of ["80", "c080", "eda080", "f4908080", "e282"])
+    assert.equal(decodeUtf8(Buffer.from(hex, "hex")), null, hex);
+  assert.equal(decodeUtf8(Uint8Array.of(0x61)), "a", "a failure leaves no state behind");
 });
 
 test("UTF-8 of a long text is whole, wherever a run of ASCII ends", () => {
