@@ -4,11 +4,11 @@
  *   key    "e" index:8            big-endian, so that iteration is in log order
  *   value  version:1 type:1 term:8 previousHash:16 data:* crc:4
  *
- * The CRC-32C covers key and value: a value that rotted, or that LevelDB handed out for another key, does not
- * pass. A CRC cannot see that a whole record is an *older* one, or missing; the chain can: each value holds
- * the hash of its predecessor, so that the hash of the last entry pins every byte of the log before it
- * (SHA-256, cut to 128 bits). The chain starts from zeros, or anew after a snapshot that another witness sent
- * (`hashPlace`); it contains nothing local.
+ * The CRC-32C covers key and value: a corrupt value, or one that LevelDB returned for another key, is rejected. A CRC
+ * cannot see that a whole record is an *older* one, or missing; the chain can: each value holds the hash of its
+ * predecessor, so that the hash of the last entry pins every byte of the log before it (SHA-256, truncated to 128
+ * bits). The chain starts from zeros, or restarts after a snapshot that another witness sent (`hashPlace`); it contains
+ * nothing local.
  */
 import { createHash } from "node:crypto";
 import { assert } from "../core/base/assert.js";
@@ -61,8 +61,8 @@ export function encodeEntry(entry: Entry, previousHash: Uint8Array): Uint8Array 
 }
 
 /**
- * The entry of `key` and `value` if it is whole and follows an entry with the hash `previousHash`; else the
- * reason in words. The data is a copy.
+ * Decodes the entry if it is intact and follows an entry with the hash `previousHash`; otherwise returns a description
+ * of the problem. The data is a copy.
  */
 export function decodeEntry(
   key: Uint8Array,
@@ -102,8 +102,8 @@ export function hashEntry(entry: Entry, previousHash: Uint8Array): Uint8Array {
 }
 
 /**
- * The hash with which the chain begins after a snapshot that was not taken from this log: its place says by
- * the log matching property all that there is to say.
+ * The hash that starts the chain after a snapshot not taken from this log. By the log matching property, its index and
+ * term identify the whole prefix.
  */
 export function hashPlace(index: LogIndex, inTerm: Term): Uint8Array {
   const bytes = new Uint8Array(16);

@@ -1,13 +1,12 @@
 /**
- * Whose directory this is: cluster, witness, and a disk id that is made once, on the first start.
+ * The identity of a data directory: cluster, witness, and a disk id generated once, on the first start.
  *
- * The file is written last when a directory is created, so its presence says that the creation was completed
- * and that the mirror and the log must be there. A copy stands in LevelDB, a directory put together from two
- * others is noticed. The disk id is what the cluster knows this member by: a witness whose disk was wiped
- * comes back under the same name, but with another disk id, and must not pass for the member that had
- * acknowledged things. Who that member is to Raft (`adopted`; a disk that is added anew gets a later node id)
- * stands here before anything is written that depends on it. The mark repeats the node id, so that an older
- * copy of this file is noticed.
+ * The file is written last when a directory is created, so its presence means that creation completed and that the
+ * mirror and the log must exist. LevelDB holds a copy, so a directory assembled from two others is detected. The
+ * cluster identifies a member by its disk id: a witness whose disk was wiped returns with the same name but a new disk
+ * id, and must not be mistaken for the member that acknowledged writes. The member's Raft identity (`adopted`; a
+ * re-added disk gets a higher node id) is stored here before anything that depends on it is written. The mark repeats
+ * the node id, so an older copy of this file is detected.
  */
 import { crc32c } from "../core/base/crc32c.js";
 import { isCount, nodeId, witnessId } from "../core/base/ids.js";
@@ -51,7 +50,7 @@ export function encodeIdentity(identity: DiskIdentity): string {
   return `${JSON.stringify({ ...fields, checksum: checksum(fields) }, null, 2)}\n`;
 }
 
-/** The identity in `text`; null if it is damaged; the number if it is of a newer format. */
+/** The identity in `text`; null if it is damaged; the format number if that is newer. */
 export function decodeIdentity(text: string): DiskIdentity | number | null {
   let value: Record<string, unknown>;
   try {
@@ -74,20 +73,21 @@ export function decodeIdentity(text: string): DiskIdentity | number | null {
   return { cluster, witness, diskId, adopted };
 }
 
-/** Undefined for what is neither null nor an adoption. Former releases wrote no founders, and began without. */
+/** Undefined if the value is neither null nor an adoption. Earlier releases bootstrapped without recording founders. */
 function adoptedOf(value: unknown): Adopted | null | undefined {
   if (value === null) return null;
   if (typeof value !== "object") return undefined;
   const { node, bootstrap, founders = [] } = value as { [name: string]: unknown };
-  if (!isCount(node) || !isTexts(bootstrap) || !(founders === null || isTexts(founders))) return undefined;
+  if (!isCount(node) || !isStringArray(bootstrap) || !(founders === null || isStringArray(founders)))
+    return undefined;
   return { node: nodeId(node), bootstrap: bootstrap.map(witnessId), founders };
 }
 
-function isTexts(value: unknown): value is readonly string[] {
+function isStringArray(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((each) => typeof each === "string");
 }
 
-/** True if both say the same. */
+/** True if the two adoptions are equal. */
 export function isSameAdoption(a: Adopted, b: Adopted): boolean {
   return (
     a.node === b.node &&

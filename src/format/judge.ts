@@ -1,48 +1,46 @@
 /**
- * What survived? The judgement on the mirror and the log that were found on start, as a pure function.
+ * Determines what survived: a pure function that validates the mirror and the log found at startup.
  *
- * How marks are written. Write n (a group of appends) is: (1) one LevelDB batch with the entries, the
- * deletions and mark n, synced; (2) mark n into the older slot of the mirror, synced; (3) the
- * acknowledgement. n+1 does not begin before (3). Call the newest mark in the mirror m and the mark in
- * LevelDB l. "Whole" means: each entry passes its checksum, the chain is unbroken from the base, there is
- * nothing behind its end, and its end is what the mark names.
+ * How marks are written. Write n (a group of appends) is: (1) one LevelDB batch with the entries, the deletions and
+ * mark n, synced; (2) mark n into the older slot of the mirror, synced; (3) the acknowledgement. n+1 does not begin
+ * before (3). Call the newest mark in the mirror m and the mark in LevelDB l. "Intact" means: each entry passes its
+ * checksum, the chain is unbroken from the base, there is nothing after its end, and its end is what the mark names.
  *
  * Claims, with their proofs.
- *  1. A crash alone is never called a loss. By the order above l = m or l = m + 1 after a crash, and a batch
- *     is in LevelDB's log as one record. l = m + 1 was not acknowledged, and Raft lets it survive. It is told
- *     from another history by its `previousDigest`, the digest of mark m; lengths are never compared, so a
- *     truncated, shorter log is as good as a longer one.
- *  2. A loss in LevelDB is never taken for health. What is acknowledged was in m. A log that is whole under l
- *     = m, or under the direct successor of m, holds all of it, for the mark pins each byte by the hash of
- *     the last entry. Lost batches, old versions, flipped bits and swapped values leave a log that is not
- *     whole, or a mark l < m: recovering.
- *  3. Recovering claims no less than what was acknowledged: term and vote come from m, and ackedIndex is the
- *     end of the log in m (or the one of a recovery that had not finished). `commit` comes from l only if the
- *     log is whole under l: it was true then and a commit stays true. Of a damaged log the verified prefix is
- *     kept, but it may be an older version (a lost overwrite), so it counts as uncommitted. That is safe: it
- *     was once in this witness's log, and the log matching property holds for it.
- *  4. One slot that cannot be read hides nothing while the log is whole and l = s or s + 1 for the slot s
- *     that is left, with one exception: slot s + 1 and batch s + 1 both lost within the moment before the
- *     mirror settled (mark-files.ts). If the log has a fault as well, the bound of claim 3 is unknown: refused.
- *     So is l > m + 1: the mirror forgot, so it proves nothing.
- *  5. A log with a base is nothing without a snapshot that stands for its beginning. That one was durable
- *     before the log was cut or replaced (batch-writer.ts), and every byte of it is verified
- *     (snapshot-codec.ts): if it is not there, the disk lost it. Whatever a snapshot of this cluster holds
- *     was committed, so any is true, and of two the newer is the better. A sound log takes the newest whose
- *     place is its base or in it. One that was received and is ahead of the log or beside it is of an install
- *     that a crash cut off before its write: the log without it is whole, and it is dropped. One that was
- *     taken here was taken of entries that were durable: log and mirror agree on a past that is not the
- *     newest, so both were put back, and nobody knows what was acknowledged: refused. If none covers the
- *     base, acknowledged state is lost: recovering, like a lost log. A recovering log that does not hold the
- *     place of the newest snapshot is replaced by it: what it held beyond the loss was not known to be
- *     committed. If the snapshot covers all that was acknowledged, nothing is lost, for term and vote come
- *     from m as ever: the recovery ends where it begins.
- *  6. A recovery survives a crash. It is written as the successor of m with `recovering` set, into a new
- *     LevelDB that then takes the old one's place, then to the mirror. A crash before, between or after
- *     leaves: the same damage again; no LevelDB, which is recovering too; or claim 1. `recovering` is copied
- *     into every later mark until the commit index covers it.
- * Not seen: a whole directory put back from an older copy, or a disk that lies about all (docs/decisions.md, "The disk"
- * says what protects then; docs/recovery.md says not to restore a witness from a backup).
+ *  1. A crash alone is never reported as a loss. By the order above l = m or l = m + 1 after a crash, and a batch is in
+ *     LevelDB's log as one record. l = m + 1 was not acknowledged, and Raft lets it survive. It is distinguished from
+ *     another history by its `previousDigest`, the digest of mark m; lengths are never compared, so a truncated,
+ *     shorter log is as good as a longer one.
+ *  2. A loss in LevelDB is never mistaken for a healthy log. What is acknowledged was in m. A log that is intact under
+ *     l = m, or under the direct successor of m, holds all of it, because the mark pins each byte by the hash of the
+ *     last entry. Lost batches, old versions, flipped bits and swapped values leave a log that is not intact, or a mark
+ *     l < m: recovering.
+ *  3. Recovering claims no less than what was acknowledged: term and vote come from m, and ackedIndex is the end of the
+ *     log in m (or that of a recovery that had not finished). `commit` comes from l only if the log is intact under l:
+ *     it was true then and a commit stays true. The verified prefix of a damaged log is kept, but it may be an older
+ *     version (a lost overwrite), so it counts as uncommitted. That is safe: it was once in this witness's log, and the
+ *     log matching property holds for it.
+ *  4. One slot that cannot be read hides nothing while the log is intact and l = s or s + 1 for the slot s that is
+ *     left, with one exception: slot s + 1 and batch s + 1 both lost within the moment before the mirror settled
+ *     (mark-files.ts). If the log has a fault as well, the bound of claim 3 is unknown: refused. So is l > m + 1: the
+ *     mirror forgot, so it proves nothing.
+ *  5. A log with a base is useless without a snapshot that covers its beginning. That snapshot was durable before the
+ *     log was compacted or replaced (batch-writer.ts), and every byte of it is verified (snapshot-codec.ts): if it is
+ *     not there, the disk lost it. Whatever a snapshot of this cluster holds was committed, so any snapshot is valid,
+ *     and the newer of two is better. A sound log takes the newest whose position is its base or one of its entries. A
+ *     received snapshot that is ahead of the log or diverges from it comes from an install that a crash interrupted
+ *     before its write: the log is intact without it, and it is dropped. If such a snapshot was taken locally, its
+ *     entries were durable: log and mirror agree on an outdated past, so both were restored from a copy, and what was
+ *     acknowledged is unknown: refused. If none covers the base, acknowledged state is lost: recovering, like a lost
+ *     log. A recovering log that does not hold the position of the newest snapshot is replaced by it: what it held
+ *     beyond the loss was not known to be committed. If the snapshot covers all that was acknowledged, nothing is lost,
+ *     because term and vote still come from m: the recovery ends where it begins.
+ *  6. A recovery survives a crash. It is written as the successor of m with `recovering` set, into a new LevelDB that
+ *     then takes the old one's place, then to the mirror. A crash before, between or after leaves: the same damage
+ *     again; no LevelDB, which is recovering too; or claim 1. `recovering` is copied into every later mark until the
+ *     commit index covers it. Not detected: a whole directory restored from an older copy, or a disk that lies about
+ *     everything (docs/decisions.md, "The disk" says what protects then; docs/recovery.md says not to restore a witness
+ *     from a backup).
  */
 import { logIndex, NO_NODE, term } from "../core/base/ids.js";
 import type { Entry, HardState } from "../core/raft/types.js";
@@ -53,16 +51,16 @@ import { decodeMark, digestOf, encodeMark, type Mark, type Place, type Position 
 import type { Origin } from "./snapshot-codec.js";
 import { StorageError } from "./storage-error.js";
 
-/** All that LevelDB gave back, unverified. Rows are in the order of their keys. */
+/** Everything LevelDB returned, unverified. Rows are in the order of their keys. */
 export interface RawLog {
   readonly identity: string | null;
   readonly mark: Uint8Array | null;
   readonly rows: readonly (readonly [key: Uint8Array, value: Uint8Array])[];
-  /** Why the reading ended early, or what should not be there; null if all was read. */
+  /** Why reading ended early, or what unexpected data was found; null if everything was read. */
   readonly problem: string | null;
 }
 
-/** A snapshot that is whole. */
+/** An intact snapshot. */
 export interface SnapshotPlace extends Place {
   readonly origin: Origin;
 }
@@ -77,11 +75,11 @@ export interface Evidence {
   /** Null with the reason in `logProblem` when LevelDB does not open. */
   readonly log: RawLog | null;
   readonly logProblem: string | null;
-  /** The snapshots of this disk that are whole, newest first. */
+  /** This disk's intact snapshots, newest first. */
   readonly snapshots: readonly SnapshotPlace[];
 }
 
-/** The place before the first entry of all. */
+/** The position before the very first entry. */
 export const NOWHERE: Position = { index: logIndex(0), term: term(0), hash: NO_HASH };
 
 /** Entries that were verified, and for each its hash in the chain. */
@@ -108,18 +106,18 @@ export type Judgement = {
   readonly reason: string | null;
 };
 
-/** Judges; throws a `StorageError` for a directory that must not be used at all. */
+/** Validates the evidence. Throws a `StorageError` for a directory that must not be used at all. */
 export function judge(evidence: Evidence): Judgement {
   const { mirror, newest, slotProblem } = readMirror(evidence);
   const found = readLog(evidence, mirror);
   const gap = found.kind === "whole" ? found.mark.sequence - mirror.sequence : null;
-  let isKin = false;
+  let isSameHistory = false;
   if (found.kind === "whole") {
     const digest = digestOf(encodeMark(mirror));
     const same = gap === 0 && equalBytes(digestOf(encodeMark(found.mark)), digest);
     const successor = gap === 1 && equalBytes(found.mark.previousDigest, digest);
-    isKin = same || successor;
-    if (isKin) {
+    isSameHistory = same || successor;
+    if (isSameHistory) {
       const { mark, log } = found;
       refuseRolledBack(evidence.snapshots, mark, log);
       const snapshot = evidence.snapshots.find((place) => isOnPath(place, mark.base, log)) ?? null;
@@ -138,9 +136,9 @@ export function judge(evidence: Evidence): Judgement {
       ? found.reason
       : gap !== null && gap < 0
         ? `LevelDB lost acknowledged writes: its newest is ${found.mark.sequence}, the mirror's ${mirror.sequence}`
-        : isKin
-          ? `the log begins after ${found.mark.base.index}, and no whole snapshot stands for what came before`
-          : `LevelDB and the mirror are of different histories (writes ${found.mark.sequence} and ${mirror.sequence})`;
+        : isSameHistory
+          ? `the log begins after ${found.mark.base.index}, and no whole snapshot covers the earlier entries`
+          : `LevelDB and the mirror have different histories (writes ${found.mark.sequence} and ${mirror.sequence})`;
   if (slotProblem !== null)
     throw corrupt(`${loss}; and ${slotProblem}, so there is no way to tell which writes were acknowledged`);
   const start = startOf(found, evidence.snapshots[0] ?? null);
@@ -148,7 +146,7 @@ export function judge(evidence: Evidence): Judgement {
   return { kind: "recovering", mark, log: start.log, snapshot: start.snapshot, newest, reason: loss };
 }
 
-/** A snapshot that was taken here of a log that this one never was: see claim 5. */
+/** Refuses a local snapshot that was taken of entries this log never had: see claim 5. */
 function refuseRolledBack(snapshots: readonly SnapshotPlace[], { base, last }: Mark, log: VerifiedLog): void {
   const ahead = snapshots.find(
     (place) => place.origin === "taken" && place.index >= base.index && !isOnPath(place, base, log),
@@ -166,16 +164,14 @@ function isOnPath(place: Place, base: Position, log: VerifiedLog): boolean {
   return at !== undefined && at.term === place.term && place.index >= base.index;
 }
 
-/** What a recovery has to begin with. */
+/** The starting point of a recovery. */
 interface Start {
   readonly base: Position;
   readonly log: VerifiedLog;
   readonly snapshot: Place | null;
 }
 
-/**
- * The verified log if a snapshot or the beginning of all carries it; else the snapshot alone: see claim 5.
- */
+/** The verified log if it connects to a snapshot or starts at index 1; otherwise the snapshot alone: see claim 5. */
 function startOf(found: Found, newest: Place | null): Start {
   const base = found.kind === "whole" ? found.mark.base : found.base;
   const { log } = found;
@@ -300,8 +296,7 @@ function recoveryMark(mirror: Mark, found: Found, { base, log, snapshot }: Start
   const voters: readonly HardState[] =
     whole === null ? [mirror.hardState] : [mirror.hardState, whole.hardState];
   const vote = voters.find((state) => state.term === newestTerm && state.vote !== NO_NODE)?.vote ?? NO_NODE;
-  // The commit of a whole log speaks of that log: of what is left of it here, or of a snapshot that has it
-  // all.
+  // An intact log's commit index applies to that log: to what remains of it, or to a snapshot that covers it.
   const known = Math.min(whole?.hardState.commit ?? 0, last.index);
   const commit = logIndex(Math.max(known, base.index, snapshot?.index ?? 0));
   const ackedIndex = logIndex(Math.max(mirror.last.index, mirror.recovering?.ackedIndex ?? 0));

@@ -1,11 +1,10 @@
 /**
- * The log as handed in: where it begins and ends, its terms and hashes, and the hard state. Ahead of the
- * disk.
+ * The log as submitted for writing: its bounds, terms and hashes, and the hard state. It runs ahead of the disk.
  *
- * It turns a write into the changes of a LevelDB batch, and is the last check before the disk: it asserts what
- * Raft promises of its durable state. Terms and commit never fall, a vote is not changed within its term, the
- * log has no gap, and nothing committed is overwritten, by entries or by an older snapshot. What was cut is
- * not held here either: memory goes with the log.
+ * It turns a write into the changes of a LevelDB batch and is the last check before the disk: it asserts Raft's
+ * guarantees about durable state. Terms and commit never decrease, a vote does not change within its term, the log has
+ * no gaps, and nothing committed is overwritten, either by entries or by an older snapshot. Compacted entries are
+ * dropped here too, so memory use follows the size of the log.
  */
 import { assert } from "../core/base/assert.js";
 import { type LogIndex, logIndex, NO_NODE, type NodeId, type Term } from "../core/base/ids.js";
@@ -15,12 +14,12 @@ import { encodeEntry, entryKey, hashEntry, hashPlace } from "./entry-codec.js";
 import type { VerifiedLog } from "./judge.js";
 import type { Mark, Place, Position, Recovering } from "./mark.js";
 
-/** One change of a batch; `delete` takes away the entries from `from` to `to`, both included. */
+/** One change of a batch; `delete` removes the entries from `from` to `to`, inclusive. */
 export type LogChange =
   | { readonly kind: "put"; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly kind: "delete"; readonly from: LogIndex; readonly to: LogIndex };
 
-/** What a mark says of the log: everything but its own number and predecessor. */
+/** What a mark records about the log: everything except its own sequence number and predecessor. */
 export interface MarkedState {
   readonly hardState: HardState;
   readonly base: Position;
@@ -29,14 +28,14 @@ export interface MarkedState {
   readonly node: NodeId;
 }
 
-/** See the header. A call that throws leaves it half done: nothing may follow. */
+/** See the file header. A call that throws leaves the object inconsistent, and it must not be used again. */
 export class LogEnd {
   /** Position i is index base + 1 + i. */
   readonly #terms: Term[];
   readonly #hashes: Uint8Array[];
   #state: MarkedState;
 
-  /** `commit` is at least the mark's: a snapshot may know better. */
+  /** `commit` is at least the mark's: a snapshot may imply a higher one. */
   constructor(mark: Mark, log: VerifiedLog, commit: LogIndex) {
     const { base, last, recovering, node } = mark;
     this.#state = { hardState: { ...mark.hardState, commit }, base, last, recovering, node };
@@ -54,7 +53,7 @@ export class LogEnd {
     return index === base.index ? base.term : (this.#terms[index - base.index - 1] ?? null);
   }
 
-  /** Adds `entries`, over whatever stands from the first one on. */
+  /** Adds `entries`, replacing everything from the first one's index on. */
   takeEntries(entries: readonly Entry[]): LogChange[] {
     const first = entries[0];
     if (first === undefined) return [];
@@ -113,7 +112,7 @@ export class LogEnd {
   /** Replaces the whole log by a snapshot that was received. */
   takeSnapshot({ index, term }: Place): LogChange[] {
     const { base, last, hardState } = this.#state;
-    // One from behind the commit would take away entries that were acknowledged as committed.
+    // A snapshot older than the commit index would remove entries that were acknowledged as committed.
     assert(index >= hardState.commit && index > base.index, () => {
       return `a snapshot at ${index} cannot replace a log from ${base.index + 1} that is committed up to ${hardState.commit}`;
     });
@@ -126,9 +125,7 @@ export class LogEnd {
     return deletions(base.index + 1, last.index);
   }
 
-  /**
-   * Takes away at most `count` entries before `keepFrom`, which a durable snapshot of this log stands for.
-   */
+  /** Removes at most `count` entries before `keepFrom`, which a durable snapshot of this log covers. */
   cut(keepFrom: LogIndex, count: number): LogChange[] {
     const { base: before, hardState } = this.#state;
     const cut = Math.min(keepFrom - 1 - before.index, count);
@@ -136,7 +133,7 @@ export class LogEnd {
     const base = this.#positionBefore(cut);
     this.#hashes.splice(0, cut);
     this.#terms.splice(0, cut);
-    // What a snapshot of ours stands for was applied, hence committed.
+    // Whatever a local snapshot covers was applied, and hence committed.
     const commit = logIndex(Math.max(hardState.commit, base.index));
     this.#state = { ...this.#state, base, hardState: { ...hardState, commit } };
     return deletions(before.index + 1, base.index);

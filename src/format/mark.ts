@@ -1,12 +1,11 @@
 /**
- * The durable mark: one fixed-size record that says all that this witness may have acknowledged.
+ * The durable mark: one fixed-size record that describes everything this witness may have acknowledged.
  *
- * The same bytes stand in LevelDB (written in the batch of the entries) and in the mirror (see mark-files.ts). It
- * pins the whole log by the hash of its last entry, and its own predecessor by `previousDigest`: whether one
- * mark is the direct successor of another is therefore a fact that can be checked, not a guess from numbers
- * (see judge.ts, which needs it). Layout: magic:4 version:2 flags:2 diskId:16 sequence:8 term:8 vote:8
- * commit:8 base:(8 8 16) last:(8 8 16) recovering:(8 8) previousDigest:16 node:8 zeros crc:4, 256 bytes,
- * big-endian.
+ * The same bytes are stored in LevelDB (written in the batch of the entries) and in the mirror (see mark-files.ts). It
+ * pins the whole log by the hash of its last entry, and its own predecessor by `previousDigest`: whether one mark is
+ * the direct successor of another is therefore a fact that can be checked, not a guess from numbers (see judge.ts,
+ * which needs it). Layout: magic:4 version:2 flags:2 diskId:16 sequence:8 term:8 vote:8 commit:8 base:(8 8 16) last:(8
+ * 8 16) recovering:(8 8) previousDigest:16 node:8 zeros crc:4, 256 bytes, big-endian.
  */
 import { createHash } from "node:crypto";
 import { crc32c } from "../core/base/crc32c.js";
@@ -15,22 +14,18 @@ import type { HardState } from "../core/raft/types.js";
 import { getCount, putCount, viewOf } from "./bytes.js";
 import { HASH_LENGTH } from "./entry-codec.js";
 
-/**
- * Where in the log: two logs that both have an entry here are equal up to here. Index 0 is before the first.
- */
+/** A log position: two logs that both contain it are identical up to it. Index 0 is before the first entry. */
 export interface Place {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
-/**
- * An entry named without its data. Index 0 with term 0 and a zero hash is the place before the first entry.
- */
+/** An entry identified without its data. Index 0 with term 0 and a zero hash is the position before the first entry. */
 export interface Position extends Place {
   readonly hash: Uint8Array;
 }
 
-/** What was lost and is not yet won back: see `StartupState.recovering`. */
+/** What was lost and has not been recovered yet: see `StartupState.recovering`. */
 export interface Recovering {
   readonly ackedIndex: LogIndex;
   readonly term: Term;
@@ -38,13 +33,13 @@ export interface Recovering {
 
 /** One mark. Invariant: written only after everything that it names is written. */
 export interface Mark {
-  /** The UUID that was made for this disk on the first start. */
+  /** The UUID that was generated for this disk on the first start. */
   readonly diskId: string;
-  /** Grows by one with each write; 0 is the mark of the creation. */
+  /** Grows by one with each write; 0 is the mark written at creation. */
   readonly sequence: number;
   readonly hardState: HardState;
   /**
-   * The place before the first entry of the log: index 0 until a snapshot stands for its beginning.
+   * The position before the first entry of the log: index 0 until a snapshot covers its beginning.
    * Invariant: `base.index <= hardState.commit`.
    */
   readonly base: Position;
@@ -52,11 +47,11 @@ export interface Mark {
   readonly recovering: Recovering | null;
   /** `digestOf` the mark with the sequence before this one. */
   readonly previousDigest: Uint8Array;
-  /** The node id that the identity file must say, or a later one; `NO_NODE` before any was adopted. */
+  /** The node id that the identity file must contain, or a later one; `NO_NODE` before any was adopted. */
   readonly node: NodeId;
 }
 
-/** Length of an encoded mark. Unit: bytes. Half a sector: a disk writes it whole or not at all. */
+/** Length of an encoded mark. Unit: bytes. Half a sector: a disk writes it completely or not at all. */
 export const MARK_LENGTH = 256;
 
 const MAGIC = 0x504d524b;
@@ -96,7 +91,7 @@ export function encodeMark(mark: Mark): Uint8Array {
   return bytes;
 }
 
-/** The mark in `bytes`, or null if they are not a whole mark of this version. */
+/** The mark in `bytes`, or null if they are not an intact mark of this version. */
 export function decodeMark(bytes: Uint8Array): Mark | null {
   if (bytes.length !== MARK_LENGTH) return null;
   const view = viewOf(bytes);
@@ -127,7 +122,7 @@ export function decodeMark(bytes: Uint8Array): Mark | null {
   };
 }
 
-/** The identity of an encoded mark: SHA-256, cut to 128 bits. */
+/** The identity of an encoded mark: SHA-256, truncated to 128 bits. */
 export function digestOf(markBytes: Uint8Array): Uint8Array {
   return Uint8Array.from(createHash("sha256").update(markBytes).digest().subarray(0, HASH_LENGTH));
 }

@@ -1,14 +1,13 @@
 /**
- * The layout of a snapshot file: a run of framed parts under one hash, written and read part by part.
+ * The layout of a snapshot file: a sequence of framed parts under one hash, written and read part by part.
  *
  *   file      magic:8 frame(header) frame(part)* trailer
  *   frame     length:4 crc:4 bytes:length          CRC-32C of length and bytes
  *   trailer   ffffffff:4 count:8 hash:32 crc:4     count of parts, SHA-256 of all before the trailer
  *
- * The header is JSON: format, cluster, disk, origin, place in the log, configuration. It is framed too, so
- * that a flipped bit in the format number is damage and not "a newer release". A part's CRC says which part
- * rotted; the hash and the count say that the parts are these, all of them, in this order. Nothing may follow
- * the trailer.
+ * The header is JSON: format, cluster, disk, origin, log position, configuration. It is framed too, so that a flipped
+ * bit in the format number counts as damage, not as "a newer release". A part's CRC shows which part is corrupt; the
+ * hash and the count prove that these are all the parts, in the right order. Nothing may follow the trailer.
  */
 import { createHash } from "node:crypto";
 import { crc32c } from "../core/base/crc32c.js";
@@ -17,7 +16,7 @@ import { decodeUtf8, encodeUtf8 } from "../core/base/utf8.js";
 import type { ConfState } from "../core/raft/types.js";
 import { equalBytes, getCount, putCount, viewOf } from "./bytes.js";
 
-/** What a file says of itself. */
+/** The metadata of a snapshot file. */
 export interface SnapshotHeader {
   readonly cluster: string;
   readonly diskId: string;
@@ -27,10 +26,10 @@ export interface SnapshotHeader {
   readonly origin: Origin;
 }
 
-/** Taken of the log of this disk, which then held all of it, or received from another witness. */
+/** Taken from this disk's log, which held all of its entries at the time, or received from another witness. */
 export type Origin = "taken" | "received";
 
-/** A file that is whole (parts are views of its bytes), one of a newer format, or why it is neither. */
+/** An intact file (parts are views of its bytes), a file in a newer format, or the reason it is neither. */
 export type ReadSnapshot =
   | { readonly kind: "whole"; readonly header: SnapshotHeader; readonly parts: readonly Uint8Array[] }
   | { readonly kind: "newer"; readonly format: number }
@@ -45,7 +44,7 @@ const TRAILER_MARK = 0xffff_ffff;
 const HASH_AT = 12;
 const TRAILER_LENGTH = HASH_AT + 32 + 4;
 
-/** Makes the bytes of one file, chunk by chunk; what is hashed is what was handed out. */
+/** Encodes one file chunk by chunk, hashing exactly the bytes that it returns. */
 export class SnapshotEncoder {
   readonly #hash = createHash("sha256");
   #count = 0;
@@ -82,12 +81,12 @@ export class SnapshotEncoder {
   }
 }
 
-/** Takes a file apart and verifies every byte of it. */
+/** Parses a file and verifies every byte of it. */
 export function readSnapshotBytes(file: Uint8Array): ReadSnapshot {
   const damaged = (problem: string): ReadSnapshot => ({ kind: "damaged", problem });
   const trailerAt = file.length - TRAILER_LENGTH;
   if (trailerAt < MAGIC.length || !equalBytes(file.subarray(0, MAGIC.length), MAGIC)) {
-    return damaged("it does not begin as a snapshot does, or is cut short");
+    return damaged("it has no snapshot signature, or is truncated");
   }
   const trailer = file.subarray(trailerAt);
   const view = viewOf(trailer);
@@ -95,7 +94,7 @@ export function readSnapshotBytes(file: Uint8Array): ReadSnapshot {
     view.getUint32(0) !== TRAILER_MARK ||
     view.getUint32(TRAILER_LENGTH - 4) !== crc32c(trailer.subarray(0, TRAILER_LENGTH - 4))
   ) {
-    return damaged("it does not end as a snapshot does");
+    return damaged("it has no valid snapshot trailer");
   }
   const frames: Uint8Array[] = [];
   for (let at = MAGIC.length; at < trailerAt; ) {
@@ -123,7 +122,7 @@ function frameOf(bytes: Uint8Array): Uint8Array {
   return frame;
 }
 
-/** The bytes of the frame that `from` begins with, or null if it is not whole. */
+/** The bytes of the frame that `from` begins with, or null if it is not intact. */
 function frameAt(from: Uint8Array): Uint8Array | null {
   if (from.length < FRAME_HEAD) return null;
   const view = viewOf(from);

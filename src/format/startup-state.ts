@@ -1,4 +1,4 @@
-/** The state with which a witness starts, as its disk has it and judge.ts has verified it. */
+/** The state a witness starts with, as read from its disk and verified by judge.ts. */
 import { type LogIndex, logIndex, type Term } from "../core/base/ids.js";
 import type { Entry, HardState } from "../core/raft/types.js";
 import type { Adopted, StateSnapshot } from "../core/witness/contract.js";
@@ -11,19 +11,17 @@ export interface StartupState {
   /** The whole log after `base`, in order and without a gap. */
   readonly entries: readonly Entry[];
   /**
-   * The place of the last entry that the log no longer holds; index 0 and term 0 for one that begins with
-   * entry 1.
+   * The position of the last entry that the log no longer holds; index 0 and term 0 for a log that begins with entry 1.
    */
   readonly base: Place;
   /**
-   * The newest snapshot on the path of this log, or null for the state before the first entry. Invariant:
-   * `base.index <= snapshot.index <= ` the last entry's index or the base, and `hardState.commit` is not
-   * below it.
+   * The newest snapshot that matches this log, or null for the state before the first entry. Invariant:
+   * `base.index <= snapshot.index <= ` the last entry's index or the base, and `hardState.commit` is not below it.
    */
   readonly snapshot: StateSnapshot | null;
-  /** Who this disk is to Raft; null until `adopt`. */
+  /** This disk's Raft identity; null until `adopt`. */
   readonly adopted: Adopted | null;
-  /** The UUID of this disk, made on the first start: another disk is another member. */
+  /** The UUID of this disk, generated on the first start: a different disk is a different member. */
   readonly diskId: string;
   /**
    * Not null: something that this witness had acknowledged is missing, now or since an earlier start. It must
@@ -37,11 +35,11 @@ export interface StartupState {
   } | null;
   /** True if the directory was created by this call. */
   readonly fresh: boolean;
-  /** What was repaired without loss, in words for the operator. */
+  /** What was repaired without loss, as messages for the operator. */
   readonly notices: readonly string[];
 }
 
-/** Puts a judgement into words; `rest` is what it does not know. */
+/** Builds the startup state from a validation result. `rest` supplies the other fields. */
 export function startupStateFrom(
   judgement: Judgement,
   rest: Pick<StartupState, "snapshot" | "adopted" | "fresh" | "notices">,
@@ -61,7 +59,7 @@ export function startupStateFrom(
           : [];
   return {
     ...rest,
-    // The commit index on the disk may lag behind what is committed; a snapshot is.
+    // The stored commit index may lag, but a snapshot is always committed.
     hardState: {
       ...mark.hardState,
       commit: logIndex(Math.max(mark.hardState.commit, rest.snapshot?.index ?? 0)),

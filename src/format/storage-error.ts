@@ -1,11 +1,11 @@
 /**
- * The failures of the disk, as this program names them.
+ * Storage errors.
  *
- * Every exception of node:fs and of LevelDB enters through `storageError`, so that no foreign error gets
- * further. All of them are fatal for the running witness (docs/decisions.md, "The disk"): after a failed sync nobody
- * knows what is on the disk (the kernel may have dropped the pages and forgotten), so the only safe answer is
- * to stop and read it all again. `retriable` therefore means: starting again may help without a person (a
- * full disk that somebody empties), not that the call may be repeated.
+ * Every exception from node:fs and LevelDB goes through `storageError`, so that no foreign error escapes. All of them
+ * are fatal for the running witness (docs/decisions.md, "The disk"): after a failed sync the disk's contents are
+ * unknown (the kernel may have dropped the pages and forgotten the error), so the only safe response is to stop and
+ * reread everything. `retriable` therefore means that a restart may succeed without an operator (a full disk that gets
+ * freed up), not that the call may be repeated.
  */
 
 /** Stable codes; the meaning of each is in docs/errors.md. */
@@ -24,14 +24,11 @@ export type StorageCode =
   | "STORAGE_IO"
   | "STORAGE_CLOSED";
 
-/**
- * A failure of the disk or a directory that must not be used. The message names the path, the value and the
- * remedy.
- */
+/** A disk failure, or a directory that must not be used. The message names the path, the value and the remedy. */
 export class StorageError extends Error {
   override readonly name = "StorageError";
   readonly code: StorageCode;
-  /** True when a restart may succeed without a change by a person. */
+  /** True if a restart may succeed without operator action. */
   readonly retriable: boolean;
 
   constructor(code: StorageCode, message: string, cause?: unknown) {
@@ -41,10 +38,7 @@ export class StorageError extends Error {
   }
 }
 
-/**
- * What the system says, by errno name or by the text that LevelDB keeps of it, and what an operator can do
- * about it.
- */
+/** Known system errors, matched by errno name or by LevelDB's text for them, and the remedy for each. */
 const CAUSES: readonly {
   readonly code: StorageCode;
   readonly pattern: RegExp;
@@ -73,7 +67,7 @@ const CAUSES: readonly {
     code: "STORAGE_PERMISSION",
     pattern: /EACCES|EPERM|Permission denied|Operation not permitted/,
     what: "permission denied",
-    remedy: "give the user of the witness read and write permission on the directory and all below it",
+    remedy: "give the user of the witness read and write permission on the directory and everything below it",
   },
   {
     code: "STORAGE_NOT_A_DIRECTORY",
@@ -84,8 +78,8 @@ const CAUSES: readonly {
 ];
 
 /**
- * The one funnel: any thrown value as a `StorageError`. `doing` says what was tried ("write the log"), `path`
- * where. A `StorageError` passes unchanged.
+ * Converts any thrown value to a `StorageError`. `doing` says what was tried ("write the log"), `path` where. A
+ * `StorageError` is returned unchanged.
  */
 export function storageError(thrown: unknown, doing: string, path: string): StorageError {
   if (thrown instanceof StorageError) return thrown;
@@ -100,7 +94,7 @@ export function storageError(thrown: unknown, doing: string, path: string): Stor
   }
   return new StorageError(
     "STORAGE_IO",
-    `cannot ${doing} (${path}): ${text}; look at the kernel log for errors of the disk, then start the witness again`,
+    `cannot ${doing} (${path}): ${text}; check the kernel log for disk errors, then start the witness again`,
     thrown,
   );
 }

@@ -1,11 +1,11 @@
 /**
  * Assertions that stay on in production.
  *
- * A broken invariant in consensus or in a ticket is worth more than one witness: the process that finds it
- * stops (exit code 70) and the others carry on, so a would-be split brain becomes an outage of one witness.
+ * A broken invariant in consensus or in a ticket matters more than one witness: the process that finds it stops (exit
+ * code 70) and the others carry on, so a would-be split brain becomes an outage of one witness.
  */
 
-/** A state that must be impossible was reached. It is a bug of this program, never bad input. */
+/** A state that must be impossible was reached. It is a bug in this program, never bad input. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }

@@ -1,6 +1,6 @@
 /**
- * CRC-32C (Castagnoli), as in RFC 3720 appendix B.4: finds every error burst up to 32 bits and every one- to
- * three-bit error at our record sizes. It guards against rot and torn writes, not against malice.
+ * CRC-32C (Castagnoli), as in RFC 3720 appendix B.4: finds every error burst up to 32 bits and every one- to three-bit
+ * error at our record sizes. It guards against bit rot and torn writes, not against malice.
  */
 
 const TABLE = ((): Uint32Array => {

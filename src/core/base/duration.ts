@@ -1,4 +1,4 @@
-/** Durations as people write them, read in one way for configurations, scenarios and the command line. */
+/** Parses human-readable durations, the same way for configurations, scenarios and the command line. */
 
 const UNITS: readonly (readonly [name: RegExp, ms: number])[] = [
   [/^(ms|msecs?|millis|milliseconds?)$/, 1],
@@ -10,8 +10,8 @@ const UNITS: readonly (readonly [name: RegExp, ms: number])[] = [
 ];
 
 /**
- * Reads `90s`, `1.5m`, `.5s`, `30 seconds` or `1m30s`. Unit: ms, perhaps with a fraction. Null for what has no single
- * meaning: `10` (no unit), `10M` (minutes or months), `1,5s`, `1:30`, and units that are not in falling order.
+ * Parses `90s`, `1.5m`, `.5s`, `30 seconds` or `1m30s`. Unit: ms, perhaps with a fraction. Null for ambiguous input:
+ * `10` (no unit), `10M` (minutes or months), `1,5s`, `1:30`, and units that are not in descending order.
  */
 export function readDuration(text: string): number | null {
   const part = /(\d+(?:\.\d+)?|\.\d+) ?([A-Za-z]{1,12}) ?/y;

@@ -1,12 +1,12 @@
 /**
- * Counts of values by size, as Prometheus wants them: cheap enough to be kept always, exact enough for percentiles.
+ * A Prometheus-style histogram: cheap enough to be always on, accurate enough for percentiles.
  */
 
 /** Values are counted under the first bound that they do not exceed, and past the last one in `count` alone. */
 export class Histogram {
   /** Ascending. */
   readonly bounds: readonly number[];
-  /** For each bound: the values up to it and past the bound before. */
+  /** For each bound: the number of values above the previous bound and up to this one. */
   readonly counts: number[];
   count = 0;
   sum = 0;

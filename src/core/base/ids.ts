@@ -14,13 +14,13 @@ type Brand<T, Name extends string> = T & { readonly [brand]: Name };
 export type Term = Brand<number, "Term">;
 /** Position in the Raft log. Integer, first entry 1, 0 is "before the log". */
 export type LogIndex = Brand<number, "LogIndex">;
-/** Count of grants of a group's ticket; grows by one a grant; the fencing token. 0 is "never granted". */
+/** The fencing token: the number of times a group's ticket has been granted. 0 is "never granted". */
 export type Epoch = Brand<number, "Epoch">;
-/** Raft's name of a member, one witness on one disk; given once and never again. 0 is "none". */
+/** Raft's id for a member, which is one witness on one disk. Never reused. 0 is "none". */
 export type NodeId = Brand<number, "NodeId">;
-/** The operator's name of a witness. */
+/** The operator's name for a witness. */
 export type WitnessId = Brand<string, "WitnessId">;
-/** The operator's name of a site. */
+/** The operator's name for a site. */
 export type SiteId = Brand<string, "SiteId">;
 
 /** True for integers from 0 to 2^53 - 1. */

@@ -1,8 +1,8 @@
 /**
  * A seeded random source whose whole state is four plain numbers (xoshiro128**, Blackman and Vigna 2018).
  *
- * The core may not roll dice of its own: it is handed a seed, and the state travels with it, so that a run can be
- * cloned, hashed and replayed. Streams for different purposes are drawn from different seeds; one more draw in one
+ * The core may not generate its own randomness: it is handed a seed, and the state travels with it, so that a run can
+ * be cloned, hashed and replayed. Streams for different purposes are drawn from different seeds; one more draw in one
  * place then does not shift the rest.
  */
 

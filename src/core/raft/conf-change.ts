@@ -1,9 +1,9 @@
 /**
- * Changes of the configuration as entries of the log: their shape, their bytes, and what they do.
+ * Configuration changes as log entries: their shape, their bytes, and what they do.
  *
- * Two kinds of entry, as in etcd: EntryConfChange holds one simple change, EntryConfChangeV2 any number and the
- * way in and out of a joint configuration. An empty EntryConfChangeV2 leaves it. The bytes are those of etcd's
- * raftpb messages (fields and numbers alike), small enough to write by hand. Decoding is total.
+ * Two kinds of entry, as in etcd: EntryConfChange holds one simple change, EntryConfChangeV2 holds any number and can
+ * enter or leave a joint configuration. An empty EntryConfChangeV2 leaves it. The bytes are those of etcd's raftpb
+ * messages (fields and numbers alike), small enough to write by hand. Decoding never throws.
  */
 import { isCount, type NodeId, nodeId } from "../base/ids.js";
 import {
@@ -19,15 +19,15 @@ import { NO_BYTES } from "./messages.js";
 import type { Entry, EntryType } from "./types.js";
 
 /**
- * How to get in and out of a joint configuration. Auto: only when more than one change asks for it, and out by
- * itself; implicit: always, and out by itself; explicit: always, and out when somebody proposes the empty change.
+ * How a joint configuration is entered and left. Auto: entered only for more than one change, left automatically.
+ * Implicit: always entered, left automatically. Explicit: always entered, left when the empty change is proposed.
  */
 export type ConfChangeTransition =
   | "ConfChangeTransitionAuto"
   | "ConfChangeTransitionJointImplicit"
   | "ConfChangeTransitionJointExplicit";
 
-/** A change of the configuration. */
+/** A configuration change. */
 export interface ConfChange {
   readonly transition: ConfChangeTransition;
   readonly changes: readonly ConfChangeSingle[];
@@ -57,7 +57,7 @@ function leavesJoint(cc: ConfChange): boolean {
   return cc.changes.length === 0 && cc.transition === "ConfChangeTransitionAuto";
 }
 
-/** What `c` becomes by `cc`. */
+/** The result of applying `cc` to `c`. */
 export function changed(c: Configuration, cc: ConfChange): Changed {
   if (leavesJoint(cc)) return leaveJoint(c);
   const joint = cc.transition !== "ConfChangeTransitionAuto" || cc.changes.length > 1;
@@ -91,7 +91,7 @@ export function encodeConfChange(type: Exclude<EntryType, "EntryNormal">, cc: Co
   return Uint8Array.from(out);
 }
 
-/** The change in `entry`; `{error}` when its bytes are none. */
+/** The change in `entry`; `{error}` if its bytes are not a valid change. */
 export function decodeConfChange(
   entry: Pick<Entry, "type" | "data">,
 ): ConfChange | { readonly error: string } {
@@ -123,7 +123,7 @@ export function decodeConfChange(
   return { transition, changes, context };
 }
 
-// ---- The little of protobuf that this needs: varints and length-delimited fields.
+// ---- The subset of protobuf needed here: varints and length-delimited fields.
 
 interface Field {
   readonly number: number;
@@ -159,7 +159,7 @@ function bytesField(out: number[], number: number, bytes: Uint8Array): void {
   for (const byte of bytes) out.push(byte);
 }
 
-/** The fields of a message; null when `data` is none, or holds a number past 2^53. */
+/** The fields of a message; null if `data` is malformed or holds a number past 2^53. */
 function readFields(data: Uint8Array): readonly Field[] | null {
   const fields: Field[] = [];
   let at = 0;

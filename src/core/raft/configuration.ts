@@ -1,25 +1,25 @@
 /**
- * The configuration of a cluster, and the algebra of changing it (dissertation, sections 4.1 to 4.3; names as in
- * etcd's confchange).
+ * The configuration of a cluster, and the algebra of changing it (dissertation, sections 4.1 to 4.3; names as in etcd's
+ * confchange).
  *
- * Plain data and pure functions: a configuration is a function of the log's applied prefix and of nothing else,
- * so every member that applied the same entries holds the same one. A simple change moves at most one voter,
- * so that old and new majorities meet in a member; anything more goes through a joint configuration, in which
- * both halves must agree, and out of it by a second entry.
+ * Plain data and pure functions: a configuration is a function of the log's applied prefix and of nothing else, so
+ * every member that applied the same entries holds the same one. A simple change moves at most one voter, so that old
+ * and new majorities overlap; anything more goes through a joint configuration, in which both halves must agree, and
+ * leaves it with a second entry.
  *
- * Invariants (`flawOf`): voters and learners are disjoint; `learnersNext` are voters of the outgoing half that
- * become learners when it is left (until then they vote there, and a learner must not vote); outside of a joint
- * configuration there are no outgoing voters, no next learners and no automatic leaving. Each list is sorted.
+ * Invariants (`flawOf`): voters and learners are disjoint; `learnersNext` are voters of the outgoing half that become
+ * learners when it is left (until then they vote there, and a learner must not vote); outside of a joint configuration
+ * there are no outgoing voters, no next learners and no automatic leaving. Each list is sorted.
  */
 import { NO_NODE, type NodeId } from "../base/ids.js";
 import type { JointConfig } from "./quorum.js";
 import type { ConfState } from "./types.js";
 
-/** Who is a member, and as what. `outgoing` is not empty while a joint configuration is in force. */
+/** Who is a member, and in which role. `outgoing` is not empty while a joint configuration is in force. */
 export interface Configuration extends JointConfig {
   readonly learners: readonly NodeId[];
   readonly learnersNext: readonly NodeId[];
-  /** The leader proposes the way out of the joint configuration by itself. */
+  /** The leader automatically proposes leaving the joint configuration. */
   readonly autoLeave: boolean;
 }
 
@@ -30,16 +30,16 @@ export type ConfChangeType =
   | "ConfChangeUpdateNode"
   | "ConfChangeAddLearnerNode";
 
-/** One member's change. Node 0 is ignored: the caller has struck out a change that it refused. */
+/** One member's change. Node 0 is ignored: the caller has cancelled a change that it refused. */
 export interface ConfChangeSingle {
   readonly type: ConfChangeType;
   readonly node: NodeId;
 }
 
-/** What a change came to: a configuration, or why it cannot be made. */
+/** The result of a change: a configuration, or why the change cannot be made. */
 export type Changed = Configuration | { readonly error: string };
 
-/** A cluster of nobody. */
+/** The empty configuration. */
 export const NO_CONFIGURATION: Configuration = {
   incoming: [],
   outgoing: [],
@@ -66,7 +66,7 @@ export function memberIds(c: Configuration): readonly NodeId[] {
   return sorted([...c.incoming, ...c.outgoing, ...c.learners, ...c.learnersNext]);
 }
 
-/** A configuration of these members, joint with nothing. */
+/** A non-joint configuration with these members. */
 export function configurationOf(voters: readonly NodeId[], learners: readonly NodeId[]): Configuration {
   const incoming = sorted(voters);
   return { ...NO_CONFIGURATION, incoming, learners: sorted(learners).filter((id) => !incoming.includes(id)) };
@@ -112,7 +112,7 @@ export function flawOf(c: Configuration): string | null {
   return null;
 }
 
-/** Goes to a joint configuration: `changes` make its incoming half, the present voters are its outgoing one. */
+/** Enters a joint configuration: `changes` produce its incoming half, the current voters are its outgoing one. */
 export function enterJoint(
   c: Configuration,
   changes: readonly ConfChangeSingle[],
@@ -124,7 +124,7 @@ export function enterJoint(
   return "error" in changed ? changed : checked({ ...changed, autoLeave });
 }
 
-/** Leaves the joint configuration: who votes in the outgoing half alone is no member any more, or a learner. */
+/** Leaves the joint configuration. Voters that are only in the outgoing half are removed or become learners. */
 export function leaveJoint(c: Configuration): Changed {
   if (!isJoint(c)) return { error: "can't leave a non-joint config" };
   return checked({
@@ -175,7 +175,7 @@ function applyOne(c: Configuration, { type, node }: ConfChangeSingle): Configura
 function makeLearner(c: Configuration, node: NodeId): Configuration {
   if (c.learners.includes(node)) return c;
   const gone = remove(c, node);
-  // Who still votes in the outgoing half becomes a learner when that half is left.
+  // A voter in the outgoing half becomes a learner only when the joint configuration is left.
   return c.outgoing.includes(node)
     ? { ...gone, learnersNext: plus(gone.learnersNext, node) }
     : { ...gone, learners: plus(gone.learners, node) };

@@ -1,25 +1,24 @@
 /**
- * Standing for election and voting (paper, section 5.2 and 5.4.1; pre-vote and stickiness: dissertation,
- * sections 9.6 and 4.2.3).
+ * Campaigning and voting (paper, section 5.2 and 5.4.1; pre-vote and stickiness: dissertation, sections 9.6 and 4.2.3).
  *
- * With pre-vote a member first asks whether it would win, in the name of the next term, and changes
- * nothing; a member that was cut off thus cannot raise the term on its return. A vote is a promise: the
- * answer leaves only after it is durable, and so does a candidate's vote for itself.
+ * With pre-vote a member first asks whether it would win, using the next term, and changes nothing; a member that was
+ * cut off thus cannot raise the term on its return. A vote is a promise: the answer leaves only after it is durable,
+ * and so does a candidate's vote for itself.
  */
 import { logIndex, NO_NODE, type Term } from "../base/ids.js";
 import type { Member } from "./member.js";
 import { campaignTransferContext, isCampaignTransfer, NO_BYTES } from "./messages.js";
 import type { Message } from "./types.js";
 
-/** Why a campaign: an election timeout asks first, a transfer by the leader does not need to. */
+/** The kind of campaign: an election timeout starts with a pre-vote, while a leadership transfer skips it. */
 export type CampaignKind = "pre-election" | "election" | "transfer";
 
 /**
- * The election timer ran out, or somebody asked for a campaign. Ignored by those that lead or may not lead.
+ * The election timer ran out, or somebody asked for a campaign. Ignored by a leader and by members that may not lead.
  */
 export function tryCampaign(r: Member, kind: CampaignKind): void {
   if (r.state === "StateLeader" || !r.promotable) return;
-  // What is committed and not applied may have changed who votes: by the old configuration this member could win
+  // Committed but unapplied entries may have changed the voters. Under the old configuration this member could win
   // against a leader of the new one (etcd #7625).
   if (r.log.hasUnappliedConfChange) return;
   campaign(r, kind);
@@ -28,7 +27,7 @@ export function tryCampaign(r: Member, kind: CampaignKind): void {
 /** Begins a campaign; the caller knows that this member may lead. */
 export function campaign(r: Member, kind: CampaignKind): void {
   const asking = kind === "pre-election";
-  // For `learnCommit`. The first request is as etcd's.
+  // For `learnCommit`. The first request is the same as etcd's.
   const commit = asking && r.state === "StatePreCandidate" ? r.log.committed : logIndex(0);
   if (asking) r.becomePreCandidate();
   else r.becomeCandidate();
@@ -52,9 +51,9 @@ export function campaign(r: Member, kind: CampaignKind): void {
 }
 
 /**
- * True when a vote request must not even be looked at: this member has heard from a leader within the election
- * timeout (or is one, or was started within it and may have), and the request does not come on that leader's
- * behalf. Its term is not adopted either, else a returning member could depose a good leader.
+ * True when a vote request must be ignored: this member has heard from a leader within the election timeout (or is one,
+ * or was started within it and may have), and the request does not come on that leader's behalf. Its term is not
+ * adopted either, or a returning member could depose a healthy leader.
  */
 export function isSticky(r: Member, m: Message): boolean {
   if (m.type !== "MsgVote" && m.type !== "MsgPreVote") return false;
@@ -84,8 +83,8 @@ export function answerVote(r: Member, m: Message): void {
 
 /**
  * A learner may have been promoted without knowing it, and have the longest log: then it refuses every candidate, and
- * never stands itself. So it takes the commit index of a candidate whose last entry it has; up to there their logs are
- * the same (paper, section 5.3).
+ * never campaigns itself. So it takes the commit index of a candidate whose last entry it has; up to there their logs
+ * are the same (paper, section 5.3).
  */
 function learnCommit(r: Member, m: Message): void {
   if (!r.tracker.isLearner(r.id) || r.recovering !== null) return;

@@ -1,9 +1,9 @@
 /**
  * The sliding window of appends that a leader has sent to one peer and not yet seen acknowledged.
  *
- * Pipelining is optimistic; this is its bound, in messages and in bytes. An acknowledgement of an index frees
- * every append up to it. The window belongs to one spell of replication: leaving that state empties it, bytes
- * too (forgetting either stalled followers for ever, etcd e419ba5).
+ * Pipelining is optimistic; this is its bound, in messages and in bytes. An acknowledgement of an index frees every
+ * append up to it. The window belongs to one period of replication: leaving that state empties it, bytes too
+ * (forgetting either stalled followers for ever, etcd e419ba5).
  */
 import type { LogIndex } from "../base/ids.js";
 
@@ -12,14 +12,14 @@ interface Append {
   readonly bytes: number;
 }
 
-/** Invariant: the last indexes of the appends in it only grow; `bytes` is the sum of theirs. */
+/** Invariant: the last indexes of the appends in it only grow; `bytes` is the sum of their sizes. */
 export class Inflights {
   readonly #capacity: number;
   readonly #capacityBytes: number;
   #appends: Append[] = [];
   #bytes = 0;
 
-  /** Unit: messages, and bytes of entries; the append that crosses the limit of bytes is still let through. */
+  /** Unit: messages, and bytes of entries; the append that crosses the byte limit is still let through. */
   constructor(capacity: number, capacityBytes: number) {
     this.#capacity = capacity;
     this.#capacityBytes = capacityBytes;
@@ -33,7 +33,7 @@ export class Inflights {
     return this.#appends.length >= this.#capacity || this.#bytes >= this.#capacityBytes;
   }
 
-  /** Notes an append of `bytes` that ends at `last`. The caller has asked `full`. */
+  /** Records an append of `bytes` that ends at `last`. The caller has checked `full`. */
   add(last: LogIndex, bytes: number): void {
     this.#appends.push({ last, bytes });
     this.#bytes += bytes;

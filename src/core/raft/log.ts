@@ -1,15 +1,15 @@
 /**
- * The log: a stable part that storage confirmed, an unstable end, and the three cursors applied <= applying
- * <= committed.
+ * The log: a stable part that storage confirmed, an unstable tail, and the three cursors applied <= applying <=
+ * committed.
  *
- * What the log holds is in memory; `base` is the place of the last entry that it no longer holds (index 0 and
- * term 0 for a full log): a compaction moves it up to what was applied, a snapshot from the leader replaces the
- * whole log by it. A term outside [base, last] is unknown, never 0: reading it as 0 let a follower "match" a
- * compacted index (etcd 76f1249).
+ * The log's entries are in memory; `base` is the position of the last entry that it no longer holds (index 0 and term 0
+ * for a full log): a compaction moves it up to what was applied, a snapshot from the leader replaces the whole log. A
+ * term outside [base, last] is unknown, never 0: reading it as 0 let a follower "match" a compacted index (etcd
+ * 76f1249).
  *
- * Invariants: applied <= applying <= committed <= last; base <= applied, but for the time in which a received
- * snapshot is not durable yet; `committed` never decreases and nothing at or below it is overwritten; terms never
- * decrease along the log.
+ * Invariants: applied <= applying <= committed <= last; base <= applied, except while a received snapshot is not
+ * durable yet; `committed` never decreases and nothing at or below it is overwritten; terms never decrease along the
+ * log.
  */
 import { assert } from "../base/assert.js";
 import { type LogIndex, logIndex, type Term } from "../base/ids.js";
@@ -19,16 +19,16 @@ import { ZERO_INDEX, ZERO_TERM } from "./messages.js";
 import type { Entry, Snapshot } from "./types.js";
 import { Unstable } from "./unstable.js";
 
-/** An entry's place, which by log matching names the whole log up to it. */
+/** An entry's position, which by log matching identifies the whole log up to it. */
 export interface EntryId {
   readonly index: LogIndex;
   readonly term: Term;
 }
 
-/** The place before the first entry of a full log. */
+/** The position before the first entry of a full log. */
 export const ORIGIN: EntryId = { index: ZERO_INDEX, term: ZERO_TERM };
 
-/** What an append from a leader came to. */
+/** The result of an append from a leader. */
 export type AppendResult =
   | { readonly kind: "appended"; readonly lastIndex: LogIndex }
   | { readonly kind: "mismatch" };
@@ -98,7 +98,7 @@ export class RaftLog {
     return this.#at(index)?.term ?? null;
   }
 
-  /** The place of the last entry. */
+  /** The position of the last entry. */
   last(): EntryId {
     const index = this.lastIndex;
     const term = this.term(index);
@@ -139,7 +139,7 @@ export class RaftLog {
     return this.slice(from, this.lastIndex, maxBytes);
   }
 
-  /** Puts `entries` at their place, dropping what stood there; never at or below the commit index. */
+  /** Writes `entries` at their indexes, replacing what was there; never at or below the commit index. */
   append(entries: readonly Entry[]): void {
     const from = entries[0]?.index;
     if (from === undefined) return;
@@ -150,9 +150,8 @@ export class RaftLog {
   }
 
   /**
-   * The first committed index at which `entries`, or the place before them, are not what stands here; null
-   * when none is. By Leader Completeness (paper, section 5.4.3) no leader can say so unless durable log was
-   * lost somewhere.
+   * The first committed index at which `entries`, or the position before them, conflict with this log; null if there is
+   * none. By Leader Completeness (paper, section 5.4.3) no leader can send that unless durable log was lost somewhere.
    */
   committedConflict(previous: EntryId, entries: readonly Entry[]): LogIndex | null {
     const differs = ({ index, term }: EntryId): boolean =>
@@ -177,9 +176,8 @@ export class RaftLog {
   }
 
   /**
-   * The largest index at or below `index` whose term is at most `term`, with its term (0 when unknown):
-   * where a log whose entry after that has `term` can agree with ours at best. It lets both sides skip a
-   * whole term at a time.
+   * The largest index at or below `index` whose term is at most `term`, with its term (0 when unknown): the last point
+   * at which a log whose next entry has `term` can agree with ours. It lets both sides skip a whole term at a time.
    */
   findConflictByTerm(index: LogIndex, term: Term): EntryId {
     for (let i = index; i > 0; i = logIndex(i - 1)) {
@@ -190,14 +188,14 @@ export class RaftLog {
     return ORIGIN;
   }
 
-  /** Moves the commit index forward; a smaller one is old news. */
+  /** Advances the commit index. A smaller index is ignored. */
   commitTo(index: LogIndex): void {
     if (index <= this.#committed) return;
     assert(index <= this.lastIndex, () => `commit ${index} is past the last entry ${this.lastIndex}`);
     this.#committed = index;
   }
 
-  /** A leader's snapshot replaces everything. The caller has seen that it is past the commit index. */
+  /** A leader's snapshot replaces everything. The caller has checked that it is past the commit index. */
   restore(snapshot: Snapshot): void {
     assert(
       snapshot.index > this.#committed,
@@ -217,12 +215,12 @@ export class RaftLog {
     return this.#unstable.nextSnapshot();
   }
 
-  /** Storage confirmed the snapshot of `index`; false when it is not the one that waits. */
+  /** Storage confirmed the snapshot of `index`; false when it is not the pending one. */
   stableSnapshotTo(index: LogIndex): boolean {
     return this.#unstable.stableSnapshotTo(index);
   }
 
-  /** Drops the entries up to `index`, which are applied and which a snapshot stands for. */
+  /** Drops the entries up to `index`, which are applied and covered by a snapshot. */
   compact(index: LogIndex): void {
     if (index <= this.#base.index) return;
     assert(index <= this.#applied, () => `compaction to ${index}, but applied is ${this.#applied}`);
@@ -232,7 +230,7 @@ export class RaftLog {
     this.#base = { index, term };
   }
 
-  /** True while a change of the configuration is committed and not applied. */
+  /** True while a configuration change is committed and not applied. */
   get hasUnappliedConfChange(): boolean {
     for (let index = logIndex(this.#applied + 1); index <= this.#committed; index = logIndex(index + 1)) {
       const entry = this.#at(index);
@@ -293,7 +291,7 @@ export class RaftLog {
       this.#applyingBytes >= this.#maxApplyingBytes || last.index < this.#maxAppliable(allowUnstable);
   }
 
-  /** The caller has applied up to `index`; `bytes` of those handed out are thereby done. */
+  /** The caller has applied up to `index`; `bytes` of those handed out are now complete. */
   appliedTo(index: LogIndex, bytes: number): void {
     assert(
       index >= this.#applied && index <= this.#committed,

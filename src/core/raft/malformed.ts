@@ -1,15 +1,15 @@
 /**
- * Messages that no correct member could have sent: they are refused before anything else is done with them.
+ * Detects messages that no correct member could have sent, so that they are rejected before any processing.
  *
- * Raft never throws on what comes over the network. So what the other files take for granted is checked here, once:
- * integers in range, entries in sequence, terms that only grow.
+ * Raft never throws on network input. So everything the other files assume is checked here, once: integers are in
+ * range, entries are in sequence, and terms never decrease.
  */
 import { isCount, NO_NODE } from "../base/ids.js";
 import { flawOf, fromConfState } from "./configuration.js";
 import type { Message, MessageType } from "./types.js";
 
-/** Types that may not carry term 0 from another member: they speak for a term. */
-const TERMED: ReadonlySet<MessageType> = new Set([
+/** Message types that belong to a term, and so may not carry term 0 when they come from another member. */
+const TYPES_WITH_TERM: ReadonlySet<MessageType> = new Set([
   "MsgApp",
   "MsgAppResp",
   "MsgVote",
@@ -36,10 +36,10 @@ export function malformed(m: Message): string | null {
   const counts = [m.from, m.to, m.term, m.logTerm, m.index, m.commit, m.vote, m.rejectHint];
   if (!counts.every(isCount))
     return `${m.type} from ${m.from}: a number is not a count (${counts.join(", ")})`;
-  if (m.from === NO_NODE) return `${m.type} comes from nobody`;
+  if (m.from === NO_NODE) return `${m.type} has no sender`;
   if (m.term > MAX_TERM || m.index > MAX_TERM)
-    return `${m.type} from ${m.from}: term ${m.term} or index ${m.index} is too large to be true`;
-  if (TERMED.has(m.type) && m.term === 0) return `${m.type} from ${m.from} has no term`;
+    return `${m.type} from ${m.from}: term ${m.term} or index ${m.index} is implausibly large`;
+  if (TYPES_WITH_TERM.has(m.type) && m.term === 0) return `${m.type} from ${m.from} has no term`;
   if (m.type === "MsgProp") return m.entries.length === 0 ? `MsgProp from ${m.from} proposes nothing` : null;
   if (m.type === "MsgApp") return malformedRun(m);
   if (m.type === "MsgSnap") return malformedSnapshot(m);

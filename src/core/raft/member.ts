@@ -1,13 +1,13 @@
 /**
  * One member's whole mutable state, its roles, and the outbox.
  *
- * Everything that changes lives here and in the log, tracker and read queue that hang from it; what happens
- * on which message is in `step.ts` and the files that it calls. Two outboxes carry the order on which
- * safety rests: `messages` may leave at once, `messagesAfterAppend` only when everything written so far is
- * durable, because they promise it (votes and acknowledgements; paper, section 5.1).
+ * Everything that changes lives here and in the log, tracker and read queue that it owns; message handling is in
+ * `step.ts` and the files that it calls. Two outboxes encode the ordering that safety depends on: `messages` may leave
+ * at once, `messagesAfterAppend` only when everything written so far is durable, because they promise it (votes and
+ * acknowledgements; paper, section 5.1).
  *
- * Invariants, asserted after each input, in production too: term, commit and applied never decrease; one
- * vote per term; applied <= commit <= last; match < next; a recovering member is a follower.
+ * Invariants, asserted after each input, in production too: term, commit and applied never decrease; one vote per term;
+ * applied <= commit <= last; match < next; a recovering member is a follower.
  */
 import { assert } from "../base/assert.js";
 import { type LogIndex, logIndex, NO_NODE, type NodeId, type Term } from "../base/ids.js";
@@ -55,23 +55,26 @@ export class Member {
   randomizedElectionTimeout = 0;
   /**
    * Unit: ticks, counted down. A voter that was restarted has forgotten which leader it just supported, and that leader
-   * may hold a lease on the strength of it: it gives no vote for an election timeout, as if it had heard that leader
-   * when it started. It costs nothing, since a campaign waits as long.
+   * may hold a lease based on that. So it grants no vote for an election timeout, as if it had heard from that leader
+   * when it started. It costs nothing, since a campaign waits just as long.
    */
   noVoteTicks = 0;
-  /** The caller's storage has not answered for longer than an election timeout: what is written now may never be. */
+  /**
+   * The caller's storage has not answered for longer than an election timeout: what is written now may never become
+   * durable.
+   */
   storageStalled = false;
   /** Whether this member should lead rather than others: `yes` draws short election timeouts, `no` long ones. */
   preferred: "yes" | "no" | "equal" = "equal";
   /**
-   * No change of the configuration past this index is in the log, as far as this leader knows; while it is not
-   * applied no other is let in (dissertation, section 4.1). A new leader takes its last index: what is in its log it
-   * has not looked at.
+   * As far as this leader knows, the log has no configuration change past this index. Until it is applied, no other
+   * change is accepted (dissertation, section 4.1). A new leader uses its last index, because it has not inspected its
+   * log.
    */
   pendingConfIndex: LogIndex = ZERO_INDEX;
-  /** What a peer that needs more than the log holds can be sent: the state machine as last applied. */
+  /** The snapshot for peers that need more than the log holds: the state machine as last applied. */
   snapshot: Snapshot | null = null;
-  /** Whom the leader is handing over to. */
+  /** The target of the leadership transfer in progress. */
   leadTransferee: NodeId = NO_NODE;
   /** Unit: bytes proposed in this leadership and not yet applied. */
   uncommittedBytes = 0;
@@ -89,13 +92,13 @@ export class Member {
   messagesAfterAppend: Message[] = [];
 
   recovering: Recovering | null;
-  /** Up to here an append of the current term was found to match the log. */
+  /** The index up to which an append of the current term was found to match the log. */
   verifiedIndex: LogIndex = ZERO_INDEX;
   anomalyCount = 0;
   lastAnomaly: string | null = null;
 
   readonly #random: RandomState;
-  /** The stored commit index; it stays in the hard state while a recovering member learns it anew. */
+  /** The stored commit index; it stays in the hard state while a recovering member relearns it. */
   readonly #storedCommit: LogIndex;
   #checked: { term: Term; vote: NodeId; commit: LogIndex; applied: LogIndex };
 
@@ -132,7 +135,7 @@ export class Member {
       (entries.at(-1)?.term ?? 0) <= this.term,
       () => `restored term ${this.term} is before that of the last entry, ${entries.at(-1)?.term}`,
     );
-    // A snapshot may have become durable before the commit index that it rests on.
+    // A snapshot may have become durable before the commit index that it depends on.
     const commit = this.recovering === null ? Math.max(hardState.commit, applied) : applied;
     this.log.commitTo(logIndex(commit));
     if (applied > this.log.applied) this.log.appliedTo(applied, 0);
@@ -144,15 +147,15 @@ export class Member {
     };
     this.becomeFollower(this.term, NO_NODE);
     this.leaveRecoveryWhenCovered();
-    // One that was never in any term supported nobody.
+    // A member that has never been in any term has supported no leader.
     if (settings.checkQuorum && hardState.term > 0) this.noVoteTicks = settings.electionTick;
   }
 
   // ---- What is stored, what is reported.
 
   hardState(): HardState {
-    // Who is recovering, or was a moment ago, does not believe the stored commit index, nor is it unlearnt: on disk
-    // it never decreases.
+    // A member that is or was just recovering does not trust the stored commit index, but keeps it: on disk it never
+    // decreases.
     const commit = logIndex(Math.max(this.log.committed, this.#storedCommit));
     return { term: this.term, vote: this.vote, commit };
   }
@@ -169,7 +172,7 @@ export class Member {
     this.state = "StateFollower";
   }
 
-  /** Asks first, changes neither term nor vote. */
+  /** Starts a pre-vote, which changes neither term nor vote. */
   becomePreCandidate(): void {
     assert(this.state !== "StateLeader", "a leader cannot become a pre-candidate");
     this.tracker.resetVotes();
@@ -201,7 +204,7 @@ export class Member {
   }
 
   /**
-   * True when this member may stand for election: it votes, has lost nothing, its state is not about to be replaced by
+   * True when this member may campaign: it votes, has lost nothing, its state is not about to be replaced by
    * a snapshot, and its storage answers.
    */
   get promotable(): boolean {
@@ -225,14 +228,14 @@ export class Member {
     this.appendsDue = false;
     this.tracker.resetVotes();
     this.tracker.resetProgress(this.id, this.log.lastIndex);
-    // Reads that wait are dropped: a leader that is none any more must not answer them.
+    // Pending reads are dropped: a former leader must not answer them.
     const { readOnlyOption, electionTick, maxClockDrift } = this.settings;
     this.reads = new ReadIndexQueue();
     this.lease = readOnlyOption === "lease-based" ? new Lease(electionTick, maxClockDrift) : null;
     this.earlyReads = [];
   }
 
-  /** From [electionTick, 2 * electionTick - 1]; the preferred draw from its first half, the others from the second. */
+  /** From [electionTick, 2 * electionTick - 1]; preferred members draw from the first half, others from the second. */
   #drawElectionTimeout(): number {
     const { electionTick } = this.settings;
     if (this.preferred === "equal") return electionTick + nextBelow(this.#random, electionTick);
@@ -244,10 +247,7 @@ export class Member {
 
   // ---- Outbox.
 
-  /**
-   * Queues a message. Votes carry their own term; proposals and reads carry none, so that they may be
-   * passed on.
-   */
+  /** Queues a message. Votes carry their own term; proposals and reads carry none, so that they may be forwarded. */
   send(outgoing: Outgoing): void {
     const termless = outgoing.type === "MsgProp" || outgoing.type === "MsgReadIndex";
     const queued = message({
@@ -265,7 +265,7 @@ export class Member {
     this.messages.push(queued);
   }
 
-  /** Acknowledges or rejects an append; says so when it comes from a member that lost log. */
+  /** Acknowledges or rejects an append, flagging whether this member is recovering lost log entries. */
   sendAppResp(fields: Omit<Outgoing, "type">): void {
     this.send({ ...fields, type: "MsgAppResp", recovering: this.recovering !== null });
   }
@@ -273,8 +273,8 @@ export class Member {
   // ---- The leader's own log.
 
   /**
-   * Whether the bound on what is uncommitted lets so many bytes in. One proposal of any size is let through when
-   * nothing else waits, and empty ones always: a new leader's first entry must not fail.
+   * Whether the limit on uncommitted data allows this many more bytes. A proposal of any size is allowed when nothing
+   * else is pending, and empty ones always are: a new leader's first entry must not fail.
    */
   hasRoomFor(bytes: number): boolean {
     const { maxUncommittedSize } = this.settings;
@@ -282,9 +282,9 @@ export class Member {
   }
 
   /**
-   * Appends proposals to the leader's log; false when the bound on what is uncommitted refuses them. The
-   * leader counts its own copy like any other, when it is durable: the acknowledgement to itself waits
-   * behind the write (etcd #14370 counted it at once).
+   * Appends proposals to the leader's log; false when the limit on uncommitted data refuses them. The leader counts its
+   * own copy like any other, when it is durable: the acknowledgement to itself waits behind the write (etcd #14370
+   * counted it at once).
    */
   appendEntries(proposals: readonly Pick<Entry, "type" | "data">[]): boolean {
     const { lastIndex } = this.log;
@@ -309,11 +309,11 @@ export class Member {
     return this.log.term(this.log.committed) === this.term;
   }
 
-  // ---- Trouble.
+  // ---- Anomalies.
 
   /**
-   * Notes a message that no correct member of this cluster could have sent. It is dropped; the operator is
-   * warned with this text.
+   * Records a message that no correct member of this cluster could have sent. It is dropped; the operator is warned
+   * with this text.
    */
   noteAnomaly(what: string): void {
     this.anomalyCount++;
@@ -329,7 +329,7 @@ export class Member {
     this.randomizedElectionTimeout = ticks;
   }
 
-  /** Asserts the local invariants against the last time that it was called. */
+  /** Asserts the local invariants against the state at the previous call. */
   check(): void {
     const before = this.#checked;
     const { committed, applied, applying, lastIndex } = this.log;

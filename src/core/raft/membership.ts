@@ -5,11 +5,11 @@
  * safe (etcd #7625):
  *  1. A leader lets a change into the log only when it has applied every change before it (`admitChanges`), those that
  *     its log held at its election included (`pendingConfIndex`).
- *  2. Whoever stores a change therefore knows, from the same append, that the one before is committed, and the commit
- *     index is on disk no later than the change.
- *  3. Who knows of a committed change that it has not applied does not stand for election (election.ts).
- * So a candidate that can win is one change behind at most. Neighbouring configurations differ by one voter or are
- * joint, so that their majorities meet.
+ *  2. A member that stores a change therefore knows, from the same append, that the one before is committed, and the
+ *     commit index is on disk no later than the change.
+ *  3. A member that knows of a committed change that it has not applied does not campaign (election.ts). So a candidate
+ *     that can win is one change behind at most. Neighbouring configurations differ by one voter or are joint, so that
+ *     their majorities overlap.
  */
 import { NO_NODE } from "../base/ids.js";
 import { changed, decodeConfChange, isConfChange } from "./conf-change.js";
@@ -23,8 +23,8 @@ import type { Entry } from "./types.js";
 type Proposal = Pick<Entry, "type" | "data">;
 
 /**
- * The proposals as they may enter the log: a change of the configuration that may not be made now is replaced by
- * an empty entry, so that whoever proposed it with others sees those committed (etcd's way). At most one is let in.
+ * Filters proposals for the log. A configuration change that is not allowed now is replaced by an empty entry, so that
+ * the proposals sent with it are still committed (as in etcd). At most one change is admitted.
  */
 export function admitChanges(r: Member, proposals: readonly Proposal[]): readonly Proposal[] {
   let pending = r.pendingConfIndex > r.log.applied;
@@ -52,8 +52,8 @@ export function changeRefusal(r: Member, proposal: Proposal, pending: boolean): 
 }
 
 /**
- * The configuration of `entry`, which was just applied, takes effect. A change that cannot be made is noted and
- * left out; since the configuration is a function of the log, every member leaves it out.
+ * The configuration of `entry`, which was just applied, takes effect. A change that cannot be made is recorded as an
+ * anomaly and skipped; since the configuration is a function of the log, every member skips it.
  */
 export function applyChange(r: Member, entry: Pick<Entry, "type" | "data">): void {
   const cc = decodeConfChange(entry);
@@ -70,22 +70,22 @@ export function switchConfiguration(r: Member, config: Configuration): void {
   r.tracker.switchTo(config, r.log.lastIndex);
   if (r.state !== "StateLeader") return;
   if (!r.tracker.isVoter(r.id)) {
-    // This leader votes no more. It steps down now if the caller wants that; else it leads until the next election, and
-    // takes no proposals.
+    // This leader is no longer a voter. It steps down now if configured to; otherwise it leads until the next election
+    // and accepts no proposals.
     if (r.settings.stepDownOnRemoval) r.becomeFollower(r.term, NO_NODE);
     return;
   }
   // Fewer voters may suffice for what is in the log already (etcd 2902537).
   if (maybeCommit(r)) broadcastAppend(r);
   else for (const id of r.tracker.ids) if (id !== r.id) maybeSendAppend(r, id, false);
-  // And for a read that waits: whoever has answered by now does not answer that heartbeat again.
+  // The same goes for pending reads: members that have already answered will not answer that heartbeat again.
   for (const read of r.reads.takeConfirmed(config)) answerRead(r, read);
   if (r.leadTransferee !== NO_NODE && !r.tracker.isVoter(r.leadTransferee)) r.leadTransferee = NO_NODE;
 }
 
 /**
- * The leader leaves a joint configuration by itself, once its entry is applied and no change is under way (etcd
- * bd3c759 proposed it again and again). A new leader takes it up when it has applied its predecessor's entries.
+ * The leader leaves a joint configuration automatically, once its entry is applied and no change is under way (etcd
+ * bd3c759 proposed it again and again). A new leader does so once it has applied its predecessor's entries.
  */
 export function leaveJointIfDue(r: Member): void {
   if (r.state !== "StateLeader" || !r.tracker.config.autoLeave) return;

@@ -1,5 +1,5 @@
 /**
- * Making messages, and telling their kinds apart.
+ * Constructing and classifying messages.
  */
 import { type LogIndex, logIndex, NO_NODE, type NodeId, type Term, term } from "../base/ids.js";
 import {
@@ -17,13 +17,12 @@ const NO_ENTRIES: readonly Entry[] = [];
 const NO_MESSAGES: readonly Message[] = [];
 
 /**
- * The mark in a vote request's `context` of a campaign that its leader asked for; it overrides leader
- * stickiness.
+ * The marker in a vote request's `context` for a campaign that the leader requested. It overrides leader stickiness.
  */
 const CAMPAIGN_TRANSFER = "CampaignTransfer";
 const CAMPAIGN_TRANSFER_BYTES = Uint8Array.from(CAMPAIGN_TRANSFER, (ch) => ch.charCodeAt(0));
 
-/** A message with every field that is not given at zero. */
+/** A message whose unspecified fields are zero. */
 export function message(
   fields: Partial<Message> & { readonly type: MessageType; readonly from: NodeId; readonly to: NodeId },
 ): Message {
@@ -44,12 +43,12 @@ export function message(
   };
 }
 
-/** The mark of a campaign that the leader asked for. */
+/** The marker for a campaign that the leader asked for. */
 export function campaignTransferContext(): Uint8Array {
   return CAMPAIGN_TRANSFER_BYTES.slice();
 }
 
-/** True when a vote request carries that mark. */
+/** True when a vote request carries that marker. */
 export function isCampaignTransfer(m: Message): boolean {
   const { context } = m;
   return (
@@ -58,13 +57,13 @@ export function isCampaignTransfer(m: Message): boolean {
   );
 }
 
-/** True for the two targets (and senders) that stand for this member's own disk and state machine. */
+/** True for the two targets (and senders) that represent this member's own disk and state machine. */
 function isLocalTarget(id: NodeId): boolean {
   return id === LOCAL_APPEND_THREAD || id === LOCAL_APPLY_THREAD;
 }
 
 const STORAGE_RESPONSES: ReadonlySet<MessageType> = new Set(["MsgStorageAppendResp", "MsgStorageApplyResp"]);
-const STORAGE_ORDERS: ReadonlySet<MessageType> = new Set(["MsgStorageAppend", "MsgStorageApply"]);
+const STORAGE_REQUESTS: ReadonlySet<MessageType> = new Set(["MsgStorageAppend", "MsgStorageApply"]);
 const RESPONSES: ReadonlySet<MessageType> = new Set([
   "MsgAppResp",
   "MsgVoteResp",
@@ -72,7 +71,7 @@ const RESPONSES: ReadonlySet<MessageType> = new Set([
   "MsgHeartbeatResp",
   "MsgReadIndexResp",
 ]);
-/** True for answers, which only a known peer may give. */
+/** True for responses, which only a known peer may send. */
 export function isResponse(type: MessageType): boolean {
   return RESPONSES.has(type);
 }
@@ -94,10 +93,10 @@ export function isToSelf(type: MessageType): boolean {
 }
 
 /**
- * True for a storage message that does not come from this member's own storage (an order is never for us to
- * take).
+ * True for a storage message that does not come from this member's own storage (storage requests are never addressed to
+ * Raft).
  */
 export function isStrayStorageMessage(m: Message): boolean {
-  if (STORAGE_ORDERS.has(m.type)) return true;
+  if (STORAGE_REQUESTS.has(m.type)) return true;
   return STORAGE_RESPONSES.has(m.type) !== isLocalTarget(m.from);
 }

@@ -1,12 +1,12 @@
 /**
  * What a leader knows about one member's log, and what it sends to that member next.
  *
- * Probe: the place where the logs part is unknown; one append at a time, until one is acknowledged.
- * Replicate: it is known; appends are pipelined and `next` runs ahead of `match`, within the inflight
- * window. Snapshot: the peer needs what the log no longer holds; a snapshot is on its way, and nothing else is
- * sent. Transitions follow etcd's tracker.
+ * Probe: the point where the logs diverge is unknown; one append at a time, until one is acknowledged.
+ * Replicate: it is known; appends are pipelined and `next` runs ahead of `match`, within the inflight window. Snapshot:
+ * the peer needs what the log no longer holds; a snapshot is on its way, and nothing else is sent. Transitions follow
+ * etcd's tracker.
  *
- * Invariants: match < next. `match` only grows within a leadership, but for one case, `resetAfterLoss`.
+ * Invariants: match < next. `match` only grows within a leadership, except in `resetAfterLoss`.
  */
 import { type LogIndex, logIndex } from "../base/ids.js";
 import { Inflights } from "./inflights.js";
@@ -21,15 +21,15 @@ export class Progress {
   state: ProgressStateType = "StateProbe";
   /** Highest commit index sent; what is already on its way need not be sent again. */
   sentCommit: LogIndex = ZERO_INDEX;
-  /** A probe, or the append that filled the window, is out: wait for an answer or a heartbeat's. */
+  /** A probe, or the append that filled the window, is in flight: wait for its response or a heartbeat response. */
   flowPaused = false;
   /** StateSnapshot: the index of the snapshot on its way; else 0. */
   pendingSnapshot: LogIndex = ZERO_INDEX;
   /** Heard from since the last check of the quorum. */
   recentActive = false;
-  /** Heard from in the span before the last check, too: just after a check nobody can have answered yet. */
+  /** Heard from in the interval before the last check. Needed because right after a check nobody has answered yet. */
   formerlyActive = false;
-  /** The peer said last that it lost durable log and rebuilds it. */
+  /** The peer last reported that it lost durable log entries and is rebuilding them. */
   recovering = false;
   isLearner: boolean;
   readonly inflights: Inflights;
@@ -59,7 +59,7 @@ export class Progress {
     this.inflights.reset();
   }
 
-  /** After a snapshot the peer is probed behind it: if it did not arrive, the answer says so. */
+  /** After a snapshot the peer is probed just after it: if it did not arrive, the answer says so. */
   becomeProbe(): void {
     const { pendingSnapshot } = this;
     this.#reset("StateProbe");
@@ -99,14 +99,14 @@ export class Progress {
   }
 
   /**
-   * True when sending commit index `index` could move the peer's: it is news, and it was not already sent
-   * up to the end of its log.
+   * True if sending commit index `index` could advance the peer's: it is new, and the commit index already sent does
+   * not reach the end of the peer's log.
    */
   canBumpCommit(index: LogIndex): boolean {
     return index > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** An acknowledgement of `index`; false when it says nothing new (late or doubled). */
+  /** An acknowledgement of `index`; false when it says nothing new (late or duplicated). */
   maybeUpdate(index: LogIndex): boolean {
     if (index <= this.match) return false;
     this.match = index;
@@ -133,14 +133,13 @@ export class Progress {
   }
 
   /**
-   * The peer lost durable log and says so (`recovering`): forget what it acknowledged and probe again after
-   * `hint`.
+   * The peer lost durable log and says so (`recovering`): forget what it acknowledged and probe again after `hint`.
    *
-   * `match` goes to 0, not to the hint: what is left of its log may be an older state, with entries that
-   * were overwritten since, so nothing of it is known to agree before it answers a probe. Why this cannot
-   * undo a commit: the commit index itself stays (it never decreases), only what is counted from now on
-   * shrinks. Entries already committed with this peer's lost copy are safe because the peer gives no vote
-   * until it holds them again; `recovery.ts` has the argument.
+   * `match` goes to 0, not to the hint: what is left of its log may be an older state, with entries that were
+   * overwritten since, so none of it is known to agree before it answers a probe. Why this cannot undo a commit: the
+   * commit index itself stays (it never decreases), only what is counted from now on shrinks. Entries already committed
+   * with this peer's lost copy are safe because the peer grants no vote until it holds them again; `recovery.ts` has
+   * the argument.
    */
   resetAfterLoss(hint: LogIndex): void {
     this.#reset("StateProbe");

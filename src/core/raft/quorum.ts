@@ -1,12 +1,11 @@
 /**
- * Quorum arithmetic, for a majority and for a joint configuration (paper, section 6; dissertation, section
- * 4.3).
+ * Quorum arithmetic, for a majority and for a joint configuration (paper, section 6; dissertation, section 4.3).
  *
- * A joint configuration has two halves, and whatever is decided is decided by a majority of each; a plain
- * one has an empty second half. The empty majority agrees to everything, so that it is the neutral element
- * of joining. Kept apart from all state, and as plain as can be: off-by-one errors in this arithmetic have
- * cost others their data (hashicorp 163a55f, openraft #1802), therefore the index is found by sorting a
- * fresh array each time, never by an incremental scan.
+ * A joint configuration has two halves, and whatever is decided is decided by a majority of each; a plain one has an
+ * empty second half. The empty majority agrees to everything, so that it is the neutral element of joining. Kept apart
+ * from all state, and as simple as possible: off-by-one errors in this arithmetic have cost others their data
+ * (hashicorp 163a55f, openraft #1802), so the index is found by sorting a fresh array each time, never by an
+ * incremental scan.
  */
 import type { LogIndex, NodeId } from "../base/ids.js";
 
@@ -37,7 +36,7 @@ export function jointCommitted(config: JointConfig, acked: (id: NodeId) => LogIn
   return Math.min(majorityCommitted(config.incoming, acked), majorityCommitted(config.outgoing, acked));
 }
 
-/** What `votes` (absent: not heard yet) mean to a majority of `voters`; no voters agree to everything. */
+/** What `votes` (absent: not heard yet) mean to a majority of `voters`; an empty set of voters agrees to everything. */
 export function majorityVote(voters: readonly NodeId[], votes: ReadonlyMap<NodeId, boolean>): VoteResult {
   if (voters.length === 0) return "VoteWon";
   const quorum = Math.floor(voters.length / 2) + 1;

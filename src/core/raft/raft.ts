@@ -1,15 +1,15 @@
 /**
- * Raft (Ongaro and Ousterhout 2014; Ongaro's dissertation) over opaque bytes, in the shape of etcd's RawNode. The rest
- * of the program uses this file and types.ts alone.
+ * Raft (Ongaro and Ousterhout 2014; Ongaro's dissertation) over opaque bytes, modelled on etcd's RawNode. The rest of
+ * the program uses this file and types.ts alone.
  *
- * Synchronous and pure: ticks and messages in, `Ready` out, no I/O, no clock, no promise. The caller writes
- * what `Ready` says, sends what it says, applies what it says, and in that order; with asynchronous storage
- * writes the order is data (types.ts), and several writes may be under way while the leader already sends
- * its appends. Equal seeds and inputs give equal outputs.
+ * Synchronous and pure: ticks and messages in, `Ready` out, no I/O, no clock, no promise. The caller writes what
+ * `Ready` says, sends what it says, applies what it says, and in that order; with asynchronous storage writes the order
+ * is data (types.ts), and several writes may be under way while the leader already sends its appends. Equal seeds and
+ * inputs give equal outputs.
  *
- * Where to read on: types.ts (the data) → member.ts (all that a member is) → step.ts (one message in) → election,
- * replication, snapshot, membership, reads (what happens then) → ready.ts (what comes out); log, unstable, progress,
- * tracker, quorum and configuration are the leaves.
+ * Reading order: types.ts (the data) → member.ts (a member's state) → step.ts (one message in) → election, replication,
+ * snapshot, membership, reads (what happens then) → ready.ts (what comes out); log, unstable, progress, tracker, quorum
+ * and configuration are the leaves.
  */
 
 import { assert } from "../base/assert.js";
@@ -62,10 +62,7 @@ export type {
 } from "./types.js";
 export { decodeConfChange, encodeConfChange, isConfChange, LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD, message };
 
-/**
- * What became of a proposal. Accepted is not committed: it may still be overwritten by another leader's
- * entry.
- */
+/** The result of a proposal. Accepted is not committed: it may still be overwritten by another leader's entry. */
 export type ProposeResult =
   | { readonly kind: "accepted"; readonly index: LogIndex; readonly term: Term }
   | {
@@ -75,7 +72,7 @@ export type ProposeResult =
       readonly lead: NodeId;
     };
 
-/** What became of a proposed change of the configuration; `change_pending` and `invalid_change` changed nothing. */
+/** The result of a proposed configuration change; `change_pending` and `invalid_change` changed nothing. */
 export type ProposeChangeResult =
   | Exclude<ProposeResult, { readonly kind: "refused" }>
   | {
@@ -85,7 +82,7 @@ export type ProposeChangeResult =
         | "change_pending"
         | "invalid_change";
       readonly lead: NodeId;
-      /** One sentence for people. */
+      /** One human-readable sentence. */
       readonly reason: string;
     };
 
@@ -111,8 +108,8 @@ export class RawNode {
   }
 
   /**
-   * A message from a peer, or from this member's own storage. Never throws on stale, doubled, foreign or
-   * malformed ones.
+   * A message from a peer, or from this member's own storage. Never throws on stale, duplicate, foreign or malformed
+   * ones.
    */
   step(m: Message): StepOutcome {
     const outcome = step(this.#member, m);
@@ -120,7 +117,7 @@ export class RawNode {
     return outcome;
   }
 
-  /** Stands for election now, as if the election timer had run out. */
+  /** Campaigns now, as if the election timer had run out. */
   campaign(): void {
     tryCampaign(this.#member, this.#member.settings.preVote ? "pre-election" : "election");
     this.#member.check();
@@ -134,7 +131,7 @@ export class RawNode {
       : this.#propose({ type: "EntryNormal", data: data.slice() });
   }
 
-  /** What `propose` would answer now for so many bytes, or fewer; changes nothing. */
+  /** What `propose` would return now for at most this many bytes. Has no side effects. */
   checkProposal(bytes: number): ProposeResult {
     const r = this.#member;
     const { lead } = r;
@@ -149,9 +146,9 @@ export class RawNode {
   }
 
   /**
-   * Proposes a change of the configuration. It takes effect when its entry is applied: the caller then says so by
+   * Proposes a configuration change. It takes effect when its entry is applied: the caller then reports that with
    * `applyConfChange`. Refused, with nothing done, while another change is not applied and for changes that do not fit
-   * the configuration in force.
+   * the current configuration.
    */
   proposeConfChange(change: ConfChange, type: "EntryConfChange" | "EntryConfChangeV2"): ProposeChangeResult {
     const r = this.#member;
@@ -170,7 +167,7 @@ export class RawNode {
       return { kind: "refused", code: "transferring", lead: r.leadTransferee, reason: why };
     }
     const result = this.#propose(proposal);
-    return result.kind === "accepted" ? result : { ...result, reason: "too much is not committed yet" };
+    return result.kind === "accepted" ? result : { ...result, reason: "too much data is uncommitted" };
   }
 
   #propose(proposal: Pick<Entry, "type" | "data">): ProposeResult {
@@ -183,9 +180,9 @@ export class RawNode {
   }
 
   /**
-   * The caller has applied `entry`, a change of the configuration: it takes effect. Order: for every such entry of
-   * `committedEntries`, before the answer to their MsgStorageApply (or `advance`). A change that the caller refused is
-   * not passed on to here, by every member alike. Returns the configuration in force.
+   * The caller has applied `entry`, a configuration change, which now takes effect. Order: for every such entry of
+   * `committedEntries`, before the answer to their MsgStorageApply (or `advance`). A change that the caller refused
+   * must be withheld on every member alike. Returns the configuration in force.
    */
   applyConfChange(entry: Pick<Entry, "type" | "data">): ConfState {
     applyChange(this.#member, entry);
@@ -194,8 +191,8 @@ export class RawNode {
   }
 
   /**
-   * What a peer that has fallen behind the log can be sent from now on: the state after an applied entry. Cheap; call
-   * it whenever the state moved. Order: after the entries up to `snapshot.index` were applied.
+   * Sets the snapshot for peers that have fallen behind the log: the state after an applied entry. Cheap; call it
+   * whenever the state changes. Order: after the entries up to `snapshot.index` were applied.
    */
   setSnapshot(snapshot: Snapshot): void {
     const { applying } = this.#member.log;
@@ -206,15 +203,15 @@ export class RawNode {
     this.#member.snapshot = snapshot;
   }
 
-  /** Drops the log up to `index`, which is applied and which a durable snapshot stands for. */
+  /** Drops the log up to `index`, which is applied and covered by a durable snapshot. */
   compact(index: LogIndex): void {
     this.#member.log.compact(index);
     this.#member.check();
   }
 
   /**
-   * What became of the MsgSnap that was to be sent to `id`: given to it whole (`ok`; it may still refuse it), or not.
-   * Until this is said, or the peer acknowledges it, nothing else is sent to it.
+   * Reports whether the MsgSnap for `id` was fully delivered (`ok`; the peer may still refuse it). Nothing else is sent
+   * to the peer until this is called or the peer acknowledges the snapshot.
    */
   reportSnapshot(id: NodeId, ok: boolean): void {
     const { id: to } = this.#member;
@@ -222,9 +219,8 @@ export class RawNode {
   }
 
   /**
-   * Asks from which applied index on the state may be read for `context` (copied). The answer is a
-   * `ReadState` of a later Ready; there is none when there is no leader or it changes, so the caller keeps
-   * a timeout and asks again.
+   * Requests the applied index from which the state may be read for `context` (copied). The answer is a `ReadState` of
+   * a later Ready; there is none when there is no leader or it changes, so the caller keeps a timeout and asks again.
    */
   readIndex(context: Uint8Array): void {
     const { id } = this.#member;
@@ -232,15 +228,15 @@ export class RawNode {
   }
 
   /**
-   * Asks the leader (this member, or the one that it follows) to hand over to `to`. May fail in silence;
-   * see `status().leadTransferee`.
+   * Asks the leader (this member, or the one that it follows) to hand over to `to`. May fail silently; see
+   * `status().leadTransferee`.
    */
   transferLeader(to: NodeId): void {
     this.step(message({ type: "MsgTransferLeader", from: to, to: this.#member.id }));
   }
 
   /**
-   * The caller's storage has not answered a write for longer than an election timeout, or answers again. While it is
+   * Sets whether a write has been pending in the caller's storage for longer than an election timeout. While it is
    * stalled this member does not campaign, and hands over if it leads. (Its votes and acknowledgements wait for their
    * writes anyway.)
    */
@@ -249,18 +245,18 @@ export class RawNode {
   }
 
   /**
-   * What this member may have promised and lost, when the caller learns it later than at the start; null: nothing. Only
-   * for a member that has been recovering since.
+   * What this member may have promised and lost, when the caller learns it after startup; null: nothing. Only for a
+   * member that has been recovering ever since.
    */
   setRecovering(recovering: Recovering | null): void {
     const r = this.#member;
-    assert(r.recovering !== null, "a member that took part has promised things since");
+    assert(r.recovering !== null, "only a member that is still recovering can update what it lost");
     r.recovering = recovering;
     r.leaveRecoveryWhenCovered();
     r.check();
   }
 
-  /** What is on disk when all that is ready has been written. Its commit index may be past the one that is believed. */
+  /** The hard state on disk once all ready work is written. Its commit index may exceed the trusted one. */
   get hardState(): HardState {
     return this.#member.hardState();
   }
@@ -270,7 +266,7 @@ export class RawNode {
     this.#member.preferred = preferred;
   }
 
-  /** More time passed than was ticked, since the process stood still: the lease for reads held so far is void. */
+  /** Invalidates the read lease, because the process was paused and more time has passed than the ticks show. */
   voidLease(): void {
     this.#member.lease?.void();
   }
@@ -295,8 +291,8 @@ export class RawNode {
   }
 
   /**
-   * Takes out all work that waits. Without asynchronous storage writes, `advance` must follow before the
-   * next call.
+   * Removes and returns all pending work. Without asynchronous storage writes, `advance` must follow before the next
+   * call.
    */
   ready(): Ready {
     sendDueAppends(this.#member);
@@ -306,9 +302,12 @@ export class RawNode {
     return ready;
   }
 
-  /** All of `ready`, the last one, is written, sent and applied. Only without asynchronous storage writes. */
+  /** Reports that the last `ready` is fully written, sent and applied. Only without asynchronous storage writes. */
   advance(ready: Ready): void {
-    assert(!this.#member.settings.asyncStorageWrites, "advance does not go with asynchronous storage writes");
+    assert(
+      !this.#member.settings.asyncStorageWrites,
+      "advance cannot be used with asynchronous storage writes",
+    );
     assert(ready === this.#reported.awaited, "advance is for the last Ready, once");
     this.#reported.awaited = null;
     for (const m of this.#reported.onAdvance.splice(0)) step(this.#member, m);
@@ -339,7 +338,7 @@ export class RawNode {
     return { term, state, lead, anomalyCount, lastAnomaly };
   }
 
-  /** Leader only: a change of the configuration may be in the log and not applied. */
+  /** Leader only: a configuration change may be in the log and not applied. */
   get hasPendingChange(): boolean {
     return this.#member.pendingConfIndex > this.#member.log.applied;
   }
@@ -352,8 +351,8 @@ export class RawNode {
   }
 
   /**
-   * The configuration is these voters and nothing else. For a caller whose log names the first voters in an entry of
-   * its own: to be called when that entry is applied, by every member alike, before any change of the configuration.
+   * Resets the configuration to exactly these voters. For a caller whose log names the first voters in an entry of its
+   * own: to be called when that entry is applied, by every member alike, before any configuration change.
    */
   resetVoters(voters: readonly NodeId[]): ConfState {
     switchConfiguration(this.#member, configurationOf(voters, []));

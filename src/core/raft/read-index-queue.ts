@@ -26,14 +26,14 @@ export class ReadIndexQueue {
   #pending: { readonly sequence: number; readonly read: PendingRead }[] = [];
   readonly #echoed = new Map<NodeId, number>();
 
-  /** Takes in a read; the leader `self` confirms it by itself at once. */
+  /** Adds a read; the leader `self` confirms it for itself immediately. */
   add(read: PendingRead, self: NodeId): void {
     this.#lastSequence++;
     this.#pending.push({ sequence: this.#lastSequence, read });
     this.#echoed.set(self, this.#lastSequence);
   }
 
-  /** The next heartbeat gets a number of its own although no read waits: a lease wants to know which was answered. */
+  /** Gives the next heartbeat its own number even if no read is pending: a lease must know which one was answered. */
   nextSequence(): number {
     return ++this.#lastSequence;
   }
@@ -61,7 +61,7 @@ export class ReadIndexQueue {
     return this.takeConfirmed(config);
   }
 
-  /** Hands out the reads that a quorum of `config` has confirmed; to be asked anew when the quorum is another one. */
+  /** Returns the reads that a quorum of `config` has confirmed. Call it again when the quorum changes. */
   takeConfirmed(config: JointConfig): readonly PendingRead[] {
     const confirmed = jointCommitted(config, (id) => {
       const echoed = this.#echoed.get(id);

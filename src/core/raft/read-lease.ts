@@ -1,27 +1,27 @@
 /**
- * A leader's lease for reads (dissertation, section 6.4.1): while it holds, no other member can have been elected,
- * so a read needs no round of its own.
+ * A leader's lease for reads (dissertation, section 6.4.1): while it holds, no other member can have been elected, so a
+ * read needs no round of its own.
  *
- * A follower that heard a heartbeat gives no vote for an election timeout (check-quorum's stickiness). The leader
- * counts from when it SENT the heartbeat that a quorum has answered, never from the answers: on a slow line the
- * followers' timers have long been running by then. Each heartbeat therefore carries a number, and its echo says
- * which one it answers.
+ * A follower that heard a heartbeat grants no vote for an election timeout (check-quorum's stickiness). The leader
+ * counts from when it SENT the heartbeat that a quorum has answered, never from the answers: on a slow link the
+ * followers' timers have long been running by then. Each heartbeat therefore carries a number, and its echo says which
+ * one it answers.
  *
- * The arithmetic, in ticks: a heartbeat sent after tick s is answered; at the leader's tick t less than t - s + 1
- * tick lengths have passed since, by its own clock. The follower refuses for `electionTick` ticks of its own, of
- * which the first may come at once: at least electionTick - 1 lengths. With rates that differ by the drift d from
- * true time, the lease holds while (t - s + 1) (1 + d) <= (electionTick - 1) (1 - d).
+ * The arithmetic, in ticks: a heartbeat sent after tick s is answered; at the leader's tick t less than t - s + 1 tick
+ * lengths have passed since, by its own clock. The follower refuses for `electionTick` ticks of its own, of which the
+ * first may come at once: at least electionTick - 1 lengths. With rates that differ by the drift d from true time, the
+ * lease holds while (t - s + 1) (1 + d) <= (electionTick - 1) (1 - d).
  *
- * It is void: before the first entry of the term is committed (the caller asks that); after a pause, since the
- * ticks then do not tell the time that passed (`void`); once a hand-over was asked for in this term, because the
- * one who is to take over overrides stickiness, and the message may arrive late (openraft #1747, TiKV #4688); in a
- * new term (a new object). A voter that was restarted gives no vote for an election timeout either, since it has
- * forgotten which leader it supported (`noVoteTicks` in member.ts).
+ * It is void: before the first entry of the term is committed (the caller checks that); after a pause, since the ticks
+ * then do not reflect the time that passed (`void`); once a hand-over was asked for in this term, because the
+ * transferee overrides stickiness, and the message may arrive late (openraft #1747, TiKV #4688); in a new term (a new
+ * object). A voter that was restarted grants no vote for an election timeout either, since it has forgotten which
+ * leader it supported (`noVoteTicks` in member.ts).
  */
 import { type LogIndex, logIndex, type NodeId } from "../base/ids.js";
 import { type JointConfig, jointCommitted } from "./quorum.js";
 
-/** One leadership's lease. Numbers of heartbeats and ticks only grow. */
+/** One leadership's lease. Heartbeat numbers and ticks only grow. */
 export class Lease {
   readonly #maxAgeTicks: number;
   #now = 0;
@@ -54,7 +54,7 @@ export class Lease {
     if (at !== undefined) this.#answered.set(from, Math.max(this.#answered.get(from) ?? 0, at + 1));
   }
 
-  /** Time passed that the ticks do not tell: what was sent before proves nothing any more. */
+  /** More time has passed than the ticks show, so earlier heartbeats no longer prove anything. */
   void(): void {
     this.#sentAt = new Map();
     this.#answered.clear();

@@ -10,7 +10,7 @@ import type { PendingRead } from "./read-index-queue.js";
 import { broadcastHeartbeat } from "./replication.js";
 import type { Message } from "./types.js";
 
-/** A read at the leader, its own or one that a follower passed on. */
+/** A read at the leader, its own or one that a follower forwarded. */
 export function leaderRead(r: Member, m: Message): void {
   if (!r.committedInTerm) {
     r.earlyReads.push(m);
@@ -26,7 +26,7 @@ export function leaderRead(r: Member, m: Message): void {
   broadcastHeartbeat(r);
 }
 
-/** The commit index moved: reads that waited for the first commit of this term go on. */
+/** The commit index advanced: reads that waited for the first commit of this term proceed. */
 export function releaseEarlyReads(r: Member): void {
   if (!r.committedInTerm || r.earlyReads.length === 0) return;
   const early = r.earlyReads;
@@ -34,17 +34,14 @@ export function releaseEarlyReads(r: Member): void {
   for (const m of early) leaderRead(r, m);
 }
 
-/** Hands a confirmed read to who asked. */
+/** Returns a confirmed read to its requester. */
 export function answerRead(r: Member, read: PendingRead): void {
   const { index, context } = read;
   if (read.from === NO_NODE || read.from === r.id) r.readStates.push({ index, context });
   else r.send({ type: "MsgReadIndexResp", to: read.from, index, context });
 }
 
-/**
- * A read at a follower: the leader must answer it; without one it is dropped and the caller's timeout
- * speaks.
- */
+/** A read at a follower: the leader must answer it; without one it is dropped and the caller times out. */
 export function forwardRead(r: Member, m: Message): void {
   if (r.lead === NO_NODE) return;
   r.send({ type: "MsgReadIndex", from: m.from, to: r.lead, context: m.context });

@@ -1,10 +1,9 @@
 /**
  * Gathering a Ready, and the two ways in which its storage work is ordered.
  *
- * Synchronous: the caller persists, then sends everything, then applies, then calls `advance`, upon which
- * the member hears its own answers. Asynchronous: MsgStorageAppend carries the answers that its durability
- * sets free (other members' included), MsgStorageApply likewise; both kinds are processed in order, each on
- * its own.
+ * Synchronous: the caller persists, then sends everything, then applies, then calls `advance`, at which point the
+ * member receives its own responses. Asynchronous: MsgStorageAppend carries the responses to send once it is durable
+ * (other members' included), MsgStorageApply likewise; both kinds are processed in order, each on its own.
  */
 import { assert } from "../base/assert.js";
 import type { Member } from "./member.js";
@@ -20,7 +19,7 @@ import {
   type SoftState,
 } from "./types.js";
 
-/** What the caller was last told, and what the member hears at `advance`. */
+/** What the caller was last told, and what the member receives at `advance`. */
 export interface Reported {
   softState: SoftState;
   hardState: HardState;
@@ -52,7 +51,7 @@ export function hasReady(r: Member, reported: Reported): boolean {
   );
 }
 
-/** Everything to do, without taking it out. */
+/** All pending work, without removing it. */
 export function buildReady(r: Member, reported: Reported): Ready {
   const { asyncStorageWrites } = r.settings;
   const hardState = r.hardState();
@@ -60,13 +59,16 @@ export function buildReady(r: Member, reported: Reported): Ready {
   const snapshot = r.log.nextSnapshot();
   const entries = r.log.nextUnstable();
   const committedEntries = r.log.nextCommitted(!asyncStorageWrites);
-  const hardStateNews = sameHardState(hardState, reported.hardState) ? null : hardState;
+  const changedHardState = sameHardState(hardState, reported.hardState) ? null : hardState;
   const messages = asyncStorageWrites
-    ? [...r.messages, ...storageOrders(r, { hardState: hardStateNews, snapshot, entries }, committedEntries)]
+    ? [
+        ...r.messages,
+        ...storageRequests(r, { hardState: changedHardState, snapshot, entries }, committedEntries),
+      ]
     : [...r.messages, ...r.messagesAfterAppend.filter((m) => m.to !== r.id)];
   return {
     softState: sameSoftState(softState, reported.softState) ? null : softState,
-    hardState: hardStateNews,
+    hardState: changedHardState,
     readStates: r.readStates,
     snapshot,
     entries,
@@ -79,7 +81,7 @@ export function buildReady(r: Member, reported: Reported): Ready {
   };
 }
 
-function storageOrders(
+function storageRequests(
   r: Member,
   write: {
     readonly hardState: HardState | null;
@@ -100,8 +102,8 @@ function storageOrders(
         snapshot,
         // No hard state to write: all three stay 0.
         ...(hardState ?? {}),
-        // The own acknowledgements go first, so that they find their entries before those move to the
-        // stable part.
+        // This member's own acknowledgements go first, so that they find their entries before those move to the stable
+        // part.
         responses: [...r.messagesAfterAppend, ...appendDone(r)],
       }),
     );
@@ -121,11 +123,10 @@ function storageOrders(
 }
 
 /**
- * What storage will say when this write and all before it are durable. It names the log's last entry by
- * term and index, and the term of now: if the term has changed when it arrives it is dropped, since a later
- * leader may have overwritten those entries by others that are not durable. It is attached to each write
- * while anything is unconfirmed, not only to those with entries: the one before may be dropped for that
- * reason.
+ * The response from storage when this write and all before it are durable. It names the log's last entry by term and
+ * index, and the current term: if the term has changed when it arrives it is dropped, since a later leader may have
+ * overwritten those entries with others that are not durable. It is attached to each write while anything is
+ * unconfirmed, not only to those with entries: the one before may be dropped for that reason.
  */
 function appendDone(r: Member): readonly Message[] {
   const { pendingSnapshot: snapshot, hasUnstable } = r.log;
@@ -147,7 +148,7 @@ function applyDone(r: Member, entries: readonly Entry[]): Message {
   return message({ type: "MsgStorageApplyResp", from: LOCAL_APPLY_THREAD, to: r.id, entries });
 }
 
-/** Takes out what `ready` holds. */
+/** Removes the work in `ready` from the pending work. */
 export function acceptReady(r: Member, reported: Reported, ready: Ready): void {
   if (ready.softState !== null) reported.softState = ready.softState;
   if (ready.hardState !== null) reported.hardState = ready.hardState;

@@ -1,9 +1,9 @@
 /**
  * The leader's side of log replication (paper, section 5.3) and the commit rule (section 5.4.2).
  *
- * Appends are pipelined to peers whose log is known to match and sent one at a time to the others. Commit
- * news rides on appends, and on heartbeats no further than what the peer has acknowledged, since a
- * heartbeat proves nothing about its log.
+ * Appends are pipelined to peers whose log is known to match and sent one at a time to the others. The commit index is
+ * piggybacked on appends, and on heartbeats no further than what the peer has acknowledged, since a heartbeat proves
+ * nothing about its log.
  */
 import { assert } from "../base/assert.js";
 import { type LogIndex, logIndex, type NodeId } from "../base/ids.js";
@@ -41,9 +41,9 @@ export function maybeSendAppend(r: Member, to: NodeId, evenIfEmpty: boolean): bo
 }
 
 /**
- * The peer needs entries that this log no longer holds: it gets the state instead, if there is one to give that
- * reaches far enough and knows the peer as a member (it would be refused otherwise, again and again), and if the
- * peer was heard from (to a silent one it would be sent for nothing). True when it was sent.
+ * The peer needs entries that this log no longer holds, so it is sent a snapshot instead. That requires a snapshot that
+ * is recent enough and lists the peer as a member (or it would be refused repeatedly), and a recently active peer
+ * (sending it to a silent one is wasted effort). Returns true if it was sent.
  */
 function maybeSendSnapshot(r: Member, to: NodeId, progress: Progress): boolean {
   const { snapshot } = r;
@@ -60,7 +60,10 @@ export function broadcastAppend(r: Member): void {
   else for (const id of r.tracker.ids) if (id !== r.id) sendAppend(r, id);
 }
 
-/** What `broadcastAppend` left for the end of the turn: all new entries, and the commit index to whom none are sent. */
+/**
+ * What `broadcastAppend` left for the end of the turn: all new entries, and the commit index to peers that get no
+ * entries.
+ */
 export function sendDueAppends(r: Member): void {
   if (!r.appendsDue) return;
   r.appendsDue = false;
@@ -80,7 +83,7 @@ export function broadcastHeartbeat(r: Member): void {
 
 function sendHeartbeat(r: Member, to: NodeId, context: Uint8Array): void {
   const progress = r.tracker.progress(to);
-  assert(progress !== undefined, () => `heartbeat to ${to}, which is no member`);
+  assert(progress !== undefined, () => `heartbeat to ${to}, which is not a member`);
   // Never past what the peer acknowledged: what follows in its log may be another leader's (etcd
   // sendHeartbeat).
   const commit = logIndex(Math.min(progress.match, r.log.committed));

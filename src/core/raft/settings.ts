@@ -1,7 +1,7 @@
 /**
  * The settings of one member, and what its storage restored.
  *
- * Checked by assertion: a wrong setting is a bug of the caller, since the operator's configuration was checked when it
+ * Checked by assertion: a wrong setting is a bug in the caller, since the operator's configuration was checked when it
  * was read.
  */
 import { assert } from "../base/assert.js";
@@ -18,8 +18,8 @@ export interface RaftStorageState {
   /** The durable log after `base`, without a gap. */
   readonly entries: readonly Entry[];
   /**
-   * The place of the last entry that the log no longer holds; absent for a full log. A snapshot stands for what
-   * is before.
+   * The position of the last entry that the log no longer holds; absent for a full log. A snapshot covers everything
+   * before it.
    */
   readonly base?: EntryId;
   /** The configuration after `applied`; absent: `voters` and `learners` of the settings, at bootstrap. */
@@ -56,7 +56,7 @@ export interface RaftConfig {
   readonly maxInflightBytes?: number;
   /** Unit: bytes of entries handed out and not yet applied. */
   readonly maxCommittedSizePerReady: number;
-  /** Unit: bytes of proposals not yet applied; beyond, proposals are refused. */
+  /** Unit: bytes of proposals not yet applied; beyond this, proposals are refused. */
   readonly maxUncommittedSize: number;
   /**
    * `safe` (default) asks a quorum for each read; `lease-based` answers at once while a lease holds, trusting
@@ -66,19 +66,19 @@ export interface RaftConfig {
   /** Unit: fraction by which the rate of any member's ticks may differ from true time. Default 0.01. */
   readonly maxClockDrift?: number;
   /**
-   * Lets changes of the configuration into the log that the leader knows cannot be applied (a second one before the
-   * first is applied, one that does not fit a joint configuration). For tests only: without that check two leaders can
-   * be elected in one term.
+   * Lets configuration changes into the log that the leader knows cannot be applied (a second one before the first is
+   * applied, one that does not fit a joint configuration). For tests only: without that check two leaders can be
+   * elected in one term.
    */
   readonly disableConfChangeValidation?: boolean;
   /**
-   * The leader sends its appends when `ready` is called, not within each step: what came in between is one append to
-   * each peer instead of many that continue one another. Default false, as in etcd.
+   * The leader sends its appends when `ready` is called, not within each step: entries proposed in between form one
+   * append per peer instead of many consecutive ones. Default false, as in etcd.
    */
   readonly joinAppends?: boolean;
   /**
-   * Whoever is to lead is asked again with each heartbeat of the attempt, since the question may be lost. Default
-   * false, as in etcd.
+   * Resends the transfer request with each heartbeat during a transfer, since it may be lost. Default false, as in
+   * etcd.
    */
   readonly repeatTransfer?: boolean;
   /** A leader that a change removes or demotes steps down at once; else it leads until the next election. */

@@ -3,7 +3,7 @@ import { toConfState } from "./configuration.js";
 import type { Member } from "./member.js";
 import type { ProgressStatus, Status } from "./types.js";
 
-/** `r` as it is now; nothing in it changes later. */
+/** An immutable copy of `r`'s current state. */
 export function statusOf(r: Member): Status {
   return {
     id: r.id,

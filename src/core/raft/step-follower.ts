@@ -32,7 +32,7 @@ export function stepFollower(r: Member, m: Message): StepOutcome {
       if (r.lead !== NO_NODE) r.send({ type: "MsgTransferLeader", from: m.from, to: r.lead });
       return "stepped";
     case "MsgForgetLeader":
-      // With lease reads a leader may be answering on the strength of this very follower's stickiness.
+      // With lease reads a leader may be answering based on this follower's stickiness.
       if (r.settings.readOnlyOption !== "lease-based") r.lead = NO_NODE;
       return "stepped";
     case "MsgTimeoutNow":
@@ -56,7 +56,7 @@ function onLeaderMessage(r: Member, m: Message): void {
   else handleSnapshot(r, m);
 }
 
-/** Takes a leader's append, or answers from where on the logs may differ. */
+/** Handles a leader's append, or replies with where the logs may diverge. */
 export function handleAppend(r: Member, m: Message): void {
   const { committed } = r.log;
   const clash = r.log.committedConflict({ index: m.index, term: m.logTerm }, m.entries);
@@ -68,8 +68,8 @@ export function handleAppend(r: Member, m: Message): void {
     return;
   }
   if (m.index < committed) {
-    // Late or doubled. What is committed agrees with every leader's log; a rejection would only make it
-    // send again (etcd 8e6b989).
+    // Late or duplicated. What is committed agrees with every leader's log; a rejection would only make it send again
+    // (etcd 8e6b989).
     r.sendAppResp({ to: m.from, index: committed });
     return;
   }
@@ -98,14 +98,13 @@ function reject(r: Member, m: Message, hint: ReturnType<Member["log"]["last"]>):
 }
 
 /**
- * Takes a leader's heartbeat: its commit index, as far as this log is known to agree, and the read that it
- * asks to confirm.
+ * Handles a leader's heartbeat: its commit index, as far as this log is known to agree, and the read that it asks to
+ * confirm.
  */
 export function handleHeartbeat(r: Member, m: Message): void {
   const { lastIndex } = r.log;
   if (m.commit > lastIndex && r.recovering === null) {
-    // The leader counts on entries that are not here. Storage lost them without noticing; how many, nobody
-    // knows.
+    // The leader relies on entries that are not here. Storage lost them without noticing, and their number is unknown.
     r.noteAnomaly(
       `the log here ends at entry ${lastIndex}, but entries up to ${m.commit} were confirmed to the leader, member ${m.from}`,
     );
@@ -117,8 +116,7 @@ export function handleHeartbeat(r: Member, m: Message): void {
   const recovering = r.recovering !== null;
   r.send({ type: "MsgHeartbeatResp", to: m.from, context: m.context, recovering });
   if (recovering && m.commit > r.verifiedIndex) {
-    // The leader's idea of this log is from before the loss, and in a quiet cluster no append would put it
-    // right.
+    // The leader's record of this log predates the loss, and in a quiet cluster no append would correct it.
     const index = logIndex(Math.min(m.commit, lastIndex));
     const term = r.log.term(index) ?? r.term;
     r.sendAppResp({ to: m.from, index: m.commit, reject: true, rejectHint: index, logTerm: term });

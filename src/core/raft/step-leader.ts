@@ -70,7 +70,7 @@ function onAcknowledgement(r: Member, m: Message, progress: Progress): void {
   if (progress.state === "StateProbe") progress.becomeReplicate();
   else if (progress.state === "StateReplicate") progress.inflights.freeUpTo(m.index);
   else if (progress.match + 1 >= r.log.firstIndex) {
-    // The log reaches back to the peer's again, whether by this snapshot or by another way.
+    // The log connects to the peer's again, whether through this snapshot or otherwise.
     progress.becomeReplicate();
   }
 
@@ -89,7 +89,7 @@ function onAcknowledgement(r: Member, m: Message, progress: Progress): void {
 function onHeartbeatResp(r: Member, m: Message, progress: Progress): void {
   progress.recentActive = true;
   progress.recovering = m.recovering;
-  // It answers, so what was out may be asked for again.
+  // The peer is responding, so whatever was in flight may be resent.
   progress.flowPaused = false;
   if (progress.match < r.log.lastIndex || progress.state === "StateProbe") sendAppend(r, m.from);
   const sequence = sequenceOf(m.context);
@@ -98,8 +98,8 @@ function onHeartbeatResp(r: Member, m: Message, progress: Progress): void {
 }
 
 /**
- * The caller reports what became of a snapshot. Delivered or not, the peer is probed: its answer tells how far its log
- * goes. The probe waits for that answer or a heartbeat's, so as not to ask before the snapshot is in.
+ * The caller reports the outcome of a snapshot. Delivered or not, the peer is probed: its answer tells how far its log
+ * goes. The probe waits for that answer or a heartbeat's, so as not to ask before the snapshot has arrived.
  */
 function onSnapshotStatus(m: Message, progress: Progress): void {
   if (progress.state !== "StateSnapshot") return;

@@ -1,6 +1,5 @@
 /**
- * One message in: first the term (paper, section 5.1), then what is common to all roles, then the role's
- * own part.
+ * Handles one message: first the term (paper, section 5.1), then logic common to all roles, then the role's own.
  */
 import { type LogIndex, logIndex, NO_NODE } from "../base/ids.js";
 import { answerVote, isSticky } from "./election.js";
@@ -14,10 +13,7 @@ import { stepFollower } from "./step-follower.js";
 import { stepLeader } from "./step-leader.js";
 import type { Message, StepOutcome } from "./types.js";
 
-/**
- * Takes any message whatever from the network or from this member's own storage; never throws because of
- * it.
- */
+/** Handles any message from the network or from this member's own storage; never throws because of it. */
 export function step(r: Member, m: Message): StepOutcome {
   const wrong = malformed(m);
   if (wrong !== null) {
@@ -38,10 +34,7 @@ export function step(r: Member, m: Message): StepOutcome {
   return dispatch(r, m);
 }
 
-/**
- * A later term: this member's own is over. Pre-votes, asked and granted, speak of a term that has not
- * begun.
- */
+/** A later term ends this member's current one. Pre-vote requests and grants refer to a term that has not begun. */
 function adoptTerm(r: Member, m: Message): void {
   if (m.type === "MsgPreVote" || (m.type === "MsgPreVoteResp" && !m.reject)) return;
   const fromLeader = m.type === "MsgApp" || m.type === "MsgHeartbeat" || m.type === "MsgSnap";
@@ -62,7 +55,7 @@ function onOldTerm(r: Member, m: Message): void {
     // Entries of an old term may have been overwritten since; a snapshot, which is committed, cannot.
     onSnapshotStored(r, m.snapshot.index);
   }
-  // All else is dropped.
+  // Everything else is dropped.
 }
 
 function dispatch(r: Member, m: Message): StepOutcome {

@@ -30,9 +30,9 @@ function tickLeader(r: Member): void {
   if (r.electionElapsed >= r.settings.electionTick) {
     r.electionElapsed = 0;
     if (r.settings.checkQuorum) checkQuorum(r);
-    // A transfer that did not succeed within an election timeout is given up, and proposals are taken again.
+    // A transfer that did not succeed within an election timeout is aborted, and proposals are accepted again.
     r.leadTransferee = NO_NODE;
-    // What a transfer or a full log kept from being proposed when it was due.
+    // A transfer or a full log may have blocked this proposal when it was due.
     leaveJointIfDue(r);
   }
   if (r.state === "StateLeader" && r.storageStalled) transferToMostComplete(r);

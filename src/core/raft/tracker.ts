@@ -1,9 +1,9 @@
 /**
- * The configuration in force, and what this member knows of each other one: progress (when it leads) and votes
- * (when it stands).
+ * The configuration in force, and what this member knows about the others: progress (when it leads) and votes (when it
+ * campaigns).
  *
- * Members are visited in sorted id order, always: the order of a Map depends on its history, and two equal
- * states must act alike (etcd 65dbcbd). Invariant: exactly the members of the configuration have progress.
+ * Members are visited in sorted id order, always: the order of a Map depends on its history, and two equal states must
+ * act alike (etcd 65dbcbd). Invariant: exactly the members of the configuration have progress.
  */
 import { type LogIndex, logIndex, type NodeId } from "../base/ids.js";
 import { type Configuration, memberIds, NO_CONFIGURATION } from "./configuration.js";
@@ -26,7 +26,7 @@ export class Tracker {
   #progress = new Map<NodeId, Progress>();
   #votes = new Map<NodeId, boolean>();
 
-  /** Starts with nobody; `switchTo` brings the members. */
+  /** Starts empty; `switchTo` adds the members. */
   constructor(limits: FlowLimits) {
     this.#limits = limits;
   }
@@ -57,8 +57,8 @@ export class Tracker {
   }
 
   /**
-   * Takes another configuration. Who was a member keeps its progress; a new one is probed after `lastIndex`, and
-   * counts as heard from, else a leader could lose its quorum to members that had no chance to answer yet.
+   * Switches to another configuration. Existing members keep their progress. A new one is probed after `lastIndex` and
+   * counts as active, or a leader could lose its quorum to members that have had no chance to answer yet.
    */
   switchTo(config: Configuration, lastIndex: LogIndex): void {
     this.#config = config;
@@ -96,7 +96,7 @@ export class Tracker {
     );
   }
 
-  /** The index that the acknowledgements so far commit, by counting alone; Infinity for a cluster of nobody. */
+  /** The index that the acknowledgements so far commit, by counting alone; Infinity for an empty cluster. */
   committed(): number {
     return jointCommitted(this.#config, (id) => this.#progress.get(id)?.match);
   }
@@ -124,7 +124,7 @@ export class Tracker {
     return jointVote(this.#config, heard) === "VoteWon";
   }
 
-  /** Starts a new span of listening; the member itself is always there. */
+  /** Starts a new activity interval. The member itself always counts as active. */
   resetActive(self: NodeId): void {
     for (const [id, progress] of this.#progress) {
       progress.formerlyActive = progress.recentActive;

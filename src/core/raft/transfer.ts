@@ -1,9 +1,9 @@
 /**
- * Handing the leadership over (dissertation, section 3.10).
+ * Leadership transfer (dissertation, section 3.10).
  *
- * The leader stops taking proposals, brings the other up to date, and asks it to campaign at once; that campaign
- * overrides stickiness, since it is the leader's own wish. The attempt ends with the leadership, or after an
- * election timeout, upon which proposals are taken again (tick.ts).
+ * The leader stops accepting proposals, brings the transferee up to date, and asks it to campaign at once; that
+ * campaign overrides stickiness, since the leader requested it. The attempt ends with the leadership, or after an
+ * election timeout, after which proposals are accepted again (tick.ts).
  */
 import { NO_NODE, type NodeId } from "../base/ids.js";
 import type { Member } from "./member.js";
@@ -28,8 +28,8 @@ export function repeatTransfer(r: Member): void {
 }
 
 /**
- * For a leader whose storage does not answer: hands over to the most complete of the voters that do answer, since what
- * this leader has sent, they have written. When none answers it goes on leading: nobody else would do better.
+ * For a leader whose storage does not answer: hands over to the most complete of the voters that do answer, since they
+ * have written what this leader sent. When none answers it keeps leading: nobody else would do better.
  */
 export function transferToMostComplete(r: Member): void {
   if (r.leadTransferee !== NO_NODE) return;
@@ -42,7 +42,7 @@ export function transferToMostComplete(r: Member): void {
   if (best !== undefined) startTransfer(r, best.id, best.progress);
 }
 
-/** Asks the one who is to lead to campaign. */
+/** Asks the transferee to campaign. */
 export function sendTimeoutNow(r: Member): void {
   r.lease?.handOver();
   r.send({ type: "MsgTimeoutNow", to: r.leadTransferee });

@@ -1,10 +1,9 @@
 /**
  * Raft's data: entries, messages, what a member stores, and what `ready()` hands out.
  *
- * Names follow etcd-io/raft, so that a reader of one can read the other and its scenario files can be
- * replayed. Everything here is plain data. Order, which the whole of safety rests on, is data too: a
- * message that may only leave after a write is durable stands in the `responses` of that write's
- * `MsgStorageAppend` and nowhere else.
+ * Names follow etcd-io/raft, so that a reader of one can read the other and its scenario files can be replayed.
+ * Everything here is plain data. Ordering, on which all safety depends, is data too: a message that may only leave
+ * after a write is durable goes in the `responses` of that write's `MsgStorageAppend` and nowhere else.
  */
 import { type LogIndex, type NodeId, nodeId, type Term } from "../base/ids.js";
 
@@ -43,9 +42,9 @@ export interface SoftState {
 export type StateType = "StateFollower" | "StatePreCandidate" | "StateCandidate" | "StateLeader";
 
 /**
- * The configuration of the cluster, as a snapshot carries it (etcd's raftpb.ConfState). While a change is under
- * way `votersOutgoing` is the half that is being left; `learnersNext` are its voters that become learners when
- * it is; `autoLeave` says that the leader leaves by itself. Invariant: each list sorted by id.
+ * The configuration of the cluster, as a snapshot carries it (etcd's raftpb.ConfState). While a change is under way
+ * `votersOutgoing` is the outgoing half; `learnersNext` are its voters that become learners when it is left;
+ * `autoLeave` says that the leader leaves it automatically. Invariant: each list sorted by id.
  */
 export interface ConfState {
   readonly voters: readonly NodeId[];
@@ -55,7 +54,7 @@ export interface ConfState {
   readonly autoLeave: boolean;
 }
 
-/** What stands for the log up to and including `index`. */
+/** A snapshot, which replaces the log up to and including `index`. */
 export interface Snapshot {
   readonly index: LogIndex;
   /** Term of the entry at `index`. */
@@ -112,18 +111,15 @@ export interface Message {
   readonly vote: NodeId;
   readonly reject: boolean;
   readonly rejectHint: LogIndex;
-  /**
-   * ReadIndex context, or the mark of a campaign that was asked for by a leader transfer. Empty when
-   * unused.
-   */
+  /** ReadIndex context, or the marker for a campaign that was asked for by a leader transfer. Empty when unused. */
   readonly context: Uint8Array;
   /** MsgStorageAppend and MsgStorageApply: to be delivered when the work is done, never earlier. */
   readonly responses: readonly Message[];
   /** MsgSnap, and the MsgStorageAppend that installs it; null elsewhere. */
   readonly snapshot: Snapshot | null;
   /**
-   * MsgAppResp, MsgHeartbeatResp: the sender lost durable log and rebuilds it (recovery.ts). The
-   * leader believes the rejection even below the match index that it remembers.
+   * MsgAppResp, MsgHeartbeatResp: the sender lost durable log and is rebuilding it (recovery.ts). The leader trusts the
+   * rejection even below the match index that it remembers.
    */
   readonly recovering: boolean;
 }
@@ -135,10 +131,10 @@ export interface ReadState {
 }
 
 /**
- * Work for the caller, in this order: write `hardState` and `entries` (synced when `mustSync`), send
- * `messages`, apply `committedEntries`. With asynchronous storage writes the first and the last stand in
- * `messages` too, as MsgStorageAppend and MsgStorageApply with their responses; `entries`, `hardState` and
- * `committedEntries` are then for reading only. Invariant: nothing in here is changed later by the core.
+ * Work for the caller, in this order: write `hardState` and `entries` (synced when `mustSync`), send `messages`, apply
+ * `committedEntries`. With asynchronous storage writes the first and the last appear in `messages` too, as
+ * MsgStorageAppend and MsgStorageApply with their responses; `entries`, `hardState` and `committedEntries` are then for
+ * reading only. Invariant: nothing in here is changed later by the core.
  */
 export interface Ready {
   /** Null when unchanged since the last Ready. */
@@ -177,7 +173,7 @@ export interface ProgressStatus {
   /** StateSnapshot: the index of the snapshot under way; else 0. */
   readonly pendingSnapshot: LogIndex;
   readonly isLearner: boolean;
-  /** The member says that it lost durable log and rebuilds it. */
+  /** The member says that it lost durable log and is rebuilding it. */
   readonly recovering: boolean;
 }
 
@@ -220,14 +216,14 @@ export interface Recovering {
 }
 
 /**
- * What became of a message handed to `step`. Only `stepped` means that it was looked at; none of them is an
- * error of the caller.
+ * The outcome of a message handed to `step`. Only `stepped` means that it was processed; none of them is an error by
+ * the caller.
  */
 export type StepOutcome =
   | "stepped"
   /** A proposal that found no leader, a leader that hands over, or a full log. */
   | "proposal_dropped"
-  /** An answer from somebody that is no member. */
+  /** A response from a non-member. */
   | "peer_not_found"
   /** A storage message that does not come from this member's own storage. */
   | "stray_local_message"

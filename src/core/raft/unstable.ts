@@ -1,13 +1,12 @@
 /**
- * The end of the log that is not known to be durable; and a snapshot that replaced the log and is not durable yet.
+ * The tail of the log that is not known to be durable, and any snapshot that replaced the log and is not durable yet.
  *
- * Entries from `offset` on are here; those before `offsetInProgress` have been handed to storage and await
- * its answer. An answer names term and index of the last entry written, and is believed only if that very
- * entry is still here: an index alone may since have been overwritten by another leader's entry that is not
- * durable (the ABA race, etcd ee0757a).
+ * Entries from `offset` on are here; those before `offsetInProgress` have been handed to storage and await its answer.
+ * An answer names term and index of the last entry written, and is trusted only if that same entry is still here: an
+ * index alone may since have been overwritten by another leader's entry that is not durable (the ABA race, etcd
+ * ee0757a).
  *
- * Invariant: offset <= offsetInProgress <= offset + length. Arrays handed out are copies (etcd 98887d7
- * shows why).
+ * Invariant: offset <= offsetInProgress <= offset + length. Arrays handed out are copies (etcd 98887d7 shows why).
  */
 import { assert } from "../base/assert.js";
 import { type LogIndex, logIndex, type Term } from "../base/ids.js";
@@ -105,10 +104,7 @@ export class Unstable {
     return stable;
   }
 
-  /**
-   * Puts `entries` (not empty, in sequence) at their place; what stood at their first index and after is
-   * gone.
-   */
+  /** Writes `entries` (non-empty, in sequence) at their indexes, discarding everything from their first index on. */
   truncateAndAppend(entries: readonly Entry[]): void {
     const from = entries[0]?.index;
     assert(from !== undefined, "append of no entries");
@@ -120,7 +116,7 @@ export class Unstable {
       return;
     }
     this.#entries = [...this.#entries.slice(0, from - this.#offset), ...entries];
-    // What was handed to storage from here on is void: its successors must be handed over too.
+    // Entries handed to storage from this index on are void, so their replacements must be handed over too.
     this.#offsetInProgress = logIndex(Math.min(this.#offsetInProgress, from));
   }
 }

@@ -1,8 +1,8 @@
 /**
- * What an agent is told of one group. It follows from the replicated state alone, whoever leads.
+ * Builds the reply to an agent for one group. It depends only on the replicated state, not on who the leader is.
  *
- * `over` is a promise for ever, and agents build promises of their own on it: no leader gives a lease of a ticket that
- * was revoked, nor of an epoch before the one that is held.
+ * `over` is a permanent guarantee on which agents base their own: no leader grants a lease on a revoked ticket, or for
+ * an epoch before the one that is held.
  */
 import { type Epoch, epoch } from "../base/ids.js";
 import type { AgentGroupReply, AgentReport, Order } from "../model/agent.js";
@@ -13,7 +13,7 @@ import type { GroupState, Plan, State, StepName } from "../model/state.js";
 
 const NONE: Epoch = epoch(0);
 
-/** What `agent` is told of `group`, without the answer to what it asked for. */
+/** The reply to `agent` about `group`, without the answer to its lease request. */
 export function replyTo(state: State, agent: string, group: string): AgentGroupReply {
   const current = lookup(state.groups, group);
   const config = state.config === null ? undefined : findGroup(state.config, group);
@@ -34,7 +34,7 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
   };
 }
 
-/** The ticket is held, and the agent is one of those that may have a lease of it. */
+/** Whether the ticket is held and the agent is allowed a lease on it. */
 export function mayHold({ ticket }: GroupState, config: GroupConfig, agent: string): boolean {
   return ticket.status === "held" && ticket.unconfirmed !== true && holdersOf(config, ticket).includes(agent);
 }
@@ -60,7 +60,7 @@ function ordersTo(state: GroupState, config: GroupConfig, plan: Plan, agent: str
   return [{ key, plan: kind, from, to, reason, deadlineMs }];
 }
 
-/** The groups that the agent is told of: those that it reports, and those that list it. */
+/** The groups included in the agent's reply: those it reports, and those that list it. */
 export function groupsOf(
   config: ClusterConfig | null,
   agent: string,
@@ -72,7 +72,7 @@ export function groupsOf(
   return [...new Set([...reported, ...listing.map(({ id }) => id)])];
 }
 
-/** Unit: UTF-16 units. A longer list would be cut on its way, and a holder would then pass for a stranger. */
+/** Unit: UTF-16 units. A longer list would be truncated in transit, and a holder would look like an unknown host. */
 const HARDWARE_TEXT_MAX = 4000;
 
 /** `holderHardware` of a reply with these groups; null: it has none. */

@@ -1,4 +1,4 @@
-/** How the steps of a plan ended that agents carry out, as their reports say. */
+/** Derives the outcome of plan steps that agents run from the agents' reports. */
 import type { AgentGroupReport } from "../model/agent.js";
 import type { GroupConfig } from "../model/config.js";
 import { agentsAt, needsOneAgent } from "../model/lease.js";

@@ -1,4 +1,4 @@
-/** Tells the other witnesses of the beats that came to this one, so that a beat needs to reach only one of them. */
+/** Relays the beats this witness received to the other witnesses, so that a beat needs to reach only one of them. */
 import type { Detector } from "../health/health.js";
 import { BEAT_AGES_MAX, BEATS_SINCE_VERSION } from "../model/heartbeat.js";
 import { logVersionOf } from "../model/log-version.js";
@@ -14,7 +14,7 @@ export class BeatRelay {
     this.detector = detector;
   }
 
-  /** All are repeated as often as a view: for lost messages, and for witnesses that have restarted. */
+  /** Resends all beats once per view interval, to cover lost messages and restarted witnesses. */
   onTick(): void {
     const { self, state, monoMs, timings } = this.context;
     if (logVersionOf(state) < BEATS_SINCE_VERSION) return;

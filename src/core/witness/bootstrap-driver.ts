@@ -1,16 +1,16 @@
 /**
- * Runs the bootstrap of one witness (bootstrap.ts): sends to the others until this disk may vote, because the cluster
- * has begun or because the log says that this disk is a member. It also has the disk's identity written before anything
- * else on it.
+ * Runs one witness's bootstrap (bootstrap.ts): it messages the others until this disk may vote, either because the
+ * cluster has formed or because the log lists the disk as a member. It also ensures that the disk's identity is written
+ * before anything else.
  */
 import type { WitnessId } from "../base/ids.js";
 import { Bootstrap, type BootstrapMessage, type Founder } from "./bootstrap.js";
 import type { Adopted, Effect } from "./contract.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** Witnesses that are started together need a moment to find each other: no warning before. */
-const PATIENCE_MS = 5_000;
-/** The warning is repeated so often. */
+/** Grace period before the first warning: witnesses started together need a moment to find each other. */
+const GRACE_MS = 5_000;
+/** Interval between repeated warnings. */
 const REPEAT_MS = 10_000;
 
 export class BootstrapDriver {
@@ -26,22 +26,22 @@ export class BootstrapDriver {
     this.context = context;
   }
 
-  /** The disk was read; `isAdopted`: its identity stands on it. */
+  /** Called once the disk has been read. `isAdopted`: its identity is already stored. */
   begin(isAdopted: boolean): void {
     const { raft, self, monoMs } = this.context;
     this.isAdopted = isAdopted;
     if (raft.mayVote) return;
     this.bootstrap = new Bootstrap({ witness: self, disk: raft.disk }, raft.adopted.bootstrap);
-    this.warnAtMonoMs = monoMs + PATIENCE_MS;
+    this.warnAtMonoMs = monoMs + GRACE_MS;
     this.endWhenComplete(this.bootstrap, null);
   }
 
-  /** Why this disk may not vote, for people; null: it may. */
+  /** Human-readable reason why this disk may not vote; null if it may. */
   get whyNotVoting(): string | null {
     return this.bootstrap?.whyNotVoting() ?? null;
   }
 
-  /** The disks that began the cluster, by witness; empty where this disk was given its node later. */
+  /** The disks that founded the cluster, by witness; empty if this disk was given its node later. */
   get founders(): readonly Founder[] {
     const { bootstrap, founders } = this.context.raft.adopted;
     return (founders ?? []).flatMap((disk, at) => {
@@ -50,7 +50,7 @@ export class BootstrapDriver {
     });
   }
 
-  /** Has this identity written before anything that follows. Whoever has one from a leader may vote. */
+  /** Persists this identity before any later write. A disk that got its identity from a leader may vote. */
   adopt(adopted: Adopted): void {
     this.isAdopted = true;
     this.bootstrap = null;
@@ -70,7 +70,7 @@ export class BootstrapDriver {
     if (this.bootstrap !== null && raft.isBound) this.adopt(raft.allowVoting([]));
   }
 
-  /** A witness may not vote yet, or says that the cluster has begun. */
+  /** Handles a message from a witness that may not vote yet, or that reports that the cluster has formed. */
   onMessage(from: WitnessId, disk: string, message: BootstrapMessage): void {
     const { bootstrap } = this;
     if (bootstrap === null) {
@@ -82,7 +82,7 @@ export class BootstrapDriver {
     if (isNew && this.bootstrap !== null) this.sendToAll(bootstrap.message(this.context.raft.isBlank));
   }
 
-  /** Sends again at a steady pace, since messages get lost; and warns now and then. */
+  /** Resends at a fixed interval, since messages get lost, and warns periodically. */
   onTick(): void {
     const { bootstrap } = this;
     if (bootstrap === null) return;

@@ -1,20 +1,21 @@
 /**
- * How a cluster begins, and when a disk may vote.
+ * How a cluster forms, and when a disk may vote.
  *
- * A blank disk cannot know whether it is new or was emptied. Were it to vote all the same, two witnesses whose disks
- * were lost together would elect one of themselves and begin a second cluster beside the first. So a disk neither votes
- * nor stands (it may follow) until it is a *founder*: named in one list of disks, one for each configured witness, that
- * were all there and blank together. Each blank witness sends the others the disks that it has heard of; the list is
- * complete for whoever has received that very list from every other witness. It is written down before anything rests
- * on it, and from then on sent to whoever asks: a disk that it names is a founder too. Whoever joins a cluster later
- * may vote when the log binds its node to its disk.
+ * A blank disk cannot know whether it is new or was wiped. If it voted anyway, two witnesses that lost their disks
+ * together would elect one of themselves and start a second cluster next to the first. So a disk neither votes nor
+ * campaigns (it may follow) until it is a *founder*: it appears in a list of disks, one per configured witness, that
+ * were all present and blank at the same time. Each blank witness sends the others the disks it knows of. The list is
+ * complete for a witness that has received the identical list from every other witness. It is persisted before anything
+ * depends on it, and from then on sent to anyone who asks: any disk it names is a founder too. A witness that joins
+ * later may vote once the log binds its node to its disk.
  *
- * Why two clusters never begin side by side. A founder never again sends a list as a blank disk. Let two lists differ,
- * and a majority of each have elected a leader. The majorities share a witness, and on one disk that is a founder once:
- * it had two disks, the first in list L, a later one in list M. The leader of L asked the first disk, or was it; so it
- * was a founder before the later disk was made, and could send M only on a new disk of its own, made after its
- * election. By then all who had elected it were founders of L, and could not send that disk either, unless they were
- * emptied as well. So M is complete only after the whole majority of L was lost, with all that it had decided.
+ * Why two clusters never form side by side: a founder never again sends a list as a blank disk. Suppose two lists
+ * differ, and a majority of each has elected a leader. The majorities share a witness, and a disk becomes a founder
+ * only once, so that witness had two disks: the first in list L, a later one in list M. The leader of L either asked
+ * the first disk for its vote or was that disk. So it was a founder before the later disk was created, and could send M
+ * only from a new disk of its own, created after its election. By then everyone who had elected it was a founder of L
+ * and could not send that disk either, unless they were wiped too. So M can be complete only after the entire majority
+ * of L has been lost, along with everything it decided.
  */
 import { assert } from "../base/assert.js";
 import type { WitnessId } from "../base/ids.js";
@@ -29,8 +30,8 @@ export interface Founder {
 export interface BootstrapMessage {
   readonly kind: "muster";
   /**
-   * `founded`: the disks that began the cluster; empty from a witness that joined later. Else the disks that this blank
-   * witness has heard of, with its own, in the order of its configuration.
+   * If `founded`: the disks that founded the cluster, or empty if the sender joined later. Otherwise: the disks this
+   * blank witness knows of, including its own, in configuration order.
    */
   readonly disks: readonly Founder[];
   readonly founded: boolean;
@@ -44,7 +45,7 @@ export class Bootstrap {
   readonly #lists = new Map<WitnessId, readonly Founder[]>();
   #begunWithout: WitnessId | null = null;
 
-  /** `names`: the witnesses of the own configuration, in order. */
+  /** `names`: the witnesses in the local configuration, in order. */
   constructor(self: Founder, names: readonly WitnessId[]) {
     assert(names.includes(self.witness), () => `${self.witness} is not in its configuration`);
     this.#self = self;
@@ -57,14 +58,14 @@ export class Bootstrap {
     return { kind: "muster", founded: false, disks: isBlank ? this.#known() : [this.#self] };
   }
 
-  /** Takes a message of `from`, on `disk`; returns whether this witness has something new to send. */
+  /** Handles a message that `from` sent from `disk`. Returns whether this witness has something new to send. */
   onMessage(from: WitnessId, disk: string, { founded, disks }: BootstrapMessage): boolean {
     if (!this.#names.includes(from) || from === this.#self.witness) return false;
     if (founded) {
       if (!this.#isFounder(disks)) this.#begunWithout = from;
       return false;
     }
-    // Emptied, or stopped and begun anew by its operator: what it belonged to is over.
+    // It was wiped, or its operator stopped it and started over, so the cluster it belonged to is gone.
     if (this.#begunWithout === from) this.#begunWithout = null;
     const isNew = this.#disks.get(from) !== disk;
     this.#disks.set(from, disk);
@@ -73,8 +74,8 @@ export class Bootstrap {
   }
 
   /**
-   * The disks that began the cluster, in the order of the configuration, once they are known; `message` is the one just
-   * received. For a witness alone in its configuration that is at once.
+   * The disks that founded the cluster, in configuration order, once they are known. `message` is the one just
+   * received. If the configuration has only one witness, they are known immediately.
    */
   founders(isBlank: boolean, message: BootstrapMessage | null): readonly string[] | null {
     if (message?.founded === true)
@@ -99,7 +100,7 @@ export class Bootstrap {
     const differing = others.filter((name) => !isPartOf(this.#lists.get(name) ?? [], this.#names));
     if (differing.length > 0) {
       return (
-        `the configuration of ${differing.join(", ")} names other witnesses than that of ${witness}, or in another order: put ` +
+        `the configuration of ${differing.join(", ")} lists different witnesses than that of ${witness}, or lists them in another order: put ` +
         "the same file at every witness"
       );
     }
@@ -112,7 +113,7 @@ export class Bootstrap {
     );
   }
 
-  /** Whether this disk began the cluster with those, and its configuration names the same witnesses. */
+  /** Whether this disk is among these founders, and its configuration names the same witnesses. */
   #isFounder(disks: readonly Founder[]): boolean {
     const { witness, disk } = this.#self;
     return (
@@ -139,7 +140,7 @@ function sameDisks(one: readonly Founder[], other: readonly Founder[]): boolean 
   );
 }
 
-/** Whether the witnesses stand in `names`, in that order. */
+/** Whether the witnesses appear in `names`, in the same order. */
 function isPartOf(disks: readonly Founder[], names: readonly WitnessId[]): boolean {
   const places = disks.map(({ witness }) => names.indexOf(witness));
   return places.every((place, at) => place >= 0 && (at === 0 || place > (places[at - 1] ?? 0)));

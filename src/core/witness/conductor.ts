@@ -1,12 +1,12 @@
 /**
- * What a leader does besides replicating: it proposes what the witnesses see, decides, and drives plans.
+ * The leader's duties besides replication: it proposes the witnesses' observations, makes decisions and drives plans.
  *
- * It reads the replicated state and proposes the next command; no step runs before its `begin` is committed and
- * applied. It keeps only what no successor needs: which steps it runs itself, and outcomes that are not in the log yet.
- * If it dies, the next leader finds the step begun and begins it again.
+ * It reads the replicated state and proposes the next command. No step runs before its `begin` is committed and
+ * applied. It keeps only state that no successor needs: the steps it is running itself, and outcomes not yet in the
+ * log. If it dies, the next leader finds the step begun and restarts it.
  *
- * An event costs the groups that it concerns: whatever can change the judgement of a group has to touch it
- * (due-groups.ts).
+ * An event costs work only for the groups it affects, so anything that can change a group's evaluation must touch that
+ * group (due-groups.ts).
  */
 
 import { assert } from "../base/assert.js";
@@ -43,7 +43,7 @@ type Context = Pick<
   "self" | "options" | "state" | "moment" | "openWindows" | "emit" | "warn" | "propose" | "isProposed"
 >;
 
-/** The other parts of the witness that it asks. */
+/** The other witness components that the conductor uses. */
 interface Parts {
   readonly views: Views;
   readonly tickets: Pick<Tickets, "judge" | "asking">;
@@ -52,10 +52,10 @@ interface Parts {
   readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldAfterFailure">;
 }
 
-/** This witness's own configuration on its way into the log. */
+/** This witness's local configuration, to be proposed. */
 interface OwnConfig {
   readonly command: Extract<Command, { kind: "configure" }>;
-  /** Who began the cluster, as long as no configuration is replicated. */
+  /** The cluster's founders, while no configuration is replicated yet. */
   readonly founders: readonly Founder[];
 }
 
@@ -70,26 +70,23 @@ export class Conductor {
   private readonly context: Context;
   private readonly parts: Parts;
   private leadingSince: Moment | null = null;
-  /**
-   * By group: the attempt that this leadership began last, and its outcome. Of a group one attempt counts,
-   * the latest.
-   */
+  /** By group: the last attempt begun in this leadership, and its outcome. Only a group's latest attempt counts. */
   private readonly mine = new Map<string, string>();
   private readonly outcomes = new Map<string, StepOutcome>();
   private readonly running = new Map<string, StepKey>();
-  /** Of those that run, the ones that were cancelled. */
+  /** The running steps that have been cancelled. */
   private readonly stopping = new Set<string>();
   private readonly due = new DueGroups();
   private slots = new RouteSlots();
-  /** The groups whose steps have ended since outcomes were last taken up. */
+  /** The groups whose steps have ended since outcomes were last processed. */
   private ended: string[] = [];
-  /** By group; dropped when the group is touched, so one that only waits is not judged from the records again. */
+  /** Cache by group, cleared when the group is touched, so a waiting group is not re-evaluated from the records. */
   private readonly verdicts = new Map<
     string,
     { readonly verdicts: readonly SiteVerdict[]; readonly isComplete: boolean }
   >();
-  /** What all groups were last judged by; when any of it changes, all are judged again. */
-  private judgedBy: { readonly config: ClusterConfig; readonly witnesses: string } | null = null;
+  /** The inputs shared by all groups at the last evaluation. When they change, every group is re-evaluated. */
+  private evaluatedWith: { readonly config: ClusterConfig; readonly witnesses: string } | null = null;
   private conductedAtMonoMs: number | null = null;
   /** Why this witness's own configuration was refused, as last reported. */
   private refusal: string | null = null;
@@ -99,13 +96,13 @@ export class Conductor {
     this.parts = parts;
   }
 
-  /** This witness became leader, or was confirmed as leader after it had stood still: views count from now on. */
+  /** Called on becoming leader, or on being confirmed as leader after a pause. Only views from now on count. */
   begin(): void {
     this.leadingSince = this.context.moment;
-    this.judgedBy = null;
+    this.evaluatedWith = null;
   }
 
-  /** This witness leads no longer: what it runs is cancelled, and its outcomes do not count any more. */
+  /** Called on losing leadership: running steps are cancelled and their outcomes are ignored. */
   end(): void {
     this.leadingSince = null;
     for (const key of this.running.values()) this.context.emit({ kind: "cancel", key });
@@ -119,7 +116,7 @@ export class Conductor {
     this.ended = [];
   }
 
-  /** The state of the group has changed, or what a witness sees of it. */
+  /** The group's state has changed, or a witness's view of it has. */
   touch(group: string): void {
     if (this.leadingSince === null) return;
     this.verdicts.delete(group);
@@ -128,7 +125,7 @@ export class Conductor {
     if (config !== null) for (const { id } of setOf(config, group)) this.due.touch(id);
   }
 
-  /** An agent has reported, which a step may wait for. */
+  /** An agent has reported, and a step may be waiting for that. */
   onAgentReport(): void {
     this.due.touchWaiting();
   }
@@ -144,10 +141,10 @@ export class Conductor {
     } else if (command.kind === "decide_together" && accepted)
       for (const decision of command.decisions) this.touch(decision.group);
     else if (["upgrade", "maintenance"].includes(command.kind) || isMemberCommand(command))
-      this.judgedBy = null;
+      this.evaluatedWith = null;
   }
 
-  /** A `begin` was applied; if this leader wrote it in this leadership, the step is its own to run. */
+  /** A `begin` was applied. If this leader wrote it during its current leadership, it runs the step. */
   onBegun(key: StepKey, leader: WitnessId, entryTerm: Term, ownTerm: Term): void {
     if (this.leadingSince === null || leader !== this.context.self || entryTerm !== ownTerm) return;
     this.mine.set(key.group, keyText(key));
@@ -164,20 +161,20 @@ export class Conductor {
     this.ended.push(key.group);
   }
 
-  /** The witnesses' records without what this leader cannot know to be true now. `of`: see `Views.currentRecords`. */
+  /** The witnesses' records, minus anything this leader cannot confirm is current. `of`: see `Views.currentRecords`. */
   currentRecords(of?: GroupConfig | null): CurrentRecords {
     const sinceMonoMs = this.leadingSince?.monoMs ?? Number.POSITIVE_INFINITY;
     const { state, moment } = this.context;
     return this.parts.views.currentRecords(state.witnesses, sinceMonoMs, moment.monoMs, of);
   }
 
-  /** Does all that is due now; returns the groups that it has judged. */
+  /** Does everything that is due and returns the groups it evaluated. */
   conduct(): readonly GroupConfig[] {
     const since = this.leadingSince;
     if (since === null) return [];
     const { config } = this.context.state;
     this.configure();
-    // A decision made now would follow the newer configuration in the log, and rest on the old one.
+    // A decision made now would follow the new configuration in the log but be based on the old one.
     if (config === null || this.context.isProposed("configure")) return [];
     this.touchDue(config);
     this.observe(config, since.monoMs);
@@ -187,26 +184,26 @@ export class Conductor {
     return groups;
   }
 
-  /** Touches the groups that are due for another reason than an event of their own. */
+  /** Touches the groups that are due for a reason other than an event of their own. */
   private touchDue(config: ClusterConfig): void {
     const { monoMs } = this.context.moment;
     const isTick = monoMs !== this.conductedAtMonoMs;
     this.conductedAtMonoMs = monoMs;
     if (isTick) this.due.touchWaiting();
-    // Each entry of the log costs a write at every witness, so of many steps the outcomes are taken up together.
+    // Each log entry costs a write on every witness, so the outcomes of many steps are processed as a batch.
     if (isTick || this.ended.length >= this.running.size)
       for (const group of this.ended.splice(0)) this.due.touch(group);
     const witnesses = conditionOf(this.currentRecords(null));
-    if (this.judgedBy?.config === config && this.judgedBy.witnesses === witnesses) return;
-    if (this.judgedBy?.config !== config) {
+    if (this.evaluatedWith?.config === config && this.evaluatedWith.witnesses === witnesses) return;
+    if (this.evaluatedWith?.config !== config) {
       this.parts.views.compareAll();
       this.slots.forgetWaiting();
       for (const group of this.mine.keys())
         if (findGroup(config, group) === undefined) this.slots.release(group);
     }
-    const isOnlyConfig = this.judgedBy?.witnesses === witnesses;
-    this.judgedBy = { config, witnesses };
-    // Applying a large configuration has taken long enough. But moving groups must queue for their route slots again.
+    const isOnlyConfig = this.evaluatedWith?.witnesses === witnesses;
+    this.evaluatedWith = { config, witnesses };
+    // Applying a large configuration is slow enough already. But moving groups must requeue for their route slots.
     const mayWait = (id: string): boolean =>
       isOnlyConfig && this.context.state.groups[id]?.plan?.status !== "running";
     const ids = config.groups.map(({ id }) => id);
@@ -233,7 +230,7 @@ export class Conductor {
     if (current.plan?.status === "running")
       return this.drive({ ...input, isComplete }, current.plan, moment.monoMs - since.monoMs);
     this.slots.release(group.id);
-    // What a partner has proposed may be the decision for all.
+    // A partner's pending proposal may be the decision for all of them.
     if (input.partners?.some((one) => this.context.isProposed(`group ${one.group.id}`))) return;
     const isDone = this.decide(input, isComplete);
     if (isDone && isAtRest(input) && current.ticket.ungated === undefined)
@@ -259,7 +256,7 @@ export class Conductor {
     }
   }
 
-  /** Proposes that agents hold the ticket which its site got without them; false: not now. */
+  /** Proposes handing to the agents a ticket that their site was granted without them. Returns false if not due. */
   private lease(group: GroupConfig, current: GroupState): boolean {
     const { epoch, ungated } = current.ticket;
     if (ungated === undefined || !isUngated(group, current.ticket)) return false;
@@ -280,15 +277,17 @@ export class Conductor {
   }
 
   /**
-   * Why this witness's own configuration, though newer, may not replace the replicated one, with the remedy; null: it
-   * may, or is not newer. Any witness can tell: what it rests on is replicated.
+   * Why this witness's newer local configuration may not replace the replicated one, with the remedy. Null if it may,
+   * or is not newer. Any witness can answer, because this depends only on replicated state.
    */
   configRefusal(): string | null {
     const own = this.newerConfig();
     return own === null ? null : this.refusalOf(own);
   }
 
-  /** The command that brings in this witness's own configuration; null: it is not newer than the replicated one. */
+  /**
+   * The command that installs this witness's local configuration; null if that is not newer than the replicated one.
+   */
   private newerConfig(): OwnConfig | null {
     const { state, options } = this.context;
     const { config, configHash: hash } = options;
@@ -303,11 +302,11 @@ export class Conductor {
 
   private refusalOf({ founders, command }: OwnConfig): string | null {
     const { config } = command;
-    const refusal = newConfigRefusal(this.context.state, config) ?? beginRefusal(founders, config);
+    const refusal = newConfigRefusal(this.context.state, config) ?? foundersRefusal(founders, config);
     if (refusal !== null) return refusal;
     const older = this.parts.upgrade.waitsFor(command);
     if (older === null) return null;
-    // Only the leader hears everybody.
+    // Only the leader hears from every member.
     const which = this.leadingSince === null ? "`pointsman members` shows which one does not" : older;
     return `every member has to run the new release first (${which})`;
   }
@@ -328,7 +327,7 @@ export class Conductor {
   }
 
   /**
-   * Decides on a group without a running plan. `isComplete`: every witness that is not stale was heard in
+   * Decides on a group without a running plan. `isComplete`: every witness that is not stale has been heard from in
    * this leadership. Returns true when there is nothing to write.
    */
   private decide(input: PolicyInput, isComplete: boolean): boolean {
@@ -339,7 +338,7 @@ export class Conductor {
       propose(decideCommand(input, decision, "policy"));
       return false;
     }
-    // A leader that has not heard everybody yet would report a problem where only its own knowledge is missing.
+    // A leader that has not heard from everyone yet would report a problem when it merely lacks information.
     if (!isComplete) return true;
     if (decision.kind === "propose") {
       const { plan, from, to, reason, evidence } = decision;
@@ -376,10 +375,10 @@ export class Conductor {
     const turns = turnsOf(this.context.state, config, plan);
     const ended = this.outcomeOf(plan);
     if (ended !== null || currentStep(plan)?.step !== "route") this.slots.release(group.id);
-    // A look that found nothing leaves the precheck to what the witnesses see.
+    // If discovery found nothing, the witnesses' observations decide the precheck.
     const hasLooked = ended?.key.step === "precheck" && ended.outcome.kind === "done";
     if (ended !== null && !hasLooked) {
-      // A plan that is being stopped does not wait for what agents would do for it.
+      // A plan that is being stopped does not wait for the agents' part.
       const outcome =
         plan.aborted === null ? outcomeWithAgents({ ...input, agents }, ended.record, ended) : ended.outcome;
       if (outcome === null) return;
@@ -395,7 +394,7 @@ export class Conductor {
       me: this.context.self,
       mine: (key) => this.mine.get(key.group) === keyText(key),
       takeoverMs: config.timings.electionMaxMs,
-      // By the own monotonic clock: cluster time leaps when a new leader learns the stamps of its predecessor.
+      // Uses the local monotonic clock: cluster time jumps when a new leader learns its predecessor's timestamps.
       leaderSinceMs: input.nowMs - leadingMs,
     });
     if (action.kind !== "begin" && action.kind !== "run" && action.kind !== "stop")
@@ -403,7 +402,7 @@ export class Conductor {
     switch (action.kind) {
       case "begin":
         if (this.noteRetries(input, plan, action.key, turns)) return;
-        // Hand over before a retry: on a slow line the retry is due as soon as the failure is committed.
+        // Hand over before a retry: on a slow link the retry is due as soon as the failure is committed.
         if (this.parts.leadershipTransfer.yieldAfterFailure(group.id)) return;
         if (action.key.step === "route" && !this.slots.acquire(group, action.key.attempt))
           return this.due.setWaiting(group.id, false);
@@ -413,7 +412,7 @@ export class Conductor {
       case "stop":
         return this.stop(action.key, propose);
       case "finish":
-        // An overdue step is given up: what still runs of it must not run beside the next attempt.
+        // An overdue step is abandoned: whatever is still running must not overlap with the next attempt.
         this.abandon(action.key);
         return propose({ kind: "finish", key: action.key, outcome: action.outcome, next: action.next });
       case "grant":
@@ -434,8 +433,8 @@ export class Conductor {
   }
 
   /**
-   * Before the attempt `key`, proposes the note that its step keeps failing, which notifies people; or ends the note on
-   * an earlier step, so that this one can notify too. False: neither is due.
+   * Before attempt `key`, proposes a note that its step keeps failing, which notifies operators, or clears the note
+   * about an earlier step so that this one can notify too. Returns false if neither is due.
    */
   private noteRetries({ group, state }: PolicyInput, plan: Plan, key: StepKey, turns: number): boolean {
     if (logVersionOf(this.context.state) < RETRY_NOTE_VERSION) return false;
@@ -465,7 +464,7 @@ export class Conductor {
     this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });
   }
 
-  /** Cancels what runs, once; its outcome comes as any other. What never began to run is over at once. */
+  /** Cancels a running step, once; its outcome arrives as usual. A step that never started finishes immediately. */
   private stop(key: StepKey, propose: (command: Command) => void): void {
     const text = keyText(key);
     if (!this.running.has(text)) {
@@ -483,7 +482,7 @@ export class Conductor {
     if (this.running.delete(keyText(key))) this.context.emit({ kind: "cancel", key });
   }
 
-  /** The outcome of the plan's current step, if this leader ran it and the log does not know it yet. */
+  /** The outcome of the plan's current step, if this leader ran it and it is not in the log yet. */
   private outcomeOf(plan: Plan): { key: StepKey; record: StepRecord; outcome: StepOutcome } | null {
     const record = plan.steps[plan.cursor];
     if (record === undefined || record.status !== "begun") return null;
@@ -493,14 +492,14 @@ export class Conductor {
   }
 }
 
-/** The first configuration must name those that began the cluster: their places are their node ids. */
-function beginRefusal(founders: readonly Founder[], { witnesses }: ClusterConfig): string | null {
+/** The first configuration must list the cluster's founders, because their positions are their node ids. */
+function foundersRefusal(founders: readonly Founder[], { witnesses }: ClusterConfig): string | null {
   const names = founders.map(({ witness }) => witness).join(", ");
   if (names === "" || names === witnesses.map(({ id }) => id).join(", ")) return null;
   return `the cluster began with the witnesses ${names}, in this order: name these, then add or remove others by \`pointsman members\``;
 }
 
-/** All that the verdicts of every group depend on, as text: whose opinions count, and since when. */
+/** The inputs shared by every group's verdicts, as a string: whose opinions count, and since when. */
 function conditionOf({ witnesses, isComplete }: CurrentRecords): string {
   let text = `${isComplete}`;
   for (const { witness, stale, abstaining, sinceMs } of Object.values(witnesses))

@@ -1,9 +1,9 @@
 /**
- * The whole contract between the core and the world: two closed unions, `Input` and `Effect`.
+ * The whole contract between the core and the outside world: two closed unions, `Input` and `Effect`.
  *
- * The runtime hands in inputs and performs the effects in order. Nothing else passes between core and drivers. What
- * must wait until a write is durable stands in the `release` of its `persist`, so that no driver can send it early by
- * mistake.
+ * The runtime supplies inputs and performs the effects in order. Nothing else passes between core and drivers. Anything
+ * that must wait until a write is durable goes in the `release` of its `persist`, so that no driver can send it early
+ * by mistake.
  */
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import type { AdminRequest, AdminResponse, ExerciseRequest, WriteRequest } from "../model/admin.js";
@@ -26,23 +26,25 @@ import type { AuditRecord, Plan, Routed, State, StepKey, StepOutcome } from "../
 import type { Entry, HardState, Message, Snapshot } from "../raft/types.js";
 import type { BootstrapMessage } from "./bootstrap.js";
 
-/** The replicated state after `index`, which stands for the log up to there. */
+/** The replicated state after `index`, which replaces the log up to that index. */
 export interface StateSnapshot extends Snapshot {
   readonly data: State;
 }
 
-/** Who this disk is to Raft. Written before anything else on the disk, because the meaning of the log depends on it. */
+/**
+ * This disk's Raft identity. Written before anything else on the disk, because the meaning of the log depends on it.
+ */
 export interface Adopted {
-  /** Never used again for another disk. */
+  /** Never reused for another disk. */
   readonly node: NodeId;
   /**
-   * The voters before the first entry, in order: node ids 1, 2, … Empty for one that joined later and learns
-   * the configuration from the log.
+   * The voters before the first entry, in order: node ids 1, 2, … Empty for a disk that joined later and learns the
+   * configuration from the log.
    */
   readonly bootstrap: readonly WitnessId[];
   /**
-   * Not null: this disk may vote and stand (bootstrap.ts). The disks that began the cluster, in the order of
-   * `bootstrap`; empty for one that joined later, and in directories of former releases, which had no bootstrap.
+   * Non-null if this disk may vote and campaign (bootstrap.ts). The disks that founded the cluster, in `bootstrap`
+   * order. Empty for a disk that joined later, and in directories from earlier releases, which had no bootstrap.
    */
   readonly founders: readonly string[] | null;
 }
@@ -50,11 +52,11 @@ export interface Adopted {
 /** Where another witness is reached. */
 export interface PeerAddress {
   readonly witness: WitnessId;
-  /** host:port, each a path of its own. */
+  /** host:port; each is a separate network path. */
   readonly addresses: readonly string[];
 }
 
-/** What one witness sends to another, one way; none of it waits for an answer on the wire. */
+/** One-way messages between witnesses. The transport never waits for a response. */
 export type PeerMessage =
   | { readonly kind: "raft"; readonly message: Message }
   | { readonly kind: "view"; readonly view: View }
@@ -62,14 +64,13 @@ export type PeerMessage =
   | { readonly kind: "view_request"; readonly request: ViewRequest }
   /** The sender's probes of these targets were just refused. */
   | { readonly kind: "probe_again"; readonly targets: readonly TargetKey[] }
-  /** When these heartbeats last came to the sender itself. */
+  /** When the sender last received these heartbeats directly. */
   | { readonly kind: "beats"; readonly ages: readonly BeatAge[] }
-  /** Before the cluster has begun, and to whoever does not know that it has. */
+  /** Sent before the cluster has formed, and to any witness that does not know that it has. */
   | BootstrapMessage
   /**
-   * A write that a client brought to a follower, for the leader of `term` and for no later one, so that a
-   * leader that comes back from a crash does not decide it again. `request` is unique across witnesses and
-   * restarts.
+   * A write that a client sent to a follower, addressed to the leader of `term` only, so that a leader that comes back
+   * from a crash does not decide it again. `request` is unique across witnesses and restarts.
    */
   | {
       readonly kind: "forward";
@@ -79,16 +80,16 @@ export type PeerMessage =
     }
   | { readonly kind: "forwarded"; readonly request: string; readonly response: AdminResponse }
   /**
-   * The answer to a witness whose Raft messages are refused. `other_disk`: its witness id is a member's, on another
-   * disk. `no_member`: no member has its id.
+   * The answer to a witness whose Raft messages are refused. `other_disk`: its witness id belongs to a member with a
+   * different disk. `no_member`: no member has its id.
    */
   | { readonly kind: "refused"; readonly code: "other_disk" | "no_member"; readonly message: string }
   /** Asks the leader to write the command; repeated until the state shows it. */
   | { readonly kind: "notify"; readonly command: NotifyCommand }
   | ConfigMessage
-  /** A report of an agent, passed on to the leader. */
+  /** An agent's report, relayed to the leader. */
   | { readonly kind: "agent_report"; readonly report: AgentReport }
-  /** The leader's reply to an agent, for the witness to pass on. */
+  /** The leader's reply to an agent, for the witness to relay. */
   | { readonly kind: "agent_reply"; readonly reply: AgentReply };
 
 export type Input =
@@ -97,7 +98,7 @@ export type Input =
       readonly kind: "restored";
       readonly monoMs: number;
       readonly hardState: HardState;
-      /** Place of the last entry that the log no longer holds; 0 and 0 for a whole log. */
+      /** Position of the last entry that the log no longer holds; 0 and 0 for an uncompacted log. */
       readonly base: { readonly index: LogIndex; readonly term: Term };
       readonly entries: readonly Entry[];
       /** Null: the state before the first entry. */
@@ -109,24 +110,24 @@ export type Input =
       readonly recovering: { readonly ackedIndex: LogIndex; readonly term: Term } | null;
     }
   /**
-   * Time: monotonic ms of this process, which go on while its machine sleeps; the same without its sleep; and wall ms
-   * for people. One comes before any other input when `tickMs` or more have passed since the last, so that a witness
-   * that stood still knows it before it hears anything.
+   * Time: this process's monotonic ms including machine sleep, the same excluding sleep, and wall-clock ms for display.
+   * A tick precedes any other input once `tickMs` or more have passed since the last one, so a witness that was paused
+   * finds out before it handles anything else.
    */
   | {
       readonly kind: "tick";
       readonly monoMs: number;
       readonly awakeMs: number;
       readonly wallMs: number;
-      /** For which share of the time since the last tick the thread worked, 0 to 1; absent: 0. */
+      /** The fraction of time since the last tick that the thread was busy, 0 to 1; absent: 0. */
       readonly busy?: number;
-      /** The failback windows that are open by the wall clock, as the configuration writes them; absent: none. */
+      /** The failback windows that are open by the wall clock, as written in the configuration; absent: none. */
       readonly openWindows?: readonly string[];
     }
   | {
       readonly kind: "message";
       readonly from: WitnessId;
-      /** The disk of the sender, as it says itself. */
+      /** The sender's disk, as claimed by the sender. */
       readonly disk: string;
       /** The newest log version that the sender can read; absent: 0. */
       readonly logVersion?: number;
@@ -135,7 +136,7 @@ export type Input =
   | { readonly kind: "persisted"; readonly write: number }
   /** The answer to `compact`: entries up to `base` are gone from the disk. */
   | { readonly kind: "compacted"; readonly base: LogIndex }
-  /** A snapshot (a Raft message with one) was handed over whole, or given up. */
+  /** A snapshot (a Raft message with one) was fully delivered, or abandoned. */
   | { readonly kind: "snapshot_sent"; readonly to: WitnessId; readonly index: LogIndex; readonly ok: boolean }
   | {
       readonly kind: "probed";
@@ -143,21 +144,21 @@ export type Input =
       readonly probe: number;
       readonly result: ProbeResult;
     }
-  /** The target has ended a connection that its last probe had left open. */
+  /** The target has closed a connection that its last probe had left open. */
   | { readonly kind: "probe_closed"; readonly target: TargetKey }
-  /** A beat of that heartbeat, from somebody who may send it. */
+  /** A beat for that heartbeat, from an authorised sender. */
   | { readonly kind: "beat"; readonly name: string }
   | { readonly kind: "looked"; readonly look: Look }
-  /** Also unasked, of a check that somebody else has had made. */
+  /** May also arrive unsolicited, for a check that someone else requested. */
   | { readonly kind: "preflighted"; readonly result: PreflightResult }
   | { readonly kind: "actuated"; readonly key: StepKey; readonly outcome: StepOutcome }
   | { readonly kind: "notified"; readonly result: DeliveryResult }
-  /** All that is wrong with the certificates, keys and tokens that this witness knows of. */
+  /** All known problems with certificates, keys and tokens. */
   | { readonly kind: "credentials"; readonly warnings: readonly CredentialWarning[] }
   | { readonly kind: "request"; readonly id: string; readonly request: AdminRequest | ExerciseRequest }
-  /** From an agent that is connected here. Nothing proves its name. */
+  /** From an agent that is connected here. Its name is not authenticated. */
   | { readonly kind: "agent_report"; readonly report: AgentReport }
-  /** The client went away: its answer is not wanted any more. */
+  /** The client disconnected and no longer needs a response. */
   | { readonly kind: "abandoned"; readonly id: string }
   /** The process was asked to stop: a leader hands over first. Answered by `halt`. */
   | { readonly kind: "stop" };
@@ -167,18 +168,18 @@ interface StepEffect {
   readonly key: StepKey;
   readonly plan: Plan;
   readonly group: GroupConfig;
-  /** What the group's names say until now. */
+  /** Where the group's names currently point. */
   readonly routed: Routed | null;
-  /** What else they may say, from earlier configurations; absent: nothing. */
+  /** Other values they may have, from earlier configurations; absent: none. */
   readonly formerRecords?: readonly FormerRecords[];
-  /** The longest that it may take, retries inside included. */
+  /** Maximum duration, including internal retries. */
   readonly deadlineMs: number;
 }
 
 export type Effect =
   /**
-   * Write durably, in order; then send what waited for it (`release`) and hand in `persisted`. A `snapshot` was
-   * received: it replaces the whole log, in the same step as the rest.
+   * Write durably, in order; then send what waited for it (`release`) and deliver `persisted`. If there is a received
+   * `snapshot`, it replaces the whole log, in the same step as the rest.
    */
   | {
       readonly kind: "persist";
@@ -188,16 +189,16 @@ export type Effect =
       readonly entries: readonly Entry[];
       readonly release: readonly { readonly to: WitnessId; readonly message: PeerMessage }[];
     }
-  /** Who this disk is from now on, durable before any `persist` that follows. */
+  /** This disk's identity from now on. It must be durable before any later `persist`. */
   | { readonly kind: "adopt"; readonly adopted: Adopted }
   /**
-   * Write this snapshot, then let go of the log before `keepFrom`; in the background, other writes go on. Answered by
-   * `compacted`; one at a time.
+   * Write this snapshot, then discard the log before `keepFrom`. Runs in the background while other writes continue.
+   * Answered by `compacted`; one at a time.
    */
   | { readonly kind: "compact"; readonly snapshot: StateSnapshot; readonly keepFrom: LogIndex }
-  /** Who the other witnesses are from now on, and where. */
+  /** The other witnesses and their addresses from now on. */
   | { readonly kind: "peers"; readonly peers: readonly PeerAddress[] }
-  /** `urgent`: heartbeats, votes, acknowledgements, views: small, over every connection. */
+  /** `urgent`: a small message (heartbeat, vote, acknowledgement, view) that is sent over every connection. */
   | {
       readonly kind: "send";
       readonly to: WitnessId;
@@ -210,7 +211,7 @@ export type Effect =
       readonly probe: number;
       readonly spec: ProbeSpec;
       readonly timeoutMs: number;
-      /** If the target allows it, keep the connection for so long; its end before that is a `probe_closed`. */
+      /** How long to keep the connection open, if the target allows it. An earlier close produces `probe_closed`. */
       readonly keepOpenMs?: number;
     }
   /** Find out where the group's names point, and change nothing. Answered by `looked`, within seconds. */
@@ -220,18 +221,18 @@ export type Effect =
       readonly kind: "preflight";
       readonly group: GroupConfig;
       readonly primary: SiteId | null;
-      /** What the group's names should say. */
+      /** Where the group's names should point. */
       readonly routed: Routed | null;
-      /** What else they may say, from earlier configurations. */
+      /** Other values they may have, from earlier configurations. */
       readonly formerRecords?: readonly FormerRecords[];
       readonly epoch: Epoch;
       readonly configVersion: number;
     }
-  /** Run a step of a plan; its end comes back as `actuated`. */
+  /** Run a step of a plan; its outcome comes back as `actuated`. */
   | ({ readonly kind: "actuate" } & StepEffect)
-  /** Write changed records as a route step would, outside of any switch; its end comes back as `actuated`. */
+  /** Write changed records as a route step would, outside of any switch; its outcome comes back as `actuated`. */
   | ({ readonly kind: "update_records" } & StepEffect)
-  /** This witness leads no longer: stop what still runs for that key, as far as it can be stopped. */
+  /** This witness lost leadership: stop whatever is still running for that key, as far as possible. */
   | { readonly kind: "cancel"; readonly key: StepKey }
   /** Send the message, once. Answered by `notified`, within the receiver's timeout. */
   | {
@@ -242,17 +243,14 @@ export type Effect =
       readonly message: OwedMessage;
     }
   | { readonly kind: "reply"; readonly id: string; readonly response: AdminResponse }
-  /**
-   * To that incarnation of that agent, over every connection that it has to this witness; if it has none, nothing is
-   * done.
-   */
+  /** Send to that incarnation of the agent over all its connections to this witness. Does nothing if there are none. */
   | { readonly kind: "agent_reply"; readonly reply: AgentReply }
   | { readonly kind: "publish"; readonly event: PublishedEvent }
-  /** Stop the process with that exit code, after what was persisted before is durable. */
+  /** Stop the process with that exit code, once all earlier writes are durable. */
   | { readonly kind: "halt"; readonly code: number; readonly reason: string };
 
 export type PublishedEvent =
-  /** `failed`: an attempt of a step ended without success. Not known of what came with a snapshot. */
+  /** `failed`: an attempt of a step ended without success. Unknown for records that arrived in a snapshot. */
   | { readonly kind: "audit"; readonly record: AuditRecord; readonly failed?: true }
   | {
       readonly kind: "role";

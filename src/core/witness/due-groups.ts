@@ -1,10 +1,10 @@
 /**
- * Which groups a leader has to judge: those that something happened to, and at each tick those that wait for something.
- * A group whose primary is well is in neither set, and costs nothing.
+ * Tracks which groups the leader must evaluate: those affected by an event and, on each tick, those that are waiting
+ * for something. A group with a healthy primary is in neither set and costs nothing.
  */
 
-/** So many waiting groups are judged in one tick; if there are more, they take turns. */
-const WAITING_AT_ONCE = 100;
+/** Maximum number of waiting groups evaluated per tick. If there are more, they take turns. */
+const WAITING_PER_TICK = 100;
 
 export class DueGroups {
   private readonly touched = new Set<string>();
@@ -16,19 +16,19 @@ export class DueGroups {
     this.touched.add(group);
   }
 
-  /** Something happened that may concern these groups. A few are judged now, many in turn over the next ticks. */
+  /** Something happened that may affect these groups. A few are evaluated now, many in turn over the next ticks. */
   touchSoon(groups: readonly string[]): void {
-    const due = groups.length <= WAITING_AT_ONCE ? this.touched : this.soon;
+    const due = groups.length <= WAITING_PER_TICK ? this.touched : this.soon;
     for (const group of groups) due.add(group);
   }
 
-  /** Time has passed, or something else that any waiting group may wait for. */
+  /** Time has passed, or something else happened that any waiting group may be waiting for. */
   touchWaiting(): void {
-    for (const group of [...this.soon].slice(0, WAITING_AT_ONCE)) {
+    for (const group of [...this.soon].slice(0, WAITING_PER_TICK)) {
       this.touched.add(group);
       this.soon.delete(group);
     }
-    let left = Math.min(this.waiting.size, WAITING_AT_ONCE);
+    let left = Math.min(this.waiting.size, WAITING_PER_TICK);
     for (const group of this.waiting) {
       if (left-- === 0) return;
       this.touched.add(group);
@@ -37,13 +37,13 @@ export class DueGroups {
     }
   }
 
-  /** Says of a group that was judged whether time alone may change the result. */
+  /** Records whether time alone may change the result for a group that was just evaluated. */
   setWaiting(group: string, isWaiting: boolean): void {
     if (isWaiting) this.waiting.add(group);
     else this.waiting.delete(group);
   }
 
-  /** The groups to judge now, each once. */
+  /** The groups to evaluate now, each once. */
   take(): readonly string[] {
     const due = [...this.touched];
     this.touched.clear();

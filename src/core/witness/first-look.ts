@@ -1,7 +1,7 @@
 /**
- * Before a group has its first primary, every witness looks which site serves it already, and that stays where it is:
- * where the names point, and what agents found at their hosts. All of them look, because one alone may lack the key or
- * the line; the leader hears of it with their views.
+ * Primary discovery. Before a group has its first primary, every witness checks which site already serves it, so that
+ * the group stays there: where the names point, and what agents found on their hosts. All witnesses check, because any
+ * one of them may lack the key or connectivity. The results reach the leader in their views.
  */
 import type { Detector } from "../health/health.js";
 import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
@@ -9,22 +9,22 @@ import { agentsAt } from "../model/lease.js";
 import type { Look, ServingSign } from "../model/observation.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** People may still change the names. Unit: ms. */
-const AGAIN_MS = 5000;
-/** A look costs as much as eight probes, in the thread that votes: of many groups each waits for its turn. */
-const LOOKS_A_TICK = 4;
-/** The pause between two looks at a group grows by so much for each group without a primary. Unit: ms. */
-const AGAIN_EACH_MS = 100;
+/** Discovery is repeated, because operators may still change the names. Unit: ms. */
+const REPEAT_MS = 5000;
+/** A discovery costs as much as eight probes, on the thread that votes, so groups take turns. */
+const CHECKS_PER_TICK = 4;
+/** Each group without a primary adds this much to the interval between a group's discoveries. Unit: ms. */
+const REPEAT_PER_GROUP_MS = 100;
 
-export class FirstLook {
+export class PrimaryDiscovery {
   private readonly context: Pick<WitnessContext, "state" | "monoMs" | "emit">;
   private readonly detector: Pick<Detector, "foundByAgent" | "touch">;
   private readonly askedMs = new Map<string, number>();
   private readonly found = new Map<string, Look>();
-  /** The groups of that document that had no primary yet at the last tick; the one that waits longest first. */
+  /** The groups in that configuration that had no primary at the last tick, longest waiting first. */
   private open: { readonly config: ClusterConfig; groups: readonly GroupConfig[] } | null = null;
 
-  constructor(context: FirstLook["context"], detector: FirstLook["detector"]) {
+  constructor(context: PrimaryDiscovery["context"], detector: PrimaryDiscovery["detector"]) {
     this.context = context;
     this.detector = detector;
   }
@@ -38,9 +38,9 @@ export class FirstLook {
       this.askedMs.clear();
     }
     const open = this.open.groups.filter(({ id }) => this.isOpen(id));
-    const againMs = Math.max(AGAIN_MS, AGAIN_EACH_MS * open.length);
-    const isDue = ({ id }: GroupConfig): boolean => monoMs - (this.askedMs.get(id) ?? -againMs) >= againMs;
-    const due = open.slice(0, LOOKS_A_TICK).filter(isDue);
+    const repeatMs = Math.max(REPEAT_MS, REPEAT_PER_GROUP_MS * open.length);
+    const isDue = ({ id }: GroupConfig): boolean => monoMs - (this.askedMs.get(id) ?? -repeatMs) >= repeatMs;
+    const due = open.slice(0, CHECKS_PER_TICK).filter(isDue);
     for (const group of due) {
       this.askedMs.set(group.id, monoMs);
       this.context.emit({ kind: "look", group });
@@ -53,7 +53,7 @@ export class FirstLook {
     this.detector.touch(look.group);
   }
 
-  /** What was found last, if the group has never had a primary: one look, or none. */
+  /** The latest discovery result (at most one), if the group has never had a primary. */
   looksAt(group: string): readonly Look[] {
     const look = this.found.get(group);
     if (look === undefined || !this.isOpen(group)) return [];

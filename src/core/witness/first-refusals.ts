@@ -1,13 +1,13 @@
 /**
- * Tells the other witnesses of targets that have just refused for the first time, so that they probe now and not at
- * their next interval. It is only a request to look: each witness still judges by its own probes.
+ * Notifies the other witnesses when a target first refuses a probe, so that they probe it now instead of at their next
+ * interval. This is only a hint: each witness still relies on its own probes.
  */
 import type { Detector } from "../health/health.js";
 import { logVersionOf } from "../model/log-version.js";
 import { PROBE_AGAIN_MAX } from "../model/observation.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** From this log version on every member knows the message. */
+/** The first log version in which every member understands the message. */
 const SINCE_VERSION = 7;
 
 export class FirstRefusals {
@@ -20,7 +20,7 @@ export class FirstRefusals {
     this.detector = detector;
   }
 
-  /** Sends at most once a tick. What does not fit is left to the regular probes. */
+  /** Sends at most once per tick. Targets that do not fit are left to the regular probes. */
   send(): void {
     const { self, state, monoMs } = this.context;
     if (monoMs === this.sentAtMonoMs) return;

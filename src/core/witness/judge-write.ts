@@ -1,7 +1,8 @@
 /**
  * Turns a write that names a group into the command for the log, or into a refusal that says why not.
  *
- * Judged by the leader's own knowledge at this moment; `apply` judges the command again at its place in the log.
+ * The leader validates the write against what it currently knows; `apply` validates the command again at its position
+ * in the log.
  */
 import { assertNever } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
@@ -121,8 +122,8 @@ function refusePrimaryDown(state: State, primary: SiteId): Refusal {
   );
 }
 
-/** `known.witnesses`: their records without what this leader cannot know to be true now. `nowMs`: cluster time. */
-export function judgeGroupWrite(
+/** `known.witnesses`: their records, minus anything this leader cannot confirm is current. `nowMs`: cluster time. */
+export function validateGroupWrite(
   state: State,
   known: Omit<Present, "nowMs">,
   nowMs: number,
@@ -187,8 +188,8 @@ export function judgeGroupWrite(
 }
 
 /**
- * Refuses to take a group back to a site that was down when the switchover began, and has not recovered.
- * Not part of `abortRefusal`, which has to go on accepting what older leaders wrote to the log.
+ * Refuses to take a group back to a site that was down when the switchover began, and has not recovered. Not part of
+ * `abortRefusal`, which has to keep accepting what older leaders wrote to the log.
  */
 function refuseReturnToDownSite(input: PolicyInput, { index }: Plan): Refusal | null {
   let refusal: Refusal | null = null;
@@ -211,7 +212,7 @@ function refuseReturnToDownSite(input: PolicyInput, { index }: Plan): Refusal | 
   return refusal;
 }
 
-/** The command that stops the group's move, or why it cannot be stopped. To stop one plan of a move stops all. */
+/** The command that stops the group's move, or why it cannot be stopped. Stopping one plan of a move stops them all. */
 export function judgeAbort(input: PolicyInput, by: string, reason: string): Command | Refusal {
   const { state, partners = [] } = input;
   const plan = runningPlan(state);
@@ -227,7 +228,7 @@ export function judgeAbort(input: PolicyInput, by: string, reason: string): Comm
   });
   const refusal = abortRefusal(state);
   if (refusal !== null) {
-    // This group may be at its end, and only wait for another one.
+    // This group may have finished and only be waiting for another one.
     const other =
       plan?.aborted === null && isPlanned(plan)
         ? shares.find((one) => abortRefusal(one.state) === null)

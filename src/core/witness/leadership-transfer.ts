@@ -1,10 +1,10 @@
 /**
- * When a leader transfers its leadership, and to whom.
+ * Decides when a leader transfers leadership, and to whom.
  *
- * It does so when a person asks for it, when it is stopped, when a change of the members takes it out of the voters,
- * when it stands still or its own steps fail again and again, when it cannot bring a witness up to date (stranded.ts),
- * and when another witness stands better (preference.ts).
- * All but the first two are attempts: a transfer that fails costs nothing, and the leader goes on.
+ * It does so when an operator asks, when it is stopped, when a membership change removes it from the voters, when it is
+ * repeatedly paused or its steps repeatedly fail, when it cannot bring a witness up to date (stranded.ts), and when
+ * another witness is better placed (preference.ts). All but the first two are best effort: a failed transfer costs
+ * nothing, and the leader carries on.
  */
 import { type LogIndex, logIndex, NO_NODE, type NodeId, type WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
@@ -22,39 +22,39 @@ import type { Origin, PendingRequests } from "./pending-requests.js";
 import { StrandedWitnesses } from "./stranded.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** A leader moves the leadership to a preferred witness no sooner than so long after it was elected. */
+/** Minimum time after an election before the leader hands over to a preferred witness. */
 const SETTLED_MS = 10_000;
-/** And only when nothing was written for so long. */
+/** Minimum time without writes before such a handover. */
 const IDLE_MS = 1_000;
-/** A leader that stood still so often within this time lets another witness lead. */
+/** A leader that is paused this many times within `STALLS_MS` hands over. */
 const STALLS_MAX = 3;
 const STALLS_MS = 20_000;
 
-/** So long it waits for plans of other groups that go well: the next leader would have to begin a step again. */
-const OTHERS_END_MS = 1_500;
+/** Maximum wait for other groups' healthy plans to finish, since the next leader would have to restart a step. */
+const OTHER_PLANS_WAIT_MS = 1_500;
 
-/** Whether the next attempt at a step, if there is one, had better be another leader's. */
-export function isForAnother({ status, attempt, outcome }: StepRecord): boolean {
+/** Whether the next attempt at a step, if any, should be left to another leader. */
+export function needsAnotherLeader({ status, attempt, outcome }: StepRecord): boolean {
   if (outcome === null || (status !== "failed" && status !== "unknown")) return false;
   return lacksMeans(outcome) || attempt % TRIES_OF_ONE === 0;
 }
 
-/** The groups whose plan runs, and has not failed at its present step. */
-const goingWell = memoize((groups: State["groups"]) =>
+/** The groups with a running plan whose current step has not failed. */
+const progressingGroups = memoize((groups: State["groups"]) =>
   Object.values(groups).flatMap(({ id, plan }) => {
     const record = plan?.status === "running" ? plan.steps[plan.cursor] : undefined;
     return record?.status === "begun" || record?.status === "pending" ? [id] : [];
   }),
 );
 
-/** A transfer that a person asked for. */
+/** A transfer that an operator asked for. */
 interface RequestedTransfer {
   readonly id: string;
   readonly origin: Origin;
   readonly to: WitnessId;
   /** It waits for running plans, and Raft has not been asked yet. */
   readonly isWaiting: boolean;
-  /** Of the wait, or else of the transfer. */
+  /** The deadline of the wait, or otherwise of the transfer. */
   readonly deadlineMonoMs: number;
 }
 
@@ -64,13 +64,13 @@ export class LeadershipTransfer {
   private readonly stranded: StrandedWitnesses;
   private requested: RequestedTransfer | null = null;
   private leadingSinceMonoMs: number | null = null;
-  /** When this witness stood still of late. */
+  /** The times of this witness's recent pauses. */
   private stalls: readonly number[] = [];
-  /** The failed attempt after which the leadership was last offered to another witness, and to which one. */
+  /** The failed attempt after which leadership was last offered to another witness, and that witness. */
   private offered = { step: "", attempt: 0, to: NO_NODE };
-  /** By group: the step of a plan in which a server answered this leader what nobody can read. */
+  /** By group: the plan step in which a server sent this leader an unparsable response. */
   private readonly unreadable = new Map<string, string>();
-  /** Where the log ended when it was last looked at, and since when it does. */
+  /** The last log index at the previous check, and since when it has been unchanged. */
   private idleSince: { readonly index: LogIndex; readonly monoMs: number } = {
     index: logIndex(0),
     monoMs: 0,
@@ -84,12 +84,12 @@ export class LeadershipTransfer {
     this.stranded = new StrandedWitnesses(context.timings.viewTimeoutMs);
   }
 
-  /** This witness leads from now on. */
+  /** Called on becoming leader. */
   begin(): void {
     this.leadingSinceMonoMs = this.context.monoMs;
   }
 
-  /** This witness leads no longer. */
+  /** Called on losing leadership. */
   end(): void {
     this.leadingSinceMonoMs = null;
   }
@@ -102,11 +102,11 @@ export class LeadershipTransfer {
   }
 
   /** Whether that request asked for the transfer that is under way. */
-  isAskedBy(id: string): boolean {
+  isRequestedBy(id: string): boolean {
     return this.requested?.id === id;
   }
 
-  /** A person asks this leader to hand over to `to`; answered when that one leads, or has not taken over in time. */
+  /** An operator asks this leader to hand over to `to`. Answered when `to` leads or has failed to take over in time. */
   onAsked(id: string, origin: Origin, to: WitnessId): void {
     const { raft, state, self, options, monoMs, timings } = this.context;
     const refused = (code: "unknown_witness" | "busy", message: string): void =>
@@ -121,18 +121,18 @@ export class LeadershipTransfer {
     this.startRequested();
   }
 
-  /** Plans get a moment to end first: the next leader would have to wait for the timeouts of their hooks. */
+  /** Plans get a moment to finish first: the next leader would have to wait for the timeouts of their hooks. */
   private startRequested(): void {
     const { requested } = this;
     if (requested?.isWaiting !== true) return;
     const { raft, state, monoMs, timings, isLeader } = this.context;
-    if (isLeader && monoMs < requested.deadlineMonoMs && goingWell(state.groups).length > 0) return;
+    if (isLeader && monoMs < requested.deadlineMonoMs && progressingGroups(state.groups).length > 0) return;
     this.requested = { ...requested, isWaiting: false, deadlineMonoMs: monoMs + 2 * timings.electionMaxMs };
     const node = raft.nodeOf(requested.to);
     if (isLeader && node !== null) raft.node.transferLeader(node);
   }
 
-  /** Starts the transfer that has waited, or ends the one that took too long. */
+  /** Starts a transfer that was waiting, or fails one that has timed out. */
   onTick(): void {
     this.startRequested();
     if (this.requested === null || this.context.monoMs < this.requested.deadlineMonoMs) return;
@@ -142,7 +142,7 @@ export class LeadershipTransfer {
     this.requests.answer(id, origin, refuse("not_ready", message));
   }
 
-  /** The role of this witness is another than before, or its leader. */
+  /** Called when this witness's role or leader changes. */
   onRole(): void {
     const { leader, term } = this.context.role;
     if (this.requested === null || leader !== this.requested.to) return;
@@ -151,7 +151,7 @@ export class LeadershipTransfer {
     this.accept(id, origin, `${to} leads now, in term ${term}`);
   }
 
-  /** This witness stops: whoever waits for a transfer is told that its outcome is not known. */
+  /** Called on shutdown: a client waiting for a transfer is told that the outcome is unknown. */
   halt(): void {
     if (this.requested === null) return;
     const { id, origin } = this.requested;
@@ -160,8 +160,8 @@ export class LeadershipTransfer {
   }
 
   /**
-   * This witness stood still. A leader that does so again and again may answer just in time to stay leader, and too
-   * late to renew leases and to drive plans.
+   * Called after a pause. A leader that is paused repeatedly may respond just in time to stay leader, but too late to
+   * renew leases and drive plans.
    */
   onStalled(): void {
     const { monoMs, isLeader } = this.context;
@@ -177,14 +177,14 @@ export class LeadershipTransfer {
     const progress = raft.status().progress.find(({ id }) => id === raft.nodeOf(witness));
     if (progress === undefined || progress.active || progress.isLearner) return;
     if (!this.stranded.onView(witness, configVersion, monoMs)) return;
-    if (this.isTransferBarred() || goingWell(state.groups).length > 0) return;
+    if (this.isTransferBarred() || progressingGroups(state.groups).length > 0) return;
     const successor = this.candidates().find(({ id }) => id === raft.nodeOf(relay));
     if (successor === undefined) return;
     this.stranded.onTransfer(witness, monoMs);
     raft.node.transferLeader(successor.id);
   }
 
-  /** Transfers the leadership to the best successor; false: there is none. */
+  /** Transfers leadership to the best successor. Returns false if there is none. */
   handOver(): boolean {
     const successor = this.bestSuccessor();
     if (successor !== null) this.context.raft.node.transferLeader(successor);
@@ -192,9 +192,9 @@ export class LeadershipTransfer {
   }
 
   /**
-   * A leader that a change takes out of the voters hands over before it: were it to go with the change, it alone
-   * might know that it is gone, and the others could need the vote of one that cannot be elected (etcd #10563). True
-   * when somebody else is there to lead; that one makes the change.
+   * A leader hands over before a change removes it from the voters. Otherwise it might be the only one to know of its
+   * removal, and the others could need the vote of a member that cannot be elected (etcd #10563). Returns true if there
+   * is a successor, which then makes the change.
    */
   handsOverBefore(command: Command): boolean {
     const { raft, state } = this.context;
@@ -209,7 +209,7 @@ export class LeadershipTransfer {
     return true;
   }
 
-  /** Lets another witness lead, if that is better. `judged`: the groups that the conductor has just looked at. */
+  /** Lets another witness lead, if that is better. `judged`: the groups that the conductor has just evaluated. */
   update(judged: readonly Pick<GroupConfig, "id">[]): void {
     this.yieldToPreferred();
     for (const { id } of judged) if (this.yieldAfterFailure(id)) return;
@@ -223,7 +223,7 @@ export class LeadershipTransfer {
     const { preferred } = this;
     if (preferred.length === 0 || preferred.includes(self)) return;
     const { lastIndex, leadTransferee } = raft.status();
-    // During a transfer nothing can be proposed: only when nobody wants to.
+    // A transfer blocks proposals, so start one only when the log is idle.
     if (lastIndex !== this.idleSince.index) this.idleSince = { index: lastIndex, monoMs };
     if (leadTransferee !== NO_NODE || monoMs - this.idleSince.monoMs < IDLE_MS) return;
     if (Object.values(state.groups).some(({ plan }) => plan?.status === "running")) return;
@@ -232,16 +232,16 @@ export class LeadershipTransfer {
       return match === lastIndex && witness !== null && preferred.includes(witness) && this.isSteady(witness);
     });
     if (successor === undefined) return;
-    // Whether it comes about or not: the next try is not before another such time.
+    // Whether or not it succeeds, wait the same time again before the next attempt.
     this.leadingSinceMonoMs = monoMs;
     raft.node.transferLeader(successor.id);
   }
 
   /**
-   * When a step fails at this leader, the fault may be its own: its key is wrong, a hook is missing here, or it cannot
-   * reach the name server. Another witness goes on with the plan; one transfer for each attempt, whether it succeeds or
-   * not. An answer that nobody can read is no such fault: whoever sends it must not decide who leads. True when a
-   * transfer begins now.
+   * When a step fails on this leader, the fault may be local: a wrong key, a missing hook, or an unreachable name
+   * server. Another witness then continues the plan. There is one transfer per attempt, successful or not. An
+   * unparsable response is not such a fault: its sender must not be able to choose the leader. Returns true if a
+   * transfer starts now.
    */
   yieldAfterFailure(id: string): boolean {
     const { state, raft, self } = this.context;
@@ -251,15 +251,15 @@ export class LeadershipTransfer {
     const { attempt, outcome } = record;
     const step = `${id} ${plan.epoch} ${record.step}`;
     if (isUnreadable(outcome)) this.unreadable.set(id, step);
-    if (this.unreadable.get(id) === step || !isForAnother(record)) return false;
-    // The conductor has just been here: what it proposed is the plan's end, or the next attempt.
+    if (this.unreadable.get(id) === step || !needsAnotherLeader(record)) return false;
+    // The conductor has just run, and proposed either the end of the plan or the next attempt.
     if (this.context.isProposed(`group ${id}`)) return false;
     if ((lacksMeans(outcome) || record.step === "announce") && this.isBusyWithOthers(id, record))
       return false;
     const { offered } = this;
     if (offered.step === step && offered.attempt === attempt) return false;
     if (this.isTransferBarred()) return false;
-    // Whoever had the offer for this step and did not take it is passed over until all others have had it.
+    // A witness that did not take the offer for this step is skipped until all the others have had it.
     const last = offered.step === step ? offered.to : raft.adopted.node;
     const tried = whoTried(state, plan);
     // The first offer avoids witnesses that are known to fail too. Later ones do not, as a check may be out of date.
@@ -288,7 +288,8 @@ export class LeadershipTransfer {
       lookup(lookup(state.witnesses, witness ?? "")?.preflights ?? {}, group.id);
     const isHindered = (report: RecordedPreflight | undefined): boolean =>
       currentFaults(report, group).some(({ step, stops }) => step === "route" && stops === "this_witness");
-    if (!isHindered(reportOf(self)) || this.isTransferBarred() || goingWell(state.groups).length > 0) return;
+    if (!isHindered(reportOf(self)) || this.isTransferBarred() || progressingGroups(state.groups).length > 0)
+      return;
     const able = this.candidates().filter(({ id }) => {
       const report = reportOf(raft.witnessOf(id));
       return report?.checked === true && !isHindered(report);
@@ -309,17 +310,17 @@ export class LeadershipTransfer {
   }
 
   /**
-   * A plan of another group goes well here, and may still end before the leadership has to go because of `failed`. For
-   * an announcement it never has to: the next leader would wait until what runs here must have ended.
+   * Whether another group's plan is progressing here and may still finish before `failed` forces a handover. A failed
+   * announcement never forces one: the next leader would have to wait out whatever is running here.
    */
   private isBusyWithOthers(group: string, failed: StepRecord): boolean {
     const { state, moment } = this.context;
-    if (failed.step !== "announce" && moment.nowMs - (failed.finishedAtMs ?? 0) >= OTHERS_END_MS)
+    if (failed.step !== "announce" && moment.nowMs - (failed.finishedAtMs ?? 0) >= OTHER_PLANS_WAIT_MS)
       return false;
-    return goingWell(state.groups).some((id) => id !== group);
+    return progressingGroups(state.groups).some((id) => id !== group);
   }
 
-  /** It has not been silent, nor stood still itself, for as long as a leader has to be settled. */
+  /** Whether the witness has been neither silent nor paused for `SETTLED_MS`. */
   private isSteady(witness: WitnessId): boolean {
     const { state, moment } = this.context;
     const record = state.witnesses[witness];
@@ -327,7 +328,7 @@ export class LeadershipTransfer {
     return moment.nowMs - record.sinceMs >= SETTLED_MS;
   }
 
-  /** The voter that answers and has most of the log. */
+  /** The responsive voter with the longest matching log. */
   private bestSuccessor(among = this.candidates()): NodeId | null {
     return among.sort((a, b) => b.match - a.match || a.id - b.id)[0]?.id ?? null;
   }
@@ -352,7 +353,7 @@ export class LeadershipTransfer {
     return (candidates.find(({ id }) => id > last) ?? candidates[0])?.id ?? null;
   }
 
-  /** The others that could lead: voters that answer and have lost nothing of their log. */
+  /** The other possible leaders: responsive voters that have lost none of their log. */
   private candidates(): ProgressStatus[] {
     const { raft } = this.context;
     return raft.status().progress.filter(({ id, active, isLearner, recovering }) => {

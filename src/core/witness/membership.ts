@@ -1,6 +1,6 @@
 /**
- * The members, seen from one witness: whose Raft messages it takes, which disk is whose, and which peer is slow. The
- * leader also binds a disk to the member that was first heard on it, and promotes a replacement that has caught up.
+ * One witness's view of the members: whose Raft messages it accepts, which disk is whose, and which peers are slow. The
+ * leader also binds each member to the first disk it was heard from, and promotes replacements that have caught up.
  */
 import type { NodeId, WitnessId } from "../base/ids.js";
 import { logVersionOf } from "../model/log-version.js";
@@ -15,9 +15,9 @@ import { preferredLeaders } from "./preference.js";
 import { Upgrade } from "./upgrade.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** A witness whose messages are refused gets the reason so often. */
+/** Minimum interval between telling a witness why its messages are refused. */
 const REFUSAL_REPEAT_MS = 2_000;
-/** The warning that this witness's own messages are refused is repeated so often. */
+/** Interval between warnings that this witness's own messages are refused. */
 const REFUSED_REPEAT_MS = 10_000;
 
 type RefusalCode = "other_disk" | "no_member";
@@ -30,7 +30,7 @@ export interface Sender {
 }
 
 /** Only a leader sends such messages. */
-export function isOfLeader({ type }: Message): boolean {
+export function isFromLeader({ type }: Message): boolean {
   return type === "MsgApp" || type === "MsgHeartbeat" || type === "MsgSnap";
 }
 
@@ -42,11 +42,11 @@ export class Membership {
   private readonly paces = new PeerPaces();
   /** By node: why its messages are refused, and when that was last sent to it. */
   private readonly refusedNodes = new Map<NodeId, { readonly code: string; readonly atMonoMs: number }>();
-  /** The disks on which nodes were heard to live. */
+  /** The disk that each node last reported. */
   private readonly disks = new Map<NodeId, string>();
   /** Why a peer refuses this witness's own messages, as last reported. */
   private refusal: { readonly message: string; readonly warnedAtMonoMs: number } | null = null;
-  /** The peers that the transport has, as text. */
+  /** The peers last given to the transport, serialised. */
   private publishedPeers = "";
   /** What the peers and the preferred leaders were last computed from. */
   private publishedFor:
@@ -59,12 +59,12 @@ export class Membership {
     this.upgrade = new Upgrade(context);
   }
 
-  /** Whether a Raft message is taken; its sender gets the reason when it is refused. */
+  /** Whether a Raft message is accepted. If it is refused, the sender is told why. */
   admits({ from, disk, logVersion }: Sender, message: Message): boolean {
     const { raft, state, monoMs, release } = this.context;
     const { adopted: own } = raft;
     const { from: node } = message;
-    const leads = isOfLeader(message);
+    const leads = isFromLeader(message);
     const sender = {
       witness: from,
       disk,
@@ -77,7 +77,7 @@ export class Membership {
     if (admission.kind === "refuse") this.refuse(from, node, admission.code, admission.message);
     if (admission.kind !== "take") return false;
     const snapshot = message.snapshot as StateSnapshot | null;
-    // The transport of an older release refuses such a state; a witness that plays one has no transport.
+    // The transport of an older release refuses such a state; a witness that emulates one has no transport.
     if (snapshot !== null && logVersionOf(snapshot.data) > release.logVersion) return false;
     const outdated = this.upgrade.refusalOfPeer(from, logVersion);
     if (outdated !== null) {
@@ -90,12 +90,12 @@ export class Membership {
     return true;
   }
 
-  /** A leader sends to this witness: whoever refused it may have been behind. */
+  /** A leader has contacted this witness, so the peer that refused it may have been out of date. */
   onLeaderHeard(): void {
     this.refusal = null;
   }
 
-  /** A peer refuses this witness's messages. Warned of once a text, and again while it goes on. */
+  /** A peer refuses this witness's messages. Warns once per distinct message, and again while it persists. */
   onRefused(from: WitnessId, code: RefusalCode, message: string): void {
     const last = this.refusal;
     const { monoMs } = this.context;
@@ -104,7 +104,7 @@ export class Membership {
     this.context.warn(code, `${from} refuses messages from this witness: ${message}`);
   }
 
-  /** `hasStalled`: this witness itself stood still, so what it did not hear is no fault of its peers. */
+  /** `hasStalled`: this witness itself was paused, so its peers are not to blame for the silence. */
   onTick(hasStalled: boolean): void {
     const { isLeader, raft, monoMs } = this.context;
     if (!isLeader || hasStalled) this.paces.clear();
@@ -135,7 +135,7 @@ export class Membership {
     };
   }
 
-  /** Proposes, on the leader, what is due for the members. */
+  /** On the leader, proposes any membership commands that are due. */
   update(): void {
     const { state, raft, self } = this.context;
     for (const member of state.members) {
@@ -146,7 +146,7 @@ export class Membership {
       if (diskHolder(state, member, heard) !== null) continue;
       this.context.propose(key, { kind: "member_bind", node, disk: heard });
     }
-    // Seldom is there a replacement to wait for, and what the leader knows of all members is not free.
+    // Replacements are rare, and building the leader's view of all members is not free.
     if (this.context.isProposed("members") || !state.members.some(({ replaces }) => replaces !== null))
       return;
     const command = promotionDue(state, this.view(), self);
@@ -154,13 +154,13 @@ export class Membership {
       this.context.propose("members", command);
   }
 
-  /** Gives the transport the peers, when they have changed, and Raft whether this witness is a preferred leader. */
+  /** Updates the transport's peers when they change, and tells Raft whether this witness is a preferred leader. */
   publishPeers(): void {
     const { raft, self, options } = this.context;
     const { members, config, groups, maintenance } = raft.state;
     const { configuration } = raft;
     const last = this.publishedFor;
-    // Seldom has any of it changed; these objects are replaced, never modified.
+    // These rarely change. The objects are replaced, never modified, so comparing references is enough.
     if (
       last !== null &&
       last.members === members &&
@@ -179,13 +179,13 @@ export class Membership {
     this.context.emit({ kind: "peers", peers });
   }
 
-  /** Sends the reason for a refusal, not each time. */
+  /** Sends the reason for a refusal, rate-limited. */
   private refuse(to: WitnessId, node: NodeId, code: RefusalCode | "older_release", message: string): void {
     const { monoMs } = this.context;
     const last = this.refusedNodes.get(node);
     if (last !== undefined && monoMs - last.atMonoMs < REFUSAL_REPEAT_MS) return;
     this.refusedNodes.set(node, { code, atMonoMs: monoMs });
-    // An older release shows people the message only with a code that it knows.
+    // An older release displays the message only if it knows the code.
     const known = code === "older_release" ? "no_member" : code;
     this.context.send(to, { kind: "refused", code: known, message });
     if (last === undefined) this.context.warn(code, message);

@@ -1,14 +1,14 @@
 /**
- * Merges messages that several inputs of one moment made Raft send, so that fewer say the same.
+ * Merges the Raft messages produced by one batch of inputs, so that fewer messages carry the same information.
  *
- * Raft answers each proposal with an append to each peer, and each append with an acknowledgement. Appends
- * that continue one another are one append; of acknowledgements the highest speaks for those before it. The
- * order of what one receiver gets is kept, and nothing is merged across a message of another kind.
+ * Raft answers each proposal with an append to each peer, and each append with an acknowledgement. Consecutive appends
+ * become one append, and the highest acknowledgement covers those before it. The order per receiver is preserved, and
+ * nothing is merged across a message of another kind.
  */
 import { logIndex } from "../base/ids.js";
 import type { Message } from "../raft/types.js";
 
-/** `messages` with runs of appends to one peer made one, of at most `maxBytes` of data. */
+/** Merges each run of appends to one peer into one append with at most `maxBytes` of data. */
 export function mergeAppends(messages: readonly Message[], maxBytes: number): readonly Message[] {
   return merged(messages, (before, after) => {
     if (before.type !== "MsgApp" || after.type !== "MsgApp" || before.term !== after.term) return null;
@@ -20,7 +20,7 @@ export function mergeAppends(messages: readonly Message[], maxBytes: number): re
   });
 }
 
-/** `messages` with runs of acknowledgements to one member made the highest of them. */
+/** Replaces each run of acknowledgements to one member with the highest of them. */
 export function mergeAcknowledgements(messages: readonly Message[]): readonly Message[] {
   return merged(messages, (before, after) => {
     if (before.type !== "MsgAppResp" || after.type !== "MsgAppResp") return null;
@@ -29,7 +29,7 @@ export function mergeAcknowledgements(messages: readonly Message[]): readonly Me
   });
 }
 
-/** Each message is tried against the one before it to the same receiver; null: they stay two. */
+/** Tries to merge each message with the previous one to the same receiver. `merge` returns null to keep both. */
 function merged(
   messages: readonly Message[],
   merge: (before: Message, after: Message) => Message | null,

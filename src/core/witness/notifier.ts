@@ -3,7 +3,7 @@
  * applied, and reports the result until the log has it (model/notify.ts).
  *
  * The leader tries first and then each of the others, as one of them may reach a receiver that the leader cannot. A
- * sender reports to whoever leads by then, so a change of leaders does not repeat a message.
+ * sender reports to the current leader, so a leader change does not repeat a message.
  */
 import type { WitnessId } from "../base/ids.js";
 import type { ClusterConfig } from "../model/config.js";
@@ -28,7 +28,7 @@ import type { State } from "../model/state.js";
 import { changeNotifications } from "../state-machine/apply-notify.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** How often a witness repeats what it asks of the leader. Unit: ms. */
+/** Interval at which a witness repeats its requests to the leader. Unit: ms. */
 const REPEAT_MS = 500;
 /** The leader claims a message itself if the witness whose turn it is has not done so by then. Unit: ms. */
 const TURN_MS = 3000;
@@ -53,13 +53,13 @@ export class Notifier {
     this.context = context;
   }
 
-  /** This witness became leader, or was confirmed as leader after it had stood still. */
+  /** Called on becoming leader, or on being confirmed as leader after a pause. */
   begin(): void {
     this.leadingSinceMonoMs = this.context.monoMs;
     this.asked.clear();
   }
 
-  /** What is wrong with credentials now, as far as this witness knows. */
+  /** The current credential problems known to this witness. */
   onWarnings(warnings: readonly CredentialWarning[]): void {
     this.warnings = warnings.slice(0, CREDENTIAL_WARNINGS_MAX);
   }
@@ -105,7 +105,7 @@ export class Notifier {
     this.asked.clear();
   }
 
-  /** A sender that had no leader to report to gets its time anew, before its claim goes to another witness. */
+  /** A sender that had no leader to report to gets a fresh timeout, before its claim goes to another witness. */
   private awaitsResult(command: NotifyCommand): boolean {
     if (command.kind !== "notify_claim") return false;
     const { state, monoMs } = this.context;
@@ -135,7 +135,9 @@ export class Notifier {
     this.ask({ kind: "notify_claim", receiver: receiver.id, claims: outbox.claims, ...claim });
   }
 
-  /** `ageMs`: since this witness asked for the claim. One that it learns of late may have gone to another witness. */
+  /**
+   * `ageMs`: since this witness asked for the claim. A claim that it learns of late may have gone to another witness.
+   */
   private send(config: ClusterConfig, receiver: ReceiverConfig, message: OwedMessage, ageMs: number): void {
     const key = { receiver: receiver.id, index: message.index, attempt: message.attempts };
     const isLate = ageMs > START_WITHIN_MS;
@@ -177,7 +179,7 @@ function topicOf(command: NotifyCommand): string {
   return command.kind === "notify_warn" ? "" : command.receiver;
 }
 
-/** What is owed to each receiver of the replicated configuration. */
+/** The notifications pending for each receiver in the replicated configuration. */
 export function receiverReports({ config, notifications }: State): ReceiverReport[] {
   return (config?.notify ?? []).map(({ id }) => {
     const outbox = notifications?.outboxes.find(({ receiver }) => receiver === id);

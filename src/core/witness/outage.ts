@@ -1,4 +1,4 @@
-/** How long a failover would leave clients without service: detection by the document, the switch by the last moves. */
+/** Estimates a failover's outage: detection time from the configuration, switch time from recent moves. */
 import type { SiteId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import { expectedSilenceMs } from "../health/health.js";
@@ -7,11 +7,11 @@ import { outageOf, readMove } from "../model/move.js";
 import type { Outage } from "../model/readiness.js";
 import type { GroupState } from "../model/state.js";
 
-/** So many of the last moves count. */
+/** Number of recent moves considered. */
 const MOVES = 3;
 const NO_MOVES: readonly string[] = [];
 
-/** The median of the last moves that ended well. A first placement has no fence, so it counts only alone. */
+/** The median of the last successful moves. An initial placement has no fence, so it only counts on its own. */
 const measured = memoize((texts: readonly string[]): Pick<Outage, "switchMs" | "measuredMoves"> => {
   const times: number[] = [];
   for (let at = texts.length - 1; at >= 0 && times.length < MOVES; at--) {
@@ -31,7 +31,8 @@ export function expectedOutage(
 ): Outage {
   const required =
     group.sites.find(({ site }) => site === primary)?.targets.filter((one) => one.required) ?? [];
-  // A failure falls halfway between two probes, on average. Any one service may fail; of a dead site the first counts.
+  // On average a failure occurs halfway between two probes. Any one service may fail; for a dead site, the first to be
+  // detected counts.
   const refusedMs = Math.max(
     0,
     ...required.map((target) => {
@@ -42,7 +43,7 @@ export function expectedOutage(
     }),
   );
   const silences = required.map(expectedSilenceMs);
-  // Silent agents are noticed when their lease is over, and the switch has to wait for that anyway.
+  // Silent agents are noticed when their lease expires, and the switch has to wait for that anyway.
   const silentMs = ticket.lease?.waitMs ?? (silences.length === 0 ? 0 : Math.min(...silences));
   const last = measured(moves);
   const afterMs = config.timings.heartbeatMs + last.switchMs;

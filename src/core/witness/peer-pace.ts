@@ -1,24 +1,24 @@
 /**
- * How a leader tells a slow peer from a dead one: a slow one answers and writes nothing, as when its disk stands still;
- * a dead one does not answer.
+ * How a leader tells a slow peer from a dead one: a slow peer responds but writes nothing, as when its disk stalls; a
+ * dead one does not respond.
  *
- * Times count from the beginning of this leadership, and again from the end of each stall of this witness: what it did
- * not hear meanwhile is no fault of its peers.
+ * Times are measured from the start of this leadership, and restart after each pause of this witness, since its peers
+ * are not to blame for what it missed.
  */
 import type { LogIndex, NodeId } from "../base/ids.js";
 import type { ProgressStatus } from "../raft/types.js";
 
 /** What is unusual about a peer; null: nothing is. Unit: ms. */
 export interface PeerPace {
-  /** It answers, and for so long it has acknowledged nothing of what it lacks. */
+  /** The peer responds, but has acknowledged none of its missing entries for this long. */
   readonly slowMs: number | null;
-  /** For so long nothing was heard of it. */
+  /** Time since the peer was last heard from. */
   readonly silentMs: number | null;
 }
 
 interface Known {
   match: LogIndex;
-  /** When it last had all, or more than before. */
+  /** When it was last up to date or made progress. */
   movedAtMonoMs: number;
   heardAtMonoMs: number;
 }
@@ -26,18 +26,18 @@ interface Known {
 export class PeerPaces {
   private readonly known = new Map<NodeId, Known>();
 
-  /** Ends what was known: this witness leads no longer, or stood still. */
+  /** Forgets everything, because this witness lost leadership or was paused. */
   clear(): void {
     this.known.clear();
   }
 
-  /** A Raft message of that node. */
+  /** Records a Raft message from that node. */
   onHeard(node: NodeId, monoMs: number): void {
     const known = this.known.get(node);
     if (known !== undefined) known.heardAtMonoMs = monoMs;
   }
 
-  /** Looks at what the leader knows of everybody; at every tick. A snapshot on its way moves nothing until the end. */
+  /** Checks every peer's progress, on each tick. A snapshot in flight shows no progress until it completes. */
   onTick(progress: readonly ProgressStatus[], lastIndex: LogIndex, monoMs: number): void {
     for (const { id, match, state } of progress) {
       const known = this.known.get(id);
@@ -50,7 +50,7 @@ export class PeerPaces {
     }
   }
 
-  /** What lasts longer than `patienceMs`, an election timeout. */
+  /** Reports slowness or silence that has lasted longer than `patienceMs`, an election timeout. */
   paceOf(node: NodeId, monoMs: number, patienceMs: number): PeerPace {
     const known = this.known.get(node);
     const silentMs = monoMs - (known?.heardAtMonoMs ?? monoMs);

@@ -1,12 +1,12 @@
 /**
- * Requests without an answer yet: who waits, for what, and what they are told in the end.
+ * Unanswered requests: who is waiting, for what, and how each is finally answered.
  *
- * A write is answered after its command was applied, never before; a follower forwards it to the leader and the answer
- * back. A write that may have been decided is answered `unknown_outcome`, never as a failure (docs/decisions.md, "Done,
- * failed or unknown"): so does a leader that loses its leadership with all that waits. A forwarded write is sent again
- * until it is answered, to the same leader of the same term only; that leader knows it by its id and decides it once. A
- * client that may repeat a write gives it a name (state-machine/sessions.ts), and is told what became of the first
- * write of that name. A read waits until a quorum has confirmed its index.
+ * A write is answered after its command is applied, never before. A follower forwards the write to the leader and
+ * relays the answer. A write that may have been decided is answered with `unknown_outcome`, never as a failure
+ * (docs/decisions.md, "Done, failed or unknown"); a leader that loses leadership answers all pending writes that way. A
+ * forwarded write is resent until it is answered, but only to the same leader in the same term, which recognises its id
+ * and decides it once. A client that may retry a write gives it a name (state-machine/sessions.ts) and gets the outcome
+ * of the first write with that name. A read waits until a quorum has confirmed its index.
  */
 import { assert } from "../base/assert.js";
 import type { LogIndex, Term, WitnessId } from "../base/ids.js";
@@ -40,16 +40,15 @@ interface Read {
   readonly answer: () => AdminResponse;
 }
 
-/** With so many requests waiting, clients and forwarded writes are refused as `busy`. */
+/** Maximum number of pending requests. Further client requests and forwarded writes are refused as `busy`. */
 const WAITING_MAX = 1024;
 /**
- * So many answers to forwarded writes are kept, so that a repeated one is answered and not decided again. More than all
- * peers can have waiting: if an answer were forgotten while its write may be repeated, the write could be decided
- * twice.
+ * Number of answers to forwarded writes that are cached, so that a resent write is not decided again. It exceeds what
+ * all peers together can have pending: evicting an answer whose write may still be resent could decide it twice.
  */
 const ANSWERED_MAX = 8 * WAITING_MAX;
 
-/** The name that a client gave its write, as one text. */
+/** The name that a client gave its write, as a string. */
 function nameOf(session: SessionKey | undefined): string | null {
   return session === undefined ? null : `${session.id} ${session.sequence}`;
 }
@@ -60,9 +59,9 @@ export function responseOf(outcome: WriteOutcome): AdminResponse {
 }
 
 /**
- * What goes into the log for a write that the leader judged: its command. A refusal of a write that its client named
- * goes into the log too, because an earlier copy of the write may still be on its way. A refusal that is returned as
- * such is answered at once: the write has no name, or the client is to ask again.
+ * What to log for a write that the leader has validated: its command. The refusal of a named write is logged too,
+ * because an earlier copy of the write may still be in flight. A refusal returned unchanged is answered immediately:
+ * either the write has no name, or the client should retry.
  */
 export function entryOf(write: WriteRequest, judged: Command | Refusal): Command | Refusal {
   if (judged.kind !== "refused") return judged;
@@ -76,7 +75,9 @@ export class PendingRequests {
   private readonly patienceMs: number;
   /** Proposed by this leader, waiting to be applied; `name` is the client's own, if it gave one. */
   private readonly proposed = new Map<string, { readonly origin: Origin; readonly name: string | null }>();
-  /** Names of the writes that this leader has proposed and not yet seen applied, also those that nobody waits for. */
+  /**
+   * Names of the writes that this leader has proposed and not yet seen applied, including those nobody is waiting for.
+   */
   private readonly named = new Set<string>();
   private readonly forwarded = new Map<string, Forwarded>();
   private readonly reads = new Map<string, Read>();
@@ -88,7 +89,7 @@ export class PendingRequests {
     this.patienceMs = options.patienceMs;
   }
 
-  /** Whether no further request may wait. `elsewhere`: so many wait outside of this class. */
+  /** Whether the limit on pending requests is reached. `elsewhere`: the number pending outside this class. */
   isFull(elsewhere: number): boolean {
     return this.proposed.size + this.forwarded.size + this.reads.size + elsewhere >= WAITING_MAX;
   }
@@ -101,8 +102,8 @@ export class PendingRequests {
   }
 
   /**
-   * True when an earlier copy of the write is in the log of this leadership and not applied yet: it waits for that
-   * one, so that a slow disk is not given more to write by those who ask again because it is slow.
+   * True if an earlier copy of the write was logged in this leadership and is not yet applied. The request then waits
+   * for that copy, so that retries caused by a slow disk do not add to the disk's load.
    */
   joins(id: string, origin: Origin, session: SessionKey | undefined): boolean {
     const name = nameOf(session);
@@ -118,12 +119,12 @@ export class PendingRequests {
     if (name !== null) this.named.add(name);
   }
 
-  /** Answers a write that this witness judged. */
+  /** Answers a write that this witness evaluated. */
   answer(id: string, origin: Origin, response: AdminResponse): void {
     const { appliedIndex } = this.context.state;
     assert(
       response.kind !== "accepted" || response.index <= appliedIndex,
-      () => `${id} is answered before it was applied: the state stands at ${appliedIndex}`,
+      () => `${id} is answered before it was applied: the state is at ${appliedIndex}`,
     );
     if (origin.kind === "client") return this.context.reply(id, response);
     this.answered.set(id, response);
@@ -151,7 +152,7 @@ export class PendingRequests {
     }
   }
 
-  /** This witness leads no longer: nobody here learns what became of the proposals. */
+  /** Called on losing leadership: the outcome of the proposals is no longer known here. */
   onLeadershipLost(): void {
     const { leader } = this.context.role;
     this.named.clear();
@@ -185,7 +186,7 @@ export class PendingRequests {
     this.context.reply(id, response);
   }
 
-  /** A read waits for a quorum to confirm its index (`onReadIndex`), and for the state to get there. */
+  /** A read waits for a quorum to confirm its index (`onReadIndex`), and for the state to reach that index. */
   read(id: string, answer: () => AdminResponse): void {
     const { monoMs } = this.context;
     const deadlineMonoMs = monoMs + this.patienceMs;
@@ -209,14 +210,14 @@ export class PendingRequests {
     }
   }
 
-  /** The client of `id` went away. */
+  /** The client of `id` disconnected. */
   abandon(id: string): void {
     this.forwarded.delete(id);
     this.reads.delete(id);
     if (this.proposed.get(id)?.origin.kind === "client") this.proposed.delete(id);
   }
 
-  /** This witness stops: whoever still waits is told, and what may have been decided is not called a failure. */
+  /** Called on shutdown: answers all pending requests. A write that may have been decided is not reported as failed. */
   end(): void {
     const { leader } = this.context.role;
     this.onLeadershipLost();
@@ -229,7 +230,7 @@ export class PendingRequests {
     this.reads.clear();
   }
 
-  /** Sends again what has no answer, and gives up what waited for too long. */
+  /** Resends unanswered requests and fails those that have timed out. */
   onTick(): void {
     const { monoMs, role } = this.context;
     for (const [id, write] of this.forwarded) {
@@ -237,7 +238,7 @@ export class PendingRequests {
       const isLost = write.lostAtMonoMs !== null && monoMs - write.lostAtMonoMs >= this.resendMs;
       if (isLost || monoMs >= write.deadlineMonoMs) {
         this.forwarded.delete(id);
-        const message = `${write.to} led and did not answer: the request may have been decided; look at status and history`;
+        const message = `the leader ${write.to} did not answer: the request may have been decided; look at status and history`;
         this.context.reply(id, refuse("unknown_outcome", message, role.leader));
       } else if (write.lostAtMonoMs === null && monoMs - write.sentAtMonoMs >= this.resendMs) {
         write.sentAtMonoMs = monoMs;

@@ -1,4 +1,4 @@
-/** What policy is given of a group, and the log command for what it then wants. */
+/** Builds a group's policy input, and the log command for the policy's decision. */
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import { judgeGroup } from "../health/health.js";
 import type { Command, DecideCommand } from "../model/command.js";
@@ -12,7 +12,7 @@ import type { Move, PolicyInput } from "../policy/policy.js";
 
 /** What a witness knows besides the replicated state. */
 export interface Present extends Pick<PolicyInput, "nowMs" | "heard" | "openWindows"> {
-  /** The records to judge by. Absent: those of the state. */
+  /** The witness records to evaluate. Absent: those in the state. */
   readonly witnesses?: State["witnesses"];
 }
 
@@ -54,13 +54,13 @@ export function leavesDownSite(
     .some(({ site, verdict }) => site === left && verdict === "down");
 }
 
-/** What a person's request adds to a decision. */
+/** What an operator's request adds to a decision. */
 interface Asked {
   /** It answers the groups' proposals. */
   readonly isApproval?: boolean;
   /** Whether the site that a group leaves is down; groups that move together may be at different sites. */
   readonly isDown?: (from: SiteId | null) => boolean;
-  /** A drain may guard data, so it is skipped only if the site is down and the person accepts that risk. */
+  /** A drain may guard data, so it is skipped only if the site is down and the operator accepts that risk. */
   readonly maySkipDrain?: boolean;
 }
 

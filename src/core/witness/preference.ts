@@ -1,10 +1,10 @@
 /**
  * Which witnesses should lead, if they can.
  *
- * The leader carries out the switch, so it should not stand where the fault is. By default the voters are preferred
- * that are at no group's primary site, nor at one under maintenance: with two sites and a tie-breaker, the tie-breaker
- * and the standby's witness. The configuration can name others (`leaders`). Any voter may lead, and a preferred one
- * that is behind or silent does not.
+ * The leader carries out the switch, so it should not be located where the fault is. By default the preferred voters
+ * are those at neither a group's primary site nor a site under maintenance: with two sites and a tie-breaker, the
+ * tie-breaker and the standby's witness. The configuration can name others (`leaders`). Any voter may lead, and a
+ * preferred one that is behind or silent does not.
  */
 import type { WitnessId } from "../base/ids.js";
 import { isUnderMaintenance } from "../model/maintenance.js";

@@ -1,8 +1,8 @@
 /**
- * When this witness runs the preflight check of each group, and what it reports of it in its view.
+ * When this witness runs the preflight check of each group, and what it reports about it in its view.
  *
- * Every witness checks, because any of them may lead tomorrow. A result counts only for the state for which it was
- * made: during a switch the names differ from what was written last.
+ * Every witness checks, because any of them may become leader. A result counts only for the state for which it was
+ * made: during a switch the names differ from what was last written.
  */
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import type { Detector } from "../health/health.js";
@@ -14,16 +14,16 @@ import type { GroupState } from "../model/state.js";
 import { lacksMeans, mayPass } from "../model/step.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** Times as shares of `preflightMs`, which is 30 s. */
+/** Times as fractions of `preflightMs`, which is 30 s. */
 const SHARES = {
-  /** Until the next check of a group with a fault, and until one that confirms a fault. */
+  /** Delay before rechecking a group with a fault, and before confirming a new fault. */
   faulty: 1 / 3,
   unconfirmed: 1 / 15,
   /** The checks of all groups are spread over at least this time. */
   spread: 2 / 3,
-  /** Within this time every group is asked whether it is due. */
+  /** Every group is scanned for a due check within this time. */
   scan: 1 / 30,
-  /** A new text for the same faults is reported at most this often, since each one is a write to the log. */
+  /** Minimum interval between reports that only reword the same faults, since each one is a log write. */
   reword: 2,
 };
 
@@ -96,7 +96,8 @@ export class PreflightSchedule {
     const faults = worstFaults(result.faults);
     const { found } = schedule;
     const isNew = (fault: Fault): boolean => !found?.faults.some((known) => isSameKind(known, fault));
-    schedule.isUnconfirmed = !schedule.isUnconfirmed && faults.some((one) => isNew(one) && mayBeChance(one));
+    schedule.isUnconfirmed =
+      !schedule.isUnconfirmed && faults.some((one) => isNew(one) && mayBeTransient(one));
     if (schedule.isUnconfirmed) {
       schedule.dueMs = monoMs + SHARES.unconfirmed * preflightMs;
       return;
@@ -109,7 +110,7 @@ export class PreflightSchedule {
     this.detector.touch(result.group);
   }
 
-  /** What the view says of the group: one report, or none while there is nothing to say. */
+  /** The group's entry in the view: one report, or none if there is nothing to report. */
   reportsOf(id: string): readonly Preflight[] {
     this.follow();
     const schedule = this.schedules.get(id);
@@ -125,7 +126,7 @@ export class PreflightSchedule {
   private atHosts(group: GroupConfig): readonly Fault[] {
     if (group.fence.kind !== "agent") return [];
     const faultsOf = (agent: string, site: SiteId) => this.detector.faultsOfAgent(agent, group.id, site);
-    const hasAble = (site: SiteId): boolean =>
+    const hasCapableAgent = (site: SiteId): boolean =>
       agentsAt(group, site).some((agent) => !faultsOf(agent, site).some(({ blocks }) => blocks));
     return group.sites.flatMap(({ site, anyAgent }) =>
       worstFaults(
@@ -134,7 +135,7 @@ export class PreflightSchedule {
             ({ code, message, blocks }): Fault => ({
               step: "route",
               site,
-              stops: blocks && !(anyAgent === true && hasAble(site)) ? "any_witness" : "nobody",
+              stops: blocks && !(anyAgent === true && hasCapableAgent(site)) ? "any_witness" : "nobody",
               code,
               message: `agent ${agent}: ${message}`,
             }),
@@ -144,7 +145,7 @@ export class PreflightSchedule {
     );
   }
 
-  /** Takes up a new document: a group that it changes is checked anew. Returns the document. */
+  /** Picks up a new configuration and rechecks the groups that it changes. Returns the configuration. */
   private follow(): ClusterConfig | null {
     const { config } = this.context.state;
     if (config === null || config === this.config) return config;
@@ -163,7 +164,7 @@ export class PreflightSchedule {
   }
 }
 
-/** The group has a primary, and nothing of it moves. */
+/** The group has a primary and no move is in progress. */
 function isSettled(group: GroupState | undefined): group is GroupState {
   return group?.ticket.status === "held" && runningPlan(group) === null && rollbackOwed(group) === null;
 }
@@ -174,7 +175,7 @@ function isSameKind(one: Fault, other: Fault): boolean {
   );
 }
 
-/** A lost packet, or a server that is late for a moment, gives this fault too. */
-function mayBeChance(fault: Fault): boolean {
+/** Whether a lost packet or a briefly slow server could also cause this fault. */
+function mayBeTransient(fault: Fault): boolean {
   return fault.step === "verify" || (mayPass(fault) && !lacksMeans(fault));
 }

@@ -1,9 +1,9 @@
 /**
- * What the leader has proposed and not yet seen applied, so that one wish is written into the log once.
+ * Tracks the leader's proposals that are not yet applied, so that each is written to the log only once.
  *
- * Every duty of the leader has a key ("plan shop", "observe w-b"). While a proposal of that key is on its way no second
- * one is made; when its index is applied, by whatever command, the key is free and the duty looks at the state again.
- * All keys are freed when the leadership ends: a new leader starts from the state alone.
+ * Each of the leader's tasks has a key ("plan shop", "observe w-b"). While a proposal with that key is pending, no
+ * second one is made. Once its index is applied, whichever command ended up there, the key is released and the task
+ * re-examines the state. All keys are released when the leadership ends: a new leader starts from the state alone.
  */
 import type { LogIndex } from "../base/ids.js";
 
@@ -15,7 +15,7 @@ export class Proposals {
   }
 
   add(key: string, index: LogIndex): void {
-    // To the end, should the key be there already.
+    // Moves the key to the end if it is already present.
     this.indexByKey.delete(key);
     this.indexByKey.set(key, index);
   }

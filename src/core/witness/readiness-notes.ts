@@ -2,7 +2,7 @@
  * The leader writes to the log when a group stops being ready for a failover, and when it is ready again.
  *
  * A change counts when it is seen twice, some seconds apart: the restart of a witness should wake nobody. Only groups
- * that something happened to are looked at, and those that wait for a time to pass.
+ * affected by an event or waiting on a timer are checked.
  */
 import type { GroupConfig } from "../model/config.js";
 import { logVersionOf } from "../model/log-version.js";
@@ -11,13 +11,13 @@ import { policyInputOf } from "./policy-input.js";
 import { readinessOf } from "./readiness.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** Time between two looks at a group, as a share of `preflightMs`: 5 s. */
-const LOOK_SHARE = 1 / 6;
-const LOOKS_A_TICK = 25;
+/** Interval between checks of a group, as a fraction of `preflightMs`: 5 s. */
+const CHECK_FRACTION = 1 / 6;
+const CHECKS_PER_TICK = 25;
 
 interface Watch {
   readonly dueMs: number;
-  /** The code that the last look would have written: null for "ready". Absent: it found no change. */
+  /** The code that the last check would have written: null for "ready". Absent: it found no change. */
   readonly seen?: string | null;
 }
 
@@ -26,28 +26,28 @@ export class ReadinessNotes {
     WitnessContext,
     "state" | "moment" | "preflightMs" | "propose" | "isProposed"
   >;
-  /** In the order of their times. */
+  /** Ordered by due time. */
   private readonly watched = new Map<string, Watch>();
-  private lookedAtMonoMs: number | null = null;
+  private checkedAtMonoMs: number | null = null;
 
   constructor(context: ReadinessNotes["context"]) {
     this.context = context;
   }
 
-  /** This witness leads no longer. */
+  /** Called on losing leadership. */
   end(): void {
     this.watched.clear();
   }
 
-  /** `judged`: the groups that the conductor has just looked at. */
+  /** `judged`: the groups that the conductor has just evaluated. */
   update(judged: readonly Pick<GroupConfig, "id">[]): void {
     const { state, moment } = this.context;
     if (logVersionOf(state) < READINESS_SINCE_VERSION) return;
-    const dueMs = moment.monoMs + LOOK_SHARE * this.context.preflightMs;
+    const dueMs = moment.monoMs + CHECK_FRACTION * this.context.preflightMs;
     for (const { id } of judged) if (!this.watched.has(id)) this.watched.set(id, { dueMs });
-    if (moment.monoMs === this.lookedAtMonoMs) return;
-    this.lookedAtMonoMs = moment.monoMs;
-    let left = LOOKS_A_TICK;
+    if (moment.monoMs === this.checkedAtMonoMs) return;
+    this.checkedAtMonoMs = moment.monoMs;
+    let left = CHECKS_PER_TICK;
     for (const [id, watch] of this.watched) {
       if (watch.dueMs > moment.monoMs || left-- === 0) return;
       this.watched.delete(id);
@@ -56,7 +56,7 @@ export class ReadinessNotes {
     }
   }
 
-  /** Proposes a change that lasts. Null: the group needs no further look. */
+  /** Proposes a change once it persists. Returns null if the group needs no further check. */
   private look(id: string, { seen }: Watch): Pick<Watch, "seen"> | null {
     const { state, moment } = this.context;
     const input = policyInputOf(state, id, { nowMs: moment.nowMs });

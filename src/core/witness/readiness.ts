@@ -2,7 +2,7 @@
  * A group's readiness, from the replicated state alone, so that every witness gives the same answer.
  *
  * Three questions: would the policy move the group, would it still if the primary's whole site went dark, and could a
- * witness that is left then carry out the steps?
+ * surviving witness then carry out the steps?
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { type GroupConfig, majority } from "../model/config.js";
@@ -25,7 +25,7 @@ import { attemptLimit } from "../plan/plan.js";
 import { ifPrimaryFailed, type PolicyInput, standing } from "../policy/policy.js";
 import { expectedOutage } from "./outage.js";
 
-/** An obstacle, and whether it passes by itself. */
+/** An obstacle, and whether it clears by itself. */
 interface Found extends Obstacle {
   readonly passes: boolean;
 }
@@ -45,7 +45,7 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
   const heard = config.witnesses.filter(({ id }) => lookup(state.witnesses, id)?.stale === false);
   const left = heard.filter(({ site }) => site !== primary).map(({ id }) => id);
   const able = left.length > 0 ? left : heard.map(({ id }) => id);
-  const preflight = judgePreflights(state, input, to, able);
+  const preflight = evaluatePreflights(state, input, to, able);
   const partners = input.partners ?? [];
   const found: Found[] = [
     ...(current.mode === "hold"
@@ -55,7 +55,7 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
     ...(next === undefined ? [] : [changeOfStandby(to, next)]),
     ...preflight.obstacles,
     ...partners.flatMap((partner) =>
-      judgePreflights(state, partner, to, able).obstacles.map((one) => ({
+      evaluatePreflights(state, partner, to, able).obstacles.map((one) => ({
         ...one,
         message: `it moves together with ${partner.group.id}: ${one.message}`,
       })),
@@ -73,7 +73,7 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
   };
 }
 
-/** The question has no answer yet, or is overtaken: what the group does now is what counts. */
+/** Readiness is not known yet or no longer relevant: what matters is what the group is doing now. */
 function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Readiness {
   const { action, code: why, message, noteworthy } = standing(input);
   const plan = runningPlan(input.state);
@@ -98,13 +98,13 @@ function lasting(code: string, message: string): Found {
   return { code, message, witnesses: [], passes: false };
 }
 
-/** The group would move, but where to depends on the moment at which the failure is noticed. */
+/** The group would move, but the destination depends on when the failure is noticed. */
 function changeOfStandby(to: SiteId | null, next: SiteId): Found {
   const message = `site ${to} or ${next} would take over: ${next} is preferred, and about to become stable`;
   return { code: "standby_changes", message, witnesses: [], passes: true };
 }
 
-/** What would stop the failover if the witnesses at the primary's site went with it. `left`: those that would not. */
+/** What would stop the failover if the witnesses at the primary's site failed with it. `left`: the survivors. */
 function withoutSite(
   { config }: PolicyInput,
   primary: SiteId,
@@ -112,7 +112,7 @@ function withoutSite(
   left: readonly WitnessId[],
 ): Found[] {
   const needed = majority(config);
-  const ifDark = `if all of site ${primary} failed`;
+  const ifSiteFailed = `if all of site ${primary} failed`;
   if (left.length < needed) {
     const silent = config.witnesses.filter(({ id, site }) => site !== primary && !left.includes(id));
     const remedy =
@@ -120,7 +120,7 @@ function withoutSite(
         ? `bring back ${silent.map(({ id }) => id).join(", ")}`
         : "add a witness at another place";
     const count = `${left.length} of ${config.witnesses.length} witnesses would be left, and ${needed} are needed`;
-    return [lasting("no_majority", `${ifDark}, ${count}: ${remedy}`)];
+    return [lasting("no_majority", `${ifSiteFailed}, ${count}: ${remedy}`)];
   }
   // The policy prefers a standby that the others see, so if they do not see this one, there is no better one.
   if (unseen === undefined) return [];
@@ -128,13 +128,13 @@ function withoutSite(
   return [
     lasting(
       "standby_unseen",
-      `${ifDark}, no majority would see ${unseen.target} up: it is not seen up by ${blind}`,
+      `${ifSiteFailed}, no majority would see ${unseen.target} up: it is not seen up by ${blind}`,
     ),
   ];
 }
 
 /** `able`: the witnesses that might lead the switch. One of them is enough, because a leader that fails hands over. */
-function judgePreflights(
+function evaluatePreflights(
   state: State,
   { config, group, state: current }: PolicyInput,
   to: SiteId | null,
@@ -182,7 +182,7 @@ function usesUpAttempts(group: GroupConfig, fault: Fault, stopping: readonly (re
     one.stops === "this_witness" && one.step === fault.step && !lacksMeans(one);
   if (!costsAttempts(fault)) return false;
   const failing = stopping.filter((faults) => faults.some(costsAttempts)).length;
-  // A second witness always tries a server that the first could not reach.
+  // A second witness always retries a server that the first could not reach.
   if (failing === 1 && isOutOfReach(fault)) return false;
   return failing * TRIES_OF_ONE >= attemptLimit(group, fault.step);
 }

@@ -2,7 +2,7 @@
  * The leader writes records that a new configuration has changed (model/records.ts).
  *
  * It proposes the epoch, writes when that is applied, and tries again until it succeeds or a switch takes over. A new
- * leader goes on under the same epoch: every attempt under it writes the same records.
+ * leader continues under the same epoch: every attempt under it writes the same records.
  */
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import type { ClusterConfig, GroupConfig } from "../model/config.js";
@@ -16,17 +16,17 @@ import type { WitnessContext } from "./witness-context.js";
 
 type Context = Pick<WitnessContext, "state" | "monoMs" | "emit" | "propose" | "isProposed">;
 
-/** Updates at once. They do not wait for switches, so they must leave the name servers room for them. */
-const AT_ONCE = 8;
-/** The pause after the first failure, which doubles up to the longest. Unit: ms. */
+/** Maximum concurrent updates. They do not wait for switches, so they must leave them name server capacity. */
+const CONCURRENT_UPDATES_MAX = 8;
+/** The pause after the first failure, which doubles up to the maximum. Unit: ms. */
 const PAUSE_MS = 500;
 const PAUSE_MAX_MS = 15_000;
 
 /** This leader's last attempt for a group. */
 interface Attempt {
   readonly key: StepKey;
-  /** Null: it runs. */
-  ended: { readonly outcome: StepOutcome; readonly againAtMonoMs: number } | null;
+  /** Null while it is running. */
+  ended: { readonly outcome: StepOutcome; readonly retryAtMonoMs: number } | null;
 }
 
 export class RecordUpdates {
@@ -35,7 +35,9 @@ export class RecordUpdates {
   private readonly attempts = new Map<string, Attempt>();
   /** The groups that this configuration left with outdated records, and that still have them. */
   private due: { readonly config: ClusterConfig; readonly groups: Set<GroupConfig> } | null = null;
-  /** Numbers the attempts of this process, so that the outcome of a cancelled one is never taken for a later one's. */
+  /**
+   * Numbers the attempts of this process, so that the outcome of a cancelled one is never mistaken for a later one's.
+   */
   private count = 0;
   private readonly failures = new Map<string, number>();
 
@@ -44,20 +46,20 @@ export class RecordUpdates {
     this.leadershipTransfer = leadershipTransfer;
   }
 
-  /** This witness leads no longer. */
+  /** Called on losing leadership. */
   end(): void {
     for (const group of [...this.attempts.keys()]) this.drop(group);
     this.due = null;
   }
 
-  /** A step has ended; it may be none of these. */
+  /** A step has ended. It is not necessarily a record update. */
   onActuated(key: StepKey, outcome: StepOutcome): void {
     const attempt = this.attempts.get(key.group);
     if (attempt?.key.epoch !== key.epoch || attempt.key.attempt !== key.attempt) return;
     const failures = this.failures.get(key.group) ?? 0;
     this.failures.set(key.group, failures + 1);
     const pauseMs = Math.min(PAUSE_MAX_MS, PAUSE_MS * 2 ** failures);
-    attempt.ended = { outcome, againAtMonoMs: this.context.monoMs + pauseMs };
+    attempt.ended = { outcome, retryAtMonoMs: this.context.monoMs + pauseMs };
   }
 
   /** Does what is due, on a leader; after the conductor, so that a switch goes first. */
@@ -94,21 +96,22 @@ export class RecordUpdates {
     if (ended === null) return false;
     if (ended !== undefined) {
       const { outcome } = ended;
-      // A failure is written down once, however often it repeats.
+      // A failure is recorded once, however often it repeats.
       if (outcome.kind === "done" || outdated.problem === undefined || this.isNews(current, outcome)) {
         this.context.propose(duty, { kind: "records_finish", group: group.id, epoch: lastEpoch, outcome });
         return false;
       }
-      if (this.context.monoMs < ended.againAtMonoMs) return false;
-      // The attempt is made all the same, since the transfer may fail.
+      if (this.context.monoMs < ended.retryAtMonoMs) return false;
+      // The attempt is made anyway, since the transfer may fail.
       this.leadershipTransfer.yieldForRecords(current);
     }
-    if (running >= AT_ONCE || serverLimitsOf(group).some(({ limit }) => running >= limit)) return false;
+    if (running >= CONCURRENT_UPDATES_MAX || serverLimitsOf(group).some(({ limit }) => running >= limit))
+      return false;
     this.run(group, current, planOf(plan, site, lastEpoch));
     return true;
   }
 
-  /** Only a failure that needs a person replaces the one that is written down. */
+  /** Only a failure that needs an operator replaces the recorded one. */
   private isNews({ outdated }: GroupState, { code, retriable }: StepOutcome): boolean {
     return !retriable && code !== outdated?.problem?.code;
   }
@@ -131,7 +134,7 @@ export class RecordUpdates {
   }
 }
 
-/** The update as the drivers know it: a plan to the primary that has only the route step. */
+/** The update in the form the drivers expect: a plan to the primary that has only the route step. */
 function planOf(last: Plan, to: SiteId, at: Epoch): Plan {
   const steps = [
     {

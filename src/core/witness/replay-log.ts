@@ -1,5 +1,5 @@
 /**
- * The state that a log comes to, without a running witness: for the one that is left of a lost majority.
+ * Replays a log into a state without a running witness, for the survivor of a lost majority.
  */
 import { decodeEnvelopes } from "../model/command-codec.js";
 import type { State } from "../model/state.js";
@@ -7,17 +7,17 @@ import { decodeConfChange, isConfChange } from "../raft/raft.js";
 import type { Entry } from "../raft/types.js";
 import { apply, applyEmpty } from "../state-machine/apply.js";
 
-/** Applies those of `entries` that come after what `state` holds, as the replica does; `{error}` names a bad entry. */
+/** Applies the `entries` that `state` does not include yet, as the replica does; `{error}` names a bad entry. */
 export function replayLog(state: State, entries: readonly Entry[]): State | { readonly error: string } {
   let replayed = state;
   for (const entry of entries) {
     if (entry.index <= replayed.appliedIndex) continue;
     const at = { index: entry.index, term: entry.term };
     if (entry.index !== replayed.appliedIndex + 1)
-      return { error: `entry ${entry.index} stands after ${replayed.appliedIndex}` };
+      return { error: `entry ${entry.index} follows ${replayed.appliedIndex}` };
     const change = isConfChange(entry.type) ? decodeConfChange(entry) : null;
     if (change !== null && "error" in change)
-      return { error: `entry ${entry.index} is no change of the members: ${change.error}` };
+      return { error: `entry ${entry.index} is not a valid membership change: ${change.error}` };
     const bytes = change === null ? entry.data : change.context;
     if (bytes.length === 0) {
       replayed = applyEmpty(replayed, at);

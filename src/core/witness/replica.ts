@@ -1,15 +1,16 @@
 /**
- * The replicated log and the state that follows from it: Raft on one side, `apply` on the other.
+ * The replicated log and the state derived from it: Raft on one side, `apply` on the other.
  *
- * The replica turns Raft's output into effects. Messages that must not leave before a write is durable stand in the
+ * The replica turns Raft's output into effects. Messages that must not leave before a write is durable go in the
  * `release` of that write (to peers) or in `waiting` (this member's own acknowledgements). A request for votes waits
- * too: two peers could elect this member before its own vote is on disk, and after a crash it might stand again in that
- * same term, be elected by the same votes, and write other entries under the same term and index (paper, figure 2).
+ * too: two peers could elect this member before its own vote is on disk, and after a crash it might campaign again in
+ * that same term, be elected by the same votes, and write other entries under the same term and index (paper, figure
+ * 2).
  * Invariants: entries are applied once, in order; the completion of a write is handed to Raft exactly once, and a
  * repeated or unknown completion is harmless.
  *
  * Commands that the leader proposes one after the other share an entry, so a lost site with fifty services, or a crowd
- * of clients, costs each disk and line one write. Every other call to Raft goes through `node`, which proposes that
+ * of clients, costs each disk and link one write. Every other call to Raft goes through `node`, which proposes that
  * entry first, so the result is the same as with one entry for each command.
  */
 import { assert } from "../base/assert.js";
@@ -56,15 +57,15 @@ import { Roster } from "./roster.js";
 
 export interface ReplicaOptions {
   readonly self: WitnessId;
-  /** The witnesses of its own configuration, in order: the voters, if the cluster begins now. */
+  /** The witnesses in the local configuration, in order: the voters, if the cluster forms now. */
   readonly document: readonly WitnessId[];
   readonly electionTick: number;
   readonly heartbeatTick: number;
   readonly seed: number;
   readonly release: Release;
-  /** Unit: bytes of applied entries after which a snapshot is taken and the log cut. */
+  /** Unit: bytes of applied entries after which a snapshot is taken and the log compacted. */
   readonly snapshotBytes: number;
-  /** So many entries stay behind a cut, for followers that are a little behind. */
+  /** Number of entries kept after compaction, for followers that are slightly behind. */
   readonly keepEntries: number;
 }
 
@@ -83,17 +84,17 @@ export interface Progress {
   readonly reads: ReadState[];
 }
 
-/** A state that a leader's snapshot replaced, and the one that it brought. */
+/** The state before and after installing a leader's snapshot. */
 export interface Installed {
   readonly before: State;
   readonly after: State;
 }
 
-/** A write that the disk has not answered, by the ticks that passed before it was handed out. */
+/** A write that the disk has not confirmed, with the tick count at which it was issued. */
 interface Waiting {
   readonly responses: readonly Message[];
   readonly ticksBefore: number;
-  /** It carries a whole state, which takes a healthy disk its time. */
+  /** It contains a full state, which takes time even on a healthy disk. */
   readonly long: boolean;
 }
 
@@ -106,18 +107,18 @@ const MAX_COMMITTED_PER_READY = 1024 * 1024;
 
 /** An entry takes no further command past this size. Unit: bytes. */
 const MAX_JOINED = 64 * 1024;
-/** What the entry of several commands adds to them (`joinEnvelopes`). Unit: bytes. */
-const JOINT = 2;
+/** Overhead of joining several commands into one entry (`joinEnvelopes`). Unit: bytes. */
+const JOIN_OVERHEAD = 2;
 
-/** What an entry costs besides its data. Unit: bytes, by rule of thumb. */
+/** Approximate overhead of an entry besides its data. Unit: bytes. */
 const ENTRY_OVERHEAD = 64;
 
-/** Messages that are small and worth every connection. Appends with entries, and snapshots, are bulk. */
+/** Messages that are small and worth sending over every connection. Appends with entries, and snapshots, are bulk. */
 function isUrgent(message: Message): boolean {
   return message.type !== "MsgSnap" && (message.type !== "MsgApp" || message.entries.length === 0);
 }
 
-/** What a disk may have promised that does not know its own past: anything. */
+/** A disk that does not know its own past may have promised anything. */
 const ANYTHING: Recovering = {
   ackedIndex: logIndex(Number.MAX_SAFE_INTEGER),
   term: term(Number.MAX_SAFE_INTEGER),
@@ -131,7 +132,7 @@ export class Replica {
   adopted: Adopted;
   private readonly options: ReplicaOptions;
   private raft: RawNode;
-  /** Commands that Raft will accept and does not have yet, and how long their entry is at most. */
+  /** Commands that Raft will accept but has not received yet, and an upper bound on the size of their entry. */
   private joined: string[] = [];
   private joinedBytes = 0;
   private confState: ConfState;
@@ -181,7 +182,7 @@ export class Replica {
     if (snapshot !== null) this.node.setSnapshot(snapshot);
   }
 
-  /** Raft, with all in its log that was proposed. */
+  /** The Raft node, with every proposed command flushed to its log. */
   get node(): RawNode {
     if (this.joined.length > 0) this.proposeJoined();
     return this.raft;
@@ -211,12 +212,12 @@ export class Replica {
     });
   }
 
-  /** Whether this disk may vote and stand: it began the cluster, or was taken into it. */
+  /** Whether this disk may vote and campaign: it founded the cluster or was admitted to it. */
   get mayVote(): boolean {
     return this.adopted.founders !== null;
   }
 
-  /** The replicated state has this disk as that of its node. */
+  /** Whether the replicated state binds this disk to its node. */
   get isBound(): boolean {
     return memberByNode(this.state, this.adopted.node)?.disk === this.disk;
   }
@@ -228,8 +229,8 @@ export class Replica {
   }
 
   /**
-   * This disk and these began the cluster; or, with none, it was taken into one. Returns the adoption that must be made
-   * durable first.
+   * Allows voting because `founders` founded the cluster or, if empty, because this disk was admitted to one. Returns
+   * the adoption, which must be persisted first.
    */
   allowVoting(founders: readonly string[]): Adopted {
     assert(!this.mayVote, "this disk may vote already");
@@ -243,12 +244,12 @@ export class Replica {
     return [...this.confState.voters, ...this.confState.votersOutgoing];
   }
 
-  /** The configuration in force; another object when it has changed. */
+  /** The current Raft configuration. The object is replaced when it changes. */
   get configuration(): ConfState {
     return this.confState;
   }
 
-  /** A change of the members is in the log and not applied, or a joint configuration is not left yet. */
+  /** A membership change is in the log and not applied, or a joint configuration has not been left yet. */
   get changeRunning(): boolean {
     return this.confState.votersOutgoing.length > 0 || this.node.hasPendingChange;
   }
@@ -272,8 +273,8 @@ export class Replica {
   }
 
   /**
-   * How long the disk has been at its oldest write, in ticks, when that is longer than an election timeout; else null.
-   * Counted in ticks, so that the time in which this process itself stood still is not held against the disk.
+   * Age of the oldest pending write in ticks, if it exceeds an election timeout; otherwise null. Counted in ticks so
+   * that time during which this process was paused is not blamed on the disk.
    */
   get storageStalledTicks(): number | null {
     const [oldest] = this.waiting.values();
@@ -291,9 +292,8 @@ export class Replica {
   }
 
   /**
-   * Whether the leader addresses this disk as a newer member than this disk takes itself for. Before `onMessage` takes
-   * such a message, all that Raft has ready must be drained: else the unfinished writes of the former member would
-   * count as written.
+   * Whether the leader addresses this disk as a newer member than the disk believes itself to be. Raft must be drained
+   * before `onMessage` handles such a message, or the former member's unfinished writes would count as durable.
    */
   renames({ type, to }: Message): boolean {
     const leads = type === "MsgApp" || type === "MsgHeartbeat" || type === "MsgSnap";
@@ -301,7 +301,7 @@ export class Replica {
     return this.node.status().lastIndex === 0 || this.state.members.length > 0;
   }
 
-  /** A Raft message of a peer, already admitted. Returns the adoption that must be made durable, if it `renames`. */
+  /** A Raft message from a peer, already admitted. Returns the adoption that must be made durable, if it `renames`. */
   onMessage(message: Message): Adopted | null {
     const adopted = this.renames(message) ? this.rename(message.to) : null;
     this.node.step(message);
@@ -309,11 +309,11 @@ export class Replica {
   }
 
   /**
-   * This disk is another member from now on. What it wrote stays: the log is the cluster's, and a vote that it gave
-   * stays given. One that has no log yet knows no voters: the log will tell.
+   * Makes this disk a different member. Its data stays: the log belongs to the cluster, and a vote once cast stays
+   * cast. A disk without a log knows no voters yet and learns them from the log.
    */
   private rename(node: NodeId): Adopted {
-    assert(!this.node.hasReady(), "what the former member had to write is on its way to the disk");
+    assert(!this.node.hasReady(), "the former member's writes must be drained first");
     const { commit, firstIndex, lastIndex } = this.node.status();
     const { hardState } = this.node;
     const entries = this.node.entriesFrom(firstIndex);
@@ -326,8 +326,8 @@ export class Replica {
       base,
       applied: this.state.appliedIndex,
       ...(blank ? {} : { confState: this.confState }),
-      // Whatever the former member forgot is the former member's, and that one is gone. But what it had on disk as
-      // committed and did not believe is to be learnt anew.
+      // What the former member lost no longer matters, since that member is gone. But a stored commit index that it did
+      // not trust must be relearnt.
       recovering: hardState.commit > commit ? { ackedIndex: hardState.commit, term: hardState.term } : null,
     });
     this.confState = this.node.status().confState;
@@ -337,8 +337,8 @@ export class Replica {
   }
 
   /**
-   * The write is durable: what waited for it is delivered. Returns what a snapshot that has thereby become this
-   * witness's state replaced, or null.
+   * The write is durable, so the responses that waited for it are delivered. If this installs a snapshot, returns the
+   * state before and after; otherwise null.
    */
   onPersisted(write: number): Installed | null {
     const waiting = this.waiting.get(write);
@@ -360,7 +360,7 @@ export class Replica {
     const text = envelopeText(envelope);
     const bytes = utf8Length(text) + 1;
     if (this.joinedBytes + bytes > MAX_JOINED && this.joined.length > 0) this.proposeJoined();
-    const result = this.raft.checkProposal(this.joinedBytes + bytes + JOINT);
+    const result = this.raft.checkProposal(this.joinedBytes + bytes + JOIN_OVERHEAD);
     if (result.kind === "refused") return result;
     this.joined.push(text);
     this.joinedBytes += bytes;
@@ -375,7 +375,7 @@ export class Replica {
     assert(result.kind === "accepted", "Raft refuses an entry that it said it would accept");
   }
 
-  /** Proposes a change of the members on the leader: `envelope` rides in the entry and is applied with it. */
+  /** Proposes a membership change on the leader: `envelope` rides in the entry and is applied with it. */
   proposeChange(
     envelope: Envelope,
     changes: readonly ConfChangeSingle[],
@@ -385,7 +385,7 @@ export class Replica {
     return this.node.proposeConfChange(change, "EntryConfChangeV2");
   }
 
-  /** Takes from Raft all that it has ready: messages and writes as effects, committed entries applied. */
+  /** Drains everything Raft has ready: turns messages and writes into effects and applies committed entries. */
   drain(): Progress {
     const progress: Progress = { effects: [], applied: [], reads: [] };
     while (this.node.hasReady()) {
@@ -397,14 +397,14 @@ export class Replica {
       }
       assert(
         campaign.length === 0 || ready.hardState !== null,
-        "who asks for votes has voted for itself, and that is written",
+        "a candidate must persist its own vote before requesting votes",
       );
     }
     this.compactWhenDue(progress);
     return progress;
   }
 
-  /** A snapshot of the applied state stands for what was applied: taken by the size of the log behind it. */
+  /** Takes a snapshot of the applied state once the log applied since the last one is large enough. */
   private compactWhenDue(progress: Progress): void {
     if (this.compacting || this.installing !== null || this.appliedBytes < this.options.snapshotBytes) return;
     const { appliedIndex: index, appliedTerm: term } = this.state;
@@ -482,16 +482,19 @@ export class Replica {
     );
     this.appliedBytes += entry.data.length + ENTRY_OVERHEAD;
     const change = isConfChange(entry.type) ? decodeConfChange(entry) : null;
-    assert(change === null || !("error" in change), () => `entry ${entry.index} is no change of the members`);
+    assert(
+      change === null || !("error" in change),
+      () => `entry ${entry.index} is not a valid membership change`,
+    );
     const bytes = change === null ? entry.data : change.context;
     if (bytes.length === 0) {
       this.state = applyEmpty(this.state, at);
-      // Without a command: the way out of a joint configuration.
+      // An entry without a command leaves a joint configuration.
       if (change !== null) this.confState = this.node.applyConfChange(entry);
       return [{ ...at, envelope: null, applied: null }];
     }
     const envelopes = decodeEnvelopes(bytes, this.options.release);
-    // Bytes that this release cannot read would make its state differ from its peers': it must not go on.
+    // Bytes that this release cannot read would make its state differ from its peers': it must stop.
     assert(
       !("error" in envelopes),
       () => `entry ${entry.index}: ${"error" in envelopes ? envelopes.error : ""}`,
@@ -511,8 +514,8 @@ export class Replica {
   }
 
   /**
-   * The first document is in force: its witnesses are the voters. The members that began the cluster say so already;
-   * one that came later, or whose own document differs, learns it here, before any change can have been made.
+   * The first configuration has taken effect, and its witnesses are the voters. The founders already agree. A member
+   * that joined later, or whose local configuration differs, learns it here, before any change can have been made.
    */
   private beginMembership(): void {
     const voters = this.state.members.map(({ node }) => node);

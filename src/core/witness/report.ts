@@ -22,7 +22,7 @@ import type { Replica } from "./replica.js";
 /** How many audit records an explanation quotes. */
 const RECENT_MAX = 20;
 
-/** One group as it stands. */
+/** The current report for one group. */
 function groupReport(state: State, input: PolicyInput): GroupReport {
   const { config, group, verdicts } = input;
   const { moves: _, ...withoutMoves } = input.state;
@@ -36,13 +36,13 @@ function groupReport(state: State, input: PolicyInput): GroupReport {
   };
 }
 
-/** One group as it stands, or null when there is no such group. */
+/** The current report for one group, or null if there is no such group. */
 export function reportOf(state: State, groupId: string, present: Present): GroupReport | null {
   const input = policyInputOf(state, groupId, present);
   return input === null ? null : groupReport(state, input);
 }
 
-/** All groups in the order of the configuration, not judged yet; none before one is replicated. */
+/** All groups in the order of the configuration, not yet evaluated; none before one is replicated. */
 function candidatesOf(state: State, present: Present): Candidate[] {
   const { config } = state;
   if (config === null) return [];
@@ -101,7 +101,7 @@ export function statusReport(input: {
   readonly view: LeaderView | null;
   readonly agents: StatusReport["agents"];
   readonly nowMs: number;
-  /** The views that came here. */
+  /** The views this witness has received. */
   readonly heard: readonly HeardView[];
   readonly openWindows?: Present["openWindows"];
   /** Undefined: all groups, in full. */
@@ -126,7 +126,7 @@ export function statusReport(input: {
       disk: { stalledMs: stalledTicks === null ? null : stalledTicks * own.config.timings.tickMs },
       peers: raft.progress.flatMap((peer) => {
         const witness = replica.witnessOf(peer.id);
-        // While one member replaces another under its name, the name stands for the newer one.
+        // While one member replaces another under its name, the name refers to the newer one.
         return witness === null || witness === input.self || replica.nodeOf(witness) !== peer.id
           ? []
           : [
@@ -164,7 +164,7 @@ export function statusReport(input: {
     : filteredStatus(status, candidates, input.filter);
 }
 
-/** Raft's states as people read them. */
+/** Display names of Raft's states. */
 export const ROLES = {
   StateFollower: "follower",
   StatePreCandidate: "pre-candidate",

@@ -1,6 +1,6 @@
 /**
- * Judges the requests of clients: reads are answered from what this witness knows, writes by the leader alone, from the
- * state and from what it knows beyond it. Who waits for what is in pending-requests.ts.
+ * Handles client requests. Reads are answered from what this witness knows. Writes are validated by the leader alone,
+ * against the state and its additional knowledge. Pending requests are tracked in pending-requests.ts.
  */
 import { type LogIndex, NO_NODE, type Term, type WitnessId } from "../base/ids.js";
 import { NO_ACCESS } from "../model/access.js";
@@ -29,9 +29,9 @@ import type { PeerMessage } from "./contract.js";
 import {
   commandOfConfigWrite,
   configWriteRefusal,
-  judgeGroupWrite,
   previewPlan,
   unknownGroup,
+  validateGroupWrite,
 } from "./judge-write.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
 import type { Membership } from "./membership.js";
@@ -39,18 +39,18 @@ import { entryOf, type Origin, type PendingRequests, responseOf } from "./pendin
 import { explain, movesReport } from "./report.js";
 import type { WitnessContext } from "./witness-context.js";
 
-/** What requests are judged by, besides the replicated state. */
+/** What requests are validated against, besides the replicated state. */
 export interface LeaderKnowledge {
-  /** The witnesses' records without what this leader cannot know to be true now. */
+  /** The witnesses' records, minus anything this leader cannot confirm is current. */
   readonly currentRecords: () => State["witnesses"];
   readonly status: (filter?: StatusFilter) => AdminResponse;
-  /** The newest view of each witness that came here. */
+  /** The newest view received from each witness. */
   readonly heard: () => readonly HeardView[];
   /** Why this witness's newer configuration is not used, or null. */
   readonly configRefusal: () => string | null;
 }
 
-/** A write that is judged again when the leader has applied `index`. */
+/** A write that is revalidated when the leader has applied `index`. */
 interface Postponed {
   readonly index: LogIndex;
   readonly id: string;
@@ -70,7 +70,7 @@ export class RequestHandler {
   private firstLedTerm: Term | null = null;
   /**
    * Writes that the applied state refuses, while more is committed than applied: a follower may have applied that
-   * already, and shown it to a person, while the leader's own disk is still busy. They are judged again at `index`.
+   * already, and shown it to an operator, while the leader's own disk is still busy. They are revalidated at `index`.
    */
   private postponed: readonly Postponed[] = [];
 
@@ -90,7 +90,7 @@ export class RequestHandler {
     this.knowledge = parts.knowledge;
   }
 
-  /** This witness leads from now on. */
+  /** Called on becoming leader. */
   begin(): void {
     this.firstLedTerm ??= this.context.role.term;
   }
@@ -142,7 +142,7 @@ export class RequestHandler {
         if (role.leader === null)
           return this.context.reply(
             id,
-            refuse("no_leader", `no leader is known${whoIsNeeded(state)}; nothing was done`),
+            refuse("no_leader", `no leader is known${formatQuorumHint(state)}; nothing was done`),
           );
         // A leader of an older release would drop what it cannot read, and the outcome would stay unknown.
         const command = isConfigWrite(request)
@@ -168,7 +168,7 @@ export class RequestHandler {
     const origin: Origin = { kind: "peer", witness: from };
     if (isLeader && role.term === addressed) return this.onWrite(request, origin, write);
     if (this.requests.isRepeated(request, origin)) return;
-    // Had this process decided it while it led that term, it would know the write; a former process may have.
+    // If this process had decided the write while leading that term, it would know. An earlier process may have.
     const led = this.firstLedTerm !== null && addressed >= this.firstLedTerm;
     const refusal = led
       ? refuse("not_leader", `${self} is no longer the leader; nothing was done`, role.leader)
@@ -176,7 +176,7 @@ export class RequestHandler {
     this.requests.answer(request, origin, refusal);
   }
 
-  /** Judges the postponed writes whose entries are applied; all of them when this witness leads no longer. */
+  /** Revalidates postponed writes whose entries are applied, or all of them if this witness is no longer the leader. */
   onApplied(): void {
     if (this.postponed.length === 0) return;
     const { appliedIndex } = this.context.state;
@@ -186,13 +186,13 @@ export class RequestHandler {
     for (const { id, origin, write } of due) this.onWrite(id, origin, write, true);
   }
 
-  /** The client went away. */
+  /** The client disconnected. */
   abandon(abandoned: string): void {
     this.postponed = this.postponed.filter(({ id }) => id !== abandoned);
     this.requests.abandon(abandoned);
   }
 
-  /** This witness stops: whoever waits is told. */
+  /** Called on shutdown: answers all pending requests. */
   halt(): void {
     const message = "this witness stopped; nothing was done, ask another one";
     for (const { id, origin } of this.postponed)
@@ -214,19 +214,19 @@ export class RequestHandler {
     return { kind: "members", report };
   }
 
-  /** A write, on the witness that a client or a peer takes for the leader. */
+  /** A write, on the witness that a client or a peer believes to be the leader. */
   private onWrite(id: string, origin: Origin, write: WriteRequest, isFinal = false): void {
-    if (this.leadershipTransfer.isAskedBy(id) || this.requests.isRepeated(id, origin)) return;
+    if (this.leadershipTransfer.isRequestedBy(id) || this.requests.isRepeated(id, origin)) return;
     if (this.postponed.some((other) => other.id === id)) return;
     const answer = (response: AdminResponse): void => this.requests.answer(id, origin, response);
     const refusal = this.refusalOfWrites();
     if (refusal !== null) return answer(refusal);
     if (write.kind === "transfer") return this.leadershipTransfer.onAsked(id, origin, write.to);
     const { state, self, raft } = this.context;
-    // Before it is judged: a switchover that succeeded the first time would be refused as "already there".
+    // Checked before validation: a switchover that succeeded the first time would be refused as "already there".
     const known = write.session === undefined ? null : recall(state.sessions, write.session);
     if (known !== null) return answer(responseOf(known));
-    // A client's own request was counted when it came; a forwarded write is counted here.
+    // A client's own request was counted on arrival; a forwarded write is counted here.
     if (this.requests.isFull(this.postponed.length)) return answer(TOO_MANY);
     if (this.requests.joins(id, origin, write.session)) return;
     const judged = this.judge(write);
@@ -246,7 +246,7 @@ export class RequestHandler {
     const tooNew = this.membership.upgrade.refusalOf(command);
     // A refusal whose code not every member can read is answered without the log.
     if (tooNew !== null) return answer(judged.kind === "refused" ? judged : tooNew);
-    // Under this key the conductor decides nothing on a configuration that is about to be replaced.
+    // This key stops the conductor from making decisions based on a configuration that is about to be replaced.
     const key = command.kind === "configure" ? "configure" : `request ${id}`;
     const proposed = this.context.propose(key, command, id, write.session);
     if (proposed) this.requests.onProposed(id, origin, write.session);
@@ -270,7 +270,12 @@ export class RequestHandler {
         ? refuse("busy", "another change of the configuration is being decided; nothing was done, try again")
         : (configWriteRefusal(state, write) ?? commandOfConfigWrite(write));
     const known = { witnesses: this.knowledge.currentRecords(), heard: this.knowledge.heard() };
-    return judgeGroupWrite(state, { ...known, openWindows: this.context.openWindows }, moment.nowMs, write);
+    return validateGroupWrite(
+      state,
+      { ...known, openWindows: this.context.openWindows },
+      moment.nowMs,
+      write,
+    );
   }
 
   /** On the leader only: it is not forwarded. */
@@ -286,7 +291,7 @@ export class RequestHandler {
       );
   }
 
-  /** Why no write can be taken here and now, or null. */
+  /** Why this witness cannot accept writes now, or null. */
   private refusalOfWrites(): Refusal | null {
     const { isStopping, isLeader, isReady, self, role } = this.context;
     if (isStopping) return refuse("stopping", "this witness is stopping; ask another one");
@@ -303,8 +308,8 @@ function hasNewCondition(write: WriteRequest): boolean {
   );
 }
 
-/** How many witnesses have to run for there to be a leader, for whoever finds none. */
-function whoIsNeeded(state: State): string {
+/** Explains how many witnesses must be running to elect a leader, for a client that finds none. */
+function formatQuorumHint(state: State): string {
   const voters = votersOf(state).map(({ witness }) => witness);
   const needed = Math.floor(voters.length / 2) + 1;
   return voters.length === 0

@@ -1,14 +1,14 @@
 /**
- * Which witness and disk each of Raft's node ids belongs to, and whose messages are taken.
+ * Maps Raft node ids to witnesses and disks, and decides whose messages are accepted.
  *
- * A disk that was lost took promises with it, so a witness that comes back without it is another member
- * (model/members.ts). Each Raft message is therefore judged by three things: the witness that sent it (the transport
- * knows), the node that it claims to be, and the disk that it lives on. A message that is not a member's own is
- * refused, and its sender gets the reason: an emptied disk under its old node must neither vote nor acknowledge.
+ * A lost disk takes its promises with it, so a witness that returns without its disk is a different member
+ * (model/members.ts). Each Raft message is therefore validated against three things: the witness that sent it (known to
+ * the transport), the node it claims to be, and its disk. A message that does not come from a member is refused, and
+ * the sender is told why: a wiped disk must neither vote nor acknowledge under its old node id.
  *
- * The replicated state is the authority, but it may lag behind: a witness that is being added knows nothing yet, and
- * one that was away knows an older list. So a node id that was given out later than this state knows is taken on
- * trust; an id that the state knew and knows no more is refused.
+ * The replicated state is authoritative but may lag: a witness being added knows nothing yet, and one that was offline
+ * has an older list. So a node id newer than any in this state is trusted, while an id that has been removed is
+ * refused.
  */
 import { NO_NODE, type NodeId, nodeId, type WitnessId } from "../base/ids.js";
 import { type Member, memberByNode, memberOf } from "../model/members.js";
@@ -23,9 +23,9 @@ export type Admission =
 
 export class Roster {
   readonly #bootstrap: readonly WitnessId[];
-  /** Nodes heard that the state does not know yet. */
+  /** Nodes that were heard from but are not in the state yet. */
   readonly #heard = new Map<NodeId, WitnessId>();
-  /** Members that the state knew once: one may still vote in the half of a configuration that is being left. */
+  /** Members that were once in the state. One may still vote in the outgoing half of a joint configuration. */
   readonly #former = new Map<NodeId, Member>();
   #members: readonly Member[] = [];
 
@@ -34,7 +34,7 @@ export class Roster {
     this.#bootstrap = bootstrap;
   }
 
-  /** The state moved: remembers who is a member now. Cheap when nothing changed. */
+  /** Records the current members after a state change. Cheap when nothing changed. */
   follow(state: State): void {
     if (state.members === this.#members) return;
     this.#members = state.members;
@@ -51,21 +51,21 @@ export class Roster {
     return this.#members.length === 0 ? (this.#bootstrap[node - 1] ?? null) : null;
   }
 
-  /** The node that the witness's name stands for at present. */
+  /** The node that the witness's name currently refers to. */
   nodeOf(state: State, witness: WitnessId): NodeId | null {
     if (state.members.length > 0) return memberOf(state, witness)?.node ?? null;
     const position = this.#bootstrap.indexOf(witness);
     return position < 0 ? null : nodeId(position + 1);
   }
 
-  /** Whether messages of that witness are taken that are not Raft's: its views, and the writes that it forwards. */
+  /** Whether that witness's non-Raft messages are accepted: its views and forwarded writes. */
   isKnown(state: State, witness: WitnessId, disk: string): boolean {
     if (state.members.length === 0) return this.#bootstrap.includes(witness);
     const member = memberOf(state, witness);
     return member !== null && (member.disk === null || member.disk === disk);
   }
 
-  /** Judges a Raft message that `witness` on `disk` sent as `node`; `voters` are those of either half. */
+  /** Validates a Raft message that `witness` on `disk` sent as `node`; `voters` are those of either half. */
   admit(
     state: State,
     from: {
@@ -74,9 +74,9 @@ export class Roster {
       readonly node: NodeId;
       /** A leader addresses this witness as a member that was added later than its configuration says. */
       readonly addsUs: boolean;
-      /** The node that this witness takes itself for. */
+      /** The node that this witness believes itself to be. */
       readonly own: NodeId;
-      /** What only a leader sends. */
+      /** The message is of a type that only a leader sends. */
       readonly leads: boolean;
     },
     voters: readonly NodeId[],
@@ -91,10 +91,10 @@ export class Roster {
       return { kind: "take" };
     }
     if (claimed.witness !== witness) return { kind: "drop" };
-    // Who was added later than this state knows has an old state: of disks, too, a leader knows better.
+    // A witness added after its own state was written has an outdated state, so trust the leader about disks too.
     const isOutdated = leads && (addsUs || own >= state.nextNode);
     if (claimed.disk !== null && claimed.disk !== disk && !isOutdated) {
-      // While a lost witness is replaced under its own name, the new disk is meant by the newest member.
+      // While a lost witness is replaced under its own name, the newest member refers to the new disk.
       const message =
         `${witness} (node ${node}) lives on disk ${claimed.disk}, and this is disk ${disk}: the votes and acknowledgements stored on that disk are ` +
         (newest !== null && newest.node > node
@@ -106,8 +106,8 @@ export class Roster {
   }
 
   /**
-   * Before the first configuration. The places in this witness's own file are the node ids only at the beginning of the
-   * cluster; on a new disk of an old cluster a leader may have any node, and knows better.
+   * Used before the first configuration. Positions in the local file match node ids only when the cluster forms. If
+   * this is a new disk in an old cluster, the leader may have any node id and is trusted.
    */
   #admitEarly(witness: WitnessId, node: NodeId, addsUs: boolean): Admission {
     const position = this.#bootstrap.indexOf(witness);
@@ -119,7 +119,7 @@ export class Roster {
 
   #noMember(state: State, witness: WitnessId, node: NodeId, disk: string): Admission {
     const newest = memberOf(state, witness);
-    // Said before this disk took its own place.
+    // Sent before this disk adopted its own node id.
     if (newest?.disk === disk && newest.node > node) return { kind: "drop" };
     const message =
       newest === null
@@ -131,8 +131,8 @@ export class Roster {
   }
 
   /**
-   * Where the others are: the members, and until there are any, the configured witnesses. `voters` that the
-   * state knows no more are kept while they count.
+   * The peers' addresses: the members or, until there are any, the configured witnesses. `voters` that are no longer in
+   * the state are kept as long as their votes count.
    */
   peers(
     state: State,

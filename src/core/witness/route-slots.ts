@@ -1,10 +1,10 @@
 /**
- * Lets only as many route steps run at once as their servers take (model/route.ts). A step that waits here has not
- * begun: neither its attempts nor its deadline are used up.
+ * Limits concurrent route steps to what their servers accept (model/route.ts). A step that waits here has not begun, so
+ * it uses up neither attempts nor its deadline.
  *
- * The highest priority goes first, then whoever came first. Steps that are tried again have every fourth turn, the
- * lowest attempt first: those that fail for ever keep nobody out, and a leader that cannot reach the server finds that
- * out by a second attempt without waiting for the first attempts of all groups.
+ * Steps are admitted by priority, then in arrival order. Retries get every fourth turn, lowest attempt first. Steps
+ * that keep failing therefore starve no others, and a leader that cannot reach the server finds out from a second
+ * attempt without waiting for every group's first attempt.
  */
 import { memoize } from "../base/memoize.js";
 import type { ClusterConfig, GroupConfig } from "../model/config.js";
@@ -25,8 +25,8 @@ export function byPriority(a: GroupConfig, b: GroupConfig): number {
   return (b.priority ?? 0) - (a.priority ?? 0);
 }
 
-/** So many first attempts are admitted for each later one, while both kinds wait. */
-const FIRST_ATTEMPTS_A_RETRY = 3;
+/** Number of first attempts admitted per retry while both kinds are waiting. */
+const FIRST_ATTEMPTS_PER_RETRY = 3;
 
 interface Waiting {
   readonly group: GroupConfig;
@@ -72,7 +72,7 @@ export class RouteSlots {
     const later = inOrder.slice(first.length);
     const admitted: GroupConfig[] = [];
     for (;;) {
-      const isRetryDue = this.firstAttemptsInARow >= FIRST_ATTEMPTS_A_RETRY;
+      const isRetryDue = this.firstAttemptsInARow >= FIRST_ATTEMPTS_PER_RETRY;
       const next = isRetryDue ? (later.shift() ?? first.shift()) : (first.shift() ?? later.shift());
       if (next === undefined) return admitted;
       if (!mayBegin(next)) continue;
@@ -85,7 +85,7 @@ export class RouteSlots {
     }
   }
 
-  /** Nobody waits any more: those that still want a slot ask again, under the document that counts now. */
+  /** Clears the queue. Groups that still need a slot ask again under the current configuration. */
   forgetWaiting(): void {
     this.waiting.clear();
   }

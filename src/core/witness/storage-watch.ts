@@ -1,13 +1,13 @@
-/** Warns of a disk that stands still, and of a log that a disk must have lost. */
+/** Warns about a stalled disk, and about log entries that a disk must have lost. */
 import type { WitnessContext } from "./witness-context.js";
 
-/** The warning of an anomaly that goes on is repeated so often. */
+/** Interval between warnings about an ongoing anomaly. */
 const REPEAT_MS = 10_000;
 
 export class StorageWatch {
   private readonly context: WitnessContext;
   private isStalled = false;
-  /** The last warning of an anomaly. */
+  /** The last anomaly warning. */
   private anomaly: { readonly text: string; readonly atMonoMs: number } | null = null;
 
   constructor(context: WitnessContext) {
@@ -26,7 +26,7 @@ export class StorageWatch {
     this.context.warn("disk_stalled", message);
   }
 
-  /** Raft met what cannot be while every disk keeps what it confirmed; `count`: how often so far. */
+  /** Raft saw something that is impossible if every disk keeps what it confirmed. `count`: occurrences so far. */
   onAnomaly(anomaly: string, count: number): void {
     const { monoMs } = this.context;
     const text = `${anomaly} (${count} so far)`;

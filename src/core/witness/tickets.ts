@@ -1,15 +1,15 @@
 /**
- * The grantor of leases: what a leader answers to agents, and when it may say that a lease is over.
+ * Grants leases: how a leader replies to agents, and when it may declare a lease expired.
  *
  * A renewal is answered only after a quorum round that began after it arrived (ReadIndex), and only if the state
- * applied by then says that the agent may hold the ticket under that epoch. So whoever leads later was elected after
- * the lease was asked for; and since its time began before it was asked for, waiting for one whole lease from its own
- * election is enough for a new leader, and from the last renewal that it answered for one that leads on.
- * docs/protocol.md has the proof.
+ * applied by then allows the agent to hold the ticket in that epoch. So any later leader was elected after the lease
+ * was requested. Since the lease's time started before the request, it is enough to wait one full lease: from its
+ * election for a new leader, and from the last renewal it answered for a continuing one. docs/protocol.md has the
+ * proof.
  *
- * Times are this process's monotonic clock as of the last tick: an input happened less than one tick later, so a tick
- * is added to each time that is kept. The clock stands still while the machine sleeps, because nobody can say for how
- * long that was: a sleep makes a wait longer, never shorter.
+ * Times come from this process's monotonic clock as of the last tick. An input happens less than one tick later, so a
+ * tick is added to every stored time. The clock stops while the machine sleeps, because the length of a sleep cannot be
+ * known: sleeping makes a wait longer, never shorter.
  */
 import { assert } from "../base/assert.js";
 import type { LogIndex, WitnessId } from "../base/ids.js";
@@ -42,24 +42,24 @@ interface AgentRecord {
   readonly seqs: Map<number, number>;
   /** When each relay last brought a report. */
   readonly relays: Map<Relay, number>;
-  /** The asks of this incarnation that this leader granted, by group: an answer may be given again. */
+  /** By group: this incarnation's requests that this leader granted, so that the answer can be repeated. */
   readonly granted: Map<string, number>;
-  /** The asks of this incarnation for which a round is under way, by group. */
+  /** By group: this incarnation's requests with a round in progress. */
   readonly pending: Map<string, number>;
   /** The last reply, as text. */
   lastReply: string;
-  /** When the incarnation changed, of late. */
+  /** The times of recent incarnation changes. */
   restarts: readonly number[];
 }
 
-/** A lease that this leader gave. How long it may run is up to the ticket: a new configuration only lengthens that. */
+/** A lease that this leader granted. The ticket determines its duration, which a new configuration can only extend. */
 interface GivenLease {
   readonly agent: string;
   readonly incarnation: number;
   readonly arrivedAtMonoMs: number;
 }
 
-/** One question to the quorum, for all asks that came before it. */
+/** One quorum confirmation, covering all requests that arrived before it. */
 interface Round {
   readonly name: string;
   readonly asks: readonly {
@@ -72,15 +72,15 @@ interface Round {
   askedAtMonoMs: number;
 }
 
-const ROUNDS_A_TICK = 3;
-/** A round that was not confirmed after so many ticks is asked again. */
+const ROUNDS_PER_TICK = 3;
+/** An unconfirmed round is retried after this many ticks. */
 const ROUND_TICKS = 10;
-/** So many incarnations of an agent are remembered; a report older than that many restarts does not exist. */
+/** Number of incarnations remembered per agent. No report is delayed across more restarts than that. */
 const INCARNATIONS_MAX = 8;
-/** An agent whose incarnation changes so often within this time is two processes. */
-const TWICE_COUNT = 6;
-const TWICE_MS = 10_000;
-/** A relay that brought nothing for so long is not used any more. */
+/** This many incarnation changes within the window below mean that two processes share the agent's name. */
+const DUPLICATE_AGENT_RESTARTS = 6;
+const DUPLICATE_AGENT_WINDOW_MS = 10_000;
+/** A relay that has delivered nothing for this long is no longer used. */
 const RELAY_MS = 10_000;
 
 export class Tickets {
@@ -93,7 +93,7 @@ export class Tickets {
   private rounds: readonly Round[] = [];
   /** How many rounds were begun since the last tick. */
   private roundsOf = { monoMs: 0, count: 0 };
-  /** Agents whose ask came after the last round had begun. */
+  /** Agents whose request arrived after the last round began. */
   private waiting = new Set<AgentRecord>();
   /** The state for which every agent has its reply. */
   private repliedFor: Pick<State, "groups" | "config"> | null = null;
@@ -102,13 +102,13 @@ export class Tickets {
     this.context = context;
   }
 
-  /** This witness leads from now on. */
+  /** Called on becoming leader. */
   begin(): void {
     this.end();
     this.leadingSinceMonoMs = this.afterTickMonoMs;
   }
 
-  /** It leads no longer: what waits for an answer gets none, and asks again elsewhere. */
+  /** Called on losing leadership. Pending requests go unanswered, and the agents retry elsewhere. */
   end(): void {
     this.leadingSinceMonoMs = null;
     this.rounds = [];
@@ -126,14 +126,16 @@ export class Tickets {
     return this.context.awakeMs + this.context.timings.tickMs;
   }
 
-  /** A report, at the leader. One of a former incarnation, or an overtaken one, only shows a relay. */
+  /**
+   * Handles a report on the leader. A superseded report, or one from a former incarnation, only registers its relay.
+   */
   onReport(report: AgentReport, relay: Relay): void {
     if (this.leadingSinceMonoMs === null) return;
     const record = this.agents.get(report.agent) ?? this.firstRecord(report);
     const isFormerRelay = this.isFresh(record, relay);
     record.relays.set(relay, this.context.awakeMs);
     if (report.seq <= (record.seqs.get(report.incarnation) ?? 0)) {
-      // A copy by a new relay: the answer may have missed the others.
+      // A duplicate from a new relay: the answer may not have got through the others.
       if (!isFormerRelay) this.answer(record, [relay]);
       return;
     }
@@ -145,7 +147,7 @@ export class Tickets {
       ({ group, renew }) => renew !== null && !isGranted(record, group, renew),
     );
     if (asks.length === 0) return this.answerAll(record);
-    // An ask is repeated until it is answered: on a long line each copy would else keep the next ask waiting.
+    // A request is repeated until answered. On a slow link each copy would otherwise delay the next request.
     if (asks.every(({ group, renew }) => record.pending.get(group) === renew?.ask)) return;
     this.waiting.add(record);
     this.beginRound();
@@ -167,15 +169,18 @@ export class Tickets {
   }
 
   /**
-   * Another incarnation. One late report of a former one is nothing; incarnations that take turns are two processes.
+   * The incarnation changed. One late report from a former one is harmless, but alternating ones mean two processes.
    */
   private onRestarted(record: AgentRecord, { agent, incarnation }: AgentReport): void {
     const { awakeMs } = this.context;
     record.granted.clear();
     record.pending.clear();
     if (record.seqs.size > INCARNATIONS_MAX) record.seqs.delete([...record.seqs.keys()][0] ?? incarnation);
-    record.restarts = [...record.restarts.filter((atMonoMs) => awakeMs - atMonoMs < TWICE_MS), awakeMs];
-    if (record.restarts.length < TWICE_COUNT) return;
+    record.restarts = [
+      ...record.restarts.filter((atMonoMs) => awakeMs - atMonoMs < DUPLICATE_AGENT_WINDOW_MS),
+      awakeMs,
+    ];
+    if (record.restarts.length < DUPLICATE_AGENT_RESTARTS) return;
     record.restarts = [];
     this.context.warn(
       "agent_twice",
@@ -184,14 +189,15 @@ export class Tickets {
   }
 
   /**
-   * One round for all that came meanwhile, and few a tick, however quick the line and many the agents. While an older
-   * one is under way there is one a tick: on a long line nobody waits for an answer that is for others.
+   * Starts one round for all waiting requests, and only a few per tick however fast the link or numerous the agents.
+   * While an older round is pending, one starts per tick, so on a slow link no agent waits for a round meant for
+   * others.
    */
   private beginRound(): void {
     if (this.waiting.size === 0) return;
     const monoMs = this.context.awakeMs;
     if (monoMs !== this.roundsOf.monoMs) this.roundsOf = { monoMs, count: 0 };
-    if (this.roundsOf.count >= (this.rounds.length === 0 ? ROUNDS_A_TICK : 1)) return;
+    if (this.roundsOf.count >= (this.rounds.length === 0 ? ROUNDS_PER_TICK : 1)) return;
     this.roundsOf.count++;
     const asks = [...this.waiting].map((record) => {
       const { report, arrivedAtMonoMs } = record;
@@ -204,13 +210,13 @@ export class Tickets {
     this.context.readIndex(name);
   }
 
-  /** A quorum has confirmed, after it was asked under that name, that this witness leads. */
+  /** A quorum has confirmed this witness's leadership for the round with that name. */
   onReadIndex(name: string, index: LogIndex): void {
     const round = this.rounds.find((one) => one.name === name);
     if (round !== undefined) round.index = index;
   }
 
-  /** Answers what can be answered, and tells agents what has changed for them; after every step of a leader. */
+  /** Answers confirmed rounds and sends agents any changes. Called after every step of a leader. */
   update(): void {
     if (this.leadingSinceMonoMs === null) return;
     const { state, awakeMs, timings } = this.context;
@@ -218,7 +224,7 @@ export class Tickets {
     const confirmed = this.rounds.filter(isConfirmed);
     if (confirmed.length > 0) this.rounds = this.rounds.filter((round) => !isConfirmed(round));
     for (const round of confirmed) this.answerRound(round);
-    // A question may be lost on its way, and an ask whose round is under way begins no other one.
+    // A round may get lost, and a request with a pending round does not start another.
     for (const round of this.rounds) {
       if (round.index !== null || awakeMs - round.askedAtMonoMs < ROUND_TICKS * timings.tickMs) continue;
       round.askedAtMonoMs = awakeMs;
@@ -236,18 +242,18 @@ export class Tickets {
       if (record.report.incarnation !== report.incarnation) continue;
       for (const claim of report.groups) {
         this.grant(record, claim, arrivedAtMonoMs);
-        // One that was refused may be granted later: its next copy asks again.
+        // A refused request may be granted later: its next copy starts a new round.
         if (record.pending.get(claim.group) === claim.renew?.ask) record.pending.delete(claim.group);
       }
       this.answerAll(record);
     }
   }
 
-  /** Gives the lease that is asked for, if the state allows it, and writes down how long it may run. */
+  /** Grants the requested lease if the state allows it, and records how long it may run. */
   private grant(record: AgentRecord, claim: AgentGroupReport, arrivedAtMonoMs: number): void {
     const { state } = this.context;
     const { renew, group } = claim;
-    // A round that was lost and asked again ends after a later one: what is written down of that one stands.
+    // A round that was lost and retried can finish after a later one. The later one's record wins.
     if (renew !== null && renew.ask < (record.granted.get(group) ?? 0)) return;
     const current = lookup(state.groups, group);
     const config = state.config === null ? undefined : findGroup(state.config, group);
@@ -267,7 +273,7 @@ export class Tickets {
     record.granted.set(group, renew.ask);
   }
 
-  /** The leases that this leader gave of the group and that may still run. */
+  /** The group's leases that this leader granted and that may not have expired. */
   private running(group: string, { waitMs }: TicketLease, monoMs: number): readonly GivenLease[] {
     return (this.leases.get(group) ?? []).filter(({ arrivedAtMonoMs }) => monoMs < arrivedAtMonoMs + waitMs);
   }
@@ -327,7 +333,7 @@ export class Tickets {
     return this.agents.get(agent)?.report.groups.find((claim) => claim.group === group) ?? null;
   }
 
-  /** The agents of the ticket's site that ask for a lease of it: their gates are in place. */
+  /** The agents of the ticket's site that request a lease on it: their gates are in place. */
   asking(group: GroupConfig, { ticket }: GroupState): readonly string[] {
     const agents = ticket.site === null ? [] : agentsAt(group, ticket.site);
     return agents.filter((agent) => {
@@ -337,7 +343,7 @@ export class Tickets {
     });
   }
 
-  /** How far the agents are with their part of the running plan, as far as this leader knows. */
+  /** The agents' progress on their part of the running plan, as far as this leader knows. */
   judge(group: GroupConfig, state: GroupState, plan: Plan): AgentsJudge {
     return {
       fenced: () => this.fenced(group, state),
@@ -347,7 +353,7 @@ export class Tickets {
 
   /**
    * A revoked ticket is free when every agent that could hold it has said that it holds nothing and never will, or when
-   * every lease that was ever given has ended by itself.
+   * every lease that was ever granted has expired.
    */
   private fenced(group: GroupConfig, { id, ticket }: GroupState): StepOutcome | null {
     const monoMs = this.context.awakeMs;
@@ -366,14 +372,14 @@ export class Tickets {
         "released",
         `the agents of ${site ?? "nobody"} no longer let traffic in under epoch ${epoch}`,
       );
-    // What was served before there were agents ends only when they release it.
+    // Service that began before there were agents ends only when they release it.
     if (lease === undefined || running.length > 0 || monoMs < this.leadingSinceMonoMs + lease.waitMs)
       return null;
     return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out`);
   }
 }
 
-/** That ask was answered already: its lease began before it was asked for, so that answer is good for ever. */
+/** Whether that request was already granted. Its lease began before it was sent, so the answer stays valid. */
 function isGranted({ granted }: AgentRecord, group: string, { ask }: LeaseRequest): boolean {
   return granted.get(group) === ask;
 }

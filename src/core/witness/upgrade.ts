@@ -1,9 +1,9 @@
 /**
  * Which log version each member can read, and the leader's part in an upgrade (model/log-version.ts).
  *
- * Each message brings what its sender can read. The leader raises the log version when every member was heard of just
- * now and can read the next one: learners too, and one that is down holds it up, because it may come back with its
- * former release. This is kept in memory only: a new leader hears everybody within a moment.
+ * Each message states what its sender can read. The leader raises the log version when every member was heard from
+ * recently and can read the next one: this includes learners, and a member that is down blocks the upgrade, because it
+ * may come back with its former release. This is kept in memory only: a new leader hears from everyone within a moment.
  */
 import { type NodeId, nodeId, type WitnessId } from "../base/ids.js";
 import { type Refusal, refuse } from "../model/admin.js";
@@ -32,7 +32,7 @@ export class Upgrade {
   onHeard(witness: WitnessId, disk: string, logVersion: number): void {
     const { monoMs } = this.context;
     const before = this.heard.get(witness);
-    // Of two in one moment the older release counts: a late message may be from before the way back.
+    // Of two messages close in time the older release wins: a late message may predate a downgrade.
     if (before?.disk === disk && logVersion > before.logVersion && this.isRecent(before)) return;
     this.heard.set(witness, { disk, logVersion, atMonoMs: monoMs });
   }
@@ -50,7 +50,7 @@ export class Upgrade {
     this.context.propose("upgrade", { kind: "upgrade", version, nodes: readers.map(({ node }) => node) });
   }
 
-  /** Why the log cannot have this leader's log version yet, as far as it is that member's doing. */
+  /** Whether and why that member is blocking the upgrade to this leader's log version. */
   holdOf(node: NodeId): "older_release" | "not_heard" | null {
     const { state, release } = this.context;
     const reader = this.readers().find((each) => each.node === node);
@@ -95,7 +95,9 @@ export class Upgrade {
       : `${witness} runs an older release, which cannot read the log any more (log version ${needed}; it reads up to ${logVersion}): install the release of the other witnesses there; its data directory can stay`;
   }
 
-  /** The members; before the first configuration those that began the cluster, for it may need a log version itself. */
+  /**
+   * The members or, before the first configuration, the founders, since that configuration may itself need an upgrade.
+   */
   private readers(): readonly Reader[] {
     const { state, raft } = this.context;
     const { bootstrap, founders } = raft.adopted;
@@ -104,7 +106,7 @@ export class Upgrade {
       : bootstrap.map((witness, at) => ({ witness, node: nodeId(at + 1), disk: founders?.[at] ?? null }));
   }
 
-  /** The newest log version that the member can read; null: it was not heard of just now, or not on its disk. */
+  /** The newest log version that the member can read; null: no recent message from it, or none from its own disk. */
   private versionOf({ witness, node, disk }: Reader): number | null {
     if (node === this.context.raft.adopted.node) return this.context.release.logVersion;
     const heard = this.heard.get(witness);

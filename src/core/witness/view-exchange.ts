@@ -1,9 +1,10 @@
 /**
- * How views travel: each witness sends its view to the others when it changed, at most once a tick, and again at a
- * steady pace, and each passes it on to the leader. So a lost message or a cut line delays a view and never hides it.
+ * Exchanges views. Each witness sends its view to the others when it changes, at most once per tick, and again at a
+ * fixed interval; each receiver relays it to the leader. So a lost message or a broken link delays a view but never
+ * hides it.
  *
- * A small view is sent whole, a large one in parts (view-parts.ts). While a member may run a release that knows no
- * parts, a large one is sent whole too, and only at the steady pace.
+ * A small view is sent whole and a large one in parts (view-parts.ts). While a member may be running a release without
+ * parts, large views are also sent whole, and only at the fixed interval.
  */
 import type { WitnessId } from "../base/ids.js";
 import type { Detector } from "../health/health.js";
@@ -15,7 +16,7 @@ import type { ViewContent, ViewRequest } from "../model/observation.js";
 import type { Preflight } from "../model/readiness.js";
 import type { HeardView } from "../policy/policy.js";
 import type { PeerMessage } from "./contract.js";
-import type { FirstLook } from "./first-look.js";
+import type { PrimaryDiscovery } from "./first-look.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
 import type { PreflightSchedule } from "./preflights.js";
 import { ViewSplitter } from "./view-parts.js";
@@ -24,35 +25,35 @@ import type { WitnessContext } from "./witness-context.js";
 
 type ViewMessage = Extract<PeerMessage, { kind: "view" | "view_part" }>;
 
-/** With more witnesses than this a view goes to the leader alone: everybody's relay would be too many messages. */
+/** With more witnesses than this a view goes to the leader alone: relaying by everyone would take too many messages. */
 const RELAY_MAX = 7;
-/** A view of up to so many observations is sent whole; of a larger one so many are repeated in each interval. */
+/** Maximum observations in a view that is sent whole. A larger view repeats this many in each interval. */
 const SMALL_VIEW = 64;
 /** A part holds this many times as many observations as a small view. */
 const PART_FACTOR = 4;
 /**
- * A sending of thousands of observations takes its time to arrive, and meanwhile looks incomplete. Requests are ignored
- * for so long for each observation, or the repetitions would crowd each other out without end. Unit: ms.
+ * A transmission of thousands of observations takes time to arrive and meanwhile looks incomplete. Resend requests are
+ * ignored for this long per observation, or the resends would crowd each other out indefinitely. Unit: ms.
  */
 const ARRIVAL_MS = 0.5;
-const LARGE_SENDING = 1024;
-/** So many observations do not make a large sending, even with those that are repeated in it. */
-const SMALL_CHANGE = LARGE_SENDING / 2;
+const LARGE_TRANSMISSION = 1024;
+/** This many observations do not make a large transmission, even counting the repeated ones. */
+const SMALL_CHANGE = LARGE_TRANSMISSION / 2;
 /**
- * The first large sending under a new configuration waits for so many ticks. It keeps every witness busy for a while,
- * and the news that this one has applied the configuration must not queue behind it. The first tick is overdue already.
+ * Ticks to delay the first large transmission under a new configuration. It keeps every witness busy for a while, and
+ * the news that this one has applied the configuration must not queue behind it. The first tick is already overdue.
  */
 const PAUSE_TICKS = 6;
-/** But for at most this share of the view timeout, or the witness would count as stale. */
+/** Caps that delay as a fraction of the view timeout, or the witness would count as stale. */
 const PAUSE_SHARE_MAX = 0.25;
-/** From this log version on every member knows parts. */
+/** The first log version in which every member understands parts. */
 const PARTS_SINCE_VERSION = 3;
 
 export class ViewExchange {
   private readonly context: WitnessContext;
   private readonly detector: Detector;
   private readonly views: Views;
-  private readonly firstLook: Pick<FirstLook, "looksAt">;
+  private readonly discovery: Pick<PrimaryDiscovery, "looksAt">;
   private readonly preflights: Pick<PreflightSchedule, "reportsOf">;
   private readonly leadershipTransfer: Pick<LeadershipTransfer, "onOutdatedView">;
   private readonly smallView: number;
@@ -63,10 +64,10 @@ export class ViewExchange {
   private isLeaderNew = false;
   private sentToNewLeaderAtMonoMs = Number.NEGATIVE_INFINITY;
   private splitting: { readonly config: ClusterConfig; readonly splitter: ViewSplitter } | null = null;
-  /** Somebody lacks what changed after this sending; and when that was last sent again. */
-  private lackedAfterSeq: number | null = null;
+  /** A peer is missing the changes after this sequence number; and when they were last resent. */
+  private missingAfterSeq: number | null = null;
   private resentAtMonoMs = Number.NEGATIVE_INFINITY;
-  /** Until then a large sending may still be on its way. */
+  /** Until then a large transmission may still be in flight. */
   private arrivedByMonoMs = Number.NEGATIVE_INFINITY;
   /** What is left of `PAUSE_TICKS`. */
   private ticksToWait = 0;
@@ -75,25 +76,30 @@ export class ViewExchange {
     context: WitnessContext,
     detector: Detector,
     views: Views,
-    firstLook: Pick<FirstLook, "looksAt">,
+    discovery: Pick<PrimaryDiscovery, "looksAt">,
     preflights: Pick<PreflightSchedule, "reportsOf">,
     leadershipTransfer: Pick<LeadershipTransfer, "onOutdatedView">,
   ) {
     this.context = context;
     this.detector = detector;
     this.views = views;
-    this.firstLook = firstLook;
+    this.discovery = discovery;
     this.preflights = preflights;
     this.leadershipTransfer = leadershipTransfer;
     this.smallView = context.options.smallView ?? SMALL_VIEW;
   }
 
-  /** Sends the view to a new leader at once, but at most once a tick: after a pause many leaders are heard in a row. */
+  /**
+   * Sends the view to a new leader at once, but at most once per tick: after a pause messages from many leaders arrive
+   * in a row.
+   */
   onNewLeader(): void {
     this.isLeaderNew = true;
   }
 
-  /** Asks for parts that have been missing for a whole tick: the other parts of their sending have come by now. */
+  /**
+   * Asks for parts that have been missing for a whole tick: the other parts of their transmission have arrived by now.
+   */
   onTick(): void {
     const { monoMs, timings, isLeader } = this.context;
     if (this.ticksToWait > 0) this.ticksToWait--;
@@ -119,7 +125,7 @@ export class ViewExchange {
   /** Sends the view of this witness if that is due; returns whether a leader, which keeps its own, has a new one. */
   update(): boolean {
     const { self, monoMs, timings, role, state } = this.context;
-    // No leader can use it yet, and a cluster that begins has enough to do.
+    // No leader can use it yet, and a cluster that is starting has enough to do.
     if (state.config === null && !this.isSmall) return false;
     const splitter = this.isSmall || !this.mayUseParts ? null : this.splitter();
     if (this.ticksToWait > 0) return false;
@@ -127,24 +133,24 @@ export class ViewExchange {
     if (isForNewLeader) [this.isLeaderNew, this.sentToNewLeaderAtMonoMs] = [false, monoMs];
     const isDue = isForNewLeader || monoMs - this.sentAtMonoMs >= timings.viewIntervalMs;
     const isAsked =
-      this.lackedAfterSeq !== null && monoMs - this.resentAtMonoMs >= timings.viewIntervalMs / 2;
+      this.missingAfterSeq !== null && monoMs - this.resentAtMonoMs >= timings.viewIntervalMs / 2;
     if (!isDue && !isAsked && !this.hasChangeToSend) return false;
     if (this.detector.takeChanged()) this.changedAtMonoMs = monoMs;
-    const afterSeq = isAsked ? this.lackedAfterSeq : null;
-    if (isAsked) [this.lackedAfterSeq, this.resentAtMonoMs] = [null, monoMs];
+    const afterSeq = isAsked ? this.missingAfterSeq : null;
+    if (isAsked) [this.missingAfterSeq, this.resentAtMonoMs] = [null, monoMs];
     const isWhole = splitter === null;
     // Parts of other groups are repeated at their own pace, however much changes.
     if (isDue || isWhole) this.sentAtMonoMs = monoMs;
     const messages = isWhole ? [this.whole()] : this.parts(splitter, afterSeq, isDue);
     const count = messages.reduce((sum, message) => sum + observationsInPart(message), 0);
     // A part that was really lost has to be repeated before this witness counts as stale.
-    if (count > LARGE_SENDING)
+    if (count > LARGE_TRANSMISSION)
       this.arrivedByMonoMs = monoMs + Math.min(ARRIVAL_MS * count, timings.viewTimeoutMs / 2);
     const { leader } = role;
     // Kept in any role: a follower's reports need it, and a new leader could ask nobody for its own parts.
     for (const message of messages) this.keep(message);
     if (leader === self) return true;
-    // Everybody passes it on to the leader that it knows. In a large cluster only where the leader is not known here.
+    // Every receiver relays it to the leader. A large cluster does this only if the leader is unknown here.
     const others = this.others();
     for (const to of leader !== null && others.length >= RELAY_MAX ? [leader] : others)
       for (const message of messages) this.send(to, message);
@@ -168,9 +174,9 @@ export class ViewExchange {
   }
 
   private whole(): ViewMessage {
-    const { detector, firstLook } = this;
+    const { detector, discovery } = this;
     this.splitting = null;
-    const looks = detector.config.groups.flatMap(({ id }) => firstLook.looksAt(id));
+    const looks = detector.config.groups.flatMap(({ id }) => discovery.looksAt(id));
     const preflights = detector.config.groups.flatMap(({ id }) => this.preflights.reportsOf(id));
     return { kind: "view", view: withPreflights(detector.view(looks), preflights) };
   }
@@ -190,12 +196,12 @@ export class ViewExchange {
   }
 
   /**
-   * After a small change of the configuration only the groups that it changes travel again. After a large one, or
-   * during a large sending, all do: the leader may have dropped parts of the older version, and its request for them
+   * After a small change of the configuration only the groups that it changes are resent. After a large one, or during
+   * a large transmission, all do: the leader may have dropped parts of the older version, and its request for them
    * would be ignored.
    */
   private splitterFor(config: ClusterConfig): ViewSplitter {
-    const { detector, firstLook, preflights, splitting } = this;
+    const { detector, discovery, preflights, splitting } = this;
     const groups = config.groups.map(({ id }) => id);
     const takesRequests = this.context.monoMs >= this.arrivedByMonoMs;
     if (takesRequests && splitting?.config.groups.every(({ id }) => findGroup(config, id) !== undefined)) {
@@ -204,32 +210,32 @@ export class ViewExchange {
         return old !== group && JSON.stringify(old) !== JSON.stringify(group);
       });
       if (changed.flatMap(watchedOf).length <= SMALL_CHANGE) {
-        splitting.splitter.goOn(
+        splitting.splitter.reconfigure(
           groups,
           changed.map(({ id }) => id),
         );
         return splitting.splitter;
       }
     }
-    if (allWatched(config).length > LARGE_SENDING) {
+    if (allWatched(config).length > LARGE_TRANSMISSION) {
       const { viewTimeoutMs, tickMs } = this.context.timings;
       this.ticksToWait = Math.min(PAUSE_TICKS, Math.floor((PAUSE_SHARE_MAX * viewTimeoutMs) / tickMs));
     }
     return new ViewSplitter(groups, (group) =>
-      withPreflights(detector.viewOf(group, firstLook.looksAt(group)), preflights.reportsOf(group)),
+      withPreflights(detector.viewOf(group, discovery.looksAt(group)), preflights.reportsOf(group)),
     );
   }
 
   /**
-   * Takes a view or a part from its owner, or from a witness that passed it on; returns whether a newer view is known
-   * now. One from its owner is passed on to the leader: the owner may reach this witness and not the leader, and a
-   * fault that a majority sees must not wait for that line.
+   * Handles a view or a part from its owner or from a relay. Returns whether a newer view is now known. A view from its
+   * owner is relayed to the leader: the owner may reach this witness but not the leader, and a fault that a majority
+   * sees must not wait for that link.
    */
   onView(from: WitnessId, message: ViewMessage): boolean {
     const { self, raft, role, state } = this.context;
     const { witness, configVersion } = message.kind === "view" ? message.view : message.part;
     if (witness === self || raft.nodeOf(witness) === null) return false;
-    // Such a view is never written: if it counted as heard, a leader would wait for that without end.
+    // Such a view is never written: if it counted as heard, a leader would wait for it forever.
     const isOutdated = configVersion !== undefined && configVersion < (state.config?.version ?? 0);
     // Every witness is briefly behind after a change. The leader needs to hear only of one that stays behind.
     if (isOutdated && lookup(state.witnesses, witness)?.stale !== true) return false;
@@ -241,14 +247,14 @@ export class ViewExchange {
     return isNew;
   }
 
-  /** Somebody lacks parts of a view. The leader's request is passed on, as the view was. */
+  /** A peer is missing parts of a view. The leader's request is relayed, as the view was. */
   onRequest(from: WitnessId, request: ViewRequest): void {
     const { self, raft, role, options, monoMs } = this.context;
     if (request.witness !== self) {
       if (from === role.leader && raft.nodeOf(request.witness) !== null)
         this.context.send(request.witness, { kind: "view_request", request });
     } else if (request.incarnation === options.incarnation && monoMs >= this.arrivedByMonoMs)
-      this.lackedAfterSeq = Math.min(request.afterSeq, this.lackedAfterSeq ?? request.afterSeq);
+      this.missingAfterSeq = Math.min(request.afterSeq, this.missingAfterSeq ?? request.afterSeq);
   }
 
   private keep(message: ViewMessage): boolean {
@@ -258,7 +264,7 @@ export class ViewExchange {
       : views.onPart(message.part, context.monoMs);
   }
 
-  /** Full parts come in numbers, and must not stand in the way of heartbeats. */
+  /** Full parts come in bursts and must not delay heartbeats. */
   private send(to: WitnessId, message: ViewMessage): void {
     const urgent = observationsInPart(message) < PART_FACTOR * this.smallView;
     this.context.emit({ kind: "send", to, message, urgent });

@@ -1,11 +1,11 @@
 /**
- * A large view travels in parts of a bounded size: the groups that changed, and in turn a few of the others.
+ * Splits a large view into parts of bounded size: the groups that changed, plus a few of the others in rotation.
  *
- * Each group carries the number of the sending in which it last changed, and each part the sum of these numbers over
- * the whole view. A receiver's numbers are never higher than the sender's, so the two sums are equal only if no group
- * is missing or out of date. Until then the receiver uses nothing of what has come, and asks for the rest.
+ * Each group carries the sequence number of the transmission in which it last changed, and each part carries the sum of
+ * these numbers over the whole view. A receiver's numbers are never higher than the sender's, so the two sums are equal
+ * only if no group is missing or out of date. Until then the receiver uses none of the parts and requests the rest.
  *
- * Invariant: however parts are lost, doubled or overtaken, the receiver only ever holds a view that its sender had.
+ * Invariant: however parts are lost, duplicated or reordered, the receiver only ever holds a view that the sender had.
  */
 import type {
   GroupView,
@@ -17,7 +17,7 @@ import type {
 } from "../model/observation.js";
 import { isSamePreflight } from "../model/readiness.js";
 
-/** No document names so many groups: whoever sends more does not get them kept. */
+/** More groups than any configuration has. Groups beyond this limit are dropped. */
 const GROUPS_MAX = 65_536;
 
 /** Whether both views of one group lead to the same conclusions. Evidence changes with every probe, and is ignored. */
@@ -54,18 +54,20 @@ export class ViewSplitter {
   }
 
   /**
-   * Goes on under a new configuration with `groups`, of which none is gone: no part can make a receiver forget one.
-   * The `changed` ones travel in the next sending even with the same opinions: their evidence may be of other checks.
+   * Continues under a new configuration. `groups` must include all earlier groups, since no part can make a receiver
+   * forget one. The `changed` groups go in the next transmission even if their opinions are the same, because their
+   * evidence may come from different checks.
    */
-  goOn(groups: readonly string[], changed: readonly string[]): void {
+  reconfigure(groups: readonly string[], changed: readonly string[]): void {
     this.groups = groups;
     for (const group of changed) this.reconfigured.add(group);
   }
 
   /**
-   * The parts of one sending; at least one. `touched`: every group that may have changed since the last sending.
-   * `afterSeq`: also the groups that changed after that sending. `repeat`: and so many observations of other groups, in
-   * turn. `size`: a part takes no further group once it has so many observations.
+   * The parts of one transmission; at least one. `touched`: every group that may have changed since the last one.
+   * `afterSeq`: also include the groups that changed after that sequence number. `repeat`: also include this many
+   * observations from other groups, in rotation. `size`: a part takes no more groups once it has this many
+   * observations.
    */
   split(
     header: ViewHeader,
@@ -122,11 +124,11 @@ function inBatches(groups: Iterable<NumberedGroupView>, size: number): NumberedG
 /** A view that is complete again. */
 export interface JoinedView {
   readonly header: ViewHeader;
-  /** The groups that came since it was last complete. */
+  /** The groups that arrived since it was last complete. */
   readonly groups: readonly GroupView[];
   /** True the first time: these are all groups. */
   readonly isWhole: boolean;
-  /** When the first part of that sending came. */
+  /** When the first part of that transmission arrived. */
   readonly atMonoMs: number;
 }
 
@@ -136,11 +138,11 @@ export class ViewJoiner {
   private readonly changedSeqs = new Map<string, number>();
   private checksum = 0;
   private readonly arrived = new Map<string, GroupView>();
-  /** A part of the latest sending. */
+  /** A part of the latest transmission. */
   private latest: { readonly part: ViewPart; readonly atMonoMs: number };
-  /** The last sending of which nothing was missing; 0: none. */
+  /** The last complete transmission; 0: none. */
   private completeSeq = 0;
-  /** When the first part came that left something missing, since the last request; null: none did. */
+  /** When the view was first found incomplete since the last request; null if it has not been. */
   private missingSinceMonoMs: number | null = null;
 
   constructor(part: ViewPart, monoMs: number) {
@@ -148,7 +150,7 @@ export class ViewJoiner {
     this.latest = { part, atMonoMs: monoMs };
   }
 
-  /** Takes a part; returns the view if that has completed a newer one. */
+  /** Adds a part. Returns the view if the part completes a newer one. */
   add(part: ViewPart, monoMs: number): JoinedView | null {
     if (part.seq <= this.completeSeq) return null;
     if (part.seq > this.latest.part.seq) this.latest = { part, atMonoMs: monoMs };

@@ -1,10 +1,10 @@
 /**
- * What a witness knows of each witness's view: the newest complete one, and when it came.
+ * What a witness knows of each witness's view: the newest complete one, and when it arrived.
  *
  * Only what differs from the replicated record is proposed: a quiet cluster writes next to nothing to its log. A view
- * of a former incarnation of a witness, or one that was overtaken, is dropped. Invariant: a witness whose views stopped
- * counts as stale no later than `viewTimeoutMs` after the last one, and never sooner than that after this leader began
- * to listen.
+ * of a former incarnation of a witness, or one that was superseded, is dropped. Invariant: a witness whose views
+ * stopped counts as stale no later than `viewTimeoutMs` after the last one, and never sooner than that after this
+ * leader began to listen.
  */
 import type { WitnessId } from "../base/ids.js";
 import type { Command } from "../model/command.js";
@@ -29,7 +29,7 @@ import { isSameContent, type JoinedView, ViewJoiner } from "./view-parts.js";
 
 type Sending = Pick<ViewHeader, "incarnation" | "seq">;
 
-/** The incarnation of a witness that is taken for the present one. */
+/** The incarnation of a witness that is believed to be the current one. */
 interface Sender extends Sending {
   readonly atMonoMs: number;
   /** Incarnations that were replaced by another one, with their last `seq`: late messages of theirs are dropped. */
@@ -41,20 +41,20 @@ interface Heard {
   header: ViewHeader;
   atMonoMs: number;
   groups: Map<string, GroupView>;
-  /** The groups of which the replicated record may say something else. */
+  /** The groups whose replicated record may differ from this view. */
   readonly unwritten: Set<string>;
 }
 
 /** The records of the witnesses, as far as a leader can rely on them. */
 export interface CurrentRecords {
   readonly witnesses: State["witnesses"];
-  /** The log holds all that was heard, and every witness that is not stale was heard. */
+  /** The log holds everything received, and every witness that is not stale has been heard from. */
   readonly isComplete: boolean;
 }
 
-/** So many former incarnations are remembered; a message older than that many restarts does not exist. */
+/** Number of former incarnations remembered. No message is delayed across more restarts than that. */
 const FORMER_INCARNATIONS_MAX = 8;
-/** A command takes no further group once it has so many observations; the rest follows in the next one. */
+/** A command takes no more groups once it has this many observations. The rest go in the next command. */
 const OBSERVE_MAX = 512;
 /** The same for preflight reports, each of which may have several long texts. */
 const PREFLIGHTS_MAX = 64;
@@ -67,8 +67,8 @@ export class Views {
   private readonly onChanged: (group: string) => void;
 
   /**
-   * `silenceMs`: an incarnation without a view for so long may be over, since views are sent at a steady pace.
-   * `onChanged` hears of each group of which some witness sees something else now.
+   * `silenceMs`: an incarnation that sends no view for this long may have ended, since views are sent at a fixed
+   * interval. `onChanged` is called for each group whose view changed at some witness.
    */
   constructor(silenceMs: number, onChanged: (group: string) => void = () => undefined) {
     this.silenceMs = silenceMs;
@@ -108,7 +108,7 @@ export class Views {
     return known?.incarnation === incarnation && seq <= known.seq;
   }
 
-  /** Whether it is of the witness's present incarnation, which may be another one from now on. */
+  /** Whether the header is from the witness's current incarnation. It may make a different incarnation current. */
   private admits({ witness, incarnation, seq }: ViewHeader, monoMs: number): boolean {
     const known = this.senders.get(witness);
     let formerIncarnations = known?.formerIncarnations ?? [];
@@ -116,7 +116,7 @@ export class Views {
       if (known !== undefined && seq <= known.seq) return true;
     } else {
       // Incarnations have no order. A late view of a former one may come first, or last, and look like a new one; then
-      // the one that goes on sending is the present one.
+      // the one that keeps sending is the current one.
       const former = formerIncarnations.find((each) => each.incarnation === incarnation);
       const isSilent = monoMs - known.atMonoMs > this.silenceMs;
       if (former !== undefined && (!isSilent || seq <= former.seq)) return false;
@@ -155,19 +155,21 @@ export class Views {
     }
   }
 
-  /** The records may have changed otherwise than by this leader's `dueCommand`: every group is compared again. */
+  /**
+   * Compares every group again, because something other than this leader's `dueCommand` may have changed the records.
+   */
   compareAll(): void {
     for (const { groups, unwritten } of this.heard.values())
       for (const group of groups.keys()) unwritten.add(group);
   }
 
   /**
-   * The records without what a leader cannot know to be true now, if it began to listen at `sinceMonoMs`. A witness
-   * that it has not heard since counts as stale, and an opinion that its latest view contradicts counts as unknown: the
-   * log may be from before a power cut, and its correction still on the way. The last view of a stale one does not
-   * count and may never be written: nobody waits for it once it is silent.
+   * The records, minus anything that a leader listening since `sinceMonoMs` cannot confirm is current. A witness it has
+   * not heard from since then counts as stale, and an opinion that the latest view contradicts counts as unknown: the
+   * log may predate a power cut, with its correction still in flight. A stale witness's last view does not count and
+   * may never be written, so nothing waits for it once the witness is silent.
    *
-   * `of`: the result is good for that group alone, and costs no more than that group; null: for none.
+   * `of`: the result is valid only for that group, and only that group is processed; null: for no group.
    */
   currentRecords(
     records: State["witnesses"],
@@ -204,8 +206,8 @@ export class Views {
   }
 
   /**
-   * The command that brings the record of `witness` up to date, or null when it is. Not to be asked while the last one
-   * is on its way. `sinceMonoMs`: when this leader began to listen; `targets`: those of the replicated configuration.
+   * The command that brings the record of `witness` up to date, or null when it is. Do not call while the previous one
+   * is pending. `sinceMonoMs`: when this leader began to listen; `targets`: those of the replicated configuration.
    */
   dueCommand(
     witness: WitnessId,
@@ -224,7 +226,7 @@ export class Views {
     const lastMs = Math.max(heard?.atMonoMs ?? Number.NEGATIVE_INFINITY, at.sinceMonoMs);
     if (at.monoMs - lastMs > at.viewTimeoutMs) return record.stale ? null : { kind: "stale", witness };
     if (heard === undefined || at.monoMs - heard.atMonoMs > at.viewTimeoutMs) return null;
-    // What was seen under an older document may be the answer to another question. The next view is on its way.
+    // Observations under an older configuration may come from different checks. The next view is on its way.
     if ((heard.header.configVersion ?? at.configVersion) < at.configVersion) return null;
     return changes(record, heard, at.targets, state);
   }
@@ -269,7 +271,7 @@ function changes(
   state: State,
 ): Command | null {
   const { header, groups, unwritten } = heard;
-  // A witness that is heard again brings fresh evidence of everything, if one command can hold that.
+  // A witness that is heard from again supplies fresh evidence for everything, if one command can hold that.
   const whole = record.stale && targets.size <= OBSERVE_MAX;
   const observations: Observation[] = [];
   const preflights: Preflight[] = [];

@@ -1,9 +1,9 @@
 /**
- * What all parts of one witness share: who it is, the time, its log, its role, and the list of effects.
+ * State shared by all components of a witness: its identity, the time, its log, its role and the list of effects.
  *
- * Each part (membership, leadership transfer, request handler, …) keeps its own facts and reads these. Effects leave in
- * the order in which the parts add them. Only witness.ts writes time, role and log. A part that is tested alone names
- * in its constructor what it uses of the context (`Pick<WitnessContext, …>`), so that its test provides only that.
+ * Each component (membership, leadership transfer, request handler, …) keeps its own state and reads this. Effects are
+ * emitted in the order in which they are added. Only witness.ts writes time, role and log. A component that is tested
+ * in isolation declares what it uses in its constructor (`Pick<WitnessContext, …>`), so its test provides only that.
  */
 import { assert } from "../base/assert.js";
 import { type Term, term, type WitnessId } from "../base/ids.js";
@@ -26,15 +26,15 @@ export interface WitnessOptions {
   readonly config: ClusterConfig;
   readonly configHash: string;
   readonly seed: number;
-  /** When the log is cut; absent: as the program does it. */
+  /** Log compaction limits; absent: the defaults. */
   readonly limits?: { readonly snapshotBytes: number; readonly keepEntries: number };
-  /** Up to how many observations a view is sent whole; absent: as the program does it. */
+  /** Maximum observations in a view that is sent whole; absent: the default. */
   readonly smallView?: number;
-  /** Time between two preflight checks of a sound group; absent: as the program does it. Unit: ms. */
+  /** Interval between preflight checks of a healthy group; absent: the default. Unit: ms. */
   readonly preflightMs?: number;
-  /** The release that this witness plays, for tests and the simulator; absent: this one. */
+  /** The release that this witness emulates, for tests and the simulator; absent: this one. */
   readonly release?: Release;
-  /** Random number of this process: another one after each start. */
+  /** A random number that identifies this process and changes on every start. */
   readonly incarnation: number;
 }
 
@@ -44,7 +44,7 @@ export interface Moment {
   readonly nowMs: number;
 }
 
-/** What this witness is in the present term, and who leads. */
+/** This witness's role in the current term, and the leader. */
 export interface Role {
   readonly term: Term;
   readonly state: StateType;
@@ -60,10 +60,10 @@ export class WitnessContext {
   replica: Replica | null = null;
   role: Role = { term: term(0), state: "StateFollower", leader: null };
   monoMs = 0;
-  /** Stands still while the machine sleeps. */
+  /** Does not advance while the machine sleeps. */
   awakeMs = 0;
   wallMs = 0;
-  /** As the last tick had them. */
+  /** As of the last tick. */
   openWindows?: readonly string[] | undefined;
   /** This witness was asked to stop, and hands over first. */
   isStopping = false;
@@ -81,7 +81,7 @@ export class WitnessContext {
     return this.options.config.timings;
   }
 
-  /** The other times of readiness are shares of this one. Unit: ms. */
+  /** The other readiness intervals are fractions of this one. Unit: ms. */
   get preflightMs(): number {
     return this.options.preflightMs ?? 30_000;
   }
@@ -155,13 +155,13 @@ export class WitnessContext {
     this.raft.node.readIndex(encodeUtf8(name));
   }
 
-  /** Whether a command under that key is on its way into the state. */
+  /** Whether a command with that key has been proposed and not yet applied. */
   isProposed(key: string): boolean {
     return this.proposals.has(key);
   }
 
   /**
-   * Proposes a command under a key; false when Raft does not take it now, or when not every member could read it.
+   * Proposes a command under a key; false when Raft does not accept it now, or when not every member could read it.
    * `request`: the request that waits for it; `session`: the name that its client gave it.
    */
   propose(key: string, command: Command, request: string | null = null, session?: SessionKey): boolean {

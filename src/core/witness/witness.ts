@@ -1,11 +1,11 @@
 /**
- * One witness: joins the parts of the core behind the two unions of contract.ts. `step` is synchronous and
- * deterministic: the same inputs give the same effects, to the byte.
+ * One witness: wires the core's components together behind the two unions in contract.ts. `step` is synchronous and
+ * deterministic: the same inputs produce the same effects, byte for byte.
  *
- * Each input goes to the part that it concerns. Then what Raft has ready is drained and applied, and a leader proposes
- * what is due; this is repeated until nothing is left. Invariants: a leader proposes only after it has applied an entry
- * of its own term, because then it knows all that its predecessors decided; and after it noticed that it stood still
- * itself, only when a quorum has confirmed it again.
+ * Each input is dispatched to its component. Then Raft is drained, its entries are applied, and a leader proposes what
+ * is due; this repeats until nothing is left. Invariants: a leader proposes only after applying an entry of its own
+ * term, because it then knows everything its predecessors decided. After noticing that it was paused, it proposes only
+ * once a quorum has confirmed it again.
  */
 
 import { assert, assertNever } from "../base/assert.js";
@@ -24,10 +24,10 @@ import { BeatRelay } from "./beat-relay.js";
 import { BootstrapDriver } from "./bootstrap-driver.js";
 import { Conductor } from "./conductor.js";
 import type { Effect, Input } from "./contract.js";
-import { FirstLook } from "./first-look.js";
+import { PrimaryDiscovery } from "./first-look.js";
 import { FirstRefusals } from "./first-refusals.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
-import { isOfLeader, Membership, type Sender } from "./membership.js";
+import { isFromLeader, Membership, type Sender } from "./membership.js";
 import { Notifier } from "./notifier.js";
 import { PendingRequests } from "./pending-requests.js";
 import type { Present } from "./policy-input.js";
@@ -43,9 +43,9 @@ import { ViewExchange } from "./view-exchange.js";
 import { Views } from "./views.js";
 import { WitnessContext, type WitnessOptions } from "./witness-context.js";
 
-/** Rounds of drain and conduct in one step; more would mean that a duty does not end. */
+/** Maximum rounds of draining and conducting in one step. More would mean that a task does not terminate. */
 const ROUNDS_MAX = 100;
-/** A snapshot is taken after so many bytes of applied log, and so many entries stay for those a little behind. */
+/** Bytes of applied log that trigger a snapshot, and entries kept for followers that are slightly behind. */
 const LIMITS = { snapshotBytes: 16 * 1024 * 1024, keepEntries: 2000 };
 const STARTING = refuse("not_ready", "this witness is still reading its disk; nothing was done, try again");
 
@@ -56,7 +56,7 @@ export class Witness {
   private readonly conductor: Conductor;
   private readonly recordUpdates: RecordUpdates;
   private readonly detector: Detector;
-  private readonly firstLook: FirstLook;
+  private readonly discovery: PrimaryDiscovery;
   private readonly firstRefusals: FirstRefusals;
   private readonly beatRelay: BeatRelay;
   private readonly preflights: PreflightSchedule;
@@ -74,14 +74,17 @@ export class Witness {
   /** Entries up to here were committed before this incarnation began: they are applied and not published again. */
   private publishedIndex: LogIndex = logIndex(0);
   /**
-   * The read by which a quorum shall confirm this leader after its own stall. Each stall asks anew: the answer to an
-   * older question may have waited in the socket all the while.
+   * The read with which a quorum must confirm this leader after a stall. Each stall starts a new one, because the
+   * answer to an older read may have been sitting in the socket the whole time.
    */
   private confirming: string | null = null;
   private stallCount = 0;
-  /** Something changed that a leader may have to act on: time, state, a view, an outcome. Else nothing is judged. */
+  /**
+   * Something changed that a leader may have to act on: time, state, a view, an outcome. Otherwise nothing is
+   * evaluated.
+   */
   private conductDue = true;
-  /** Asked to stop while it led: it waits no longer than this for somebody to take over. */
+  /** After a leader is asked to stop: the deadline for a successor to take over. */
   private stopByMonoMs = Number.POSITIVE_INFINITY;
   private halted = false;
 
@@ -116,14 +119,14 @@ export class Witness {
     });
     this.firstRefusals = new FirstRefusals(context, this.detector);
     this.beatRelay = new BeatRelay(context, this.detector);
-    this.firstLook = new FirstLook(context, this.detector);
+    this.discovery = new PrimaryDiscovery(context, this.detector);
     this.preflights = new PreflightSchedule(context, this.detector);
     this.readinessNotes = new ReadinessNotes(context);
     this.viewExchange = new ViewExchange(
       context,
       this.detector,
       views,
-      this.firstLook,
+      this.discovery,
       this.preflights,
       this.leadershipTransfer,
     );
@@ -152,7 +155,10 @@ export class Witness {
     return this.context.replica?.state.config ?? null;
   }
 
-  /** Since this witness last heard of a leader of the current term; 0 on a leader; null before the first. Unit: ms. */
+  /**
+   * Time since this witness last heard from a leader of the current term; 0 on a leader; null before the first. Unit:
+   * ms.
+   */
   leaderContactAgeMs(monoMs: number): number | null {
     if (this.context.isLeader) return 0;
     return this.leaderHeardAtMonoMs === null ? null : Math.max(0, monoMs - this.leaderHeardAtMonoMs);
@@ -179,7 +185,7 @@ export class Witness {
     const areProbes = inputs.every(({ kind }) => kind === "probed");
     if (replica !== null && (!areProbes || this.viewExchange.hasChangeToSend)) this.settle(replica);
     const effects = this.context.takeEffects();
-    // The leader's own replies, and those that it sends by way of this witness.
+    // The leader's own replies, and those that it sends through this witness.
     for (const effect of effects) if (effect.kind === "agent_reply") this.onAgentReply(effect.reply);
     return effects;
   }
@@ -223,7 +229,7 @@ export class Witness {
       case "beat":
         return this.detector.onBeat(input.name, context.monoMs);
       case "looked":
-        return this.firstLook.onLooked(input.look);
+        return this.discovery.onLooked(input.look);
       case "preflighted":
         return this.preflights.onResult(input.result);
       case "actuated":
@@ -247,7 +253,7 @@ export class Witness {
     }
   }
 
-  /** Inputs come before the disk is read: clients are asked to try again, all else will be sent again. */
+  /** Handles an input that arrives before the disk is read. Clients are told to retry; everything else is resent. */
   private onEarly(input: Input): void {
     if (input.kind === "stop") this.halt("stopped");
     if (input.kind === "request") this.context.reply(input.id, STARTING);
@@ -318,7 +324,7 @@ export class Witness {
     for (const probe of probes) context.emit({ kind: "probe", ...probe });
     this.firstRefusals.send();
     this.beatRelay.onTick();
-    this.firstLook.onTick();
+    this.discovery.onTick();
     this.preflights.onTick();
     this.viewExchange.onTick();
     this.tickRaft(gapMs, stalled);
@@ -397,12 +403,12 @@ export class Witness {
     if (raft.renames(message)) this.settle(raft);
     const adopted = raft.onMessage(message);
     if (adopted !== null) this.bootstrap.adopt(adopted);
-    if (!isOfLeader(message)) return;
+    if (!isFromLeader(message)) return;
     this.membership.onLeaderHeard();
     if (raft.witnessOf(raft.node.basicStatus.lead) === sender.from) this.leaderHeardAtMonoMs = monoMs;
   }
 
-  /** Changes nothing, so it may be read between steps. */
+  /** Has no side effects, so it may be called between steps. */
   status(filter?: StatusFilter): AdminResponse {
     const { context, membership } = this;
     if (context.replica === null) return STARTING;
@@ -446,7 +452,7 @@ export class Witness {
   private settle(replica: Replica): void {
     const { context } = this;
     for (let round = 0; ; round++) {
-      assert(round < ROUNDS_MAX, "a step does not come to an end");
+      assert(round < ROUNDS_MAX, "a step does not terminate");
       const { effects, applied, reads } = replica.drain();
       this.bootstrap.beforeWrites(effects);
       context.emit(...effects);
@@ -475,13 +481,13 @@ export class Witness {
     }
   }
 
-  /** A quorum has confirmed this leader. Each part knows the names of its own reads. */
+  /** A quorum has confirmed this leader. Each component knows the names of its own reads. */
   private onRead(read: ReadState): void {
     const name = decodeUtf8(read.context) ?? "";
     this.tickets.onReadIndex(name, read.index);
     this.requests.onReadIndex(name, read.index);
     if (name !== this.confirming) return;
-    // The views from before the stall are old all the same.
+    // The views from before the stall are still outdated.
     this.confirming = null;
     this.conductDue = true;
     this.conductor.begin();
@@ -555,13 +561,13 @@ export class Witness {
     if (hash === configHash || configSourceOf(this.state) === "cluster") return;
     const remedy =
       own.version === config.version
-        ? "two files share one version: raise `version` in the one that is right"
+        ? "two files share one version: raise `version` in the correct one"
         : "put the same file at every witness";
-    const message = `the replicated configuration is version ${config.version}, this witness's file is version ${own.version} with other content: ${remedy}`;
+    const message = `the replicated configuration is version ${config.version}, this witness's file is version ${own.version} with different content: ${remedy}`;
     this.context.warn("config_differs", message);
   }
 
-  /** An agent's report, to this witness itself (`from` is null) or to another one that passed it on. */
+  /** An agent's report, received directly (`from` is null) or relayed by another witness. */
   private onAgentReport(from: WitnessId | null, report: AgentReport): void {
     const { role, isLeader, monoMs } = this.context;
     if (from === null) this.detector.onAgentReport(report, monoMs);

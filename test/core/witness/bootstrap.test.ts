@@ -110,7 +110,7 @@ test("who waits for the others says for whom, or what is wrong with their config
   assert.match(bootstrap.whyNotVoting(), /\(it waits for w-c\)/);
   const otherOrder = [C, A].map((witness) => ({ witness, disk: "x" }));
   bootstrap.onMessage(C, "3", { kind: "muster", founded: false, disks: otherOrder });
-  assert.match(bootstrap.whyNotVoting(), /the configuration of w-c names other witnesses/);
+  assert.match(bootstrap.whyNotVoting(), /the configuration of w-c lists different witnesses/);
   bootstrap.onMessage(B, "2", { kind: "muster", founded: true, disks: [] });
   assert.match(
     bootstrap.whyNotVoting(),

@@ -3,13 +3,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
 import { newConfigRefusal } from "../../../src/core/state-machine/apply-config.js";
-import { type GroupWrite, judgeGroupWrite, previewPlan } from "../../../src/core/witness/judge-write.js";
+import { type GroupWrite, previewPlan, validateGroupWrite } from "../../../src/core/witness/judge-write.js";
 import { A, B, config, group, type Log, seen, W, withPrimary } from "../model/fixture.js";
 
 const common = { group: "shop", by: "ann", reason: "why" } as const;
 
 function judged({ state, nowMs }: Log, write: GroupWrite): string {
-  const result = judgeGroupWrite(state, { witnesses: state.witnesses, heard: [] }, nowMs, write);
+  const result = validateGroupWrite(state, { witnesses: state.witnesses, heard: [] }, nowMs, write);
   return result.kind === "refused" ? result.code : result.kind;
 }
 
@@ -57,7 +57,7 @@ test("a switchover says that it leaves a site that is down, and drops its drain 
       previewPlan(state, state.witnesses, nowMs, { group: "shop", to })?.drainsDownSite === true;
     assert.deepEqual([warns(A), warns(B)], [false, a === "down" && version === 9]);
     const write = { ...common, kind: "switchover", to: B, ...flags } as const;
-    const result = judgeGroupWrite(state, { witnesses: state.witnesses, heard: [] }, nowMs + 1e6, write);
+    const result = validateGroupWrite(state, { witnesses: state.witnesses, heard: [] }, nowMs + 1e6, write);
     if (result.kind === "refused") return result.message;
     assert.ok(result.kind === "decide", JSON.stringify(result));
     return `${result.leavesDownSite === true ? "down" : "planned"}, then ${result.steps[1]}`;

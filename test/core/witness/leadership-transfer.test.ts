@@ -3,7 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isForAnother } from "../../../src/core/witness/leadership-transfer.js";
+import { needsAnotherLeader } from "../../../src/core/witness/leadership-transfer.js";
 import { FAILED } from "../model/fixture.js";
 
 /** After which of six attempts at `promote` that ended with `code` another leader has its turn. */
@@ -11,7 +11,7 @@ function turns(code: string): number[] {
   const record = { step: "promote", status: "failed", by: null, begunAtMs: 0, finishedAtMs: 1 } as const;
   const attempts = Array.from({ length: 6 }, (_, i) => i + 1);
   return attempts.filter((attempt) =>
-    isForAnother({ ...record, attempt, outcome: { ...FAILED, code, retriable: true } }),
+    needsAnotherLeader({ ...record, attempt, outcome: { ...FAILED, code, retriable: true } }),
   );
 }
 

@@ -114,7 +114,7 @@ test("under a new configuration the groups that it adds or changes travel, also 
   const sender = new Sender();
   const deliver = (parts: readonly ViewPart[]) => parts.map((part) => views.onPart(part, 0));
   deliver(sender.send([]));
-  sender.splitter.goOn([...GROUPS, "new"], ["g2", "new"]);
+  sender.splitter.reconfigure([...GROUPS, "new"], ["g2", "new"]);
   const parts = sender.send([
     ["g0", "up"],
     ["g2", "up"],
