@@ -281,61 +281,29 @@ export function message<T extends object>(table: Table<T>): MessageCodec<T> {
     "inline" in row ? [] : [{ name, field: row.field ?? name, codec: row }],
   );
   const inlined = rows.flatMap(([name, row]) => ("inline" in row ? [{ name, codec: row.inline }] : []));
-  const encodeFields = forEachField(
-    fields,
-    (name, field, codec) =>
-      `if (from.${name} !== ${codec}.zero) to.${field} = ${codec}.encode(from.${name}, reader);`,
-  );
-  const decodeFields = forEachField(
-    fields,
-    (name, field, codec) =>
-      `value = ${codec}.decode(from.${field}); if (value !== undefined) to.${name} = value;`,
-  );
   return {
     encode: (value, reader) => {
+      const from = value as WireObject;
       const wire: Record<string, unknown> = {};
-      encodeFields(value as WireObject, wire, reader);
-      for (const { name, codec } of inlined)
-        Object.assign(wire, codec.encode((value as WireObject)[name], reader));
+      for (const { name, field, codec } of fields) {
+        const property = from[name];
+        if (property !== codec.zero) wire[field] = codec.encode(property, reader);
+      }
+      for (const { name, codec } of inlined) Object.assign(wire, codec.encode(from[name], reader));
       return wire;
     },
     decode: (wire) => {
       const from = wireObject(wire);
       const value: Record<string, unknown> = {};
-      try {
-        decodeFields(from, value);
-      } catch (error) {
-        // Once more, now to know in which field.
-        for (const { field, codec } of fields) decodeAt(field, codec, from[field]);
-        throw error;
+      for (const { name, field, codec } of fields) {
+        const property = decodeAt(field, codec, from[field]);
+        if (property !== undefined) value[name] = property;
       }
       for (const { name, codec } of inlined) value[name] = codec.decode(from);
       // Every row of the table was filled in, and the table has a row for every property.
       return value as T;
     },
   };
-}
-
-interface Field {
-  readonly name: string;
-  readonly field: string;
-  readonly codec: Codec<unknown>;
-}
-
-/**
- * A function that does `statement` for each field, written out: where each line reads and writes one property of its
- * own, the engine makes it several times as quick as a loop.
- */
-function forEachField(
-  fields: readonly Field[],
-  statement: (name: string, field: string, codec: string) => string,
-): (from: WireObject, to: Record<string, unknown>, reader?: Reader) => void {
-  const lines = fields.map(({ name, field }, i) => statement(name, field, `codec${i}`));
-  const build = new Function(
-    ...fields.map((_, i) => `codec${i}`),
-    `return (from, to, reader) => { let value; ${lines.join("\n")} };`,
-  );
-  return build(...fields.map(({ codec }) => codec));
 }
 
 /** A property on its own, whose value is the whole message. */
