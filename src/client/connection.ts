@@ -307,6 +307,11 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
     address,
     close: () => client.close(),
 
+    history: async (query, ms) =>
+      read(await unary("History", historyQuery.encode(query), ms), historyPage, null),
+    testNotify: async (query, ms) =>
+      read(await unary("TestNotify", notifyTestQuery.encode(query), ms), notifyTestReport, null),
+    beat: async (name, ms) => read(await unary("Beat", beatQuery.encode({ name }), ms), beatReceipt, null),
     getConfig: async (query, ms) =>
       read(await unary("GetConfig", configQuery.encode(query), ms), configReport, null),
     tryConfig: async (proposal, ms) => read(await propose("TryConfig", proposal, ms), configTrial, null),
@@ -321,30 +326,6 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
       return isWrite(request)
         ? read(answer, answerCodec("accepted"), timeoutMs)
         : read(answer, answerCodec(request.kind), null);
-    },
-
-    async history(query, timeoutMs) {
-      const answer = await unary("History", historyQuery.encode(query), timeoutMs);
-      if (!(answer instanceof Error)) return readAnswer(address, historyPage, answer);
-      const refusal = fromGrpcStatus(answer);
-      if (refusal !== null) return refusal;
-      throw noWord(answer, address);
-    },
-
-    async testNotify(query, timeoutMs) {
-      const answer = await unary("TestNotify", notifyTestQuery.encode(query), timeoutMs);
-      if (!(answer instanceof Error)) return readAnswer(address, notifyTestReport, answer);
-      const refusal = fromGrpcStatus(answer);
-      if (refusal !== null) return refusal;
-      throw noWord(answer, address);
-    },
-
-    async beat(name, timeoutMs) {
-      const answer = await unary("Beat", beatQuery.encode({ name }), timeoutMs);
-      if (!(answer instanceof Error)) return readAnswer(address, beatReceipt, answer);
-      const refusal = fromGrpcStatus(answer);
-      if (refusal !== null) return refusal;
-      throw noWord(answer, address);
     },
 
     async exercise(entries, timeoutMs) {
@@ -368,10 +349,7 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
                 ? refuse("unknown_outcome", `${address} reported an outcome that this release does not know`)
                 : { kind: "applied", index: Number(index) };
       } catch (error) {
-        if (!isServiceError(error)) throw error;
-        const refusal = fromGrpcStatus(error);
-        if (refusal !== null) return refusal;
-        throw noWord(error, address);
+        return streamRefusal(error, address);
       }
       const refusals = answers.filter((one) => one.kind === "refused");
       if (refusals.length < answers.length) return answers;
@@ -395,10 +373,7 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
         }
         return null;
       } catch (error) {
-        if (!isServiceError(error)) throw error;
-        const refusal = fromGrpcStatus(error);
-        if (refusal !== null) return refusal;
-        throw noWord(error, address);
+        return streamRefusal(error, address);
       } finally {
         clearTimeout(timer);
         call.cancel();
@@ -422,10 +397,7 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
         return null;
       } catch (error) {
         if (signal.aborted) return null;
-        if (!isServiceError(error)) throw error;
-        const refusal = fromGrpcStatus(error);
-        if (refusal !== null) return refusal;
-        throw noWord(error, address);
+        return streamRefusal(error, address);
       } finally {
         signal.removeEventListener("abort", cancel);
         call.cancel();
@@ -450,6 +422,14 @@ function readAnswer<T>(address: string, codec: Codec<T>, wire: unknown): T {
       error,
     );
   }
+}
+
+/** The refusal that ended a stream. Throws if anything else ended it. */
+function streamRefusal(error: unknown, address: string): Refusal {
+  if (!isServiceError(error)) throw error;
+  const refusal = fromGrpcStatus(error);
+  if (refusal === null) throw noWord(error, address);
+  return refusal;
 }
 
 function lostWrite(error: ServiceError, address: string, timeoutMs: number): Refusal {
