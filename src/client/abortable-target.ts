@@ -1,9 +1,9 @@
 /**
- * A gRPC target whose connection can be given up.
+ * A gRPC target whose connection attempt can be aborted.
  *
- * Closing a channel leaves a socket that is still connecting to the system, which tries a dead site for two minutes
- * and keeps the program alive for as long. grpc-js hands the addresses of a resolver to `net.connect` as they are, so
- * this resolver adds a signal to those of the usual one.
+ * Closing a channel leaves a connecting socket to the kernel, which retries a dead site for two minutes and keeps the
+ * process alive meanwhile. grpc-js passes a resolver's addresses to `net.connect` unchanged, so this resolver adds an
+ * abort signal to the addresses from the default resolver.
  */
 import { type ChannelOptions, experimental } from "@grpc/grpc-js";
 

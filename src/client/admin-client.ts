@@ -1,8 +1,8 @@
 /**
- * The admin API for programs, and for the `pointsman` command: one method for each RPC of admin.proto, under its name.
+ * The admin API client for programs and the `pointsman` command, with one method per RPC in admin.proto.
  *
  * A client holds no connection between calls, so there is nothing to close. Each call goes to the first witness that
- * can answer it. A write is repeated while no leader answers, and the cluster applies it once.
+ * can answer it. A write is retried while no leader responds, and the cluster applies it once.
  * Every failure is an `AdminError`.
  */
 import { randomBytes } from "node:crypto";
@@ -78,7 +78,7 @@ export interface HistoryOptions {
   readonly limit?: number;
 }
 
-/** `T`, of which only the fields `Needed` have to be given. */
+/** `T` with only the fields in `Needed` required. */
 type Given<T, Needed extends keyof T = never> = Pick<T, Needed> & {
   readonly [F in keyof T]?: T[F] | undefined;
 };
@@ -90,12 +90,12 @@ const NOTIFY_TEST_MS = 65_000;
 export class AdminClient {
   readonly #settings: Settings;
 
-  /** Connects to nobody yet. Throws `AdminError` for a wrong option. */
+  /** Does not connect yet. Throws `AdminError` for an invalid option. */
   constructor(options: AdminClientOptions = {}) {
     this.#settings = settingsOf(options);
   }
 
-  /** The cluster as the answering witness has it; with `linearizable`, confirmed by a majority. */
+  /** The cluster as the responding witness sees it; with `linearizable`, confirmed by a majority. */
   async status(request: RequestOf<"status", "linearizable"> = {}): Promise<StatusReport> {
     return (await this.read(checked("status", { linearizable: false }, request), "status")).status;
   }
@@ -120,8 +120,8 @@ export class AdminClient {
   }
 
   /**
-   * Events as they happen, until the loop is left or `signal` aborts. When its witness is lost it goes on at another
-   * one, and no audit record is lost or repeated. Each connection begins with an event of the kind `started`.
+   * Yields events as they happen, until the loop exits or `signal` aborts. If its witness fails, it resumes on another
+   * without losing or repeating an audit record. Each connection starts with a `started` event.
    */
   async *watch(options: WatchOptions = {}): AsyncGenerator<WatchMessage, void, undefined> {
     const { group = null, since = null, signal } = fieldsOf("watch", options);
@@ -140,17 +140,17 @@ export class AdminClient {
     return taken.answer;
   }
 
-  /** What a switchover would do now, and what would refuse it. Changes nothing. */
+  /** What a switchover would do now, and why it would be refused, if it would. Changes nothing. */
   async plan(request: RequestOf<"plan">): Promise<PlanPreview> {
     return (await this.read(checked("plan", {}, request), "plan")).preview;
   }
 
-  /** Begins to move a group to another site. Resolves when that is decided; `waitForSwitch` waits for the end. */
+  /** Starts moving a group to another site. Resolves once that is committed; `waitForSwitch` waits for the end. */
   async switchover(request: RequestOf<"switchover", "reason">): Promise<AcceptedResponse> {
     return this.#change("switchover", { reason: "" }, request);
   }
 
-  /** Follows the switch that `switchover` or `approve` has begun to its end, also through the loss of a witness. */
+  /** Waits for a switch started by `switchover` or `approve` to end, even if a witness fails meanwhile. */
   async waitForSwitch(
     group: string,
     accepted: AcceptedResponse,
@@ -169,22 +169,22 @@ export class AdminClient {
     return this.#change("resume", {}, request);
   }
 
-  /** Begins (`active`) or ends the maintenance of a site: meanwhile no group is moved to it automatically. */
+  /** Starts (`active`) or ends maintenance of a site, during which no group is moved to it automatically. */
   async setMaintenance(request: RequestOf<"maintenance", "reason">): Promise<AcceptedResponse> {
     return this.#change("maintenance", { reason: "" }, request);
   }
 
-  /** Begins the switch that waits for approval; with `to`, only if it goes to that site. */
+  /** Starts the switch that is awaiting approval; with `to`, only if it goes to that site. */
   async approve(request: RequestOf<"approve", "to" | "reason">): Promise<AcceptedResponse> {
     return this.#change("approve", { to: null, reason: "" }, request);
   }
 
-  /** Turns down the switch that waits for approval. */
+  /** Rejects the switch that is awaiting approval. */
   async reject(request: RequestOf<"reject">): Promise<AcceptedResponse> {
     return this.#change("reject", {}, request);
   }
 
-  /** Stops the running switch, where there is a way back. */
+  /** Aborts the running switch, if it can still be undone. */
   async abort(request: RequestOf<"abort", "reason">): Promise<AcceptedResponse> {
     return this.#change("abort", { reason: "" }, request);
   }
@@ -203,13 +203,13 @@ export class AdminClient {
     return (await this.withWitness((witness) => witness.testNotify(query, NOTIFY_TEST_MS))).answer;
   }
 
-  /** Sends one beat of a heartbeat to all addresses at once. Fails only if none of them takes it. */
+  /** Sends one beat of a heartbeat to all addresses at once. Fails only if none of them accepts it. */
   async beat(request: { readonly name: string }): Promise<BeatResult> {
     const { name } = fieldsOf("beat", request);
     return sendBeat(this.#settings, valid(readQuery(beatQuery, { name })).name);
   }
 
-  /** The witnesses that take part in the log. */
+  /** The witnesses that replicate the log. */
   async members(): Promise<MembersReport> {
     return (await this.read({ kind: "members" }, "members")).report;
   }
@@ -228,7 +228,7 @@ export class AdminClient {
     return this.#change("member_remove", { force: false }, request);
   }
 
-  /** Lets a new member take the place of a voter. What is left out stays as the voter has it. */
+  /** Replaces a voter with a new member. Omitted fields are inherited from the voter. */
   async replaceMember(
     request: RequestOf<"member_replace", "successor" | "site" | "peers" | "admin" | "dns" | "force">,
   ): Promise<AcceptedResponse> {
@@ -236,19 +236,19 @@ export class AdminClient {
     return this.#change("member_replace", unchanged, request);
   }
 
-  /** The version in force and the last ones; `withDocument` adds the text of one of them. */
+  /** The active version and the recent ones; `withDocument` adds the text of one of them. */
   async getConfig(request: Given<ConfigQuery> = {}): Promise<ConfigReport> {
     const query = filled(configQuery, { version: null, withDocument: false, linearizable: false }, request);
     return (await this.withWitness((witness, { leftMs }) => witness.getConfig(query, leftMs))).answer;
   }
 
-  /** What `applyConfig` would do: the differences, and what every witness finds when it tries what is new. */
+  /** Previews `applyConfig`: the differences, and each witness's results from testing the new settings. */
   async tryConfig(request: Given<ConfigProposal, "document">): Promise<ConfigTrial> {
     const proposal = this.#proposal(request);
     return this.#withTrial((witness) => witness.tryConfig(proposal, CALL_TIMEOUT_MS));
   }
 
-  /** Tries a document and puts it in force, as the version after `baseVersion`. */
+  /** Tests a configuration and activates it as the version after `baseVersion`. */
   async applyConfig(request: Given<ConfigProposal, "document">): Promise<AcceptedResponse> {
     const proposal = { session: newSession(), ...this.#proposal(request) };
     return expectKind(
@@ -257,7 +257,7 @@ export class AdminClient {
     );
   }
 
-  /** Lets the cluster keep the configuration; with the `source` "files", the witnesses' files count again. */
+  /** Makes the cluster the source of the configuration; with `source: "files"`, reverts to the witnesses' files. */
   async adoptConfig(request: Given<ConfigAdoption> = {}): Promise<AcceptedResponse> {
     const defaults = { source: "cluster", by: this.#settings.by, reason: "", session: newSession() } as const;
     if (![undefined, "cluster", "files"].includes(fieldsOf("adoptConfig", request).source))
@@ -278,14 +278,14 @@ export class AdminClient {
     return (await this.read({ kind: "access" }, "access")).report;
   }
 
-  /** Makes a token, by default a viewer's for a year. The cluster keeps only its hash, so it cannot be shown again. */
+  /** Creates a token, by default a one-year viewer token. Only its hash is stored, so it cannot be shown again. */
   async grantAccess(
     request: Omit<RequestOf<"access_grant", "role" | "expiresWallMs">, "sha256" | "session">,
   ): Promise<AcceptedResponse & { readonly token: string }> {
     if ("session" in fieldsOf("grantAccess", request))
       throw new AdminError("usage", "usage", "grantAccess takes no session: each call makes a new token");
     const { hashToken } = await import("../io/tls/logins.js");
-    // Made here, so that a repeated request grants the same token.
+    // Generated here, so that a retry grants the same token.
     const token = `pm_${randomBytes(32).toString("base64url")}`;
     const defaults: Omit<Token, "name"> = {
       role: "viewer",
@@ -295,14 +295,14 @@ export class AdminClient {
     return { ...(await this.#change("access_grant", defaults, request)), token };
   }
 
-  /** Refuses a token, or the certificates of `KIND/NAME` that were issued until `untilWallMs` (now). */
+  /** Revokes a token, or the certificates of `KIND/NAME` issued up to `untilWallMs` (default: now). */
   async revokeAccess(request: RequestOf<"access_revoke", "untilWallMs">): Promise<AcceptedResponse> {
     return this.#change("access_revoke", { untilWallMs: Date.now() }, request);
   }
 
   /**
-   * Writes entries that change nothing, of at most 16 KiB each, to the log: to measure it, or to see that it takes
-   * writes. The leader has to be among the addresses. Gives one answer for each entry, in their order.
+   * Writes no-op entries of at most 16 KiB each to the log, to benchmark it or check that it accepts writes. The leader
+   * must be among the addresses. Returns one result per entry, in order.
    */
   async exercise(entries: readonly Uint8Array[]): Promise<readonly ExerciseAnswer[]> {
     if (!Array.isArray(entries) || !entries.every((entry) => entry instanceof Uint8Array))
@@ -310,7 +310,7 @@ export class AdminClient {
     return (await this.withWitness((witness, { leftMs }) => witness.exercise(entries, leftMs))).answer;
   }
 
-  /** Any read, as plain data; `kind` is that of its answer. */
+  /** Any read, as plain data; `kind` is the expected kind of response. */
   async read<K extends AdminResponse["kind"]>(request: AdminRequest, kind: K): Promise<AnswerOf<K>> {
     const { answer } = await this.withWitness<AdminResponse>((witness, { leftMs }) =>
       witness.request(request, leftMs),
@@ -325,7 +325,7 @@ export class AdminClient {
     return expectKind((await askPatiently(settings, settings.note, request)).answer, "accepted");
   }
 
-  /** Several calls to one witness. If `work` gives a refusal after which nothing was done, the next one is tried. */
+  /** Makes several calls to one witness. If `work` returns a refusal that is safe to retry, tries the next witness. */
   withWitness<T extends object>(
     work: (witness: AdminConnection, deadline: Deadline) => Promise<T | Refusal>,
   ): Promise<Answered<T>> {
@@ -355,7 +355,7 @@ export class AdminClient {
   }
 }
 
-/** The request, judged as a witness would: what protobuf cannot even encode would look like a lost connection. */
+/** Validates the request as a witness would. Otherwise a protobuf encoding error would look like a lost connection. */
 function checked<K extends Kind>(
   kind: K,
   defaults: object,
@@ -391,7 +391,7 @@ function placeOf(since: Since | null): Place | null {
   );
 }
 
-/** The fields with their defaults, judged as a witness would. */
+/** Fills in the defaults, and validates the fields as a witness would. */
 function filled<T extends object>(codec: MessageCodec<T>, defaults: T, given: object): T {
   const fields = Object.entries(fieldsOf("a configuration", given)).filter(
     ([, value]) => value !== undefined,

@@ -1,9 +1,9 @@
 /**
- * Puts a request to the first witness that can answer it.
+ * Sends a request to the first witness that can answer it.
  *
- * Any witness answers; what differs is who is reachable (connect.ts). The next one is asked only while nothing can
- * have been done: no connection, a read without an answer, or a refusal that says so. After an unknown
- * outcome nobody else is asked, since a second switchover is not the same as one.
+ * Any witness can answer, so the choice depends only on reachability (connect.ts). The next witness is tried only if
+ * nothing can have happened: there was no connection, a read got no response, or the refusal guarantees it. After an
+ * unknown outcome no other witness is tried, because a switchover is not idempotent.
  */
 import type { AdminResponse, Refusal } from "../core/model/admin.js";
 import { isSafeToRetry } from "../core/model/code.js";
@@ -22,9 +22,9 @@ export interface Answered<T> {
 }
 
 /**
- * Tries `work` on a connection to one address after the other until one gives something else than "ask another one".
- * Throws `AdminError` when none does before the timeout; `work` keeps to the deadline that it gets.
- * `note` is told of each witness that was passed over.
+ * Runs `work` against each address in turn, until one returns anything but a retriable failure. Throws `AdminError` if
+ * none does before the timeout; `work` must respect the deadline it is given. `note` is called for each witness that is
+ * skipped.
  */
 export async function ask<T extends object>(
   options: Settings,
@@ -66,13 +66,13 @@ export async function ask<T extends object>(
 
 export type AnswerOf<K extends AdminResponse["kind"]> = Extract<AdminResponse, { readonly kind: K }>;
 
-/** The answer as what was asked for; a witness that gives another kind has a bug. */
+/** Narrows a response to the expected kind. Any other kind is a bug in the witness. */
 export function expectKind<K extends AdminResponse["kind"]>(answer: AdminResponse, kind: K): AnswerOf<K> {
   if (answer.kind === kind) return answer as AnswerOf<K>;
   throw new Error(`the witness answered ${answer.kind} instead of ${kind}`);
 }
 
-/** Stands for the answer of a witness that has no leader, and has not heard of what another one accepted. */
+/** The refusal to use for a witness that has no leader and has not seen a change that another witness accepted. */
 export function cutOff(witness: string): Refusal {
   const message = `${witness} has no leader, and has not heard of the change yet`;
   return { kind: "refused", code: "no_leader", message, leader: null };

@@ -1,13 +1,13 @@
 /**
- * A backup as a file that says of itself what it is, and is whole or refused.
+ * The backup file format: self-describing, and rejected unless intact.
  *
  *   file      magic:8 frame(header) frame(part)* trailer
  *   frame     length:4 crc:4 bytes:length       CRC-32C of the bytes
  *   trailer   ffffffff:4 parts:4 sha256:32      of everything before the trailer
  *
- * The header is JSON; the parts are those of core/model/snapshot.ts. It names their format, so that an older release
- * says that it cannot read them. The file is written beside its name and renamed when all of it is on the disk, so a
- * name never stands for half a backup.
+ * The header is JSON, and the parts are those of core/model/snapshot.ts. The header names their format, so that an
+ * older release can report that it cannot read them. The file is written under a temporary name and renamed once it is
+ * fully on disk, so the final name never refers to a partial backup.
  */
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -19,7 +19,7 @@ import { decodeState, NEWEST_FORMAT } from "../core/model/snapshot.js";
 import type { State } from "../core/model/state.js";
 import { AdminError } from "./error.js";
 
-/** What a backup says of itself. */
+/** A backup's metadata. */
 export interface BackupHeader {
   readonly cluster: string;
   /** The witness that it was taken from. */
@@ -34,7 +34,7 @@ const FRAME_HEAD = 8;
 const TRAILER_MARK = 0xffff_ffff;
 const TRAILER_LENGTH = 40;
 
-/** One backup on its way to the disk. */
+/** Writes one backup file. */
 export class BackupWriter {
   readonly #path: string;
   readonly #draft: string;
@@ -50,8 +50,8 @@ export class BackupWriter {
   }
 
   /**
-   * Begins a file with parts of that format, which is their first byte; `force`: what stands there under that name is
-   * replaced in the end.
+   * Starts a file whose parts have the given format (their first byte). With `force`, an existing file of that name is
+   * replaced at the end.
    */
   static async begin(
     path: string,
@@ -86,7 +86,7 @@ export class BackupWriter {
     await this.#frame(bytes);
   }
 
-  /** Ends the file and gives it its name; returns its digest in hexadecimal. */
+  /** Finishes and renames the file; returns its digest in hexadecimal. */
   async end(): Promise<string> {
     const digest = this.#hash.digest();
     const trailer = Buffer.alloc(FRAME_HEAD);
@@ -106,7 +106,7 @@ export class BackupWriter {
     return digest.toString("hex");
   }
 
-  /** Gives up: nothing is left behind. */
+  /** Aborts, and removes the temporary file. */
   async abandon(): Promise<void> {
     await this.#file.close().catch(() => undefined);
     await rm(this.#draft, { force: true });
@@ -133,14 +133,14 @@ export class BackupWriter {
   }
 }
 
-/** A backup that is whole. */
+/** A verified backup. */
 export interface Backup {
   readonly header: BackupHeader;
   readonly state: State;
   readonly sha256: string;
 }
 
-/** Reads a backup; throws `AdminError` `backup_damaged` with what is wrong unless every byte is as it was written. */
+/** Reads a backup. Throws `AdminError` `backup_damaged`, with the reason, unless every byte is intact. */
 export async function readBackup(path: string): Promise<Backup> {
   const bytes = await readFile(path).catch((error: Error) => {
     throw new AdminError("refused", "backup_unreadable", `cannot read ${path}: ${error.message}`);

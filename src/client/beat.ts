@@ -1,4 +1,4 @@
-/** Sends a beat to every address, not only to the first: that witness may be lost before it has passed the beat on. */
+/** Sends a beat to every address, because a single witness could fail before relaying it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Deadline } from "../io/net/deadline.js";
 import { isRefusal } from "../protocol/admin/requests.js";
@@ -8,14 +8,14 @@ import { Failures } from "./failures.js";
 import type { Settings } from "./settings.js";
 
 export interface BeatResult {
-  /** Those that took the beat; at least one. */
+  /** The witnesses that accepted the beat; at least one. */
   readonly witnesses: readonly string[];
 }
 
-/** Once one witness has the beat, the others are waited for so long: a dead site must not slow the sender. Unit: ms. */
+/** Maximum wait for the others once one witness has the beat: a dead site must not slow the sender. Unit: ms. */
 const OTHERS_MS = 300;
 
-/** Throws `AdminError` when no witness took it. */
+/** Throws `AdminError` if no witness accepted it. */
 export async function sendBeat(settings: Settings, name: string): Promise<BeatResult> {
   const { AdminClientError } = await import("./connection.js");
   const deadline = Deadline.in(settings.timeout);

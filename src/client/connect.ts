@@ -1,19 +1,19 @@
 /**
- * Connects to witnesses, the first address first, without waiting long for one that is silent: a dead site refuses
- * nothing, and a connection to it is only known to have failed when the time is over. So the next address is tried as
- * well after a moment, and whoever is ready first is asked first.
+ * Connects to witnesses in address order, without waiting long for a silent one. A dead site does not refuse
+ * connections, so its failure shows only as a timeout. The next address is therefore dialled too after a short delay,
+ * and the first connection to become ready is used first.
  *
- * Only connections are made side by side. What is asked, and of how many, is up to the caller.
+ * Only connecting happens in parallel. The caller decides what to request, and from how many witnesses.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Deadline } from "../io/net/deadline.js";
 import type { AdminClientError, AdminConnection } from "./connection.js";
 import type { LoginSettings } from "./settings.js";
 
-/** So long an address is tried alone. Unit: ms. */
+/** Delay before the next address is dialled too. Unit: ms. */
 const HEAD_START_MS = 500;
 
-/** One address, and what came of it. */
+/** One address and the result of connecting to it. */
 export interface Reached {
   readonly address: string;
   readonly connection: AdminConnection | AdminClientError;
@@ -34,11 +34,11 @@ export class Reach {
   }
 
   /**
-   * The next address that is ready, or has failed; null when there is none left, or none within `patience`.
-   * Whoever gets a connection closes it.
+   * The next address that is ready or has failed; null if none is left, or none settles within `patience`. The caller
+   * must close the connection.
    */
   async next(patience = this.#deadline): Promise<Reached | null> {
-    // Every attempt ends by itself at the deadline, and says why: that is waited for.
+    // Every attempt ends by itself at the deadline and reports why, so wait for that.
     const isLimited = patience !== this.#deadline;
     while (this.#pending.size > 0 || this.#tryNext()) {
       const others = this.#untried.length > 0;
@@ -63,7 +63,7 @@ export class Reach {
     return this.#untried.length + this.#pending.size > 0;
   }
 
-  /** Gives up what is still being connected. */
+  /** Aborts pending connection attempts. */
   close(): void {
     this.#closed.abort();
   }
@@ -83,7 +83,7 @@ export class Reach {
     const { signal } = this.#closed;
     try {
       const connection = await connectWith(this.#login, address, this.#deadline, signal);
-      // It became ready just when nobody wanted it any more.
+      // It became ready just after the attempt was aborted.
       if (signal.aborted) connection.close();
       return { address, attempt, connection };
     } catch (error) {

@@ -1,5 +1,6 @@
 /**
- * TLS for the admin client. grpc-js's own credentials compare host names, refuse an expired witness, and do not say
+ * TLS for the admin client. grpc-js's own credentials check host names, reject an expired witness certificate, and do
+ * not report why a connection failed, so this uses the handshake in io/tls/handshake.ts.
  * why a connection failed, so the handshake is that of io/tls/handshake.ts.
  */
 import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";

@@ -1,10 +1,10 @@
 /**
- * The other end of the admin API: one connection to one witness, for the command line and for programs of ours.
+ * The client side of the admin API: one connection to one witness, for the command line and our own programs.
  *
- * It answers the one question that matters after a failed write: may it have happened? A connection is made
- * ready before anything is sent, so `admin_unreachable` means that nothing was. After that, a write that ends
- * without the witness's own word is the refusal `unknown_outcome`, whatever the network said. grpc-js has no
- * connect timeout of its own and would read proxy variables from the environment; both are settled here.
+ * After a failed write, it tells the caller whether the write may have happened. Nothing is sent until the connection
+ * is ready, so `admin_unreachable` means that nothing was sent. From then on, a write that ends without a response from
+ * the witness is the refusal `unknown_outcome`, whatever the network error. grpc-js has no connect timeout and would
+ * read proxy variables from the environment; both are handled here.
  */
 
 import { Client, connectivityState, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
@@ -55,7 +55,7 @@ import type { Codec, WireObject } from "../protocol/protobuf/codec.js";
 import { abortableTarget } from "./abortable-target.js";
 import { type Login, WitnessCredentials } from "./connection-tls.js";
 
-/** Stable codes of a call that got no word from the witness; docs/errors.md explains each. */
+/** Stable codes for a call that got no response from the witness; docs/errors.md explains each. */
 export const ADMIN_CLIENT_CODES = {
   admin_unreachable: "no connection to that address in time; nothing was sent",
   admin_no_answer: "the connection broke or the time ran out before a read was answered",
@@ -67,7 +67,7 @@ export const ADMIN_CLIENT_CODES = {
 
 export type AdminClientCode = keyof typeof ADMIN_CLIENT_CODES;
 
-/** A call that got no word from the witness; never thrown for a write that may have happened. */
+/** A call that got no response from the witness. Never thrown for a write that may have happened. */
 export class AdminClientError extends Error {
   override readonly name = "AdminClientError";
   readonly code: AdminClientCode;
@@ -81,13 +81,13 @@ export class AdminClientError extends Error {
   }
 }
 
-/** What became of one entry of an exercise: it is applied at `index` of the log, or refused. */
+/** The result of one exercise entry: applied at log `index`, or refused. */
 export type ExerciseAnswer = { readonly kind: "applied"; readonly index: number } | Refusal;
 
 /** One connection to one witness. */
 export interface AdminConnection {
   readonly address: string;
-  /** What the certificate of the witness proves; absent without TLS. */
+  /** The identity in the witness's certificate; absent without TLS. */
   readonly witness?: Identity | undefined;
   /** Refusals are values; throws `AdminClientError` as described there. */
   request(request: AdminRequest, timeoutMs: number): Promise<AdminResponse>;
@@ -102,11 +102,11 @@ export interface AdminConnection {
    * ended it; throws `AdminClientError` when the connection broke.
    */
   backup(silenceMs: number): AsyncGenerator<BackupChunk, Refusal | null, undefined>;
-  /** One answer for each entry, in their order; a refusal if the witness took none because it does not lead. */
+  /** One result per entry, in order; a single refusal if the witness accepted none because it is not the leader. */
   exercise(entries: readonly Uint8Array[], timeoutMs: number): Promise<readonly ExerciseAnswer[] | Refusal>;
-  /** Has the witness send test messages. Throws `AdminClientError` when it gives no word. */
+  /** Has the witness send test messages. Throws `AdminClientError` if it does not respond. */
   testNotify(query: NotifyTestQuery, timeoutMs: number): Promise<NotifyTestReport | Refusal>;
-  /** Sends one beat. Throws `AdminClientError` when the witness gives no word. */
+  /** Sends one beat. Throws `AdminClientError` if the witness does not respond. */
   beat(name: string, timeoutMs: number): Promise<BeatReceipt | Refusal>;
   getConfig(query: ConfigQuery, timeoutMs: number): Promise<ConfigReport | Refusal>;
   tryConfig(proposal: ConfigProposal, timeoutMs: number): Promise<ConfigTrial | Refusal>;
@@ -115,7 +115,7 @@ export interface AdminConnection {
   close(): void;
 }
 
-/** Of a document; well below what a witness takes in one message. Unit: bytes. */
+/** Size of one piece of configuration text, well below a witness's message limit. Unit: bytes. */
 const PIECE_BYTES = 32 * 1024;
 
 const CHANNEL_OPTIONS = {
@@ -131,9 +131,9 @@ const CHANNEL_OPTIONS = {
 };
 
 /**
- * Connects to a witness; throws `AdminClientError` `admin_unreachable` when that takes longer than `timeoutMs`, or when
- * `signal` says that nobody waits for it any more. `address` is `host:port`, or `unix:PATH` of a local socket, where
- * `login` is not needed. With a `login` nothing is sent to a port without TLS.
+ * Connects to a witness. Throws `AdminClientError` `admin_unreachable` if that takes longer than `timeoutMs` or
+ * `signal` aborts. `address` is `host:port`, or `unix:PATH` for a local socket, which needs no `login`. With a `login`,
+ * nothing is sent to a port without TLS.
  */
 export async function connectAdmin(
   address: string,
@@ -184,8 +184,8 @@ export async function connectAdmin(
 }
 
 /**
- * Null when the channel is ready, else why not. A refusal of the host ends the wait at once, silence does at
- * the end.
+ * Resolves to null once the channel is ready, or to the reason why it is not. A refused connection ends the wait at
+ * once; silence ends it at the deadline.
  */
 function ready(client: Client, deadline: Deadline, signal: AbortSignal | undefined): Promise<string | null> {
   const channel = client.getChannel();
@@ -197,7 +197,7 @@ function ready(client: Client, deadline: Deadline, signal: AbortSignal | undefin
     };
     const giveUp = (): void => end("given up");
     const look = (): void => {
-      // Also called when the channel is closed, after the wait was given up.
+      // Also called when the channel is closed after the wait was aborted.
       if (signal?.aborted) return giveUp();
       const state = channel.getConnectivityState(true);
       if (state === connectivityState.READY) end(null);
@@ -224,7 +224,7 @@ const NETWORK_WORDS: Readonly<Record<string, string>> = {
   EAI_AGAIN: "its name does not resolve",
 };
 
-/** Why no channel came about, which gRPC does not tell: what the system says of a plain connection. */
+/** gRPC does not report why a channel failed, so this opens a plain connection to get the system's error. */
 function whatIsThere(address: string, deadline: Deadline): Promise<string> {
   const to = address.startsWith("unix:") ? { path: address.slice("unix:".length) } : splitHostPort(address);
   if (typeof to === "string") return Promise.resolve(`the address ${to}`);
@@ -268,7 +268,7 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
     });
   }
 
-  /** The document goes in pieces, and all else with the first one. */
+  /** Sends the configuration text in pieces, with all other fields in the first message. */
   function propose(
     name: AdminMethodName,
     proposal: ConfigProposal,
@@ -294,7 +294,7 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
     });
   }
 
-  /** `writeMs`: the time that a write had; null: it is a read. */
+  /** `writeMs` is the timeout of a write, or null for a read. */
   function read<T>(answer: WireObject | ServiceError, codec: Codec<T>, writeMs: number | null): T | Refusal {
     if (!(answer instanceof Error)) return readAnswer(address, codec, answer);
     const refusal = fromGrpcStatus(answer);
@@ -406,7 +406,7 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
   };
 }
 
-/** The message of that name, as protobuf gives it. */
+/** The message of that name, as decoded by protobuf. */
 interface ExerciseAnswers {
   readonly answers: readonly { readonly tag: number; readonly index?: string; readonly refused?: Refusal }[];
 }

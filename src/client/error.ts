@@ -4,10 +4,10 @@ import { isSafeToRetry, REFUSAL_CODES, type RefusalCode } from "../core/model/co
 
 /**
  * What the caller may do next.
- * `usage`: the options or a file of the login are wrong; nothing was sent.
- * `refused`: trying the same again will not help.
- * `unreachable`: no witness answered, or none is ready; nothing was done, and trying again is safe.
- * `unknown`: it may have been done, or is still running; look at the status first.
+ * `usage`: the options or a credentials file are invalid; nothing was sent.
+ * `refused`: retrying will not help.
+ * `unreachable`: no witness responded, or none is ready; nothing was done, and retrying is safe.
+ * `unknown`: it may have been done, or may still be running; check the status first.
  */
 export type AdminErrorKind = "usage" | "refused" | "unreachable" | "unknown";
 
@@ -16,7 +16,7 @@ export class AdminError extends Error {
   readonly kind: AdminErrorKind;
   /** Stable; docs/errors.md explains each. */
   readonly code: string;
-  /** What else is known, such as `leader`. */
+  /** Further details, such as `leader`. */
   readonly facts: Readonly<Record<string, unknown>>;
 
   constructor(kind: AdminErrorKind, code: string, message: string, facts: AdminError["facts"] = {}) {
@@ -27,7 +27,7 @@ export class AdminError extends Error {
   }
 }
 
-/** Refusals after which the request may have been decided all the same. */
+/** Refusals after which the request may still have been committed. */
 const MAY_BE_DECIDED: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
   "unknown_outcome",
   "session_expired",
@@ -35,7 +35,7 @@ const MAY_BE_DECIDED: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
 ]);
 
 export function kindOfRefusal(code: RefusalCode): AdminErrorKind {
-  // A code of a newer release does not promise that nothing was done.
+  // A code from a newer release does not guarantee that nothing was done.
   if (MAY_BE_DECIDED.has(code) || !Object.hasOwn(REFUSAL_CODES, code)) return "unknown";
   return isSafeToRetry(code) ? "unreachable" : "refused";
 }

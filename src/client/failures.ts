@@ -1,8 +1,8 @@
 /**
- * What each address answered while none did what was asked, and which of these failures the caller gets.
+ * Collects the failure of each address, and picks the one to report to the caller.
  *
- * The word of a witness says more than the silence of another: "no leader is known" is why nothing happened, and who
- * was silent stands behind it.
+ * A witness's refusal is more informative than another's silence: "no leader is known" explains why nothing happened,
+ * so it comes first, followed by the addresses that were silent.
  */
 
 import { listed } from "../text/words.js";
@@ -11,27 +11,27 @@ import { AdminError } from "./error.js";
 
 export class Failures {
   readonly #addresses: readonly string[];
-  /** The latest of each address, the newest last. */
+  /** The latest failure of each address, newest last. */
   readonly #latest = new Map<string, AdminError>();
 
-  /** `addresses`: all that are asked. */
+  /** `addresses`: all addresses being tried. */
   constructor(addresses: readonly string[]) {
     this.#addresses = addresses;
   }
 
-  /** Keeps what came of asking that address, and gives it back. */
+  /** Records the failure of that address, and returns it. */
   add(address: string, failure: AdminError): AdminError {
     this.#latest.delete(address);
     this.#latest.set(address, failure);
     return failure;
   }
 
-  /** Keeps that an address gave no word. */
+  /** Records that an address did not respond. */
   addSilence(address: string, { code, message }: AdminClientError): AdminError {
     return this.add(address, new AdminError("unreachable", code, message));
   }
 
-  /** The latest one of that address. */
+  /** The latest failure of that address. */
   of(address: string): AdminError | undefined {
     return this.#latest.get(address);
   }

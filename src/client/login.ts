@@ -1,4 +1,4 @@
-/** How a client logs in: with a person's certificate, with a token, or not at all. */
+/** Client authentication: with a user certificate, with a token, or not at all. */
 
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
@@ -13,10 +13,10 @@ import type { Login } from "./connection-tls.js";
 import { AdminError } from "./error.js";
 import type { LoginSettings } from "./settings.js";
 
-/** A program may connect many times, and warns once. */
+/** A program may connect many times, but should warn only once. */
 const warned = new Set<string>();
 
-/** Connects to one witness. Throws `AdminClientError`, or `AdminError` when a file of the login cannot be used. */
+/** Connects to one witness. Throws `AdminClientError`, or `AdminError` if a credentials file is unusable. */
 export async function connectWith(
   options: LoginSettings,
   address: string,
@@ -35,7 +35,7 @@ export async function connectWith(
     const isNamed = Boolean(options.identity || options.token || options.tokenFile);
     const isPlain = error instanceof AdminClientError && error.code === "admin_no_tls";
     if (!isPlain || isNamed || typeof to === "string" || !isLoopback(to.host)) throw error;
-    // The demo works for somebody who has the identity of a real cluster. Over a network this would invite forgery.
+    // Lets the demo work for a user who has a real cluster's identity. Over a network this would allow spoofing.
     return connectAdmin(address, deadline.leftMs, signal);
   }
 }

@@ -1,13 +1,13 @@
 /**
- * Puts a write to the witnesses until its true outcome is known, or the patience is at its end.
+ * Retries a write across the witnesses until its outcome is known or `patience` runs out.
  *
- * The write carries a name that is the same each time (core/state-machine/sessions.ts), so the cluster applies it
- * once however often it is asked, and a later copy is answered as the first one was. So a lost leader costs
- * a person a few seconds and not the certainty. All addresses are asked in each round, one after the other; the tries
- * are shorter than the patience, so that a witness that is stopped does not use it up alone.
+ * Every attempt carries the same session key (core/state-machine/sessions.ts), so the cluster applies the write once
+ * and answers a duplicate as it did the original. Losing the leader therefore costs the user a few seconds, but leaves
+ * no doubt about the outcome. Each round tries all addresses in turn. Attempts are shorter than `patience`, so that one
+ * stopped witness cannot use it all up.
  *
- * At the end of the patience the answer is as honest as without it: `unknown_outcome` as soon as one try may
- * have been decided, whatever the later ones said.
+ * When time runs out, the result is `unknown_outcome` if any attempt may have been committed, whatever later attempts
+ * returned.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -26,14 +26,14 @@ import type { Settings } from "./settings.js";
 /** Between two rounds over all addresses. Unit: ms. */
 const PAUSE_MIN_MS = 200;
 const PAUSE_MAX_MS = 2000;
-/** The shortest try. Unit: ms. */
+/** Minimum timeout of one attempt. Unit: ms. */
 const TRY_MIN_MS = 1000;
-/** Tries that fit into the patience, at least. */
+/** Minimum number of attempts that fit into `patience`. */
 const TRIES = 3;
-/** These come before the session is looked up, so they say nothing of an earlier try. */
+/** These occur before the session is looked up, so they say nothing about an earlier attempt. */
 const LOGIN_REFUSALS: readonly string[] = ["no_identity", "tls_required", "not_allowed"];
 
-/** Asks until a witness says what became of the write; throws `AdminError` when none does in time. */
+/** Retries until a witness reports the outcome of the write; throws `AdminError` if none does in time. */
 export function askPatiently(
   options: Settings,
   note: (text: string) => void,
@@ -43,12 +43,12 @@ export function askPatiently(
   return repeatPatiently(options, note, (connection, timeoutMs) => connection.request(request, timeoutMs));
 }
 
-/** The name of a write that is the first of its session. */
+/** The key for the first write of a new session. */
 export function newSession(): SessionKey {
   return { id: randomBytes(16).toString("hex"), sequence: 1 };
 }
 
-/** The same for any call that may be repeated. `send` is told how long one try should take. */
+/** Retries any call that is safe to repeat. `send` receives the timeout for one attempt. */
 export async function repeatPatiently<T extends object>(
   options: Settings,
   note: (text: string) => void,
@@ -61,11 +61,11 @@ export async function repeatPatiently<T extends object>(
   const reported = new Set<string>();
   let unknown: AdminError | null = null;
 
-  /** How long one try may take now. */
+  /** The timeout for an attempt that starts now. */
   const shareMs = (): number =>
     Math.min(timeout, Math.max(TRY_MIN_MS, Math.min(patience / TRIES, deadline.leftMs)));
 
-  /** One try; null when another one may say more. */
+  /** Makes one attempt; null if it should be retried. */
   const tryOnce = async (address: string, connection: AdminConnection): Promise<Answered<T> | null> => {
     const answer = await send(connection, shareMs()).finally(() => connection.close());
     if (!isRefusal(answer)) return { answer, address };
@@ -78,7 +78,7 @@ export async function repeatPatiently<T extends object>(
 
   for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
     const reach = new Reach(addresses, Deadline.in(shareMs()), options);
-    // Once somebody has answered, whoever is silent is waited for no longer than the pause.
+    // Once one witness has responded, wait no longer than the pause for the silent ones.
     let pause: Deadline | undefined;
     try {
       for (let next = await reach.next(); next !== null; next = await reach.next(pause)) {
@@ -104,7 +104,7 @@ export async function repeatPatiently<T extends object>(
       reach.close();
     }
     const waitMs = (pause ?? Deadline.in(pauseMs)).leftMs;
-    // A try that has no time left would outlast the patience.
+    // An attempt started this late would overrun `patience`.
     if (waitMs + TRY_MIN_MS >= deadline.leftMs) throw unknown ?? failures.worst();
     await sleep(waitMs);
   }

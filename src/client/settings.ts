@@ -1,4 +1,4 @@
-/** Whom a client asks, as whom, and for how long: what its caller says, else the environment, else the defaults. */
+/** A client's addresses, credentials and timeouts: from the options, then the environment, then the defaults. */
 import { accessSync, constants } from "node:fs";
 import { userInfo } from "node:os";
 import { splitHostPort } from "../io/net/host-port.js";
@@ -21,15 +21,15 @@ export interface AdminClientOptions {
   readonly tokenFile?: string | undefined;
   /** The cluster's `ca.crt`. Default: `POINTSMAN_CA_FILE`. */
   readonly caFile?: string | undefined;
-  /** For a whole read, and for each try of a write. Default: 10 000. */
+  /** Timeout for a whole read, and for each attempt of a write. Default: 10 000. */
   readonly timeoutMs?: number | undefined;
-  /** While no leader answers, a write is asked again for this long; 0: it is asked once. Default: 15 000. */
+  /** How long to retry a write while no leader responds; 0 disables retries. Default: 15 000. */
   readonly patienceMs?: number | undefined;
-  /** Who asks for changes; kept in the history. Default: the user of this process. */
+  /** The requester recorded in the history for changes. Default: the user of this process. */
   readonly by?: string | undefined;
-  /** Hears of each witness that is passed over, and of each retry. */
+  /** Called for each witness that is skipped, and for each retry. */
   readonly onNote?: ((text: string) => void) | undefined;
-  /** Hears of a certificate that expires soon. Default: `process.emitWarning`. */
+  /** Called for a certificate that expires soon. Default: `process.emitWarning`. */
   readonly onWarning?: ((text: string) => void) | undefined;
 }
 
@@ -54,7 +54,7 @@ export const LOCAL_SOCKET = "/var/lib/pointsman/admin.sock";
 export const DEFAULT_ADDRESS = "127.0.0.1:7401";
 export const TIMEOUT_MS = 10_000;
 export const PATIENCE_MS = 15_000;
-/** Longer would outlast what the cluster remembers of a write. */
+/** Any longer would outlast the cluster's record of a write. */
 export const PATIENCE_MS_MAX = 30 * 60_000;
 const DAY_MS = 24 * 3_600_000;
 
@@ -75,7 +75,7 @@ const TYPES: Readonly<Record<keyof AdminClientOptions, string | null>> = {
 export function settingsOf(options: AdminClientOptions): Settings {
   checkTypes(options);
   const { env } = process;
-  // A login that the caller names counts more than one in the environment.
+  // Credentials in the options take precedence over those in the environment.
   const { identity, token, tokenFile } =
     options.identity || options.token || options.tokenFile
       ? options
@@ -117,13 +117,13 @@ function checkTypes(options: AdminClientOptions): void {
   }
 }
 
-/** The milliseconds of the option `key`; throws `AdminError` `usage`. */
+/** Validates the duration in the option `key`; throws `AdminError` `usage`. */
 export function duration(key: string, ms: number, max = DAY_MS): number {
   if (typeof ms === "number" && ms >= 0 && ms <= max) return ms;
   throw usage(`${key} is ${ms}: give 0 to ${max} milliseconds`);
 }
 
-/** Where the witness on this machine is: its socket first, if this user may use it. */
+/** Addresses of the witness on this machine: its socket first, if this user may use it. */
 export function localAddresses(): string[] {
   try {
     accessSync(LOCAL_SOCKET, constants.W_OK);
@@ -133,7 +133,7 @@ export function localAddresses(): string[] {
   }
 }
 
-/** One text may hold several addresses, separated by commas or spaces: there is only one environment variable. */
+/** One string may hold several addresses, separated by commas or spaces, as there is only one environment variable. */
 export function splitAddresses(text: string): string[] {
   return text
     .split(",")

@@ -1,6 +1,4 @@
-/**
- * Takes a backup from a witness: the replicated state, confirmed by a majority, as one file that is whole or not there.
- */
+/** Takes a backup from a witness: the replicated state, confirmed by a majority, written atomically to one file. */
 import { createHash } from "node:crypto";
 import { crc32c } from "../core/base/crc32c.js";
 import type { Refusal } from "../core/model/admin.js";
@@ -14,7 +12,7 @@ export interface BackupOptions {
   readonly out: string;
   /** Replace the file if it exists. */
   readonly force?: boolean;
-  /** Hears how many bytes are written. */
+  /** Called with the number of bytes written so far. */
   readonly onProgress?: (bytes: number) => void;
 }
 
@@ -24,7 +22,7 @@ export interface Taken extends BackupHeader {
   readonly sha256: string;
 }
 
-/** Over one connection; `onProgress` hears how many bytes are written. */
+/** Takes a backup over one connection, calling `onProgress` with the number of bytes written so far. */
 export async function takeBackup(
   connection: AdminConnection,
   silenceMs: number,

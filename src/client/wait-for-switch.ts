@@ -1,9 +1,9 @@
 /**
- * Follows a switch to its end.
+ * Waits for a switch to end.
  *
- * Waiting reads the status again and again rather than a stream: each answer is complete, so it goes on
- * through the loss of the leader or of the witness that is asked. A plan that was replaced by a later one
- * between two looks is judged by its own closing record in the history.
+ * It polls the status instead of using a stream. Each response is complete, so the wait survives the loss of the leader
+ * or of the witness being polled. If a later plan replaced ours between two polls, the result comes from our plan's
+ * closing record in the history.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -18,9 +18,9 @@ import { AdminError } from "./error.js";
 import { duration, type Settings } from "./settings.js";
 
 export interface WaitOptions {
-  /** After this time the wait ends with the error `still_running`; the switch goes on. Default: 300 000. */
+  /** After this time the wait fails with `still_running`; the switch continues. Default: 300 000. */
   readonly timeoutMs?: number;
-  /** Gets the plan with its steps at each look, about three times a second. `nowMs` is cluster time. */
+  /** Called with the plan and its steps at each poll, about three times a second. `nowMs` is cluster time. */
   readonly onProgress?: (plan: Plan, nowMs: number) => void;
 }
 
@@ -29,7 +29,7 @@ export interface SwitchResult {
   /** True: all steps are done, and the new site is primary. False: it failed, or was rolled back. */
   readonly reached: boolean;
   readonly message: string;
-  /** Null when a later plan stands in its place. */
+  /** Null if a later plan has replaced it. */
   readonly plan: Plan | null;
   /** The group was on hold when the switch ended. */
   readonly isHeld: boolean;
@@ -39,14 +39,14 @@ const LOOK_EVERY_MS = 300;
 /** Records that close a plan. */
 const CLOSING: ReadonlySet<AuditKind> = new Set<AuditKind>(["plan_done", "plan_failed", "plan_rolled_back"]);
 
-/** What is known of the plan at one look. */
+/** The state of the plan at one poll. */
 type Look =
   | { readonly kind: "waiting"; readonly plan: Plan | null; readonly nowMs: number }
   | { readonly kind: "ended"; readonly plan: Plan; readonly nowMs: number; readonly isHeld: boolean }
-  /** A later plan stands in its place; `closing` are the records that say how ours ended. */
+  /** A later plan has replaced it; `closing` holds the records that say how ours ended. */
   | { readonly kind: "replaced"; readonly reached: boolean; readonly closing: readonly string[] };
 
-/** Throws `AdminError`: `still_running` when the time is over. */
+/** Throws `AdminError` `still_running` on timeout. */
 export async function waitForSwitch(
   settings: Settings,
   group: string,
@@ -61,7 +61,7 @@ export async function waitForSwitch(
     const timeout = Math.min(settings.timeout, deadline.leftMs);
     const look = await lookAtPlan(group, epoch, index, { ...settings, timeout }).catch((error: unknown) => {
       if (!(error instanceof AdminError) || error.kind !== "unreachable") throw error;
-      // The plan goes on without us: one note is enough.
+      // The plan continues without us, so one note is enough.
       if (!isUnreachable) settings.note(`${error.message}. The switch goes on meanwhile; asking again`);
       isUnreachable = true;
       return null;
@@ -81,7 +81,7 @@ export async function waitForSwitch(
   throw new AdminError("unknown", "still_running", message, { index, epoch });
 }
 
-/** How long it took stands behind a success; behind the reason of a failure it would read as part of it. */
+/** Appends the duration only on success: after a failure's reason it would read as part of the reason. */
 function resultOf(plan: Plan, isHeld: boolean): SwitchResult {
   const reached = plan.status === "done";
   const took = plan.endedAtMs === null ? "" : ` in ${span(plan.endedAtMs - plan.startedAtMs)}`;
@@ -119,7 +119,7 @@ async function lookAtPlan(group: string, epoch: Epoch, decidedAt: number, option
       );
       if (!("records" in page)) return page;
       const closing = page.records.filter((record) => CLOSING.has(record.kind) && record.epoch === epoch);
-      // A grant is not enough: a plan that failed at a later step had one too, and its rollback may not be through yet.
+      // A grant is not enough: a plan that failed at a later step had one too, and its rollback may be unfinished.
       return {
         kind: "replaced",
         reached: closing.some((record) => record.kind === "plan_done"),

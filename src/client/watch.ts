@@ -1,9 +1,9 @@
 /**
  * Follows the events of the cluster.
  *
- * It survives the loss of the witness that it listens to: the place of the last record is kept, and the watch goes on
- * after it, at the next address or at the same one. Records keep their place in the log at every witness, so nothing is
- * lost or given twice; the role of a witness, its warnings and `routed` are about the moment and are not repeated.
+ * The watch survives the loss of its witness: it keeps the position of the last record and resumes from there, at the
+ * next address or the same one. Records have the same position on every witness, so none is lost or repeated. Role
+ * changes, warnings and `routed` events are transient and are not replayed.
  */
 import { isSafeToRetry } from "../core/model/code.js";
 import { pause } from "../io/net/pause.js";
@@ -17,7 +17,7 @@ import type { Settings } from "./settings.js";
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 3_000;
 
-/** A place in the history: after the record `seq` of that log index, or after all of its records. */
+/** A position in the history: after record `seq` of that log index, or after all of its records. */
 export interface Since {
   readonly index: number;
   readonly seq?: number | null;
@@ -26,7 +26,7 @@ export interface Since {
 export interface WatchOptions {
   /** Only events of this group. */
   readonly group?: string | null;
-  /** The audit records after this place come first. Default: only what happens from now on. */
+  /** Replay the audit records after this position first. Default: only new events. */
   readonly since?: Since | null;
   /** Ends the watch, without an error. */
   readonly signal?: AbortSignal;
@@ -47,7 +47,7 @@ export async function* watchEvents(
   for (let first = 0; !stop.aborted; ) {
     const order = [...addresses.slice(first), ...addresses.slice(0, first)];
     let why: string;
-    // As many have failed if none can be reached.
+    // If none can be reached, all of them count as failed.
     let failed = addresses.length;
     try {
       const connection = await connectAny(order, timeout, stop, login);
@@ -73,7 +73,7 @@ export async function* watchEvents(
           place = placeAfter(next.value) ?? place;
         }
       } finally {
-        // Whoever leaves the loop leaves the call open, and closing the connection does not end it.
+        // Leaving the loop leaves the call open, and closing the connection does not end it.
         await stream.return(null);
         connection.close();
       }
@@ -96,7 +96,7 @@ export async function* watchEvents(
   }
 }
 
-/** Where to go on after this message; null: where it was. */
+/** The position to resume from after this message; null: unchanged. */
 function placeAfter(message: WatchMessage): Place | null {
   if (message.kind === "started") return { index: message.afterIndex, seq: message.afterSeq };
   if (message.kind === "audit") return { index: message.record.index, seq: message.record.seq };

@@ -1,4 +1,4 @@
-/** Takes the beats of heartbeats, at the admin port and at the metrics port. */
+/** Accepts heartbeats on the admin port and the metrics port. */
 import { type Refusal, refuse } from "../../core/model/admin.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import { heartbeatNames } from "../../core/model/heartbeat.js";
@@ -6,7 +6,7 @@ import type { Caller } from "../../io/tls/logins.js";
 import { type MessageCodec, message, string } from "../protobuf/codec.js";
 
 export interface BeatReceipt {
-  /** The witness that took the beat. */
+  /** The witness that accepted the beat. */
   readonly witness: string;
 }
 
@@ -16,7 +16,7 @@ export const beatReceipt: MessageCodec<BeatReceipt> = message<BeatReceipt>({ wit
 /** `caller` has a role that may send beats. Refuses with `not_allowed`, `not_ready` or `invalid`. */
 export type TakeBeat = (name: string, caller: Caller) => BeatReceipt | Refusal;
 
-/** `config` gives the replicated configuration; `post` hands a beat to the core. */
+/** `config` returns the replicated configuration; `post` passes a beat to the core. */
 export function beatTaker(
   witness: string,
   config: () => ClusterConfig | null,

@@ -1,12 +1,12 @@
 /**
- * The closed sets in answers, each with the values that it had in 0.2.0, or when it was introduced.
+ * The closed sets in responses, each with the values it had in 0.2.0 or when it was introduced.
  *
- * Never add a value to a row: the clients of 0.2.0 reject a whole answer that has any other. A new value goes into
+ * Never add a value to a row: 0.2.0 clients reject any response that contains an unknown value. A new value goes into
  * `ADDED` in vocabulary.ts. Only a new set gets a new row.
  */
 
 interface FirstValues {
-  /** Replaces a value that `ADDED` lacks, so it errs on the side of trouble. Null: the message is not sent. */
+  /** Replaces a value missing from `ADDED`, so it is pessimistic. Null: the message is not sent. */
   readonly fallback: string | null;
   readonly values: ReadonlySet<string>;
 }

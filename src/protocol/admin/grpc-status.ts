@@ -1,9 +1,9 @@
 /**
- * The one place where a refusal becomes a gRPC status, and back.
+ * The only place that converts between refusals and gRPC statuses.
  *
- * The status is for generic machinery (retry policies, dashboards), the stable code in the trailing metadata is for
- * programs. The rule behind the table: UNAVAILABLE promises that nothing was done, so that a client may retry blindly;
- * `unknown_outcome` must therefore never be UNAVAILABLE, nor DEADLINE_EXCEEDED, nor ABORTED, which libraries retry.
+ * The status is for generic tooling (retry policies, dashboards); the stable code in the trailing metadata is for
+ * programs. UNAVAILABLE guarantees that nothing was done, so a client may retry blindly. `unknown_outcome` must
+ * therefore never map to UNAVAILABLE, DEADLINE_EXCEEDED or ABORTED, which libraries retry.
  */
 
 import { Metadata, type ServiceError, status } from "@grpc/grpc-js";
@@ -60,11 +60,11 @@ export const GRPC_STATUS: Readonly<Record<RefusalCode, status>> = {
 const CODE_KEY = "pointsman-code";
 /** Trailing metadata: name of the leading witness, when one is known. */
 const LEADER_KEY = "pointsman-leader";
-/** Trailing metadata of a watch that was ended: the place from which to resume. */
+/** Trailing metadata of a terminated watch: the position to resume from. */
 export const RESUME_INDEX_KEY = "pointsman-resume-index";
 export const RESUME_SEQ_KEY = "pointsman-resume-seq";
 
-/** What grpc-js sends as the end of a call. */
+/** The status with which grpc-js ends a call. */
 export interface GrpcStatus {
   readonly code: status;
   readonly details: string;

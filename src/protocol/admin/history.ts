@@ -1,27 +1,26 @@
 /**
- * Places in the audit history, and what of it is still there.
+ * Positions in the audit history, and queries over the retained records.
  *
- * A record's place is (index, seq): several records may stand at one log index, so an index alone could cut
- * between them and a resumed watch would lose the rest. The state keeps the newest `HISTORY_MAX` records;
- * while it has not been full nothing was ever dropped, after that whatever stands before the oldest one may
- * be missing.
+ * A record's position is (index, seq). Several records can share a log index, so with an index alone a resumed watch
+ * could miss some of them. The state retains the newest `HISTORY_MAX` records. Until the history is full nothing has
+ * been dropped; after that, anything before the oldest record may be missing.
  */
 import { type AuditRecord, HISTORY_MAX } from "../../core/model/state.js";
 import type { HistoryQuery, Place } from "./requests.js";
 import type { HistoryPage } from "./wire.js";
 
-/** Does the record come after that place? */
+/** Whether the record comes after that position. */
 export function isAfter(record: AuditRecord, place: Place): boolean {
   if (record.index !== place.index) return record.index > place.index;
   return place.seq !== null && record.seq > place.seq;
 }
 
-/** The place of a record. */
+/** The position of a record. */
 export function placeOf(record: AuditRecord): Place {
   return { index: record.index, seq: record.seq };
 }
 
-/** Index of the oldest kept record when records after `since` may have been dropped, else null. */
+/** Index of the oldest retained record if records after `since` may have been dropped, otherwise null. */
 export function truncatedBefore(history: readonly AuditRecord[], since: Place): number | null {
   const oldest = history[0];
   if (oldest === undefined || history.length < HISTORY_MAX) return null;
@@ -36,7 +35,7 @@ export function historyAnswer(history: readonly AuditRecord[], query: HistoryQue
   const ofGroup = query.group === null ? history : history.filter((record) => record.group === query.group);
   const matching = since === null ? ofGroup : ofGroup.filter((record) => isAfter(record, since));
   const more = matching.length > limit;
-  // Without a place the newest are wanted; with one the caller reads forward, page by page.
+  // Without a position, return the newest records; with one, the caller is paging forward.
   const records = since === null ? matching.slice(-limit) : matching.slice(0, limit);
   const reachesBack = since !== null || !more;
   return {

@@ -1,8 +1,9 @@
 /**
- * Codecs for the closed sets in answers, which later releases may extend.
+ * Codecs for the closed sets in responses, which later releases may extend.
  *
- * They encode the nearest value that the reader knows (vocabulary.ts), and decode unknown values without complaint, so
- * a decoded value may lie outside its type. Requests and peer messages use the strict codecs of protocol/protobuf/codec.ts.
+ * They encode the nearest value that the reader knows (vocabulary.ts) and accept unknown values when decoding, so a
+ * decoded value may lie outside its type. Requests and peer messages use the strict codecs in
+ * protocol/protobuf/codec.ts.
  */
 import { REFUSAL_CODE_LIST } from "../../core/model/code.js";
 import {
@@ -19,11 +20,11 @@ import { UNRECOGNIZED, unrecognizedValue } from "../protobuf/unrecognized.js";
 import type { SetName } from "./first-values.js";
 import { nearestValue } from "./vocabulary.js";
 
-/** What each codec made here can send, for comparison with what the releases read. */
+/** The values that each codec created here can send, for comparison with what each release can read. */
 export const OPEN_SETS: {
   readonly set: SetName;
   readonly values: readonly string[];
-  /** Of the names in the proto file, if it is an enum. */
+  /** For an enum, the prefix of its names in the proto file. */
   readonly prefix?: string;
 }[] = [];
 
@@ -43,7 +44,7 @@ export function openEnum<const T extends string>(
   };
 }
 
-/** A set whose values travel as text. */
+/** A set whose values are sent as strings. */
 export function openText<const T extends string>(values: readonly T[], set: SetName) {
   OPEN_SETS.push({ set, values });
   return {

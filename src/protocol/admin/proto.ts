@@ -8,7 +8,7 @@ import { loadProto } from "../protobuf/loader.js";
 /** Full name of the service; also its name for the health service. */
 export const ADMIN_SERVICE = "pointsman.v1.Admin";
 
-/** One method: takes and gives plain objects, for protocol/protobuf/codec.ts. */
+/** One method. It takes and returns the plain objects of protocol/protobuf/codec.ts. */
 export type AdminMethod = MethodDefinition<WireObject, WireObject>;
 
 export type AdminMethodName =
@@ -46,15 +46,15 @@ export type AdminMethodName =
 let loaded: PackageDefinition | null = null;
 
 /**
- * Everything that admin.proto defines; loaded once a process. Programs that call these methods themselves get int64 as
- * text and every field that was not sent.
+ * Everything that admin.proto defines, loaded once per process. Programs that call these methods directly get int64 as
+ * strings, and defaults for fields that were not sent.
  */
 export function adminPackage(): PackageDefinition {
   loaded ??= loadProto(["pointsman/v1/admin.proto"], { longs: String, defaults: true });
   return loaded;
 }
 
-/** The service as grpc-js wants it. */
+/** The service definition for grpc-js. */
 export function adminService(): ServiceDefinition {
   const definition = adminPackage()[ADMIN_SERVICE];
   // A message or enum definition carries `format`; a service does not.

@@ -1,10 +1,10 @@
 /**
- * What clients ask at the admin port: one table for the client that writes it and the witness that reads it.
+ * Admin requests: one table, shared by the client that encodes them and the witness that decodes them.
  *
- * The protocol buffers say only "a string". Who reaches the port can put anything in it: a name of a megabyte, a reason
- * with line breaks that forges a second line in a log, text that turns the direction of what follows on a terminal.
- * What passes here goes into the replicated log and onto the screens of all operators. So it is checked when it is
- * read, and refused with the code `invalid`. A client writes what it was given and leaves the judgement to the witness.
+ * Protobuf only guarantees "a string", and anyone who can reach the port can put anything in it: a megabyte-long name,
+ * a reason whose line breaks forge a log line, or text that reverses the writing direction on a terminal. Accepted
+ * values end up in the replicated log and on every operator's screen, so decoding validates them and refuses bad ones
+ * with the code `invalid`. Encoding does not validate; that is left to the witness.
  */
 
 import { assert } from "../../core/base/assert.js";
@@ -36,36 +36,36 @@ import {
 import { type WriteTables, writeTables } from "../protobuf/writes.js";
 import type { AdminMethodName } from "./proto.js";
 
-/** Longest name of a group, site or witness. */
+/** Maximum length of a group, site or witness name. */
 export const NAME_MAX = 63;
-/** Longest `by` and `reason`, in UTF-16 units. */
+/** Maximum length of `by` and `reason`, in UTF-16 code units. */
 export const TEXT_MAX = 500;
-/** Most records of one history answer. */
+/** Maximum number of records in one history response. */
 export const HISTORY_LIMIT_MAX = 2000;
 const HISTORY_LIMIT_DEFAULT = 100;
-/** Most peer addresses of one witness. */
+/** Maximum number of peer addresses per witness. */
 const PEERS_MAX = 16;
 
-/** How a name looks. */
+/** The syntax of a name. */
 export const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
-/** Whether it is a name, or a pattern for names: `*` stands for any characters, `?` for one. */
+/** Whether the text is a name or a glob pattern: `*` matches any characters, `?` matches one. */
 export function isGlob(text: string): boolean {
   return text.length <= NAME_MAX && /^[A-Za-z0-9*?][A-Za-z0-9._*?-]*$/.test(text);
 }
 
-/** How the id of a session looks: long enough that two clients do not choose the same. */
+/** The syntax of a session ID: long enough that two clients do not pick the same one. */
 const SESSION_PATTERN = /^[A-Za-z0-9_-]{16,64}$/;
 /** Control characters, line and paragraph separators, and the marks that reorder text on a screen. */
 const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069\ufffd]|\p{Cs}/u;
 
-/** A place in the audit history: everything up to it is seen. `seq` null: all of `index`. */
+/** A position in the audit history, up to which everything has been seen. A null `seq` covers all of `index`. */
 export interface Place {
   readonly index: number;
   readonly seq: number | null;
 }
 
 export interface HistoryQuery {
-  /** Null: records of all groups and of none. */
+  /** Null: all records, including those without a group. */
   readonly group: string | null;
   readonly since: Place | null;
   readonly limit: number;
@@ -76,7 +76,7 @@ export interface WatchQuery {
   readonly since: Place | null;
 }
 
-/** Written as it is, and read by `read`. */
+/** Encoded unchanged, and validated by `read` when decoded. */
 function strict(read: (value: string) => string): Codec<string> {
   return { encode: string.encode, decode: (wire) => read(string.decode(wire)) };
 }
@@ -88,7 +88,7 @@ const name = strict((value) => {
   );
 });
 
-/** One line of a person's words. `missing`: what to say when there are none; null: they may be missing. */
+/** One line of user text. `missing` is the hint to show if it is empty; null allows it to be empty. */
 function line(missing: string | null): Codec<string> {
   return strict((value) => {
     if (value.length > TEXT_MAX)
@@ -101,7 +101,7 @@ function line(missing: string | null): Codec<string> {
   });
 }
 
-/** By the document's own rule for an address, so that what joins here can stand there. */
+/** Uses the configuration's address syntax, so that a member added here can also be listed there. */
 const address = strict((value) => {
   const found = readHostPort(value);
   if (typeof found !== "string") return formatHostPort(found);
@@ -139,7 +139,7 @@ const tables = writeTables({
   anyAddresses: addresses(0),
 });
 
-/** The client's own name for a write, if it gives one. */
+/** The client's optional idempotency key for a write. */
 const session = optional(
   message<SessionKey>({
     id: strict((value) => {
@@ -152,7 +152,7 @@ const session = optional(
   }),
 );
 
-/** Who asks for a write and why, in calls that have no table. */
+/** The requester and reason of a write, for calls that have no table. */
 export const AUTHOR_FIELDS = { by: line("say who asks"), reason: line(null), session };
 
 const globs = list(
@@ -178,7 +178,7 @@ const statusFilter = message<StatusFilter>({
   briefAbove: optional(count),
 });
 
-/** A client sends a configuration as text, in calls of its own. */
+/** Excludes configuration writes, which clients send as text through separate calls. */
 type Kind = Exclude<AdminRequest, ConfigWrite>["kind"];
 type Fields<K extends Kind> = Omit<Extract<AdminRequest, { kind: K }>, "kind">;
 /** The calls of the service that carry an `AdminRequest`. */
@@ -216,7 +216,7 @@ const requests: { readonly [K in Kind]: readonly [RequestMethod, MessageCodec<Fi
 };
 const kinds = new Map(Object.entries(requests).map(([kind, [method]]) => [method, kind as Kind]));
 
-/** The request as its method wants it. */
+/** Encodes a request and selects the method that carries it. */
 export function writeRequest(request: AdminRequest): {
   readonly method: RequestMethod;
   readonly wire: WireObject;
@@ -235,7 +235,7 @@ export function readRequest(method: RequestMethod, wire: WireObject): AdminReque
   return judged(() => ({ kind, ...requests[kind][1].decode(wire) }) as AdminRequest);
 }
 
-/** Null is every group, or none. */
+/** Null selects all groups, and records without a group. */
 const group: Codec<string | null> = {
   encode: (value) => value ?? "",
   decode: (wire) => (wire === undefined || wire === "" ? null : name.decode(wire)),
@@ -294,7 +294,7 @@ export function readQuery<T extends object>(codec: Codec<T>, wire: WireObject): 
   return judged(() => codec.decode(wire));
 }
 
-/** Is it a refusal and not what was asked for? */
+/** Whether the value is a refusal rather than a result. */
 export function isRefusal(value: object): value is Refusal {
   return "kind" in value && value.kind === "refused";
 }

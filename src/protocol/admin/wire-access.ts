@@ -1,4 +1,4 @@
-/** Tokens, revocations and the state of TLS, as messages in proto/pointsman/v1/admin.proto. */
+/** Tokens, revocations and TLS status, as messages in proto/pointsman/v1/admin.proto. */
 
 import { type AccessReport, type Revocation, type TlsReport, TOKEN_ROLES } from "../../core/model/access.js";
 import { list, type MessageCodec, message, millis, string } from "../protobuf/codec.js";

@@ -1,4 +1,4 @@
-/** The calls about the configuration: what they ask and answer, and how that looks in admin.proto. */
+/** Requests and responses of the configuration calls, and their messages in admin.proto. */
 
 import type { Difference } from "../../config/difference.js";
 import type { AdminResponse, Refusal } from "../../core/model/admin.js";
@@ -26,7 +26,7 @@ import { openEnum, openRefusalCode } from "./open-sets.js";
 import { AUTHOR_FIELDS } from "./requests.js";
 
 export interface ConfigQuery {
-  /** Whose document is wanted; null: that of the version in force. */
+  /** The version whose text to return; null: the active version. */
   readonly version: number | null;
   readonly withDocument: boolean;
   /** As for a status. */
@@ -34,20 +34,20 @@ export interface ConfigQuery {
 }
 
 export interface ConfigReport {
-  /** The witness that answers. */
+  /** The responding witness. */
   readonly witness: string;
-  /** The version in force. */
+  /** The active version. */
   readonly version: number;
   readonly source: ConfigSource;
   /** Oldest first. */
   readonly versions: readonly (Omit<ConfigVersion, "text"> & { readonly hasDocument: boolean })[];
-  /** The version that each voting witness was last heard to have applied; null: it was not heard. */
+  /** The version that each voter last reported having applied; null: it has not been heard from. */
   readonly witnesses: readonly { readonly witness: string; readonly version: number | null }[];
   /** Groups whose changed records are being written, and why that has failed so far. */
   readonly outdated: readonly { readonly group: string; readonly problem: string | null }[];
-  /** As it was written. Null: it was not asked for, or is not kept. */
+  /** The text as written. Null: not requested, or not retained. */
   readonly document: string | null;
-  /** The version in force with all defaults filled in, as JSON of a `ClusterConfig`. Null: it was not asked for. */
+  /** The active version with all defaults filled in, as `ClusterConfig` JSON. Null: not requested. */
   readonly settings: string | null;
 }
 
@@ -60,9 +60,9 @@ interface Author {
 export interface ConfigProposal extends Author {
   /** YAML or JSON. Its `version` is ignored. */
   readonly document: string;
-  /** It is refused unless this version is in force; null: whichever is. */
+  /** The proposal is refused unless this version is active; null: any version. */
   readonly baseVersion: number | null;
-  /** Also if something fails in the trial. What a witness does not allow is refused all the same. */
+  /** Apply it even if the trial finds failures. Anything that a witness forbids is still refused. */
   readonly despiteTrial: boolean;
 }
 
@@ -89,27 +89,27 @@ export interface TrialItem {
   readonly results: readonly ({ readonly witness: string } & Omit<TrialFinding, "subject">)[];
 }
 
-/** What would become of a document. */
+/** What would happen if a configuration were applied. */
 export interface ConfigTrial {
   /** The version with which it was compared. */
   readonly baseVersion: number;
-  /** With any, all that follows is empty but for `refusal`. */
+  /** If there are any, all following fields except `refusal` are empty. */
   readonly errors: readonly DocumentProblem[];
   readonly warnings: readonly DocumentProblem[];
   readonly differences: readonly Difference[];
-  /** Not even a comment differs from the document in force. */
+  /** The text is identical to the active configuration, including comments. */
   readonly unchanged: boolean;
-  /** What failed first. Of many things that passed, only the first are listed. */
+  /** Failures come first. If many items passed, only the first are listed. */
   readonly items: readonly TrialItem[];
-  /** Witnesses that gave no answer, and so have tried nothing. */
+  /** Witnesses that did not respond, and so tested nothing. */
   readonly silent: readonly string[];
-  /** Settings that a witness takes up only when it starts. */
+  /** Settings that take effect only when a witness restarts. */
   readonly needsRestart: readonly string[];
   /** Why it would be refused; null: it would be applied. */
   readonly refusal: { readonly code: RefusalCode; readonly message: string } | null;
 }
 
-/** What serves these calls. `signal`: nobody waits for the answer any more. */
+/** Serves these calls. `signal` aborts when the caller stops waiting. */
 export interface ConfigBackend {
   get(query: ConfigQuery, signal: AbortSignal): Promise<ConfigReport | Refusal>;
   try(proposal: ConfigProposal, signal: AbortSignal): Promise<ConfigTrial | Refusal>;
@@ -145,7 +145,7 @@ export const configReport = message<ConfigReport>({
   settings: nullable(string),
 });
 
-/** The first message of a stream, without its piece of the document. */
+/** The first message of a stream, without its piece of the configuration text. */
 export const configProposal = message<Omit<ConfigProposal, "document">>({
   baseVersion: nullable(count),
   despiteTrial: flag,

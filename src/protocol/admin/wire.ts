@@ -1,8 +1,8 @@
 /**
- * The admin API's data and their messages in proto/pointsman/v1/admin.proto: one table a message, both directions.
+ * Admin API types and their messages in proto/pointsman/v1/admin.proto: one table per message, for both directions.
  *
- * The tables are checked by the compiler against core/model, so a field that is added there and forgotten here does not
- * build; a test encodes through the real proto and compares, so one that is forgotten in the proto does not pass.
+ * The compiler checks the tables against core/model, so a field added there but not here fails the build. A test
+ * round-trips through the real proto file, which catches a field missing from it.
  */
 
 import { type LogIndex, siteId, type Term, type WitnessId, witnessId } from "../../core/base/ids.js";
@@ -361,7 +361,7 @@ export const explanation: MessageCodec<Explanation> = message<Explanation>({
   configRefusal: nullable(string),
 });
 
-/** A decided write. */
+/** A committed write. */
 export type AcceptedResponse = Omit<Extract<AdminResponse, { kind: "accepted" }>, "kind">;
 
 /** Accepted. */
@@ -371,7 +371,7 @@ const accepted: MessageCodec<AcceptedResponse> = message<AcceptedResponse>({
   message: string,
 });
 
-/** What answers a request, but for a refusal, which is the gRPC status. */
+/** Any response except a refusal, which is sent as the gRPC status. */
 export type Answer = Exclude<AdminResponse, { kind: "refused" }>;
 
 const answers: {
@@ -386,7 +386,7 @@ const answers: {
   accepted,
 };
 
-/** The answers of that kind. */
+/** The codec for responses of that kind. */
 export function answerCodec<Kind extends Answer["kind"]>(kind: Kind): MessageCodec<Answer> {
   const codec = answers[kind] as unknown as MessageCodec<Answer>;
   return { encode: codec.encode, decode: (wire) => ({ ...codec.decode(wire), kind }) as Answer };
@@ -395,7 +395,7 @@ export function answerCodec<Kind extends Answer["kind"]>(kind: Kind): MessageCod
 /** A page of retained audit records, oldest first. */
 export interface HistoryPage {
   readonly records: readonly AuditRecord[];
-  /** More match than were asked for. */
+  /** More records match than were requested. */
   readonly more: boolean;
   /** Records before this page were dropped; the oldest kept one has this index. Null: nothing is missing. */
   readonly truncatedBeforeIndex: number | null;
@@ -408,7 +408,7 @@ export const historyPage: MessageCodec<HistoryPage> = message<HistoryPage>({
   truncatedBeforeIndex: nullable(count),
 });
 
-/** The first message of a watch: where it starts, and whether records asked for are gone. */
+/** The first message of a watch: where it starts, and whether any requested records were dropped. */
 export interface WatchStarted {
   readonly kind: "started";
   readonly afterIndex: number;
@@ -471,7 +471,7 @@ interface BackupPart {
 interface BackupEnd {
   readonly kind: "end";
   readonly parts: number;
-  /** Of the data of all parts, one after the other. */
+  /** Digest of the concatenated data of all parts. */
   readonly sha256: Uint8Array;
 }
 

@@ -1,44 +1,44 @@
 /**
- * How our types look as protobuf messages: one table for both directions.
+ * Maps our types to protobuf messages, with one table for both directions.
  *
- * `message` builds a codec from a table with a row for every property of a type, so the compiler refuses a table that
- * lacks one. The other functions here make the rows. They write and read the plain objects of proto-loader
- * (loader.ts), which cannot be trusted with values: it turns a string in a number field into 0, and drops a misspelt
- * field in silence.
+ * `message` builds a codec from a table with a row for every property of a type, so an incomplete table does not
+ * compile. The other functions here build the rows. They write and read proto-loader's plain objects (loader.ts).
+ * proto-loader does not validate values: it turns a string in a number field into 0, and silently drops a misspelt
+ * field.
  *
- * What arrives may come from anybody. Decoding checks every value and throws a `FieldError` that names the field;
- * nothing else is thrown, whatever the input. Encoding asserts: a value that must not be sent is a bug of this program.
- * Invariant: what `encode` gives, `decode` takes.
+ * Input is untrusted. Decoding validates every value and throws a `FieldError` that names the field; no input makes it
+ * throw anything else. Encoding asserts, because an unsendable value is a bug in this program. Invariant: `decode`
+ * accepts whatever `encode` produces.
  */
 import { assert } from "../../core/base/assert.js";
 import { epoch, isCount, logIndex, term } from "../../core/base/ids.js";
 
-/** The client that an answer is encoded for; see protocol/admin/vocabulary.ts. */
+/** The client that a response is encoded for; see protocol/admin/vocabulary.ts. */
 export interface Reader {
   readonly vocabulary: number;
 }
 
-/** How a T is written as a field, and read. */
+/** Encodes and decodes a T as a field. */
 export interface Codec<T> {
-  /** Hands `reader` on to inner codecs. Without one, an answer is encoded for the oldest clients. */
+  /** Passes `reader` on to inner codecs. Without one, a response is encoded for the oldest clients. */
   readonly encode: (value: T, reader?: Reader) => unknown;
-  /** Takes anything. A field that was not sent is undefined or null. */
+  /** Accepts any input. A field that was not sent is undefined or null. */
   readonly decode: (wire: unknown) => T;
-  /** The name in the proto file, where it is not the property's: names there never change. */
+  /** The name in the proto file, if it differs from the property's. Proto names never change. */
   readonly field?: string;
-  /** What a field that is not sent stands for: a property with this value is left out. */
+  /** The value of a field that is not sent. A property with this value is omitted. */
   readonly zero?: T;
 }
 
-/** As `Codec`, of what is a message and not a single value. */
+/** A `Codec` for a message rather than a scalar. */
 export interface MessageCodec<T> extends Codec<T> {
   readonly encode: (value: T, reader?: Reader) => WireObject;
 }
 
-/** A message as proto-loader gives it, still to be doubted. */
+/** A message as returned by proto-loader, not yet validated. */
 export type WireObject = Readonly<Record<string, unknown>>;
 
-/** A field that is not what it has to be. The message begins with its place, as the proto file names it. */
+/** An invalid field. The message starts with the field's path, using the names in the proto file. */
 export class FieldError extends Error {
   override readonly name = "FieldError";
   private readonly problem: string;
@@ -50,7 +50,7 @@ export class FieldError extends Error {
     this.problem = problem;
   }
 
-  /** The same error, now that it is known in which field, or which item of a list, the value stood. */
+  /** Prepends the enclosing field name or list index to the error's path. */
   within(place: string | number): this {
     const name =
       typeof place === "number" ? `[${place}]` : place.replace(/[A-Z]/g, (big) => `_${big.toLowerCase()}`);
@@ -68,7 +68,7 @@ export function wireObject(wire: unknown): WireObject {
   return wire as WireObject;
 }
 
-/** Any text, as it is. */
+/** Any string, unchanged. */
 export const string: Codec<string> = {
   zero: "",
   encode: (value) => value,
@@ -89,7 +89,7 @@ export const flag: Codec<boolean> = {
   },
 };
 
-/** At most `max` bytes, copied out of the message that they came in. */
+/** At most `max` bytes, copied out of the enclosing message. */
 export function bytes(max: number = Number.MAX_SAFE_INTEGER): Codec<Uint8Array> {
   return {
     encode: (value) => value,
@@ -102,7 +102,7 @@ export function bytes(max: number = Number.MAX_SAFE_INTEGER): Codec<Uint8Array> 
   };
 }
 
-/** A number from `min` to `max`. One that rounding has pushed over the edge is written as the edge. */
+/** A number from `min` to `max`. Encoding clamps a value that rounding has pushed out of range. */
 export function real(min = -Number.MAX_VALUE, max = Number.MAX_VALUE): Codec<number> {
   return {
     encode: (value) => {
@@ -145,18 +145,18 @@ export const termCount = counted(term);
 export const indexCount = counted(logIndex);
 export const epochCount = counted(epoch);
 
-/** Milliseconds; a fraction is rounded away, nobody reads it. */
+/** Milliseconds, rounded to an integer. */
 export const millis: Codec<number> = {
   encode: (value) => count.encode(Math.round(value)),
   decode: count.decode,
 };
 
-/** A text whose type has a brand. */
+/** A string with a branded type. */
 export function branded<T extends string>(brand: (value: string) => T, codec: Codec<string>): Codec<T> {
   return { encode: codec.encode, decode: (wire) => brand(codec.decode(wire)) };
 }
 
-/** A closed set of words, each with its name on the wire. */
+/** A closed set of strings, each with its name on the wire. */
 export function choice<T extends string>(names: Readonly<Record<T, string>>): Codec<T> {
   const toWire = new Map(Object.entries(names) as [T, string][]);
   const fromWire = new Map([...toWire].map(([word, name]) => [name, word]));
@@ -180,12 +180,12 @@ export function enumName(word: string, prefix?: string): string {
   return prefix === undefined ? name : `${prefix}_${name}`;
 }
 
-/** Words as a proto enum, read strictly. Answers to clients use protocol/admin/open-sets.ts instead. */
+/** Strings as a proto enum, decoded strictly. Responses to clients use protocol/admin/open-sets.ts instead. */
 export function oneOf<const T extends string>(words: readonly T[], prefix?: string): Codec<T> {
   return choice(Object.fromEntries(words.map((word) => [word, enumName(word, prefix)])) as Record<T, string>);
 }
 
-/** null is a field that is not sent. */
+/** Encodes null by omitting the field. */
 export function nullable<T>(codec: Codec<T>): Codec<T | null> {
   return {
     encode: (value, reader) => (value === null ? undefined : codec.encode(value, reader)),
@@ -193,7 +193,7 @@ export function nullable<T>(codec: Codec<T>): Codec<T | null> {
   };
 }
 
-/** A property that may be missing is a field that is not sent. */
+/** Encodes a missing property by omitting the field. */
 export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
   return {
     encode: (value, reader) => (value === undefined ? undefined : codec.encode(value, reader)),
@@ -201,7 +201,7 @@ export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
   };
 }
 
-/** A property that may be missing is sent as `zero`. */
+/** Encodes a missing property as `zero`. */
 export function zeroIfMissing<T>(zero: T, codec: Codec<T>): Codec<T | undefined> {
   return {
     encode: (value, reader) => codec.encode(value ?? zero, reader),
@@ -225,7 +225,7 @@ export function list<T>(codec: Codec<T>, max: number = Number.MAX_SAFE_INTEGER):
   };
 }
 
-/** A list that is missing where it would be empty. */
+/** A list that decodes to undefined when empty. */
 export function missingIfEmpty<T>(codec: Codec<readonly T[]>): Codec<readonly T[] | undefined> {
   return {
     encode: (value, reader) => (value === undefined ? undefined : codec.encode(value, reader)),
@@ -249,7 +249,7 @@ export function keyed<T>(key: string, codec: MessageCodec<T>): Codec<Readonly<Re
   };
 }
 
-/** As `codec`, if it makes sense as a whole: `flaw` says what is wrong with it, or null. */
+/** Adds validation of the decoded value: `flaw` returns what is wrong with it, or null. */
 export function checked<T, C extends Codec<T>>(codec: C & Codec<T>, flaw: (value: T) => string | null): C {
   return {
     ...codec,
@@ -262,7 +262,7 @@ export function checked<T, C extends Codec<T>>(codec: C & Codec<T>, flaw: (value
   } as C;
 }
 
-/** A row whose own fields stand in the message itself, and not in one of their own. */
+/** A row whose fields are inlined in the enclosing message instead of nested. */
 export interface Inline<T> {
   readonly inline: MessageCodec<T>;
 }
@@ -274,7 +274,7 @@ export function inline<T>(codec: MessageCodec<T>): Inline<T> {
 /** One row for every property. */
 export type Table<T> = { readonly [Name in keyof T & string]-?: Codec<T[Name]> | Inline<T[Name]> };
 
-/** A message, one row a property. */
+/** A message, with one row per property. */
 export function message<T extends object>(table: Table<T>): MessageCodec<T> {
   const rows = Object.entries(table as Readonly<Record<string, Codec<unknown> | Inline<unknown>>>);
   const fields = rows.flatMap(([name, row]) =>
@@ -306,7 +306,7 @@ export function message<T extends object>(table: Table<T>): MessageCodec<T> {
   };
 }
 
-/** A property on its own, whose value is the whole message. */
+/** An object with a single property, whose value is the whole message. */
 export function only<Name extends string, T>(
   name: Name,
   codec: MessageCodec<T>,
@@ -323,8 +323,8 @@ export type Cases<T extends { readonly kind: string }> = {
 };
 
 /**
- * A union as the `oneof` of that name: the kind "agent_report" stands in the field `agentReport`, unless `fields` names
- * another one.
+ * A union as the `oneof` of that name. The kind "agent_report" maps to the field `agentReport`, unless `fields`
+ * overrides it.
  */
 export function union<T extends { readonly kind: string }>(
   oneof: string,
@@ -354,7 +354,7 @@ export function union<T extends { readonly kind: string }>(
   };
 }
 
-/** What the codec makes of the value, which stood in that place. */
+/** Decodes a value, and adds its field name or list index to any `FieldError`. */
 export function decodeAt<T>(place: string | number, codec: Codec<T>, wire: unknown): T {
   try {
     return codec.decode(wire);
@@ -363,7 +363,7 @@ export function decodeAt<T>(place: string | number, codec: Codec<T>, wire: unkno
   }
 }
 
-/** A value as it may stand in a message: short, and without anything that a terminal obeys. */
+/** Formats a value for an error message: short, and free of terminal control characters. */
 export function show(value: unknown): string {
   if (value === undefined || value === null) return "missing";
   if (typeof value === "object") return Array.isArray(value) ? "a list" : "a message";

@@ -1,11 +1,11 @@
 /**
- * Reads the package's `proto/` folder when the process starts, so that what others generate their clients from is what
- * runs here.
+ * Loads the package's `proto/` folder at startup, so that the server runs on the same files from which others generate
+ * their clients.
  */
 import { fileURLToPath } from "node:url";
 import { loadSync, type Options, type PackageDefinition } from "@grpc/proto-loader";
 
-/** What the files define, by full name; their messages become the plain objects that codec.ts writes and reads. */
+/** The files' definitions, by full name. Their messages become the plain objects that codec.ts writes and reads. */
 export function loadProto(
   files: string[],
   options: Required<Pick<Options, "longs" | "defaults">>,

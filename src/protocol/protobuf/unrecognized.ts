@@ -1,4 +1,4 @@
-/** What a client calls a value that a newer witness sent without a name: protobuf carries only numbers. */
+/** Client-side names for unknown values from a newer witness; protobuf carries only their numbers. */
 
 /** The kind of an unknown stream message. */
 export const UNRECOGNIZED = "unrecognized";

@@ -1,6 +1,6 @@
 /**
- * The fields of each write, which are the same in admin.proto, where clients ask for it, and in peer.proto, where a
- * follower passes it on to the leader. How strictly a single field is read differs, and is for the caller to say.
+ * The fields of each write. They are the same in admin.proto, where a client requests the write, and in peer.proto,
+ * where a follower forwards it to the leader. The caller decides how strictly each field is validated.
  */
 import { siteId, witnessId } from "../../core/base/ids.js";
 import type { Token } from "../../core/model/access.js";
@@ -33,11 +33,11 @@ const tokenRole: Codec<Token["role"]> = choice({
   heartbeat: "heartbeat",
 });
 
-/** How the fields are written and read that came from people. */
+/** Codecs for the user-supplied fields. */
 export interface WriteFields {
-  /** Of a group, site or witness. */
+  /** A group, site or witness name. */
   readonly name: Codec<string>;
-  /** Of a token, or `KIND/NAME` of a certificate. */
+  /** A token name, or the `KIND/NAME` of a certificate. */
   readonly accessName: Codec<string>;
   readonly sha256: Codec<string>;
   readonly by: Codec<string>;
@@ -55,7 +55,7 @@ export interface WriteFields {
 /** A configuration comes from a client as text, and goes to the leader as data. */
 type WriteKind = Exclude<WriteRequest, ConfigWrite>["kind"];
 
-/** By kind of write, a row for each field but the session, which does not stand in the same place in both. */
+/** For each kind of write, a row for every field except the session, which the two protocols place differently. */
 export type WriteTables = {
   readonly [Kind in WriteKind]: Table<Omit<Extract<WriteRequest, { kind: Kind }>, "kind" | "session">>;
 };

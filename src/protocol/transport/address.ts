@@ -4,7 +4,7 @@
 import { type HostPort, splitHostPort } from "../../io/net/host-port.js";
 import { TransportError } from "./errors.js";
 
-/** Reads `host:port`; `field` names where it stood. Port 0 (any free one) only where `listening`. */
+/** Parses `host:port`; `field` names its source in errors. Port 0 (any free port) is allowed only if `listening`. */
 export function parseAddress(text: string, field: string, listening = false): HostPort {
   const found = splitHostPort(text, { lowestPort: listening ? 0 : 1 });
   if (typeof found !== "string") return found;

@@ -1,11 +1,11 @@
 /**
- * The streams of agents, as a witness serves them: reports in, replies out.
+ * The witness's side of agent streams: reports in, replies out.
  *
- * A stream opens with a hello; a wrong one ends it with FAILED_PRECONDITION and a text that opens with a stable reason,
- * so that a person reads in the agent's own log what to mend. Of the copies of a report that come over several
- * connections the first counts, and what is older than the newest is dropped: reports are whole. Each frame is
- * acknowledged at once, by count. A reply goes to the incarnation that it is for, over every stream of it; where a
- * stream does not take it, the newest waits. Invariant: what is kept is bounded by the agents that the document names.
+ * A stream opens with a hello. An invalid one ends it with FAILED_PRECONDITION and a message that starts with a stable
+ * reason, so that the agent's own log shows what to fix. A report may arrive over several connections: the first copy
+ * is used, and older reports are dropped, because each is complete. Every frame is acknowledged at once, by count. A
+ * reply goes to its incarnation over all of that incarnation's streams; on a full stream, only the newest reply waits.
+ * Invariant: memory is bounded by the number of configured agents.
  */
 import { randomInt } from "node:crypto";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
@@ -27,25 +27,25 @@ import {
 export interface AgentInboundOptions {
   readonly cluster: string;
   readonly self: string;
-  /** A report that was longer on its way is dropped. Unit: ms. */
+  /** A report delayed by more than this is dropped. Unit: ms. */
   readonly staleMs: number;
   readonly streamsPerAgent: number;
-  /** What agents are told in the answer to their hello. */
+  /** Sent to agents in the response to their hello. */
   readonly tlsRequired: boolean;
   readonly nowMs: () => number;
   readonly quiet: RateLimitedLog;
-  /** The site at which the document has that agent; null: it names none. */
+  /** The agent's site in the configuration; null: the agent is not configured. */
   readonly siteOf: (agent: string) => string | null;
   readonly onReport: (report: AgentReport) => void;
-  /** Why the connection with that remote address may not speak for `name` (`KIND/NAME`); null: it may. */
+  /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
   readonly authorize: (remote: string, name: string) => TlsRefusal | null;
-  /** The TCP connection with that remote address carries an agent, and has just brought a frame. */
+  /** The TCP connection from that address belongs to an agent, and has just delivered a frame. */
   readonly onAlive: (remote: string) => void;
 }
 
-/** In place of a site: the agent only changes balancers, and may be anywhere. */
+/** Used instead of a site for an agent that only manages balancers, and may run anywhere. */
 export const ANY_SITE = "*";
-/** How often it is looked whether an agent that owes an answer is still connected. Unit: ms. */
+/** Interval for resending an unanswered order and checking that its agent is still connected. Unit: ms. */
 const ASK_AGAIN_MS = 500;
 /** An agent sends several frames a second. Unit: ms. */
 const SILENT_MS = 2000;
@@ -63,16 +63,16 @@ interface KnownAgent {
 export class AgentInbound {
   readonly options: AgentInboundOptions;
   private readonly known = new Map<string, KnownAgent>();
-  /** Who waits for the answer to an order, by agent and number. */
+  /** Callbacks of unanswered orders, by agent and order ID. */
   private readonly asked = new Map<string, (answer: BalancerAnswer) => void>();
-  /** Random at first, so that an answer to a former process of this witness fits no order. */
+  /** Starts at a random value, so that a response meant for an earlier process of this witness matches no order. */
   private orderCount = randomInt(2 ** 47);
 
   constructor(options: AgentInboundOptions) {
     this.options = options;
   }
 
-  /** Takes a new stream in hand until it ends. */
+  /** Serves a new stream until it ends. */
   accept(stream: ByteStream): void {
     new InboundAgentStream(this, stream).start();
   }
@@ -83,7 +83,7 @@ export class AgentInbound {
       if (stream.incarnation === reply.incarnation) stream.reply(reply);
   }
 
-  /** Sends the order over every stream of the agent, again and again, until it answers or falls silent. */
+  /** Sends the order repeatedly over every stream of the agent, until it responds or goes silent. */
   readonly ask: AskBalancer = (agent, order, { timeoutMs, signal }) =>
     new Promise((resolve) => {
       const id = ++this.orderCount;
@@ -113,7 +113,7 @@ export class AgentInbound {
     this.asked.get(`${agent} ${id}`)?.(answer);
   }
 
-  /** Why a hello is refused; null: it is taken. */
+  /** Why a hello is refused; null: it is accepted. */
   judge(hello: AgentHello): { readonly reason: RefusalReason; readonly what: string } | null {
     const { cluster, self, siteOf } = this.options;
     if (hello.protocol > AGENT_PROTOCOL) {
@@ -136,13 +136,13 @@ export class AgentInbound {
     return { reason: "unknown_agent", what };
   }
 
-  /** A stream has said whose it is. */
+  /** Registers a stream whose agent has identified itself. */
   join(agent: string, stream: InboundAgentStream): void {
     const found = this.known.get(agent) ?? { streams: [], incarnation: stream.incarnation, seq: 0 };
     this.known.set(agent, found);
     found.streams.push(stream);
     const { streamsPerAgent } = this.options;
-    // The newest are the ones that the agent believes in.
+    // Keep the newest, which are the ones that the agent is using.
     if (found.streams.length > streamsPerAgent)
       found.streams[0]?.refuse("too_many_streams", `more than ${streamsPerAgent} streams of one agent`);
   }
@@ -153,11 +153,11 @@ export class AgentInbound {
     if (found === undefined) return;
     const at = found.streams.indexOf(stream);
     if (at >= 0) found.streams.splice(at, 1);
-    // An agent that the document no longer names leaves nothing behind.
+    // Forget an agent that is no longer configured.
     if (found.streams.length === 0 && this.options.siteOf(agent) === null) this.known.delete(agent);
   }
 
-  /** Hands on a report that is news. */
+  /** Passes a report on if it is new. */
   onReport(report: AgentReport): void {
     const found = this.known.get(report.agent);
     if (found === undefined || (found.incarnation === report.incarnation && report.seq <= found.seq)) return;
@@ -175,10 +175,10 @@ class InboundAgentStream {
   private hello: AgentHello | null = null;
   private frames = 0;
   private heardAtMs = 0;
-  /** The newest reply that the stream did not take yet. */
+  /** The newest reply that is waiting for room in the stream. */
   private waiting: AgentReply | null = null;
   private ended = false;
-  /** Since when all that came was late; null: the last report was not. */
+  /** Since when every report has been late; null: the last one was on time. */
   private staleSinceMs: number | null = null;
 
   constructor(inbound: AgentInbound, stream: ByteStream) {
@@ -210,7 +210,7 @@ class InboundAgentStream {
     });
   }
 
-  /** Sends a reply, or keeps it until the stream takes more. */
+  /** Sends a reply, or keeps it until the stream has room. */
   reply(reply: AgentReply): void {
     if (this.ended) return;
     if (this.stream.isFull) this.waiting = reply;
@@ -281,7 +281,7 @@ class InboundAgentStream {
     this.inbound.onReport(report);
   }
 
-  /** An agent whose machine was paused is late for good by the clock that it began with: it has to begin anew. */
+  /** After its machine was paused, an agent stays late relative to the stream's clock offset, so it must reconnect. */
   private onStale(latenessMs: number, nowMs: number): void {
     this.staleSinceMs ??= nowMs;
     const sinceMs = nowMs - this.staleSinceMs;

@@ -1,10 +1,10 @@
 /**
- * How an agent speaks with the witnesses: it sends reports to every one of them and takes replies from any.
+ * The agent's transport: it sends reports to every witness and accepts replies from any.
  *
- * Each witness has connections of its own (connection-pool.ts), which are replaced when they fail. Each report says
- * everything, so only the newest is kept: it goes over every connection that takes it, and waits only while none does.
- * Promised: `onReply` gets only checked replies, for this incarnation of this agent; and when the network works again,
- * reports arrive again within about a second.
+ * Each witness has its own connections (connection-pool.ts), which are replaced when they fail. Each report is
+ * complete, so only the newest is kept: it goes over every connection that has room, and waits only while none has.
+ * Guarantees: `onReply` gets only validated replies for this incarnation of this agent, and reports flow again within
+ * about a second after the network recovers.
  */
 import { performance } from "node:perf_hooks";
 import type { WitnessId } from "../../core/base/ids.js";
@@ -38,48 +38,48 @@ export interface AgentTransportOptions {
   /** Random number of this incarnation, from 0 to 2^53 - 1. */
   readonly incarnation: number;
   readonly witnesses: readonly PeerAddress[];
-  /** Called for each reply, copies too. Never while `send` or `openAgentTransport` runs. */
+  /** Called for each reply, including duplicates. Never called during `send` or `openAgentTransport`. */
   readonly onReply: (reply: AgentReply, from: WitnessId) => void;
   /** Carries out an order for a balancer, and never rejects. Absent: orders get no answer. */
   readonly onOrder?: (order: BalancerOrder) => Promise<BalancerAnswer>;
-  /** A witness that was out of reach answers again: what its side knew of the network may be out of date. */
+  /** An unreachable witness is responding again, so its side's view of the network may be out of date. */
   readonly onBack?: (from: WitnessId) => void;
   readonly log: TransportLog;
   /** Monotonic clock. Unit: ms. */
   readonly nowMs?: () => number;
   /** Absent: plain TCP. */
   readonly tls?: TlsEndpoint;
-  /** Absent: what witnesses say about requiring TLS is not kept. */
+  /** Absent: the witnesses' TLS requirements are not remembered. */
   readonly pins?: TlsPins;
 }
 
-/** What the agent knows of its way to one witness. */
+/** The state of the agent's link to one witness. */
 export interface WitnessContact {
   readonly witness: WitnessId;
   readonly isUp: boolean;
   readonly rttMs: number | null;
-  /** Since the last acknowledgement, and since the last reply of a leader that came this way; null: never. */
+  /** Time since the last acknowledgement, and since the last leader reply over this link; null: never. */
   readonly heardAgeMs: number | null;
   readonly replyAgeMs: number | null;
-  /** How the last connection ended, in words; null: none has, since it works. */
+  /** Why the last connection ended; null: none has ended since the link came up. */
   readonly trouble: string | null;
 }
 
 export interface AgentTransport {
-  /** To every witness; returns at once, promises nothing. */
+  /** Sends to every witness. Returns at once, and does not guarantee delivery. */
   send(report: AgentReport): void;
   contacts(): readonly WitnessContact[];
-  /** Resolves when every witness that can be reached has the newest report, or after so long. */
+  /** Resolves when every reachable witness has the newest report, or after `limitMs`. */
   settle(limitMs: number): Promise<void>;
   close(): void;
 }
 
-/** The beat from which the durations follow: a stalled connection is replaced after 400 ms, a dial gets 500 ms. */
+/** The heartbeat that timings derive from: a stalled connection is replaced after 400 ms, and a dial gets 500 ms. */
 const BEAT_MS = 100;
-/** How often a stopping agent looks whether its last word has arrived. */
+/** How often a stopping agent checks whether its final report has arrived. */
 const SETTLE_MS = 5;
 
-/** Begins to dial. Throws `TransportError` when an address cannot be used. */
+/** Starts dialling. Throws `TransportError` if an address is invalid. */
 export function openAgentTransport(options: AgentTransportOptions): AgentTransport {
   const nowMs = options.nowMs ?? (() => performance.now());
   const { lookup } = new CachedLookup(PEER_NAMES);
@@ -117,18 +117,18 @@ interface LinkOptions extends AgentTransportOptions {
   readonly lookup: ConnectionOptions["lookup"];
 }
 
-/** Everything between the agent and one witness. */
+/** The link between the agent and one witness. */
 class WitnessLink {
   private readonly witness: WitnessId;
   private readonly options: LinkOptions;
   private readonly pool: ConnectionPool;
   private readonly openedMs: number;
-  /** The newest report, while no connection takes it. */
+  /** The newest report, while no connection has room for it. */
   private waiting: Buffer | null = null;
   private lastAckMs: number | null = null;
   private lastReplyMs: number | null = null;
   private trouble: string | null = null;
-  /** Null before either was told. */
+  /** Null until the first state change is logged. */
   private wasUp: boolean | null = null;
   private closed = false;
 
@@ -196,7 +196,7 @@ class WitnessLink {
     this.pool.close("the agent stops");
   }
 
-  /** One connection has nothing unacknowledged, or the witness is out of reach. */
+  /** True if one connection has nothing unacknowledged, or the witness is unreachable. */
   isSettled(nowMs: number): boolean {
     if (!this.isUp(nowMs)) return true;
     return this.waiting === null && this.pool.connections().some((one) => one.unacknowledged().length === 0);
@@ -216,13 +216,13 @@ class WitnessLink {
     const { agent, incarnation, nowMs, onReply } = this.options;
     if (reply.agent !== agent || reply.incarnation !== incarnation) return;
     this.lastReplyMs = nowMs();
-    // Not from within the reading of the socket: whoever hears it may end the connection.
+    // Deferred until after the socket read, because the callback may close the connection.
     queueMicrotask(() => {
       if (!this.closed) onReply(reply, this.witness);
     });
   }
 
-  /** An answer that no connection takes is dropped: the witness asks again. */
+  /** A response that no connection has room for is dropped; the witness resends the order. */
   private async onOrder({ id, ...order }: Numbered<BalancerOrder>): Promise<void> {
     const answer = await this.options.onOrder?.(order);
     if (answer === undefined || this.closed) return;
@@ -255,7 +255,7 @@ class WitnessLink {
     return this.lastAckMs !== null && nowMs - this.lastAckMs <= transportTiming(BEAT_MS).silentMs;
   }
 
-  /** One line when the witness is silent for long, also when it was never heard, and one when it is back. */
+  /** Logs one line when the witness has long been silent, even if it never responded, and one when it returns. */
   private tellChange(nowMs: number): void {
     const isUp = this.isUp(nowMs);
     const silentMs = Math.round(nowMs - (this.lastAckMs ?? this.openedMs));

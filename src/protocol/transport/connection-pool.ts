@@ -1,9 +1,9 @@
 /**
- * The connections to one other side, kept going while its addresses come and go.
+ * The connections to one peer, maintained as its addresses change.
  *
- * One connection is not enough on a bad line: TCP's own back-off silences it for seconds. One address gets two
- * connections; with several addresses each gets one, and one more goes wherever it works best, so that two are up
- * while any address works at all. What travels on them is the owner's.
+ * One connection is not enough on a lossy link, because TCP's backoff can silence it for seconds. Each address gets one
+ * connection, and an extra one goes to whichever address works best, so two are up as long as any address works. The
+ * owner decides what is sent over them.
  */
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import { GONE, type Path, Slot, type SlotHost } from "./connection-slot.js";
@@ -18,11 +18,11 @@ export interface ConnectionPoolOptions {
   readonly secure: ConnectionOptions["secure"];
   readonly timing: TransportTiming;
   readonly nowMs: () => number;
-  /** The frame that a quiet connection writes, so that its death is noticed. */
+  /** The frame that an idle connection sends, so that its failure is detected. */
   readonly ping: (nowMs: number) => Buffer;
   readonly onAck: () => void;
   readonly onWritable: () => void;
-  /** A connection ended, of whatever cause. */
+  /** A connection ended, for any reason. */
   readonly onLost: (connection: Connection, path: Path, end: ConnectionEnd) => void;
 }
 
@@ -32,7 +32,7 @@ export class ConnectionPool {
   private readonly options: ConnectionPoolOptions;
   /** One for each path. */
   private readonly slots: { readonly path: Path; readonly slot: Slot }[] = [];
-  /** The one more, which goes wherever it works best. */
+  /** The extra connection, which goes to whichever address works best. */
   private readonly extra: Slot;
   private lastDialMs = Number.NEGATIVE_INFINITY;
 
@@ -45,7 +45,7 @@ export class ConnectionPool {
     this.updateAddresses(addresses);
   }
 
-  /** Connections to addresses that are gone end, new addresses are dialled, all else goes on. */
+  /** Closes connections to removed addresses, dials new addresses, and keeps the rest. */
   updateAddresses(addresses: readonly HostPort[]): void {
     const wanted = new Map(addresses.map((address) => [formatHostPort(address), address]));
     for (const gone of this.slots.filter(({ path }) => !wanted.has(formatHostPort(path.address)))) {
@@ -66,7 +66,7 @@ export class ConnectionPool {
     }
   }
 
-  /** Replaces what stalls, dials what is missing, pings what is quiet. */
+  /** Replaces stalled connections, dials missing ones and pings idle ones. */
   sweep(nowMs: number): void {
     for (const slot of this.allSlots()) slot.sweep(nowMs);
     for (const connection of this.connections()) {
@@ -75,12 +75,12 @@ export class ConnectionPool {
     }
   }
 
-  /** Those that may be written to, if they can take more. */
+  /** The connections that may be written to, if they have room. */
   connections(): Connection[] {
     return this.allSlots().flatMap((slot) => slot.connections());
   }
 
-  /** How many work, of how many there shall be. */
+  /** The number of healthy connections. */
   up(nowMs: number): number {
     return this.allSlots().filter((slot) => slot.isHealthy(nowMs)).length;
   }
@@ -96,7 +96,7 @@ export class ConnectionPool {
     return { rttMs: best?.rttMs ?? null, lossEstimate: best?.lossEstimate ?? 0 };
   }
 
-  /** For good: every connection ends. */
+  /** Closes every connection permanently. */
   close(reason: string): void {
     for (const slot of this.allSlots()) slot.close(reason);
   }
@@ -135,7 +135,7 @@ export class ConnectionPool {
     };
   }
 
-  /** Where the roaming connection goes: where it works best, else round. */
+  /** The path for the extra connection: the best working one, or else round-robin. */
   private pickPath(failures: number): Path | null {
     const nowMs = this.options.nowMs();
     const working = this.slots

@@ -1,11 +1,11 @@
 /**
- * A place for one connection to one peer: it keeps one going, for ever.
+ * A slot that keeps one connection to one peer alive indefinitely.
  *
- * A stalled connection is not cut at once: TCP may wake it, and until a successor works it costs nothing to
- * listen. So a slot has an active connection and, while that one is stalled or missing, a candidate that is
- * being dialled; the first that brings an acknowledgement stays. A dial that has not by its deadline is
- * dropped and another one starts: the kernel repeats a lost SYN after one second, then two, four, eight,
- * which is how a healed link stays silent for half a minute.
+ * A stalled connection is not closed at once: TCP may recover, and listening costs nothing until a successor works. So
+ * a slot has an active connection and, while that is stalled or missing, a candidate being dialled. The first to
+ * receive an acknowledgement stays. A dial that misses its deadline is dropped and restarted, because the kernel
+ * retransmits a lost SYN after one, two, four and eight seconds, which can keep a recovered link silent for half a
+ * minute.
  */
 import type { HostPort } from "../../io/net/host-port.js";
 import type { Connection, ConnectionEnd } from "./grpc/connection.js";
@@ -13,25 +13,25 @@ import type { RoundTrips } from "./statistics.js";
 import { clamp } from "./statistics.js";
 import type { TransportTiming } from "./timing.js";
 
-/** One address of a peer, and what is known of the way there. */
+/** One address of a peer, with its round-trip statistics. */
 export interface Path {
   readonly address: HostPort;
   readonly roundTrips: RoundTrips;
 }
 
-/** What a slot asks of its peer link. */
+/** What a slot needs from its peer link. */
 export interface SlotHost {
   readonly timing: TransportTiming;
-  /** The path to try after so many dials in a row have failed; null: the peer has no address at all. */
+  /** The path to try after `failures` consecutive failed dials; null: the peer has no address. */
   pickPath(failures: number): Path | null;
   /** False while another slot of the same peer has only just dialled. */
   mayDial(nowMs: number): boolean;
   open(path: Path, onAck: () => void, onClosed: (end: ConnectionEnd) => void): Connection;
-  /** A connection ended, of whatever cause. */
+  /** A connection ended, for any reason. */
   onLost(connection: Connection, path: Path, end: ConnectionEnd): void;
 }
 
-/** Why a connection ends whose address the peer has no longer. */
+/** The reason for closing a connection whose address the peer no longer has. */
 export const GONE = "the peer has this address no longer";
 
 interface Line {
@@ -46,11 +46,11 @@ export class Slot {
   private candidate: Line | null = null;
   /** How long a stage of the candidate's dial may take. Unit: ms. */
   private candidateMs = 0;
-  /** Dials in a row that brought no acknowledgement. */
+  /** Consecutive dials that got no acknowledgement. */
   private failures = 0;
   private notBeforeMs = 0;
 
-  /** `patient`: every fourth failing dial of this slot waits long, for a path slower than anybody expected. */
+  /** `patient`: every fourth failing dial of this slot gets a long timeout, in case the path is unexpectedly slow. */
   constructor(host: SlotHost, patient: boolean) {
     this.host = host;
     this.patient = patient;
@@ -66,11 +66,11 @@ export class Slot {
     return this.active !== null && this.waitedMs(this.active, nowMs) <= this.stallMs(this.active.path);
   }
 
-  /** Looks after the connections. */
+  /** Checks the connections, and replaces them as needed. */
   sweep(nowMs: number): void {
     this.active?.connection.checkPeer();
     if (this.isHealthy(nowMs) && this.active?.connection.isOutdated !== true) {
-      // The stalled one woke up first: the dial is not needed any more.
+      // The stalled connection recovered first, so the dial is no longer needed.
       this.candidate?.connection.close("not needed any more", "spared");
       this.failures = 0;
       return;
@@ -88,7 +88,7 @@ export class Slot {
     if (this.candidate === null && nowMs >= this.notBeforeMs && this.host.mayDial(nowMs)) this.dial();
   }
 
-  /** The peer has that address no longer: what goes there ends, and the next dial need not wait. */
+  /** The peer no longer has that address: closes connections to it, and allows the next dial at once. */
   leave(path: Path): void {
     for (const line of [this.candidate, this.active])
       if (line?.path === path) line.connection.close(GONE, "spared");
@@ -96,7 +96,7 @@ export class Slot {
     this.notBeforeMs = 0;
   }
 
-  /** For good. */
+  /** Closes the slot permanently. */
   close(reason: string): void {
     this.notBeforeMs = Number.POSITIVE_INFINITY;
     this.candidate?.connection.close(reason, "spared");
@@ -138,7 +138,7 @@ export class Slot {
       this.failures += 1;
       const { redialMinMs, redialMaxMs, refusedRedialMs } = this.host.timing;
       const pauseMs = clamp(redialMinMs * 2 ** Math.min(this.failures - 1, 10), redialMinMs, redialMaxMs);
-      // Counted from the dial: one that took its whole deadline is followed at once.
+      // Measured from the start of the dial, so one that used its whole deadline is retried at once.
       this.notBeforeMs = line.connection.dialledAtMs + pauseMs;
       const isRefused = end.kind === "refused" || end.kind === "distrusted";
       // With other credentials the next dial may succeed at once.

@@ -1,8 +1,8 @@
 /**
- * What can go wrong with the transport as a whole, and why one witness refuses another.
+ * Transport errors, and the reasons why one witness refuses another.
  *
- * A connection that breaks is no error here: it is replaced and counted. Only what a person has to mend comes
- * out as `TransportError`, when the transport is opened.
+ * A broken connection is not an error here: it is replaced and counted. Only problems that an operator must fix are
+ * thrown as `TransportError`, when the transport is opened.
  */
 
 export type TransportErrorCode =
@@ -12,7 +12,7 @@ export type TransportErrorCode =
   /** No interface of this machine has the address, or the name has none. */
   | "TRANSPORT_ADDRESS_UNAVAILABLE"
   | "TRANSPORT_LISTEN_FAILED"
-  /** Options contradict each other: a peer twice, or itself as peer. */
+  /** The options conflict: a peer is listed twice, or this witness is its own peer. */
   | "TRANSPORT_OPTIONS_INVALID";
 
 /** A failure that keeps the transport from opening. The message names the field, the value and the remedy. */
@@ -29,7 +29,7 @@ export class TransportError extends Error {
   }
 }
 
-/** What the operating system said about `listen`, as ours. */
+/** Converts the operating system's `listen` error. */
 export function listenError(address: string, error: unknown): TransportError {
   const code = (error as NodeJS.ErrnoException).code;
   switch (code) {
@@ -57,7 +57,9 @@ export function listenError(address: string, error: unknown): TransportError {
   }
 }
 
-/** Why a stream or a message was refused. Stable: it opens the text of the gRPC status and names the counter. */
+/**
+ * Why a stream or message was refused. The keys are stable: they start the gRPC status message and name the counter.
+ */
 export const REFUSAL_REASONS = {
   foreign_cluster: "the other side belongs to another cluster; check `cluster` and the addresses in `peer`",
   wrong_witness:
@@ -82,13 +84,13 @@ export const REFUSAL_REASONS = {
 
 export type RefusalReason = keyof typeof REFUSAL_REASONS;
 
-/** The reason that opens the text of a gRPC status, or null if it is none of ours. */
+/** The reason at the start of a gRPC status message, or null if it is not one of ours. */
 export function refusalReason(details: string): RefusalReason | null {
   const word = /^([a-z_]+):/.exec(details)?.[1];
   return word !== undefined && Object.hasOwn(REFUSAL_REASONS, word) ? (word as RefusalReason) : null;
 }
 
-/** Why a snapshot did not reach a peer. Stable: it stands in the log. */
+/** Why a snapshot did not reach a peer. The keys are stable, because they appear in the log. */
 export const SNAPSHOT_FAILURES = {
   snapshot_checksum: "a snapshot was damaged in transit; it is sent again",
   snapshot_too_large: "a snapshot is larger than the receiver accepts",

@@ -1,22 +1,22 @@
 /**
  * Counts the fields of a frame before protobuf unpacks it.
  *
- * An empty nested message costs two bytes on the wire and a hundred times that as an object, so a frame of
- * the allowed size could still take a gigabyte. This walks the tags of a message and of every message in it (wire
- * format: protobuf.dev, "Encoding") without building anything. It judges only quantity; what the values mean is the
- * decoder's business. But it has to read as the decoder does, which takes each field for what the proto file says,
- * whatever its tag says: bytes in which the two differ, or that end too soon, are refused here.
+ * An empty nested message costs two bytes on the wire and a hundred times that as an object, so a frame of the allowed
+ * size could still take a gigabyte. This walks the tags of a message and all nested messages (wire format:
+ * protobuf.dev, "Encoding") without building anything. It checks only quantity, and leaves the values to the decoder.
+ * But it must parse exactly like the decoder, which reads each field as the type in the proto file regardless of its
+ * tag. Input in which the two types differ, or that is truncated, is therefore refused here.
  */
 import { FRAME_FIELDS_MAX } from "../../io/limits/tcp-ports.js";
 import { FRAME, messageType, type WireType } from "./wire/types.js";
 
-/** How a field stands on the wire. */
+/** A field's wire encoding. */
 interface Field {
-  /** 0: a varint, 1: eight bytes, 2: behind its length, 5: four bytes. */
+  /** 0: a varint, 1: eight bytes, 2: length-delimited, 5: four bytes. */
   readonly wire: number;
   /** A varint of which the decoder reads five bytes, or ten. */
   readonly isShort: boolean;
-  /** Numbers one after the other, each of which becomes a value. */
+  /** A packed list of numbers, each of which becomes a value. */
   readonly isPacked: boolean;
   /** The fields of a nested message, by number; null for everything else. */
   readonly inner: Shape | null;
@@ -24,7 +24,7 @@ interface Field {
 
 type Shape = readonly (Field | undefined)[];
 
-/** What proto-loader tells of a message (google/protobuf/descriptor.proto). */
+/** proto-loader's description of a message (google/protobuf/descriptor.proto). */
 interface Descriptor {
   readonly field: readonly {
     readonly number: number;
@@ -63,11 +63,9 @@ function shapeOf(type: WireType): Shape {
   return shape;
 }
 
-/**
- * True when the message has more than `FRAME_FIELDS_MAX` fields, at all depths together, or none that can be counted.
- */
+/** True if the message has more than `FRAME_FIELDS_MAX` fields, including nested ones, or cannot be counted. */
 export function hasTooManyFields(bytes: Uint8Array, type: WireType = FRAME): boolean {
-  // A field has at least two bytes, so nearly every honest frame is done here.
+  // A field takes at least two bytes, so nearly every legitimate frame skips the walk.
   return bytes.length > 2 * FRAME_FIELDS_MAX && !new Walk(bytes).isWithin(shapeOf(type), bytes.length);
 }
 
@@ -107,12 +105,12 @@ class Walk {
     return this.at === end && this.fieldsLeft >= 0;
   }
 
-  /** The next number; -1 when it has more than `most` bytes. Those of tags and lengths have five. */
+  /** The next varint; -1 if it is longer than `most` bytes. Tags and lengths take at most five. */
   private varint(most = 5): number {
     let value = 0;
     let unit = 1;
     for (let count = 0; count < most; count++) {
-      // Beyond the end there are zeros; the caller sees that it has come too far.
+      // Reading past the end yields zeros; the caller detects the overrun.
       const byte = this.bytes[this.at++] ?? 0;
       value += (byte & 0x7f) * unit;
       if (byte < 0x80) return value;

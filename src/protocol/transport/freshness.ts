@@ -1,17 +1,17 @@
 /**
- * Which arrived frames are news: neither seen before nor too old.
+ * Detects duplicate and stale frames.
  *
- * The same frame travels over several connections, and a connection that hung delivers all that it held at once when it
- * recovers. Raft tolerates both; but a view or a heartbeat from before the outage says nothing about now.
+ * The same frame travels over several connections, and a stalled connection delivers its whole backlog when it
+ * recovers. Raft tolerates both, but a view or heartbeat from before the outage says nothing about the present.
  *
- * Lateness without a common clock: `received - sent` is an unknown offset plus the time on the way. The least
- * of it seen on a connection, let rise by the drift that two honest clocks may have, stands for the offset;
- * what a frame has beyond it, it spent waiting. A clock that jumps (a suspended virtual machine) would make
- * everything late: the receiver then ends the stream, and the next one starts with an offset of its own.
+ * Lateness is measured without a shared clock. `received - sent` is an unknown offset plus the transit time. Its
+ * minimum on a connection, allowed to rise by the drift between two healthy clocks, serves as the offset; any excess is
+ * time that the frame spent waiting. A clock jump (a suspended virtual machine) would make every frame late. The
+ * receiver then ends the stream, and the next stream starts with a new offset.
  */
 
 const WINDOW = 4096;
-/** How much faster one clock may run than the other, generously. */
+/** A generous bound on how much faster one clock may run than the other. */
 const DRIFT = 0.02;
 
 /** Remembers the last `WINDOW` sequence numbers of one sender incarnation. */
@@ -24,7 +24,7 @@ export class SeenWindow {
     return seq <= this.highest - WINDOW || this.ring[seq % WINDOW] === seq;
   }
 
-  /** True the first time that `seq` (from 1) is given; false for repeats and for what fell out of the window. */
+  /** True the first time `seq` (from 1) is seen; false for duplicates and for numbers older than the window. */
   admit(seq: number): boolean {
     if (this.knows(seq)) return false;
     this.ring[seq % WINDOW] = seq;
@@ -38,7 +38,7 @@ export class LatenessGauge {
   private floorMs = Number.POSITIVE_INFINITY;
   private floorAtMs = 0;
 
-  /** How much later than the quickest one a frame came. Both times in ms, each on its own side's monotonic clock. */
+  /** A frame's delay beyond that of the fastest one. Both times are in ms, each on its own side's monotonic clock. */
   latenessMs(sentMs: number, receivedMs: number): number {
     const delayMs = receivedMs - sentMs;
     const risenMs = this.floorMs + DRIFT * (receivedMs - this.floorAtMs);

@@ -1,12 +1,12 @@
 /**
- * What comes in: streams of peers, judged frame by frame before anything reaches the core.
+ * Inbound peer streams, validated frame by frame before anything reaches the core.
  *
- * A stream opens with a hello; a wrong one ends it with FAILED_PRECONDITION and a text that opens with a
- * stable reason. After that each frame is decoded, range-checked, looked up among those already seen, checked
- * and for lateness. A frame that fails alone is counted and skipped, because a newer version may send what
- * this one does not know; bytes that are no frame at all end the stream. Each stream acknowledges by count,
- * which is how the sender knows that it moves. Who a witness is to Raft is not known here: the core checks
- * that a message speaks for its sender. Invariant: a message is handed over only while its sender is a peer.
+ * A stream opens with a hello. An invalid one ends it with FAILED_PRECONDITION and a message that starts with a stable
+ * reason. Each later frame is decoded, range-checked, deduplicated and checked for lateness. A single invalid frame is
+ * counted and skipped, because a newer release may send things that this one does not know; bytes that are not a frame
+ * at all end the stream. Each stream acknowledges by count, which tells the sender that it is making progress. Raft
+ * node IDs are not known here: the core checks that a message matches its sender. Invariant: a message is delivered
+ * only while its sender is a peer.
  */
 import type { WitnessId } from "../../core/base/ids.js";
 import type { TlsRefusal } from "../../io/tls/certificate-policy.js";
@@ -26,9 +26,9 @@ import {
   peekFrame,
 } from "./wire/frame.js";
 
-/** What was counted on the way in from one peer. Growing only. */
+/** Monotonic counters of the traffic from one peer. */
 export interface ReceivedCounters {
-  /** Messages handed on; chunks of snapshots are not counted. */
+  /** Messages delivered, excluding snapshot chunks. */
   messages: number;
   duplicates: number;
   stale: number;
@@ -45,16 +45,16 @@ export interface InboundOptions {
   readonly nowMs: () => number;
   readonly quiet: RateLimitedLog;
   readonly onArrival: (origin: Origin, body: ArrivedBody, seq: number) => void;
-  /** Why the connection with that remote address may not speak for `name` (`KIND/NAME`); null: it may. */
+  /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
   readonly authorize: (remote: string, name: string) => TlsRefusal | null;
-  /** The TCP connection with that remote address carries a peer, and has just brought a frame. */
+  /** The TCP connection from that address belongs to a peer, and has just delivered a frame. */
   readonly onAlive: (remote: string) => void;
 }
 
-/** What is handed on: all but what is for the stream itself. */
+/** The frames that are delivered: all except those that manage the stream. */
 export type ArrivedBody = Exclude<FrameBody, { kind: "hello" | "ping" }>;
 
-/** Sequence windows are kept for so many lives of a peer: the present one, and stragglers of the last. */
+/** Incarnations per peer for which sequence windows are kept: the current one, and stragglers from earlier ones. */
 const LIVES = 4;
 
 /** What is known of one peer as a sender. */
@@ -99,7 +99,7 @@ export class Inbound {
     return this.known;
   }
 
-  /** Streams of those that are peers no longer end; what is known of the others stays. */
+  /** Ends the streams of removed peers, and keeps the state of the others. */
   updatePeers(peers: readonly WitnessId[]): void {
     for (const id of peers) if (!this.known.has(id)) this.known.set(id, new Sender(id));
     for (const { id, streams } of [...this.known.values()]) {
@@ -109,7 +109,7 @@ export class Inbound {
     }
   }
 
-  /** Takes a new stream in hand until it ends. */
+  /** Serves a new stream until it ends. */
   accept(stream: ByteStream): void {
     new InboundStream(this, stream).start();
   }
@@ -205,7 +205,7 @@ class InboundStream {
     this.acknowledge();
   }
 
-  /** True for the copy of a frame that came before: half of all frames on a quiet line, and not worth decoding. */
+  /** True for a duplicate frame. These are half of all frames on an idle link, and not worth decoding. */
   private isCopy(sender: Sender, bytes: Buffer): boolean {
     const head = peekFrame(bytes);
     if (head === null || head.seq === 0 || this.window?.knows(head.seq) !== true) return false;
@@ -235,7 +235,7 @@ class InboundStream {
     verdict.lastHeardMs = this.lastFrameMs;
     this.gauge.latenessMs(frame.sentMs, this.lastFrameMs);
     onAlive(this.remote);
-    // The newest are the ones that the peer believes in; the oldest hang on a connection that it gave up.
+    // Keep the newest, which the peer is using; the oldest belong to connections that it has abandoned.
     while (verdict.streams.length > streamsPerPeer) {
       verdict.streams[0]?.refuse(
         "too_many_streams",
@@ -250,7 +250,7 @@ class InboundStream {
     const { body, seq } = frame;
     if (body.kind === "hello") this.skip("malformed", "a second hello");
     if (body.kind === "hello" || body.kind === "ping" || this.origin === null) return;
-    // A chunk is as good late as in time, and knows its place by itself.
+    // A late chunk is still useful, and carries its own offset.
     if (body.kind === "chunk") return this.inbound.options.onArrival(this.origin, body, seq);
     if (this.window?.admit(seq) !== true) {
       sender.received.duplicates += 1;
@@ -288,7 +288,7 @@ class InboundStream {
     counters[reason] = (counters[reason] ?? 0) + 1;
   }
 
-  /** Acknowledges now, or a little later when it has only just done so. */
+  /** Acknowledges now, or after a short delay if the last acknowledgement was very recent. */
   private acknowledge(): void {
     const { nowMs, ackMs } = this.inbound.options;
     if (this.ended || this.ackTimer !== null) return;
@@ -301,7 +301,7 @@ class InboundStream {
     this.ackTimer = null;
     if (this.ended) return;
     this.lastAckMs = this.inbound.options.nowMs();
-    // When the peer does not read, counts are cumulative: skip this one, the next says the same and more.
+    // Counts are cumulative, so skip this acknowledgement if the peer is not reading; the next one covers it.
     if (this.stream.isFull) return;
     const heldMs = Math.max(0, this.lastAckMs - this.lastFrameMs);
     this.stream.write(encodeAck({ frames: this.frames, heldMs }));

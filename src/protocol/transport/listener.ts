@@ -1,8 +1,9 @@
 /**
- * The peer port: its front (io/listener/listener.ts) lets connections in, a gRPC server (grpc/server.ts) speaks with them.
+ * The peer port: io/listener/listener.ts admits connections, and a gRPC server (grpc/server.ts) serves them.
  *
- * A connection counts from the first hello that is taken. Invariants: whoever says none is let go after `helloMs`; a
- * peer's connection that brings nothing for `idleMs` is closed, and so is one whose certificate no longer counts.
+ * A connection is identified once a hello on it is accepted. Invariants: a connection that sends no hello is closed
+ * after `helloMs`; a peer's connection is closed when it has been idle for `idleMs`, or its certificate is no longer
+ * accepted.
  */
 import { isIP, type LookupFunction, type Socket } from "node:net";
 import { PEER_CONNECTIONS_MAX } from "../../io/limits/tcp-ports.js";
@@ -19,9 +20,9 @@ import { GrpcServer, type GrpcServerOptions, turnAway } from "./grpc/server.js";
 import type { TransportLog } from "./log.js";
 import type { TransportTiming } from "./timing.js";
 
-/** The other side opens one; a few more are let pass. */
+/** The other side opens one stream; a few more are tolerated. */
 const STREAMS_PER_CONNECTION = 4;
-/** The names of witnesses are looked up anew so often. Unit: ms. */
+/** Interval for resolving the witnesses' host names again. Unit: ms. */
 const LOOKUP_MS = 10_000;
 
 /** A witness or an agent that is connected. */
@@ -34,9 +35,9 @@ export interface ConnectedMachine {
 interface Incoming {
   readonly socket: Socket;
   readonly proof: Proof;
-  /** The `KIND/NAME` that it may speak for; null before its hello. */
+  /** The `KIND/NAME` that it may act as; null before its hello. */
   name: string | null;
-  /** Null until a hello that is taken came over it. */
+  /** Null until a hello on it is accepted. */
   lastFrameMs: number | null;
 }
 
@@ -46,10 +47,10 @@ export interface ListenerOptions {
   readonly frameBytes: number;
   readonly timing: TransportTiming;
   readonly nowMs: () => number;
-  /** By path: who takes the streams of that gRPC method. */
+  /** The stream handler of each gRPC method, by path. */
   readonly methods: GrpcServerOptions["methods"];
   readonly log: TransportLog;
-  /** For the names of witnesses. */
+  /** Resolves the witnesses' host names. */
   readonly lookup: LookupFunction;
 }
 
@@ -58,7 +59,7 @@ export class Listener {
   private readonly front: Front;
   private readonly incoming = new Map<string, Incoming>();
   private readonly listening: number[] = [];
-  /** By host of a witness: the addresses that it had last. */
+  /** The last resolved addresses of each witness host. */
   private hosts: Map<string, readonly string[]> = new Map();
   private lookedUpMs = Number.NEGATIVE_INFINITY;
 
@@ -121,7 +122,7 @@ export class Listener {
     incoming.lastFrameMs = this.options.nowMs();
   }
 
-  /** Why the connection from that remote address may not speak for `name` (`KIND/NAME`); null: it may. */
+  /** Why the connection from that address may not act as `name` (`KIND/NAME`); null: it may. */
   authorize(remote: string, name: string): TlsRefusal | null {
     const incoming = this.incoming.get(remote);
     const refusal = this.refusalOf(incoming?.proof ?? { kind: "anonymous" }, name);
@@ -136,7 +137,7 @@ export class Listener {
     );
   }
 
-  /** Closes what went silent or was revoked, and looks where the witnesses are. */
+  /** Closes idle and revoked connections, and refreshes the witnesses' addresses. */
   sweep(nowMs: number): void {
     const { idleMs } = this.options.timing;
     for (const { socket, proof, name, lastFrameMs } of this.incoming.values()) {
@@ -147,7 +148,7 @@ export class Listener {
     if (nowMs - this.lookedUpMs > LOOKUP_MS) this.lookUp(nowMs);
   }
 
-  /** Where the other witnesses are from now on: no flood from elsewhere delays what comes from there. */
+  /** Sets the other witnesses' addresses, so that a flood from elsewhere cannot delay their connections. */
   updateWitnesses(addresses: readonly HostPort[]): void {
     this.hosts = new Map(addresses.map(({ host }) => [host, this.hosts.get(host) ?? []]));
     this.lookUp(this.options.nowMs());
@@ -162,7 +163,7 @@ export class Listener {
     return tls === undefined ? null : refusalOfMachine(tls, proof, name);
   }
 
-  /** Gives the words for the other side. */
+  /** Returns the message for the other side. */
   private logRefusal(socket: Socket, { reason, what }: TlsRefusal): string {
     const why = `${what}; ${REFUSAL_REASONS[reason]}`;
     this.front.refusals.tell(socket.remoteAddress ?? "", reason, reason, why);

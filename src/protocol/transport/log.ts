@@ -12,7 +12,7 @@ export interface TransportLog {
 
 const QUIET_MS = 60_000;
 
-/** Lets one line of each key through in a minute. Bounded: keys are reasons and peers, never what a stranger sent. */
+/** Logs each key at most once a minute. Memory is bounded: keys are reasons and peers, never unauthenticated input. */
 export class RateLimitedLog {
   private readonly log: TransportLog;
   private readonly nowMs: () => number;
@@ -23,7 +23,7 @@ export class RateLimitedLog {
     this.nowMs = nowMs;
   }
 
-  /** Warns unless `key` was said within the last minute; the next line then tells how many were held back. */
+  /** Warns unless `key` was logged within the last minute; the next line reports how many were suppressed. */
   warn(key: string, fields: object, message: string): void {
     const nowMs = this.nowMs();
     const before = this.last.get(key);

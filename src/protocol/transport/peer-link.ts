@@ -1,11 +1,11 @@
 /**
- * Everything that is sent to one peer: its queue, and which of its connections (connection-pool.ts) carries what.
+ * Outbound traffic to one peer: its queue, and which of its connections (connection-pool.ts) carries what.
  *
- * - Rare messages that matter (votes, views, forwarded writes) go over all connections, and so does every small message
- *   while packets are lost. The receiver knows copies by their number.
- * - Otherwise heartbeats take the connections in turn, so that each one is seen to work. All else goes over one
- *   connection, because appends that overtake each other are rejected and sent again.
- * - Chunks of a snapshot are made when they can be written. They take turns with other large messages, and come after
+ * - Rare, important messages (votes, views, forwarded writes) go over all connections, as does every small message
+ *   while there is packet loss. The receiver deduplicates by sequence number.
+ * - Otherwise heartbeats alternate between the connections, so that each is known to work. Everything else uses one
+ *   connection, because reordered appends are rejected and resent.
+ * - Snapshot chunks are encoded when they can be written. They alternate with other large messages, and come after
  *   everything urgent.
  */
 import type { LogIndex, WitnessId } from "../../core/base/ids.js";
@@ -27,26 +27,26 @@ import type { TransportTiming } from "./timing.js";
 import { encodeFrame, type FrameBody } from "./wire/frame.js";
 import type { OfferMessage, SnapshotStatus } from "./wire/snapshot.js";
 
-/** A frame of at most so many bytes goes over every connection. */
+/** Maximum size of a frame that may be sent over every connection. */
 const SMALL_BYTES = 4096;
 /**
- * On a line that loses more than this, every small frame is copied. A copy masks a packet that is lost when nothing
- * follows it, for which TCP waits a fifth of a second; one late acknowledgement is enough to begin.
+ * Above this loss rate, every small frame is duplicated. A duplicate masks the loss of a packet with nothing behind it,
+ * which TCP takes a fifth of a second to retransmit. One late acknowledgement is enough to exceed it.
  */
 const LOSS_WORTH_COPIES = 0.005;
-/** A frame moves to another connection when its own has brought no acknowledgement for so long. Unit: ms. */
+/** Frames move to another connection after this long without an acknowledgement on theirs. Unit: ms. */
 const PATIENCE_MS = 150;
-/** Heartbeats that are closer than this do not take turns. Unit: ms. */
+/** Heartbeats closer together than this stay on one connection. Unit: ms. */
 const BURST_MS = 20;
 /** What a chunk leaves free on its connection, for urgent frames. Unit: bytes. */
 const CHUNK_MARGIN = 32 * 1024;
-/** What a chunk's frame has besides the data, at most. Unit: bytes. */
+/** Maximum size of a chunk's frame, excluding its data. Unit: bytes. */
 const CHUNK_OVERHEAD = 128;
 
 export interface PeerLinkOptions {
   readonly peer: WitnessId;
   readonly addresses: readonly HostPort[];
-  /** The number of the first message: numbers of one incarnation are never used twice for one peer. */
+  /** The first sequence number. An incarnation never reuses a number for the same peer. */
   readonly firstSeq: number;
   readonly hello: ConnectionOptions["hello"];
   readonly lookup: ConnectionOptions["lookup"];
@@ -61,20 +61,20 @@ export interface PeerLinkOptions {
 
 /** How snapshots are sent. */
 export interface SnapshotSending {
-  /** Data in one chunk, at most. */
+  /** Maximum data in one chunk. */
   readonly chunkBytes: number;
-  /** An offer without an answer is repeated after so long. */
+  /** Delay before an unanswered offer is repeated. */
   readonly retryMs: number;
-  /** A snapshot without progress is given up after so long. */
+  /** Time without progress after which a snapshot is abandoned. */
   readonly patienceMs: number;
   /** The number of the next transfer of this incarnation. */
   readonly nextTransfer: () => number;
   readonly onSent: (to: WitnessId, index: LogIndex, ok: boolean) => void;
 }
 
-/** What was counted on the way out. Growing only. */
+/** Monotonic counters of outbound traffic. */
 export interface SentCounters {
-  /** Messages that at least one connection took. */
+  /** Messages written to at least one connection. */
   messages: number;
   /** Messages too large for a frame. */
   tooLarge: number;
@@ -88,21 +88,21 @@ export class PeerLink {
   readonly peer: WitnessId;
   readonly queue: PeerQueue;
   readonly sent: SentCounters = { messages: 0, tooLarge: 0, replaced: 0, refused: {} };
-  /** Text of the last end of a connection that was lost or refused, for people; null while all went well. */
+  /** Why the last lost or refused connection ended, for display; null if there has been none. */
   lastTrouble: string | null = null;
   lastAckMs: number | null = null;
   private readonly options: PeerLinkOptions;
   private readonly pool: ConnectionPool;
   private bulk: Connection | null = null;
   private seq: number;
-  /** Null before either was told. */
+  /** Null until the first state change is logged. */
   private wasUp: boolean | null = null;
   private readonly openedMs: number;
   private closed = false;
-  /** The peer refuses this witness as no peer of its own; said once, until it takes it. */
+  /** An `unknown_peer` refusal has been logged, and is not logged again until the peer accepts this witness. */
   private toldUnknown = false;
   private snapshot: OutgoingSnapshot | null = null;
-  /** True when a chunk goes before the bulk that waits. */
+  /** True when a chunk goes before the queued bulk messages. */
   private chunkIsNext = false;
 
   constructor(options: PeerLinkOptions) {
@@ -132,7 +132,7 @@ export class PeerLink {
     );
   }
 
-  /** Connections to addresses that are gone end, new addresses are dialled, all else goes on. */
+  /** Closes connections to removed addresses, dials new addresses, and keeps the rest. */
   updateAddresses(addresses: readonly HostPort[]): void {
     this.pool.updateAddresses(addresses);
   }
@@ -142,7 +142,7 @@ export class PeerLink {
     return this.seq;
   }
 
-  /** Sends as soon as a connection can take it, or queues, or drops. */
+  /** Sends the message as soon as a connection has room; until then it is queued, and may be dropped. */
   send(message: PeerMessage, urgent: boolean): void {
     this.sendBody({ kind: "message", message }, urgent, urgent ? supersedingKey(message) : null);
   }
@@ -153,8 +153,8 @@ export class PeerLink {
   }
 
   /**
-   * Streams the snapshot of a MsgSnap. One that is under way goes on, unless the new one is of a later index or
-   * speaks for a later term: then it takes its place, and only its own end is reported.
+   * Streams the snapshot of a MsgSnap. A transfer in progress continues unless the new snapshot has a later index or
+   * term. In that case the new one replaces it, and only the new one's result is reported.
    */
   sendSnapshot(message: OfferMessage): void {
     const { onSent, nextTransfer, ...rest } = this.options.snapshots;
@@ -181,17 +181,17 @@ export class PeerLink {
     });
   }
 
-  /** What the peer says of a snapshot that it is sent. */
+  /** Handles the peer's status for the snapshot being sent to it. */
   onStatus(incarnation: number, seq: number, status: SnapshotStatus): void {
     this.snapshot?.onStatus(incarnation, seq, status);
   }
 
-  /** How far the snapshot is that is under way; null: none is. */
+  /** Progress of the current snapshot transfer; null: there is none. */
   get snapshotProgress(): SnapshotProgress | null {
     return this.snapshot?.progress ?? null;
   }
 
-  /** Stops a snapshot that is under way, without a word to its receiver. */
+  /** Stops the current snapshot transfer without notifying the receiver. */
   abandonSnapshot(why: string): void {
     if (this.snapshot === null) return;
     const { index } = this.snapshot.message.snapshot;
@@ -237,7 +237,7 @@ export class PeerLink {
     this.flush();
   }
 
-  /** Replaces what stalls, dials what is missing, pings what is quiet. */
+  /** Replaces stalled connections, dials missing ones and pings idle ones. */
   sweep(nowMs: number): void {
     this.pool.sweep(nowMs);
     this.snapshot?.sweep(nowMs);
@@ -245,7 +245,7 @@ export class PeerLink {
     this.tellChange(nowMs);
   }
 
-  /** How many connections work, and how many there shall be. */
+  /** The number of healthy connections. */
   connectionsUp(nowMs: number): number {
     return this.pool.up(nowMs);
   }
@@ -264,13 +264,13 @@ export class PeerLink {
     return this.pool.roundTrips();
   }
 
-  /** The peer is none any more: as `close`, and a snapshot under way has failed. */
+  /** The peer was removed: like `close`, but also fails a snapshot in progress. */
   remove(): void {
     this.snapshot?.fail("snapshot_peer_removed", "the peer was removed");
     this.close();
   }
 
-  /** For good: every connection ends, and what waits is dropped. */
+  /** Closes every connection permanently, and drops queued messages. */
   close(): void {
     this.snapshot?.abandon();
     this.closed = true;
@@ -281,14 +281,14 @@ export class PeerLink {
     while (this.flushOne("urgent"));
     for (;;) {
       const isBulkDue = this.queue.peek("bulk", this.options.nowMs()) !== undefined;
-      // Whose turn it is waits for it, though the other might be small enough to slip through: a large message
-      // needs its connection empty.
+      // Keep strictly to the turns, even if the other side's frame is small enough to slip through: a large message
+      // needs an empty connection.
       const wrote = isBulkDue && !this.chunkIsNext ? this.flushOne("bulk") : this.writeChunk(isBulkDue);
       if (!wrote) return;
     }
   }
 
-  /** Writes the next message of a lane; false when there is none or no connection takes it. */
+  /** Writes the next message of a lane; false if there is none, or no connection has room. */
   private flushOne(kind: "urgent" | "bulk"): boolean {
     const next = this.queue.peek(kind, this.options.nowMs());
     if (next === undefined || !this.write(next)) return false;
@@ -298,7 +298,7 @@ export class PeerLink {
     return true;
   }
 
-  /** Writes a chunk of the snapshot, if one is due; if none is, it is the turn of bulk. */
+  /** Writes a snapshot chunk if one is due; otherwise gives the turn to bulk messages. */
   private writeChunk(isBulkDue: boolean): boolean {
     const { snapshot } = this;
     const chunk = snapshot?.peek() ?? null;
@@ -315,7 +315,7 @@ export class PeerLink {
     return true;
   }
 
-  /** True when at least one connection took it. */
+  /** True if it was written to at least one connection. */
   private write(item: Outgoing): boolean {
     const ready = this.pool.connections().filter((connection) => connection.canTake(item.bytes.length));
     const small = item.bytes.length <= SMALL_BYTES;
@@ -331,13 +331,13 @@ export class PeerLink {
     return rttMs === null || lossEstimate > LOSS_WORTH_COPIES;
   }
 
-  /** The connection for a frame that is not copied; none: all that are ready will do. */
+  /** The connection for a frame that is not duplicated; empty: any ready connection will do. */
   private chooseOne(ready: readonly Connection[], { traffic }: Outgoing): Connection[] {
     if (traffic !== "heartbeat") return this.chooseBulk(ready);
     const nowMs = this.options.nowMs();
     const fit = ready.filter((one) => one.state === "proven" && one.waitedMs(nowMs) <= PATIENCE_MS);
     fit.sort((a, b) => a.lastWriteMs - b.lastWriteMs);
-    // What follows at once stays behind what it follows.
+    // Keep a burst on one connection, to preserve its order.
     const newest = fit.at(-1);
     return newest !== undefined && nowMs - newest.lastWriteMs < BURST_MS ? [newest] : fit.slice(0, 1);
   }
@@ -346,7 +346,7 @@ export class PeerLink {
     const nowMs = this.options.nowMs();
     const current = this.bulk;
     if (current !== null && current.state === "proven" && current.waitedMs(nowMs) <= PATIENCE_MS) {
-      // It moves; when it is only full, waiting for it keeps the order.
+      // It is making progress. If it is merely full, waiting for it preserves the order.
       return ready.includes(current) ? [current] : [];
     }
     const lastAck = (connection: Connection): number => connection.lastAckMs ?? Number.NEGATIVE_INFINITY;
@@ -377,7 +377,7 @@ export class PeerLink {
     this.options.log.debug({ peer: this.peer, address }, `connection ended: ${end.reason}`);
   }
 
-  /** A peer that knows this witness no longer, or not yet, may say so for days: that is told once. */
+  /** A peer that no longer knows this witness, or does not know it yet, may refuse it for days: log that only once. */
   private tellRefused(address: string, reason: RefusalReason | "other", details: string): void {
     if (reason === "unknown_peer" && this.toldUnknown) return;
     this.toldUnknown = reason === "unknown_peer";
@@ -390,8 +390,8 @@ export class PeerLink {
   }
 
   /**
-   * What a lost connection may have swallowed and nothing newer replaces, such as a forwarded write, goes out
-   * once more. If it had arrived after all, the receiver knows its number.
+   * Resends unacknowledged messages from a lost connection that nothing newer supersedes, such as a forwarded write. If
+   * one did arrive, the receiver drops the duplicate.
    */
   private sendAgain(connection: Connection): void {
     for (const { item } of [...connection.unacknowledged()].reverse()) {
@@ -399,7 +399,7 @@ export class PeerLink {
     }
   }
 
-  /** One line when the peer is silent for long, also when it was never heard, and one when it is back. */
+  /** Logs one line when the peer has long been silent, even if it never responded, and one when it returns. */
   private tellChange(nowMs: number): void {
     const silentMs = Math.round(nowMs - (this.lastAckMs ?? this.openedMs));
     const isSilent = silentMs > this.options.timing.silentMs;

@@ -1,17 +1,17 @@
 /**
- * What waits for a connection that can take it: two bounded lanes per peer, urgent and bulk.
+ * Messages waiting for room on a connection: two bounded lanes per peer, urgent and bulk.
  *
- * It drops rather than grows, because Raft sends again what still matters and a backlog of old news only
- * delays the new. In the urgent lane a newer message takes the place of an older one with the same key (a
- * heartbeat, an acknowledgement, a view): the key says that the newer one makes the older pointless. A full
- * lane drops its oldest. What waited longer than `staleMs` is dropped when taken.
+ * The queue drops messages rather than growing, because Raft resends what still matters and a stale backlog only delays
+ * new messages. In the urgent lane, a message supersedes an older one with the same key (a heartbeat, an
+ * acknowledgement, a view). A full lane drops its oldest message. A message that has waited longer than `staleMs` is
+ * dropped when it reaches the front.
  */
 import type { PeerMessage } from "../../core/witness/contract.js";
 import type { FrameBody } from "./wire/frame.js";
 
 /**
- * How often its like comes: a heartbeat or its answer; what replication says all the time; or a single message, behind
- * which nothing similar follows soon.
+ * How often similar messages are sent: a heartbeat or its response; steady replication traffic; or a single message
+ * with nothing similar following soon.
  */
 export type Traffic = "heartbeat" | "steady" | "single";
 
@@ -21,21 +21,21 @@ export interface Outgoing {
   readonly bytes: Buffer;
   readonly urgent: boolean;
   readonly traffic: Traffic;
-  /** Newer ones with this key replace it; null: each counts. */
+  /** A newer message with this key supersedes it; null: it is never superseded. */
   readonly key: string | null;
-  /** When it was handed over, on the monotonic clock. */
+  /** When it was queued, on the monotonic clock. */
   readonly madeMs: number;
 }
 
 export interface QueueLimits {
   readonly urgentMessages: number;
   readonly bulkMessages: number;
-  /** Of each lane. */
+  /** Per lane. */
   readonly bytes: number;
   readonly staleMs: number;
 }
 
-/** Counters, growing only. */
+/** Monotonic counters. */
 export interface QueueDrops {
   superseded: number;
   overflow: number;
@@ -74,7 +74,7 @@ export class PeerQueue {
     this.trim(lane, limit);
   }
 
-  /** Puts a message that was taken before to the front, if there is room. */
+  /** Returns a dequeued message to the front, if there is room. */
   putBack(item: Outgoing): void {
     const lane = item.urgent ? this.lanes.urgent : this.lanes.bulk;
     const limit = item.urgent ? this.limits.urgentMessages : this.limits.bulkMessages;
@@ -89,7 +89,7 @@ export class PeerQueue {
     }
   }
 
-  /** The next message of a lane without taking it, after dropping what is stale at `nowMs`. */
+  /** The next message of a lane, without removing it. First drops messages that are stale at `nowMs`. */
   peek(kind: "urgent" | "bulk", nowMs: number): Outgoing | undefined {
     const lane = this.lanes[kind];
     for (let first = lane.items[0]; first !== undefined; first = lane.items[0]) {
@@ -100,7 +100,7 @@ export class PeerQueue {
     return undefined;
   }
 
-  /** Takes what `peek` showed. */
+  /** Removes the message that `peek` returned. */
   take(kind: "urgent" | "bulk"): void {
     this.lanes[kind].remove(0);
   }
@@ -142,9 +142,8 @@ export function trafficOf(body: FrameBody): Traffic {
 }
 
 /**
- * The key under which a newer message makes an older one pointless, or null. Messages that carry a ReadIndex
- * context are kept apart from those that do not, and rejections from acknowledgements: neither says what the
- * other says.
+ * The key under which a newer message supersedes an older one, or null. Messages with a ReadIndex context get different
+ * keys from those without, and rejections from acknowledgements, because neither implies the other.
  */
 export function supersedingKey(message: PeerMessage): string | null {
   if (message.kind === "view") return `view of ${message.view.witness}`;

@@ -1,15 +1,14 @@
 /**
- * Snapshots on their way in: put together from chunks, checked, and handed over whole, once.
+ * Incoming snapshots: assembled from chunks, verified, and delivered once, complete.
  *
- * At most one a peer is being put together. It outlives connections, and it outlives the transfer that began it:
- * when the same snapshot of the same incarnation is offered again, what is here is kept and the sender is told where to
- * go on (a chunk never opens anything by itself). Chunks may come doubled and out of order: those ahead of the gap
- * wait, within bounds, those behind it are passed over. Each is decoded as it comes, so the work is spread and the
- * encoding is never here whole. How a transfer ended is remembered, so that stragglers get the same answer and
- * nothing is handed over twice.
+ * At most one snapshot per peer is being assembled. It outlives connections, and the transfer that started it: if the
+ * same incarnation offers the same snapshot again, the received data is kept and the sender is told where to resume (a
+ * chunk alone never starts a snapshot). Chunks may be duplicated or reordered: early ones wait, up to a limit, and old
+ * ones are skipped. Each is decoded on arrival, which spreads the work and avoids holding the whole encoding. The
+ * result of a transfer is remembered, so that stragglers get the same response and nothing is delivered twice.
  *
- * Bounds: `limitBytes` of encoding, `EARLY_CHUNKS` waiting chunks, `ageMs` without a chunk; a snapshot of a later
- * term puts an end to those of earlier ones, whose leaders are deposed.
+ * Limits: `limitBytes` of encoding, `EARLY_CHUNKS` waiting chunks, and `ageMs` without a chunk. A snapshot from a later
+ * term cancels those from earlier terms, whose leaders have been deposed.
  */
 import { crc32c } from "../../core/base/crc32c.js";
 import type { WitnessId } from "../../core/base/ids.js";
@@ -25,20 +24,20 @@ import type {
   SnapshotStatus,
 } from "./wire/snapshot.js";
 
-/** Who sent what arrived. */
+/** The sender of a frame. */
 export interface Origin {
   readonly from: WitnessId;
   readonly incarnation: number;
-  /** What it told of its disk. */
+  /** The disk ID that it reported. */
   readonly disk: string;
   /** The newest log version that it can read. */
   readonly logVersion: number;
 }
 
 export interface IncomingOptions {
-  /** Largest encoding that is taken. */
+  /** Maximum size of an encoded snapshot. */
   readonly limitBytes: number;
-  /** What brings no chunk for so long is forgotten. */
+  /** Time without a chunk after which a partial snapshot is dropped. */
   readonly ageMs: number;
   readonly nowMs: () => number;
   readonly log: TransportLog;
@@ -46,7 +45,7 @@ export interface IncomingOptions {
   readonly onSnapshot: (message: Message, origin: Origin) => void;
 }
 
-/** A snapshot that is being put together. */
+/** A snapshot being assembled. */
 interface Assembly {
   readonly incarnation: number;
   transfer: number;
@@ -60,11 +59,11 @@ interface Assembly {
 /** What is known of the snapshots of one peer. */
 interface Inbox {
   current: Assembly | null;
-  /** The answer that ended the last transfer that ended here. */
+  /** The final status of the last finished transfer. */
   last: SnapshotStatus | null;
 }
 
-/** More than any sender has under way. */
+/** More than any sender has in flight. */
 const EARLY_CHUNKS = 32;
 
 export class IncomingSnapshots {
@@ -75,7 +74,7 @@ export class IncomingSnapshots {
     this.options = options;
   }
 
-  /** A snapshot is offered: begins it, or goes on with it, and says where. */
+  /** Starts or resumes an offered snapshot, and responds with the offset to continue from. */
   onOffer(origin: Origin, { transfer, message }: SnapshotOffer): void {
     const inbox = this.inbox(origin.from);
     if (this.answerIfEnded(origin, inbox, transfer)) return;
@@ -86,7 +85,7 @@ export class IncomingSnapshots {
     this.answerPosition(origin, inbox.current ?? current);
   }
 
-  /** A chunk came, perhaps again, perhaps too early or too late. */
+  /** Handles a chunk, which may be a duplicate, early or late. */
   onChunk(origin: Origin, chunk: SnapshotChunk): void {
     const inbox = this.inbox(origin.from);
     const { transfer } = chunk;
@@ -96,13 +95,13 @@ export class IncomingSnapshots {
       this.options.answer(origin.from, { incarnation: origin.incarnation, transfer, state: "unknown" });
       return;
     }
-    // Of a transfer that a newer one has replaced.
+    // It belongs to a transfer that a newer one has replaced.
     if (current.transfer > transfer) return;
     current.touchedMs = this.options.nowMs();
     this.take(origin, inbox, current, chunk);
   }
 
-  /** Forgets what has grown old. */
+  /** Drops partial snapshots that have timed out. */
   sweep(nowMs: number): void {
     for (const [from, inbox] of this.inboxes) {
       if (inbox.current !== null && nowMs - inbox.current.touchedMs > this.options.ageMs)
@@ -110,7 +109,7 @@ export class IncomingSnapshots {
     }
   }
 
-  /** Forgets all of those that are peers no longer. */
+  /** Drops the state of removed peers. */
   updatePeers(peers: readonly WitnessId[]): void {
     for (const from of this.inboxes.keys()) if (!peers.includes(from)) this.inboxes.delete(from);
   }
@@ -121,7 +120,7 @@ export class IncomingSnapshots {
     return inbox;
   }
 
-  /** True for stragglers of what ended; those of the very last transfer are answered as it was. */
+  /** True for stragglers from a finished transfer. Those from the latest one get its final status again. */
   private answerIfEnded({ from, incarnation }: Origin, { last }: Inbox, transfer: number): boolean {
     if (last === null || last.incarnation !== incarnation || transfer > last.transfer) return false;
     if (transfer === last.transfer) this.options.answer(from, last);
@@ -221,7 +220,7 @@ export class IncomingSnapshots {
   }
 }
 
-/** True for the same snapshot in the same incarnation, whose run of bytes is the same. */
+/** True for the same snapshot from the same incarnation, which has an identical encoding. */
 function isSame(
   { incarnation, message }: Assembly,
   offeredIncarnation: number,
@@ -236,14 +235,14 @@ function isSame(
   );
 }
 
-/** True for an offer that was overtaken by the one that is being taken. A new incarnation leads in a later term. */
+/** True for an offer superseded by the snapshot being received. A new incarnation leads in a later term. */
 function isOlder(current: Assembly, incarnation: number, transfer: number, offered: OfferMessage): boolean {
   return current.incarnation === incarnation
     ? transfer < current.transfer
     : offered.term < current.message.term;
 }
 
-/** The waiting chunk that goes on where the reader stands, if there is one. */
+/** The waiting chunk that continues at the reader's position, if any. */
 function dueOf({ early, reader }: Assembly): SnapshotChunk | undefined {
   for (const [offset, chunk] of early) {
     if (offset > reader.position) continue;
@@ -253,7 +252,7 @@ function dueOf({ early, reader }: Assembly): SnapshotChunk | undefined {
   return undefined;
 }
 
-/** Why the state is not the one that the message speaks of, or null. */
+/** Why the state does not match the one announced in the message, or null. */
 function misplaced({ appliedIndex, appliedTerm }: State, { snapshot }: OfferMessage): string | null {
   if (appliedIndex === snapshot.index && appliedTerm === snapshot.term) return null;
   return `the state has index ${appliedIndex} and term ${appliedTerm}, but ${snapshot.index} and ${snapshot.term} were announced`;

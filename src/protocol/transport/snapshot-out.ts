@@ -1,15 +1,15 @@
 /**
- * One snapshot on its way to one peer, as its sender sees it.
+ * The sender's side of one snapshot transfer to one peer.
  *
- * The MsgSnap goes ahead as an offer; the receiver's answer says where to begin. From there chunks are made as
- * they can be written, at most a window beyond what the receiver has confirmed, and are held until it has: so
- * memory is bounded, and whatever a lost connection has swallowed can be written again. When the receiver is
- * elsewhere than the window (it restarted, or it kept what an earlier transfer brought), the run is made anew
- * from the start, and what it has is passed over without being sent. An offer is repeated while no answer comes.
+ * The MsgSnap is sent first as an offer, and the receiver's response says where to start. From there, chunks are
+ * encoded as they can be written, at most one window ahead of what the receiver has confirmed, and are held until
+ * confirmed. This bounds memory, and allows chunks lost with a connection to be resent. If the receiver's offset is
+ * outside the window (it restarted, or kept data from an earlier transfer), the state is encoded again from the start,
+ * skipping what the receiver already has. An offer is repeated until it is answered.
  *
  * States: offered -> (answered) streaming -> over, with exactly one `onEnd` unless it is abandoned. Invariants: the
- * held chunks follow each other without a gap up to where the writer stands; nothing is written before the
- * receiver has said where it is.
+ * held chunks are contiguous up to the writer's position; nothing is written before the receiver has reported its
+ * offset.
  */
 import { assert } from "../../core/base/assert.js";
 import { isCount, type LogIndex } from "../../core/base/ids.js";
@@ -18,12 +18,12 @@ import type { SnapshotFailure } from "./errors.js";
 import { type StateChunk, StateWriter } from "./state-stream.js";
 import type { OfferMessage, SnapshotStatus } from "./wire/snapshot.js";
 
-/** How far a snapshot is, for people. */
+/** Progress of a snapshot transfer, for display. */
 export interface SnapshotProgress {
   readonly index: LogIndex;
-  /** Bytes of the state that were written, repeated ones too. */
+  /** Bytes of the state written, including retransmissions. */
   readonly sentBytes: number;
-  /** The first bytes, so many, have arrived. */
+  /** Length of the prefix that the receiver has confirmed. */
   readonly confirmedBytes: number;
   /** Null until all of it is encoded. */
   readonly totalBytes: number | null;
@@ -33,9 +33,9 @@ export interface OutgoingOptions {
   readonly message: OfferMessage;
   readonly transfer: number;
   readonly chunkBytes: number;
-  /** Without an answer for so long the offer is repeated. */
+  /** Delay before an unanswered offer is repeated. */
   readonly retryMs: number;
-  /** Without progress for so long it is given up. */
+  /** Time without progress after which the transfer fails. */
   readonly patienceMs: number;
   readonly nowMs: () => number;
   readonly offer: () => void;
@@ -52,9 +52,9 @@ interface Held {
   frame: Buffer | null;
 }
 
-/** Most chunks that are held. */
+/** Maximum number of chunks held. */
 const WINDOW_CHUNKS = 8;
-/** Chunks that are made in one go when they are only passed over. */
+/** Number of chunks encoded in one batch while skipping. */
 const SKIP_CHUNKS = 4;
 
 export class OutgoingSnapshot {
@@ -70,7 +70,7 @@ export class OutgoingSnapshot {
   private sentBytes = 0;
   private confirmedBytes = 0;
   private totalBytes: number | null = null;
-  /** Whose status came last, and its number in that incarnation; null: the offer is not answered. */
+  /** The incarnation and sequence number of the last status; null: the offer is unanswered. */
   private receiver: { readonly incarnation: number; readonly seq: number } | null = null;
   private mayWrite = false;
   private heardMs: number;
@@ -102,7 +102,7 @@ export class OutgoingSnapshot {
     return due?.chunk ?? null;
   }
 
-  /** The chunk that `peek` gave was written as that frame. */
+  /** Records that the chunk from `peek` was written as that frame. */
   written(chunk: StateChunk, frame: Buffer): void {
     const held = this.held.find((one) => one.chunk === chunk);
     if (held !== undefined) held.frame = frame;
@@ -131,7 +131,7 @@ export class OutgoingSnapshot {
         this.mayWrite = false;
         return this.options.offer();
       case "receiving":
-        // What was delivered to the receiver's former incarnation is gone with it.
+        // Anything delivered to the receiver's previous incarnation was lost with it.
         if (!isSameIncarnation) this.writeAllAgain();
         this.mayWrite = true;
         this.confirm(status.offset);
@@ -156,7 +156,7 @@ export class OutgoingSnapshot {
     this.end(failure, words);
   }
 
-  /** Ends it without a word: another one takes its place. */
+  /** Ends it without reporting a result, because another transfer replaces it. */
   abandon(): void {
     this.over = true;
     this.held = [];
@@ -174,7 +174,7 @@ export class OutgoingSnapshot {
     this.confirmedBytes = offset;
     const base = this.held[0]?.chunk.offset ?? this.writer.position;
     if (offset < base) {
-      // It lost what it had confirmed: the run is made again, from the start.
+      // The receiver lost data that it had confirmed: encode again from the start.
       this.writer = new StateWriter(this.state, this.options.chunkBytes);
       this.held = [];
     }
@@ -201,7 +201,7 @@ export class OutgoingSnapshot {
     return null;
   }
 
-  /** Passing over much of a run takes time, which others must have in between; it is progress, too. */
+  /** Skipping a large prefix takes time, so yield to the event loop in between. Skipping counts as progress. */
   private skipLater(): void {
     if (this.skipping) return;
     this.skipping = true;

@@ -1,10 +1,10 @@
 /**
- * A state as a sequence of chunks, and back: written and read piece by piece, so that neither side ever holds the whole
- * encoding or stops for long.
+ * Converts a state to and from a sequence of chunks, incrementally, so that neither side holds the whole encoding or
+ * blocks for long.
  *
- * The run is the parts of the state (core/model/snapshot.ts), each behind its length. Equal states give equal
- * runs, so a run may be made again from the start to go on in its middle. Each chunk has a checksum (CRC-32C),
- * the whole a digest (SHA-256) in the last chunk.
+ * The byte stream consists of the state's parts (core/model/snapshot.ts), each prefixed with its length. Equal states
+ * give equal streams, so a transfer can resume midway by encoding again from the start. Each chunk has a checksum
+ * (CRC-32C), and the last chunk carries a digest (SHA-256) of the whole stream.
  */
 import { createHash } from "node:crypto";
 import { crc32c } from "../../core/base/crc32c.js";
@@ -15,7 +15,7 @@ import type { SnapshotChunk } from "./wire/snapshot.js";
 /** The length before each part. Unit: bytes. */
 const PREFIX = 4;
 
-/** A chunk, of which transfer is for others to say. */
+/** A chunk without its transfer number, which the caller adds. */
 export type StateChunk = Omit<SnapshotChunk, "transfer">;
 
 /** Makes the chunks of one state, in order. */
@@ -33,7 +33,7 @@ export class StateWriter {
     this.chunkBytes = chunkBytes;
   }
 
-  /** Where the next chunk stands; the length of the whole when `ended`. */
+  /** The offset of the next chunk; the total length once `ended`. */
   get position(): number {
     return this.offset;
   }
@@ -46,7 +46,7 @@ export class StateWriter {
   /** The next chunk; null after the last one. */
   next(): StateChunk | null {
     if (this.isOver) return null;
-    // One byte more than a chunk tells that this chunk is not the last one.
+    // Buffering more than one chunk shows whether this chunk is the last.
     while (this.hasParts && this.pending.length <= this.chunkBytes) this.pull();
     const data = this.pending.take(Math.min(this.chunkBytes, this.pending.length));
     this.hash.update(data);
@@ -70,7 +70,7 @@ export class StateWriter {
   }
 }
 
-/** Reads a run of chunks whose checksums were found right. */
+/** Reads a sequence of chunks whose checksums have been verified. */
 export class StateReader {
   private readonly decoder = new StateDecoder();
   private readonly hash = createHash("sha256");
@@ -83,7 +83,7 @@ export class StateReader {
     return this.received;
   }
 
-  /** Takes the next bytes of the run; null, or what is wrong with them. */
+  /** Consumes the next bytes of the stream; returns an error message, or null. */
   push(data: Uint8Array): string | null {
     this.hash.update(data);
     this.received += data.length;
@@ -100,7 +100,7 @@ export class StateReader {
     }
   }
 
-  /** SHA-256 of all that was read. Once, at the end. */
+  /** SHA-256 of everything read. Call it once, at the end. */
   digest(): Uint8Array {
     return this.hash.digest();
   }
@@ -113,7 +113,7 @@ export class StateReader {
   }
 }
 
-/** Bytes in the order in which they came, taken in other lengths. */
+/** A FIFO of bytes that can be read in any lengths. */
 class ByteQueue {
   private items: Uint8Array[] = [];
   private bytes = 0;
@@ -127,7 +127,7 @@ class ByteQueue {
     this.bytes += bytes.length;
   }
 
-  /** The first `length` bytes, of which there must be as many. */
+  /** Removes the first `length` bytes, which must be available. */
   take(length: number): Uint8Array {
     const taken = new Uint8Array(length);
     let filled = 0;

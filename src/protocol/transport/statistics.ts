@@ -1,10 +1,10 @@
 /**
- * Round trips of one connection, and what share of frames came through late.
+ * Round-trip times of one connection, and the fraction of frames that arrived late.
  *
- * TCP hides loss and shows it as delay: a frame whose acknowledgement takes longer than the quickest by more
- * than a retransmission timeout (200 ms at least on Linux) was most likely lost once, it or its
- * acknowledgement. If each way loses a share p, a share 1 - (1 - p)^2 is late; the estimate turns that round.
- * It is a hint for people, nothing is decided by it.
+ * TCP hides loss and shows it as delay. If an acknowledgement takes longer than the fastest by more than a
+ * retransmission timeout (at least 200 ms on Linux), the frame or its acknowledgement was most likely lost once. If
+ * each direction loses a fraction p, then 1 - (1 - p)^2 of frames are late; the estimate solves that for p. It is
+ * reported to operators, and tells peer-link.ts when to duplicate small frames.
  */
 
 /** `value`, but at least `min` and at most `max`. */
@@ -26,7 +26,7 @@ export class RoundTrips {
     const late = this.minMs !== null && sampleMs > this.minMs + LATE_MS;
     this.lateShare += ((late ? 1 : 0) - this.lateShare) * WEIGHT;
     this.smoothMs = this.smoothMs === null ? sampleMs : this.smoothMs + (sampleMs - this.smoothMs) / 8;
-    // The floor creeps up, so that a path that became longer is believed after a few hundred frames.
+    // The floor creeps up, so that it adapts to a slower path within a few hundred frames.
     this.minMs =
       this.minMs === null || sampleMs < this.minMs ? sampleMs : this.minMs + (sampleMs - this.minMs) / 256;
   }
@@ -36,23 +36,23 @@ export class RoundTrips {
     this.lateShare += (1 - this.lateShare) * WEIGHT;
   }
 
-  /** The quickest round trip, slowly forgetting; null before the first. Unit: ms. */
+  /** The minimum round trip, which slowly decays; null before the first sample. Unit: ms. */
   get floorMs(): number | null {
     return this.minMs;
   }
 
-  /** Smoothed round trip, waits for retransmission included; null before the first. Unit: ms. */
+  /** Smoothed round trip, including retransmission delays; null before the first sample. Unit: ms. */
   get rttMs(): number | null {
     return this.smoothMs;
   }
 
-  /** Estimated share of packets lost each way, 0 to 1. */
+  /** Estimated fraction of packets lost in each direction, 0 to 1. */
   get lossEstimate(): number {
     return 1 - Math.sqrt(1 - this.lateShare);
   }
 }
 
-/** What is known of the way to one peer. Ages and times in ms. */
+/** Statistics of the link to one peer. Ages and times are in ms. */
 export interface PeerFigures {
   readonly peer: string;
   readonly connectionsUp: number;

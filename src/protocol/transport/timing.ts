@@ -8,31 +8,31 @@
 import { clamp } from "./statistics.js";
 
 export interface TransportTiming {
-  /** How often the connections are looked after. */
+  /** How often the connections are checked. */
   readonly sweepMs: number;
-  /** A connection that has written nothing for so long writes a ping. */
+  /** Idle time after which a connection sends a ping. */
   readonly pingMs: number;
-  /** Least time without an acknowledgement before a connection is replaced; a long round trip adds to it. */
+  /** Minimum time without an acknowledgement before a connection is replaced; a long round trip extends it. */
   readonly stallMs: number;
-  /** A stalled connection is given up after so long, replaced or not. */
+  /** Time after which a stalled connection is closed, whether or not it has been replaced. */
   readonly abandonMs: number;
   /**
-   * A peer that has acknowledged nothing for so long is called out of reach; a replaced connection alone is
-   * no news.
+   * Time without any acknowledgement before a peer is reported unreachable. A replaced connection alone is not
+   * reported.
    */
   readonly silentMs: number;
   /** From the first SYN to the first acknowledgement; a long round trip adds to it. */
   readonly dialMs: number;
-  /** Every fourth dial is patient, for a path whose round trip is not known yet. */
+  /** Timeout of every fourth dial, for a path whose round trip is not known yet. */
   readonly patientDialMs: number;
   /** Between two dials of one connection when the peer refuses at once. */
   readonly redialMinMs: number;
   readonly redialMaxMs: number;
-  /** After a refusal by the peer: only a person can mend it. */
+  /** Delay after the peer refuses the stream, which only an operator can fix. */
   readonly refusedRedialMs: number;
-  /** Acknowledgements are at least so far apart. */
+  /** Minimum interval between acknowledgements. */
   readonly ackMs: number;
-  /** An inbound connection without a hello, or without any frame, is closed after so long. */
+  /** Timeouts for an inbound connection that sends no hello, and for one that sends no frames. */
   readonly helloMs: number;
   readonly idleMs: number;
 }

@@ -1,15 +1,15 @@
 /**
  * Messages between witnesses over gRPC streams, and the port on which witnesses and agents connect.
  *
- * Each witness dials every other one. What A tells B travels on streams that A opened; B only acknowledges there.
- * A message may be lost: what cannot leave soon is dropped, and so is what arrives late or twice. Raft sends again, and
- * views are repeated anyway.
+ * Each witness dials every other one. Messages from A to B travel on streams that A opened, on which B only
+ * acknowledges. Messages may be lost: those that cannot be sent promptly are dropped, as are late and duplicate ones.
+ * Raft resends, and views are repeated anyway.
  *
- * Promised: `onMessage` gets only checked messages of this cluster, from a witness that is a peer now; queues are
- * bounded; and when the network works again, messages arrive again within about a second.
+ * Guarantees: `onMessage` gets only validated messages of this cluster, from a current peer; queues are bounded; and
+ * messages flow again within about a second after the network recovers.
  *
- * A MsgSnap is as large as the whole state. It is sent in chunks, continues after a broken connection, and arrives
- * whole or not at all; `onSnapshotSent` tells which.
+ * A MsgSnap is as large as the whole state. It is sent in chunks, resumes after a broken connection, and arrives
+ * completely or not at all; `onSnapshotSent` reports which.
  */
 
 import { performance } from "node:perf_hooks";
@@ -42,37 +42,37 @@ import { offerMessage } from "./wire/snapshot.js";
 export interface TransportOptions {
   readonly cluster: string;
   readonly self: WitnessId;
-  /** The UUID of this witness's disk; peers hear it when a stream opens. */
+  /** The UUID of this witness's disk, sent to peers when a stream opens. */
   readonly disk: string;
   /** Random number of this incarnation, from 0 to 2^53 - 1. */
   readonly incarnation: number;
   /** `host:port` of each address of this witness. */
   readonly listen: readonly string[];
-  /** The peers to begin with; `updatePeers` changes them. */
+  /** The initial peers; `updatePeers` changes them. */
   readonly peers: readonly PeerAddress[];
   /** Raft's heartbeat interval; every timing of the transport follows from it. */
   readonly heartbeatMs: number;
   /** Monotonic clock. Unit: ms. */
   readonly nowMs?: () => number;
   /**
-   * Called for each message that passed every check; `disk` and `logVersion` are what its sender said of its disk, and
-   * of what it can read. Never while `send` or `openTransport` runs.
+   * Called for each message that passed every check, with the disk ID and newest readable log version that its sender
+   * reported. Never called during `send` or `openTransport`.
    */
   readonly onMessage: (from: WitnessId, message: PeerMessage, disk: string, logVersion: number) => void;
   /**
-   * Called once for each MsgSnap that `send` began to stream and that no newer one replaced. True: the peer has
-   * it whole and hands it to its core. False: it was given up (docs/errors.md), and the log says why. Never while
-   * `send` or `updatePeers` runs.
+   * Called once for each MsgSnap that `send` started streaming and that no newer one replaced. True: the peer has all
+   * of it and passes it to its core. False: the transfer failed (docs/errors.md), and the log says why. Never called
+   * during `send` or `updatePeers`.
    */
   readonly onSnapshotSent?: (to: WitnessId, index: LogIndex, ok: boolean) => void;
   /**
-   * A snapshot of which a peer has confirmed nothing for so long is given up; some election timeouts. Default:
-   * fifty heartbeats, at least 10 s.
+   * Time without a confirmation after which a snapshot transfer fails; several election timeouts. Default: fifty
+   * heartbeats, at least 10 s.
    */
   readonly snapshotPatienceMs?: number;
-  /** What serves the agents; absent: no agent is taken. */
+  /** Serves the agents; absent: all agents are refused. */
   readonly agents?: {
-    /** The site at which the document has that agent; null: it names none. */
+    /** The agent's site in the configuration; null: the agent is not configured. */
     readonly siteOf: (agent: string) => string | null;
     /** Called for each report that is newer than those before it. Never while `openTransport` runs. */
     readonly onReport: (report: AgentReport) => void;
@@ -86,35 +86,35 @@ export interface TransportOptions {
 export interface TransportLimits {
   /** Largest frame, in and out. */
   readonly frameBytes: number;
-  /** Waiting messages of one peer: urgent, bulk, and bytes of each of the two. */
+  /** Queue limits per peer: urgent messages, bulk messages, and bytes in each of the two lanes. */
   readonly urgentMessages: number;
   readonly bulkMessages: number;
   readonly queueBytes: number;
-  /** A message that is older than this is dropped, waiting or arrived. Default: ten heartbeats, at least 1 s. */
+  /** Older messages are dropped, whether queued or received. Default: ten heartbeats, at least 1 s. */
   readonly staleMs: number;
   /** Inbound streams of one peer. */
   readonly streamsPerPeer: number;
-  /** Largest encoding of a snapshot that is taken. */
+  /** Maximum size of an encoded snapshot. */
   readonly snapshotBytes: number;
-  /** What is here of a snapshot that brings nothing for so long is dropped. */
+  /** Time without a chunk after which a partial snapshot is dropped. */
   readonly snapshotAgeMs: number;
 }
 
-/** What is known of one peer, for status, metrics and people. Counters grow only. */
+/** Statistics of one peer, for status and metrics. Counters are monotonic. */
 export interface PeerStats {
   readonly peer: WitnessId;
   readonly connectionsUp: number;
   readonly connectionsWanted: number;
   /** Smoothed, of the best address; null before the first acknowledgement. */
   readonly rttMs: number | null;
-  /** Estimated share of packets lost each way, from late acknowledgements, 0 to 1. */
+  /** Fraction of packets lost in each direction, 0 to 1, estimated from late acknowledgements. */
   readonly lossEstimate: number;
   /** Since the last frame or acknowledgement of the peer; null: never. Unit: ms. */
   readonly lastHeardAgeMs: number | null;
   readonly sent: number;
   readonly received: number;
   readonly queued: { readonly messages: number; readonly bytes: number };
-  /** Not sent or not delivered, by reason. `superseded` and `duplicates` are the rule, not the exception. */
+  /** Messages not sent or not delivered, by reason. `superseded` and `duplicates` occur in normal operation. */
   readonly dropped: {
     readonly superseded: number;
     readonly overflow: number;
@@ -126,45 +126,45 @@ export interface PeerStats {
   readonly dials: number;
   /** Connections that had worked and were lost or replaced. */
   readonly replaced: number;
-  /** What this witness refused of the peer, by reason. */
+  /** This witness's refusals of the peer, by reason. */
   readonly refusedFrom: Readonly<Partial<Record<RefusalReason, number>>>;
-  /** What the peer refused of this witness, by reason. */
+  /** The peer's refusals of this witness, by reason. */
   readonly refusedBy: Readonly<Partial<Record<RefusalReason | "other", number>>>;
-  /** How the last connection ended, in words; null: none has. */
+  /** Why the last connection ended; null: none has. */
   readonly lastTrouble: string | null;
 }
 
-/** A snapshot on its way, and how far it is. */
+/** Progress of an outgoing snapshot. */
 export interface OutgoingSnapshotProgress extends SnapshotProgress {
   readonly to: WitnessId;
 }
 
 export interface Transport {
   /**
-   * Sends or queues one message; returns at once, promises nothing. `urgent`: small and better new than
-   * complete: it overtakes bulk, and a newer one of its kind replaces it while it waits. A message to a
-   * witness that is no peer is dropped: it may have been removed while the message waited for the disk. A MsgSnap,
-   * whose `snapshot.data` must be a `State` that nobody changes any more, is streamed: while one is under way to the
-   * peer, another one takes its place if it is of a later index or term, and is dropped else.
+   * Sends or queues one message. Returns at once, and does not guarantee delivery. `urgent` is for small messages where
+   * freshness matters more than completeness: they overtake bulk, and a newer one of the same kind supersedes a queued
+   * one. A message to a non-peer is dropped, as the peer may have been removed while the message waited for the disk. A
+   * MsgSnap is streamed, and its `snapshot.data` must be a `State` that is no longer mutated. During a transfer to that
+   * peer, another MsgSnap replaces it if it has a later index or term, and is dropped otherwise.
    */
   send(to: WitnessId, message: PeerMessage, options: { readonly urgent: boolean }): void;
   /**
-   * Who the peers are from now on, and where; this witness itself is left out. New ones are dialled. Of those
-   * that are gone every connection ends and what waits for them is dropped. Those that stay keep the connections
-   * to the addresses that stay. An address that cannot be used is told in the log and left out.
+   * Sets the peers and their addresses, ignoring this witness itself. New peers are dialled. Removed peers lose their
+   * connections and queued messages. Remaining peers keep their connections to unchanged addresses. An invalid address
+   * is logged and skipped.
    */
   updatePeers(peers: readonly PeerAddress[]): void;
-  /** To that incarnation of that agent, over each of its streams to this witness; without one, nothing is done. */
+  /** Sends a reply to that incarnation of the agent, over each of its streams to this witness, if it has any. */
   reply(reply: AgentReply): void;
   /** Gives an order to an agent that is connected to this witness. */
   readonly askBalancer: AskBalancer;
   stats(): readonly PeerStats[];
   /**
-   * Stops the snapshots that are on their way: this witness leads no longer, and whoever does sends its own.
-   * Nothing comes back for them.
+   * Stops all outgoing snapshots, because this witness is no longer the leader and the new one sends its own. No result
+   * is reported for them.
    */
   abandonSnapshots(): void;
-  /** The snapshots that are on their way to peers. */
+  /** The snapshots being sent to peers. */
   snapshots(): readonly OutgoingSnapshotProgress[];
   /** Streams refused before their sender was known, by reason. */
   strangers(): Readonly<Partial<Record<RefusalReason, number>>>;
@@ -186,16 +186,13 @@ const DEFAULT_LIMITS: Omit<TransportLimits, "staleMs"> = {
   snapshotAgeMs: 120_000,
 };
 
-/** What a chunk carries: small enough that a slow line is not taken up for long. Unit: bytes. */
+/** Data per chunk: small enough not to occupy a slow link for long. Unit: bytes. */
 const CHUNK_BYTES = 64 * 1024;
 
-/** A sweep that comes so much too late tells of this process's own sleep, not of the peers. Unit: ms. */
+/** A sweep delayed by more than this means that this process was paused, not that the peers are slow. Unit: ms. */
 const OWN_GAP_MS = 150;
 
-/**
- * Listens and begins to dial. Throws `TransportError` when an address cannot be used or the options
- * contradict each other.
- */
+/** Listens and starts dialling. Throws `TransportError` if an address cannot be used or the options conflict. */
 export async function openTransport(options: TransportOptions): Promise<Transport> {
   checkOptions(options);
   const transport = new GrpcTransport(options);
@@ -214,15 +211,15 @@ class GrpcTransport implements Transport {
   private readonly agentInbound: AgentInbound;
   private readonly incomingSnapshots: IncomingSnapshots;
   private readonly links = new Map<WitnessId, PeerLink>();
-  /** Where the numbers of a removed peer's messages ended: should it come back, it still remembers them. */
+  /** The next sequence number of each removed peer. If it is added again, it still remembers the earlier numbers. */
   private readonly nextSeqs = new Map<WitnessId, number>();
   private transfers = 0;
   private readonly listener: Listener;
-  /** Between two listening addresses a peer may already speak: the caller is not ready before `open` returns. */
+  /** A peer may send before all addresses are bound, but the caller is not ready until `open` returns. */
   private phase: "opening" | "open" | "closed" = "opening";
   private stopSweeping: (() => void) | null = null;
   private lastSweepMs: number;
-  /** The last look was skipped, because this process had slept. */
+  /** The last sweep was skipped because this process had been paused. */
   private isExcused = false;
 
   constructor(options: TransportOptions) {
@@ -391,7 +388,7 @@ class GrpcTransport implements Transport {
         log,
         quiet: this.quiet,
         snapshots: {
-          // A frame must hold a chunk and what is around it.
+          // A frame must hold a chunk plus its overhead.
           chunkBytes: Math.min(CHUNK_BYTES, CHUNK_BYTES_MAX, limits.frameBytes - 1024),
           retryMs: Math.max(500, 5 * heartbeatMs),
           patienceMs: snapshotPatienceMs ?? Math.max(10_000, 50 * heartbeatMs),
@@ -427,8 +424,8 @@ class GrpcTransport implements Transport {
     const nowMs = this.nowMs();
     const gapMs = nowMs - this.lastSweepMs - this.timing.sweepMs;
     this.lastSweepMs = nowMs;
-    // After a gap of our own the acknowledgements are waiting to be read: look once more before blaming a
-    // peer, but only once.
+    // After a pause of our own, acknowledgements are still waiting to be read. Skip one sweep, but only one, before
+    // blaming a peer.
     this.isExcused = gapMs > OWN_GAP_MS && !this.isExcused;
     if (this.isExcused) return;
     for (const link of this.links.values()) link.sweep(nowMs);
@@ -437,7 +434,7 @@ class GrpcTransport implements Transport {
   }
 }
 
-/** The addresses that can be dialled; the others are told. What is replicated must not be able to stop a witness. */
+/** The valid addresses; invalid ones are logged, because replicated data must not be able to stop a witness. */
 function usable(peer: WitnessId, addresses: readonly string[], log: TransportLog): HostPort[] {
   return addresses.flatMap((text) => {
     try {

@@ -19,12 +19,12 @@ const RECHECK_MS = 1000;
 
 const callers = new WeakMap<Metadata, Caller>();
 
-/** Whoever made the call that has this metadata. */
+/** The caller of the call with this metadata. */
 export function callerOf(metadata: Metadata): Caller {
   return callers.get(metadata) ?? { kind: "caller", name: "unknown", role: "heartbeat" };
 }
 
-/** Ends a call with the refusal that `check` gives. */
+/** Ends a call if `check` refuses it. */
 export function authorizing(check: CheckCaller): ServerInterceptor {
   return (method, call) => {
     const needed = roleFor(method.path);
@@ -67,7 +67,7 @@ export function authorizing(check: CheckCaller): ServerInterceptor {
             clearInterval(timer);
           },
         }),
-      // The answer to a write is always sent: a refusal would say that nothing was done.
+      // Always send the response to a write: a refusal would claim that nothing was done.
       sendMessage: (message, next) => {
         if (!method.responseStream || admit() !== null) next(message);
       },

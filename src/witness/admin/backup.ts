@@ -1,10 +1,9 @@
 /**
- * The `Backup` stream: the replicated state in parts, as it was at one place in the log.
+ * The `Backup` stream: the replicated state at one log position, sent in parts.
  *
- * A majority confirms first that nothing decided before the question is missing. States are replaced and never
- * mutated, so the one that is taken then is written part by part, at the pace of the reader, while the witness
- * lives on; only the parts under way are in memory. The end carries the digest of everything: a reader that did
- * not get it has no backup.
+ * A majority first confirms that the state includes everything committed before the request. States are immutable, so
+ * the captured one can be written part by part at the reader's pace while the witness keeps running, and only the parts
+ * in flight are held in memory. The end message carries the overall digest; without it the reader has no backup.
  */
 
 import { createHash } from "node:crypto";
@@ -18,7 +17,7 @@ import { readerOf } from "../../protocol/admin/vocabulary.js";
 import { type BackupChunk, backupChunk } from "../../protocol/admin/wire.js";
 import type { WireObject } from "../../protocol/protobuf/codec.js";
 
-/** Serves one backup; resolves when the stream has ended, in whichever way. */
+/** Serves one backup; resolves when the stream has ended, successfully or not. */
 export async function serveBackup(
   call: ServerWritableStream<WireObject, WireObject>,
   confirm: () => Promise<AdminResponse>,

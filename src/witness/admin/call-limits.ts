@@ -1,10 +1,10 @@
 /**
- * Every call at the admin port, whichever service it is for, held to its limits before a handler sees it.
+ * Enforces limits on every call at the admin port, for any service, before a handler sees it.
  *
- * grpc-js itself takes calls without end, hands on all that arrived in one turn of the event loop at once, and keeps
- * whatever a client does not read. Here a call counts from its first byte to its last: too many calls, unfinished
- * requests or unread answers cost the client that has most of them, and requests are worked on in small portions, so
- * that the witness's own work comes in between.
+ * grpc-js accepts unlimited calls, dispatches everything that arrived in one event loop turn at once, and buffers
+ * whatever a client does not read. Here a call counts from its first byte to its last. When there are too many calls,
+ * unfinished requests or unread responses, the client with the most is penalized. Requests are processed in small
+ * batches, so that the witness's own work runs in between.
  */
 import type { ServerHttp2Stream } from "node:http2";
 import {
@@ -24,15 +24,15 @@ type Method = Parameters<ServerInterceptor>[0];
 type Listener = Parameters<NextCall["start"]>[0];
 
 export interface GuardHooks {
-  /** The connection from that `address:port` has made a whole request. */
+  /** The connection from that `address:port` has sent a complete request. */
   readonly onRequest: (remote: string) => void;
-  /** The connection is to be closed: its client does not read what it asked for. */
+  /** The connection should be closed, because its client is not reading its responses. */
   readonly drop: (remote: string) => void;
-  /** Something was thrown while a request from there was worked on; its call was ended. */
+  /** Processing a request from that address threw, and its call was ended. */
   readonly onFault: (remote: string, thrown: unknown) => void;
 }
 
-/** A server whose calls are all held to the limits. */
+/** A server that enforces the limits on all calls. */
 export class GuardedServer extends Server {
   constructor(options: ServerOptions, hooks: GuardHooks) {
     const guard = new AdminGuard(hooks);
@@ -42,7 +42,7 @@ export class GuardedServer extends Server {
     });
   }
 
-  /** Answers may also be given as bytes: they are serialized where their size counts. */
+  /** Also accepts responses as bytes, because they are serialized earlier, where their size is counted. */
   override addService(service: ServiceDefinition, handlers: UntypedServiceImplementation): void {
     const methods = Object.entries(service).map(([name, method]) => {
       const serialize = method.responseSerialize;
@@ -60,7 +60,7 @@ class AdminGuard {
   private readonly calls = new Set<GuardedCall>();
   /** By connection. */
   private readonly waiting = new Map<string, (() => void)[]>();
-  /** When this turn of the event loop began to work on requests; null: it did not. */
+  /** When this event loop turn started processing requests; null: it has not. */
   private turnMs: number | null = null;
   private unreadBytes = 0;
 
@@ -77,7 +77,7 @@ class AdminGuard {
     this.calls.delete(call);
   }
 
-  /** Counts bytes that a client was sent and has not read, or has read now. */
+  /** Adjusts the count of bytes sent but not yet read: positive when sent, negative when read. */
   onUnread(bytes: number): void {
     this.unreadBytes += bytes;
     if (this.unreadBytes <= ADMIN_UNREAD_BYTES_MAX) return;
@@ -85,7 +85,7 @@ class AdminGuard {
     if (slowest !== null) this.hooks.drop(slowest.remote);
   }
 
-  /** Does it now, or in a later turn of the event loop when this one has worked on requests for long enough. */
+  /** Runs the action now, or in a later event loop turn if this one has used up its time for requests. */
   inTurn(remote: string, action: () => void): void {
     if (this.turnMs === null) {
       this.turnMs = performance.now();
@@ -97,9 +97,7 @@ class AdminGuard {
     else actions.push(action);
   }
 
-  /**
-   * One request a turn, of each connection in turns: what it costs is known only when its answer is made, after this.
-   */
+  /** One request per turn, round-robin by connection: its cost is known only later, when its response is built. */
   private nextTurn(): void {
     this.turnMs = null;
     const [next] = this.waiting;
@@ -112,7 +110,7 @@ class AdminGuard {
     action?.();
   }
 
-  /** The oldest call of the connection that has most of what `weight` counts. */
+  /** The oldest call of the connection with the highest total `weight`. */
   private most(weight: (call: GuardedCall) => number): GuardedCall | null {
     const sums = new Map<string, { readonly oldest: GuardedCall; sum: number }>();
     let most: { readonly oldest: GuardedCall; sum: number } | null = null;
@@ -131,7 +129,7 @@ class AdminGuard {
  * two garbage collections. Resetting the stream after the status tells the client to stop.
  */
 function refuseFurtherData(call: NextCall): void {
-  // grpc-js has no public way to the stream; flood.test.ts fails if this field goes.
+  // grpc-js does not expose the stream; flood.test.ts fails if this field disappears.
   const { stream } = call as { readonly stream?: ServerHttp2Stream };
   stream?.on("data", () => {
     if (stream.state.localClose === 1) stream.close();
@@ -166,7 +164,7 @@ class GuardedCall extends ServerInterceptingCall {
         this.guard.hooks.onRequest(this.remote);
         this.inTurn(() => listener.onReceiveHalfClose());
       },
-      // Also when the call ended well and its client has read all of it.
+      // Also fires when the call succeeded and its client has read everything.
       onCancel: () => {
         this.ended = true;
         this.guard.end(this);
@@ -203,7 +201,7 @@ class GuardedCall extends ServerInterceptingCall {
     );
   }
 
-  /** Null: it cannot be done; grpc-js then says so to the client. */
+  /** Null if serialization fails; grpc-js then reports that to the client. */
   private serialize(message: unknown): Buffer | null {
     try {
       return this.method.responseSerialize(message);

@@ -1,10 +1,9 @@
 /**
- * The handlers of the admin service: border check, backend, answer.
+ * The handlers of the admin service: validate the request, call the backend, encode the response.
  *
- * A call ends once: with the backend's answer, or because the client went away or its deadline passed (then
- * the backend is told through the signal and its late answer is dropped), or at `CALL_TIMEOUT_MS` for clients
- * that set no deadline. A write that ends without an answer may have been decided, and the client hears
- * exactly that.
+ * A call ends exactly once: with the backend's response; because the client disconnected or its deadline passed (the
+ * backend's signal then aborts, and its late response is dropped); or after `CALL_TIMEOUT_MS` if the client set no
+ * deadline. A write that ends without a response may have been committed, and the client is told so.
  */
 
 import {
@@ -65,27 +64,27 @@ import { type Exercise, serveExercise } from "./exercise.js";
 import { askedBy } from "./roles.js";
 import { serveWatch, type Watch } from "./watch.js";
 
-/** What the runtime gives: the witness behind the API. */
+/** The witness behind the API, supplied by the runtime. */
 export interface AdminBackend {
-  /** Resolves with the answer; `signal` says that nobody waits for it any more. */
+  /** Resolves with the response; `signal` aborts when the caller stops waiting. */
   request(request: AdminRequest | ExerciseRequest, signal: AbortSignal): Promise<AdminResponse>;
   /** The retained records, oldest first. */
   history(): readonly AuditRecord[];
   /** The replicated state as it is applied here; never mutated. */
   state(): State;
-  /** Absent: the calls about the configuration are refused. */
+  /** Absent: configuration calls are refused. */
   readonly config?: ConfigBackend;
-  /** Calls the listener with every published event from now on; the returned function ends that. */
+  /** Calls the listener with every published event from now on; the returned function unsubscribes. */
   subscribe(listener: (event: PublishedEvent) => void): () => void;
   /** Sends test messages from this witness. Absent: it cannot. */
   testNotify?(query: NotifyTestQuery): Promise<NotifyTestReport | Refusal>;
-  /** Absent: it takes no beats. */
+  /** Absent: beats are refused. */
   readonly beat?: TakeBeat;
 }
 
 type UnaryCall = ServerUnaryCall<WireObject, WireObject>;
 type UploadCall = ServerReadableStream<WireObject, WireObject>;
-/** Of a call with one answer. */
+/** The handler of a call with a single response. */
 type UnaryHandler<Call = UnaryCall> = (call: Call, callback: sendUnaryData<WireObject>) => void;
 type StreamHandler = (call: ServerWritableStream<WireObject, WireObject>) => void;
 type DuplexHandler = (call: ServerDuplexStream<WireObject, WireObject>) => void;
@@ -102,7 +101,7 @@ const STOPPING: Refusal = {
   leader: null,
 };
 
-/** The handlers of all methods over one backend, and the calls that are in work. */
+/** The handlers of all methods for one backend, and the calls in progress. */
 export class AdminCalls {
   readonly handlers: Handlers;
   private readonly backend: AdminBackend;
@@ -163,7 +162,7 @@ export class AdminCalls {
     };
   }
 
-  /** Refuses new calls and ends the streams; resolves when no call is in work. */
+  /** Refuses new calls and ends the streams; resolves when no call is in progress. */
   drain(): Promise<void> {
     this.isDraining = true;
     for (const running of [...this.watches, ...this.exercises]) running.end(STOPPING);
@@ -218,7 +217,7 @@ export class AdminCalls {
       const finish = (answer: () => void): void => {
         clearTimeout(timer);
         this.leave();
-        // After a cancellation grpc-js drops what is sent; nothing is left to tell the client.
+        // After a cancellation grpc-js drops whatever is sent, so this is harmless.
         answer();
       };
       work(call, gone.signal, callerOf(call.metadata).name, reader).then(
@@ -303,7 +302,7 @@ export class AdminCalls {
     this.exercises.add(running);
   }
 
-  /** Why a new call is not taken; null: it is. */
+  /** Why a new call is refused; null: it is accepted. */
   private refusal(isFull: boolean): Refusal | null {
     if (this.isDraining) return STOPPING;
     if (!isFull) return null;
@@ -320,7 +319,7 @@ export class AdminCalls {
     if (this.active === 0) this.onIdle?.();
   }
 
-  /** Logs a bug, of which the client hears only that there is one. */
+  /** Logs a bug. The client gets only a generic internal error. */
   private fault(error: unknown, method: string): GrpcStatus {
     this.log.error({ err: error, method }, `${method} failed at the admin port: ${String(error)}`);
     return {
@@ -342,7 +341,7 @@ function beat(backend: AdminBackend, { request, metadata }: UnaryCall): WireObje
 /** How far the caller's clock may be ahead. Unit: ms. */
 const CLOCK_AHEAD_MS = 300_000;
 
-/** A revocation cannot be taken back, so one that reaches into the future would block new certificates until then. */
+/** A revocation cannot be undone, so one dated in the future would block new certificates until then. */
 function withTime(request: Extract<AdminRequest, { kind: "access_revoke" }>): AdminRequest | Refusal {
   const nowMs = Date.now();
   const untilWallMs = request.untilWallMs || nowMs;
@@ -353,8 +352,8 @@ function withTime(request: Extract<AdminRequest, { kind: "access_revoke" }>): Ad
 }
 
 /**
- * The backend, which is asked few things at once that need a majority. All that wait for one are answered in one step
- * of the core: two hundred reports on a large cluster would hold it up for seconds.
+ * Wraps the backend to limit concurrent linearizable reads. All reads waiting for a majority are answered in one step
+ * of the core, and two hundred reports on a large cluster would block it for seconds.
  */
 function withFewQuestions(backend: AdminBackend): AdminBackend {
   const waiting: (() => void)[] = [];
@@ -365,7 +364,7 @@ function withFewQuestions(backend: AdminBackend): AdminBackend {
       if (places > 0) places -= 1;
       else await new Promise<void>((resolve) => waiting.push(resolve));
       try {
-        // Whoever gives up leaves its place.
+        // An aborted request releases its slot.
         return await answerOf(backend, request, signal);
       } finally {
         const next = waiting.shift();
@@ -379,7 +378,7 @@ function withFewQuestions(backend: AdminBackend): AdminBackend {
   };
 }
 
-/** The backend's answer, or what is true when nobody waits for it any more. */
+/** The backend's response, or the appropriate refusal once the caller stops waiting. */
 function answerOf(backend: AdminBackend, request: AdminRequest, signal: AbortSignal): Promise<AdminResponse> {
   return new Promise((resolve, reject) => {
     signal.addEventListener("abort", () => resolve(unanswered(request)), { once: true });

@@ -1,6 +1,4 @@
-/**
- * The calls about the configuration. A document comes as a stream, because a single request may have only 64 KiB.
- */
+/** The configuration calls. The text arrives as a stream, because a single request is limited to 64 KiB. */
 import { isUtf8 } from "node:buffer";
 import { type AdminResponse, type Refusal, refuse } from "../../core/model/admin.js";
 import { DOCUMENT_BYTES_MAX } from "../../io/limits/files.js";
@@ -21,7 +19,7 @@ import { askedBy } from "./roles.js";
 
 type Answer = Promise<WireObject | Refusal>;
 
-/** Each takes the request, a signal that nobody waits any more, the name of the caller, and what it reads. */
+/** Each takes the request, an abort signal, the caller's name, and the vocabulary that the caller can read. */
 export interface ConfigCalls {
   get(wire: WireObject, signal: AbortSignal, caller: string, reader?: Reader): Answer;
   try(stream: AsyncIterable<WireObject>, signal: AbortSignal, caller: string, reader?: Reader): Answer;
@@ -31,7 +29,7 @@ export interface ConfigCalls {
 
 const NO_BACKEND = refuse("not_ready", "this server keeps no configuration");
 
-/** `isOpen`: callers without a login are let in. */
+/** `isOpen`: unauthenticated callers are admitted. */
 export function configCalls(
   backend: ConfigBackend | undefined,
   hasTls: boolean,
@@ -68,7 +66,7 @@ function encoded(reader: Reader | undefined, response: AdminResponse = NO_BACKEN
   return response.kind === "refused" ? response : answerCodec(response.kind).encode(response, reader);
 }
 
-/** A document names programs to run. Without TLS, whoever reaches the port could do everything else, but not this. */
+/** A configuration names programs to run, so this stays restricted even when, without TLS, all other calls are open. */
 function refusalOfCaller(caller: string, isOpen: boolean): Refusal | null {
   if (isOpen && caller.startsWith("token "))
     return refuse(
@@ -94,14 +92,14 @@ async function readProposal(
     signal.addEventListener("abort", () => resolve(null), { once: true }),
   );
   for (;;) {
-    // A stream that is cancelled ends too, and half a document must not pass for a whole one.
+    // A cancelled stream ends too, and a partial configuration must not be mistaken for a complete one.
     const next = await Promise.race([messages.next().catch(() => null), gone]);
     if (next === null || signal.aborted) return refuse("invalid", "the configuration did not arrive whole");
     if (next.done === true) break;
     first ??= next.value;
     const piece = readQuery(documentPiece, next.value);
     if (isRefusal(piece)) return piece;
-    // An empty piece counts, so that a stream of them ends.
+    // Empty pieces count too, so that an endless stream of them hits the limit.
     length += piece.document?.length || 1024;
     if (length > DOCUMENT_BYTES_MAX)
       return refuse("invalid", `document is longer than ${DOCUMENT_BYTES_MAX} bytes`);

@@ -1,7 +1,4 @@
-/**
- * Why the admin server could not start: the failures of the world at its one border with the system, the
- * listening socket.
- */
+/** Errors from starting the admin server, all of which come from its listening socket. */
 
 /** Stable codes; docs/errors.md explains each. */
 export const ADMIN_SERVER_CODES = {
@@ -18,7 +15,7 @@ export type AdminServerCode = keyof typeof ADMIN_SERVER_CODES;
 class AdminServerError extends Error {
   override readonly name = "AdminServerError";
   readonly code: AdminServerCode;
-  /** Trying again may help without a change by a person. */
+  /** A retry may succeed without operator action. */
   readonly retriable: boolean;
 
   constructor(code: AdminServerCode, message: string, cause: unknown) {
@@ -28,7 +25,7 @@ class AdminServerError extends Error {
   }
 }
 
-/** The funnel for everything that `bindAsync` throws; grpc-js gives a sentence in which the system's code stands. */
+/** Classifies anything that `bindAsync` throws. grpc-js reports the system's error code only inside its message. */
 export function listenError(thrown: unknown, address: string): AdminServerError {
   const text = thrown instanceof Error ? thrown.message : String(thrown);
   const failed = `cannot listen on the admin address ${address}`;

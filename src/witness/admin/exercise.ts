@@ -1,10 +1,10 @@
 /**
- * One exercise: bytes that change nothing go through the whole of replication, and each is answered when it
- * is applied. What is answered in one turn of the event loop is one message, which costs as much as many answers.
+ * The `Exercise` stream: no-op entries go through full replication, and each is answered when it is applied. The
+ * responses from one event loop turn are batched into one message, because a message costs as much as many responses.
  *
- * Bounded both ways by not reading: while `OUTSTANDING_MAX` wait for their answer, or while the client does
- * not take answers, the stream is paused and HTTP/2 holds the client back. A refusal is an answer and not the
- * end of the stream. When the stream ends, whatever still waits is told to the backend through the signal.
+ * Backpressure bounds both directions: while `OUTSTANDING_MAX` requests are pending, or the client is not reading
+ * responses, the stream is paused and HTTP/2 flow control holds the client back. A refusal is a response and does not
+ * end the stream. When the stream ends, the signal cancels pending requests in the backend.
  */
 
 import { setMaxListeners } from "node:events";
@@ -15,12 +15,12 @@ import { openRefusalCode } from "../../protocol/admin/open-sets.js";
 import { readerOf } from "../../protocol/admin/vocabulary.js";
 import type { Reader, WireObject } from "../../protocol/protobuf/codec.js";
 
-/** Requests of one stream that may wait for their answer at once. */
+/** Maximum number of pending requests per stream. */
 const OUTSTANDING_MAX = 256;
 /** Largest `data`. Unit: bytes. */
 const DATA_BYTES_MAX = 16 * 1024;
 
-/** Where an exercise is done. */
+/** Executes exercise requests. */
 export interface ExerciseBackend {
   request(request: ExerciseRequest, signal: AbortSignal): Promise<AdminResponse>;
 }
@@ -33,9 +33,9 @@ export interface ExerciseHooks {
   onFault(error: unknown): void;
 }
 
-/** A running exercise, for the server that stops. */
+/** A running exercise, which the server ends on shutdown. */
 export interface Exercise {
-  /** Ends the stream with a refusal; what waits stays unanswered. */
+  /** Ends the stream with a refusal; pending requests stay unanswered. */
   end(refusal: Refusal): void;
 }
 
@@ -50,7 +50,7 @@ export function serveExercise(
   // Each request listens until it is answered.
   setMaxListeners(OUTSTANDING_MAX + 1, gone.signal);
   let outstanding = 0;
-  /** Read and not begun: one message may hold more than the window. */
+  /** Received but not started: one message may hold more requests than the window. */
   let backlog: unknown[] = [];
   let answers: WireObject[] = [];
   let blocked = false;
@@ -73,7 +73,7 @@ export function serveExercise(
   function answer(tag: unknown, response: AdminResponse): void {
     outstanding -= 1;
     if (ended) return;
-    // The others of this turn are answered before a microtask that is added now.
+    // A microtask queued now runs after the other responses of this turn have been added.
     if (answers.length === 0) queueMicrotask(flush);
     answers.push({ tag, ...outcomeOf(response, reader) });
   }
@@ -85,7 +85,7 @@ export function serveExercise(
     proceed();
   }
 
-  /** Reads on when there is room, and ends when all that the client asked is answered. */
+  /** Resumes reading when there is room, and ends the stream once every request is answered. */
   function proceed(): void {
     while (!ended && outstanding < OUTSTANDING_MAX) {
       const [next] = backlog.splice(0, 1);

@@ -1,13 +1,13 @@
 /**
- * The unix socket in a witness's data directory: the way in that needs no certificate, token or clock.
+ * The Unix socket in a witness's data directory, which gives access without a certificate, token or correct clock.
  *
- * Node cannot tell which user connected, so the file's mode is the lock: the witness's own user and root get in.
+ * Node cannot tell which user connected, so the file mode controls access: only the witness's user and root get in.
  */
 import { once } from "node:events";
 import { rm } from "node:fs/promises";
 import { createServer, type Server, type Socket } from "node:net";
 
-/** Linux cuts longer paths short. Unit: bytes. */
+/** Linux truncates longer paths. Unit: bytes. */
 const PATH_BYTES_MAX = 107;
 
 /** Listens at `path`, in a directory that this process has locked. Rejects when it cannot. */
@@ -17,7 +17,7 @@ export async function listenLocally(path: string, serve: (socket: Socket) => voi
   // A witness that was killed leaves it behind.
   await rm(path, { force: true });
   const server = createServer((socket) => serve(socket.on("error", () => {})));
-  // A chmod afterwards would leave it open for a moment, and an older data directory may let everybody in.
+  // A later chmod would leave it briefly open, and an older data directory may be accessible to everyone.
   const umask = process.umask(0o077);
   try {
     server.listen(path);

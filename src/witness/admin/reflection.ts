@@ -8,7 +8,7 @@ const { FileDescriptorProto } = descriptor;
 
 /** Each file once, by its name, in the form that `ReflectionService` takes. */
 export function describedFiles(...packages: readonly PackageDefinition[]): PackageDefinition {
-  // Every message brings the files that it is from, and reflection would read them again for each.
+  // Every message carries the files that define it, and reflection would parse them again for each one.
   const files = new Set(packages.flatMap((definitions) => Object.values(definitions).flatMap(filesOf)));
   const described: Record<string, { readonly fileDescriptorProtos: readonly Buffer[] }> = {};
   for (const bytes of files) {

@@ -1,7 +1,7 @@
 /**
- * Which role each call at the admin port needs, and who the history says asked.
+ * The role that each admin call requires, and the requester's name recorded in the history.
  *
- * The witness that takes a call checks it before it passes a write on: the leader would only see that witness.
+ * The witness that receives a call checks the role before forwarding a write, as the leader only sees that witness.
  */
 import type { CallerRole } from "../../core/model/access.js";
 import { ADMIN_SERVICE, type AdminMethodName } from "../../protocol/admin/proto.js";
@@ -51,12 +51,12 @@ export function roleFor(path: string): CallerRole | null {
   return (service === ADMIN_SERVICE ? NEEDED[method as AdminMethodName] : undefined) ?? "admin";
 }
 
-/** What would pass for the policy's own decision, or for a proven name. */
+/** Names that could be mistaken for an automatic decision or an authenticated caller. */
 const RESERVED = /^(policy(?![\w.-])|(viewer|operator|admin)\/|token |local at |unproven from )/i;
 
 /**
- * The `by` of a write: the name of the caller, then what it claimed. A cluster without TLS has no names to prove, and
- * its programs read back what they wrote, so there the claim stands alone unless it is reserved.
+ * The `by` of a write: the caller's name, followed by the name it claimed. A cluster without TLS has no authenticated
+ * names, and its programs read back what they wrote, so there the claimed name is used alone unless it is reserved.
  */
 export function askedBy(caller: string, claimed: string, hasTls: boolean): string {
   if (!hasTls && !RESERVED.test(claimed)) return claimed;

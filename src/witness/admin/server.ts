@@ -2,9 +2,9 @@
  * The admin server of a witness: the service pointsman.v1.Admin, the standard health service, and reflection,
  * on one port and on the local socket.
  *
- * It knows nothing of Raft or policy: requests go to an `AdminBackend`, answers come back as data
- * (core/model/admin.ts). calls.ts holds the handlers, watch.ts the stream, requests.ts the border,
- * wire.ts the messages, grpc-status.ts the refusals, client/connection.ts the other end.
+ * It knows nothing about Raft or policy: requests go to an `AdminBackend`, and responses come back as data
+ * (core/model/admin.ts). calls.ts holds the handlers and watch.ts the event stream. In protocol/admin, requests.ts
+ * validates input, wire.ts defines the messages and grpc-status.ts maps refusals. The client is client/connection.ts.
  *
  * Health: "" (the process) and "pointsman.v1.Admin" follow `setServing`, for load balancers and orchestrators.
  */
@@ -48,7 +48,7 @@ const OPTIONS: ServerOptions = {
   "grpc.max_receive_message_length": ADMIN_REQUEST_BYTES,
   "grpc.max_send_message_length": ADMIN_ANSWER_BYTES,
   "grpc.max_concurrent_streams": 256,
-  // Finds clients that vanished without a word within half a minute, so that their watches end.
+  // Detects vanished clients within half a minute, so that their watches end.
   "grpc.keepalive_time_ms": 20_000,
   "grpc.keepalive_timeout_ms": 10_000,
 };
@@ -62,7 +62,7 @@ export interface AdminServer {
   /** What the health service answers from now on. */
   setServing(healthy: boolean): void;
   /**
-   * Refuses new calls, ends the watches with `stopping`, waits up to `graceMs` for the calls in work, then closes all
+   * Refuses new calls, ends the watches with `stopping`, waits up to `graceMs` for calls in progress, then closes all
    * connections. Never rejects; a second call waits for the first.
    */
   close(graceMs: number): Promise<void>;
@@ -76,7 +76,7 @@ export async function startAdminServer(options: {
   readonly version: string;
   /** Absent: there is no TLS, and everybody may do everything. */
   readonly logins?: Logins;
-  /** The local socket, and the name of whoever calls there; absent: there is none. */
+  /** The local socket, and the name recorded for its callers; absent: there is none. */
   readonly local?: { readonly path: string; readonly name: string };
 }): Promise<AdminServer> {
   const { address, backend, log, version, local, logins = new Logins(null, log) } = options;
@@ -98,7 +98,7 @@ export async function startAdminServer(options: {
   const reflection = new ReflectionService(describedFiles(adminPackage(), loadSync(healthProtoPath)));
   const servers: Server[] = [];
 
-  /** Gives the function that hands it a connection. */
+  /** Returns a function that hands a connection to the new server. */
   function addServer(check: CheckCaller): (socket: Socket) => void {
     const server = new GuardedServer(
       { ...OPTIONS, interceptors: [authorizing(check)] },
@@ -128,7 +128,7 @@ export async function startAdminServer(options: {
   );
   const port = await listenAt(front, address);
   log.info({ address, port }, "admin API listens");
-  // It has a server of its own: gRPC calls its clients "unknown", as it does those at the port that have just left.
+  // It needs its own server: gRPC reports its clients as "unknown", like TCP clients that have just disconnected.
   const localListener =
     local &&
     (await listenLocally(
@@ -154,8 +154,8 @@ export async function startAdminServer(options: {
     localListener?.close();
     await new Promise<void>((resolve) => {
       timer = setTimeout(resolve, graceMs);
-      // When it calls back says nothing: with Node 24 at once, and never while a client watches the health. So our own
-      // calls decide, with a moment for their last bytes.
+      // Its callback is unreliable: it fires at once on Node 24, and never while a client watches the health service.
+      // So wait for our own calls instead, plus a moment for their last bytes.
       for (const server of servers) server.tryShutdown(() => {});
       void calls.drain().then(() => setTimeout(resolve, LAST_BYTES_MS));
     });
@@ -176,16 +176,16 @@ export async function startAdminServer(options: {
 }
 
 /**
- * grpc-js writes failures to stderr in a form of its own, among our JSON lines; whatever it says there also
- * comes back as an error with a code. GRPC_VERBOSITY brings it back for those who debug.
+ * grpc-js logs failures to stderr in its own format, among our JSON lines, and everything it logs is also returned as
+ * an error with a code. Set GRPC_VERBOSITY to turn it back on for debugging.
  */
 function quietGrpc(): void {
   if (process.env["GRPC_VERBOSITY"] === undefined) setLogVerbosity(logVerbosity.NONE);
 }
 
 /**
- * The health service remembers each name that was ever watched. All that it does not know are one and the same to it,
- * so that nobody fills the memory with names.
+ * The health service remembers every name that was ever watched. Map all unknown names to one, so that clients cannot
+ * fill memory with names.
  */
 function addHealth(health: HealthImplementation, server: Server): void {
   addWith(health, server, "watch", (call: ServerWritableStream<{ service: string }, unknown>) => {
@@ -194,9 +194,7 @@ function addHealth(health: HealthImplementation, server: Server): void {
   });
 }
 
-/**
- * The reflection service answers without end what nobody reads. Its streams are read on while their answers are read.
- */
+/** The reflection service keeps responding even if nobody reads. Pause its streams while responses are unread. */
 function addReflection(reflection: ReflectionService, server: Server): void {
   addWith(reflection, server, "ServerReflectionInfo", (call: ServerDuplexStream<unknown, unknown>) => {
     call.on("data", () => {
@@ -206,7 +204,7 @@ function addReflection(reflection: ReflectionService, server: Server): void {
   });
 }
 
-/** Adds a library's service, one method of which does something more with each call before it serves it. */
+/** Adds a library's service, running `first` on each call of one method before the library handles it. */
 function addWith<Call>(
   service: { addToServer(server: Server): void },
   server: Server,

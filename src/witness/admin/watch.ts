@@ -1,11 +1,10 @@
 /**
- * One watch: retained records after a place, then live events, on one gRPC stream.
+ * One watch: the retained records after a position, then live events, on one gRPC stream.
  *
- * No gap and no repetition: subscribing and reading the retained records happen in one synchronous turn, and
- * a live record that does not come after the last queued one is dropped (a witness that replays its log
- * publishes old records again). No growth: what the client has not taken waits in a bounded queue; a client
- * that lets it fill is told the place from which to resume, and let go. No leak: whichever side ends the
- * stream, the subscription ends with it.
+ * No gaps or duplicates: subscribing and reading the retained records happen in one synchronous turn, and a live record
+ * that does not come after the last queued one is dropped (a witness that replays its log republishes old records).
+ * Bounded memory: unread events wait in a bounded queue, and a client that lets it fill is disconnected with the
+ * position to resume from. No leaks: whichever side ends the stream, the subscription ends with it.
  */
 
 import { Metadata, type ServerWritableStream, status } from "@grpc/grpc-js";
@@ -24,7 +23,7 @@ import { readerOf } from "../../protocol/admin/vocabulary.js";
 import { type WatchMessage, watchMessage } from "../../protocol/admin/wire.js";
 import type { WireObject } from "../../protocol/protobuf/codec.js";
 
-/** Live events that may wait for one client. */
+/** Maximum number of live events queued for one client. */
 export const WATCH_QUEUE_MAX = 1000;
 
 /** Where a watch gets its events. */
@@ -41,9 +40,9 @@ export interface WatchHooks {
   onFault(error: unknown): void;
 }
 
-/** A running watch, for the server that stops. */
+/** A running watch, which the server ends on shutdown. */
 export interface Watch {
-  /** Ends the stream with a refusal that carries the place to resume from. */
+  /** Ends the stream with a refusal that carries the position to resume from. */
   end(refusal: Refusal): void;
 }
 
@@ -109,7 +108,7 @@ export function serveWatch(
     }
   }
 
-  /** Nothing that goes wrong here may reach the witness that publishes. */
+  /** No error here may propagate to the publishing witness. */
   function guarded(action: () => void): void {
     try {
       action();

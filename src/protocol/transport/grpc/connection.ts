@@ -1,13 +1,13 @@
 /**
- * One outgoing connection: a TCP connection, on it one HTTP/2 session, on it one gRPC stream to a witness.
+ * One outgoing connection to a witness: a TCP connection carrying one HTTP/2 session with one gRPC stream.
  *
- * It speaks gRPC over node:http2 and does not use grpc-js's client, because that one cannot give up: it has no connect
- * timeout, and when it is closed, the socket of a dial that got no answer stays open. Here `close` frees the socket at
- * once (docs/decisions.md, "gRPC over node:http2").
+ * It speaks gRPC over node:http2 because grpc-js's client cannot abandon a dial: it has no connect timeout, and closing
+ * it leaves the socket of an unanswered dial open. Here `close` frees the socket at once (docs/decisions.md, "gRPC over
+ * node:http2").
  *
- * Nothing is buffered: when the socket is full or too much is unacknowledged, `canTake` says no, and the caller's
- * bounded queue decides what to drop. States: connecting -> open (TCP is up, the certificate is verified, frames may
- * be written) -> proven (the first acknowledgement has come) -> closed, with exactly one `onClosed`.
+ * Nothing is buffered: when the socket is full or too much is unacknowledged, `canTake` returns false, and the caller's
+ * bounded queue decides what to drop. States: connecting -> open (TCP is up, the certificate is verified, frames may be
+ * written) -> proven (the first acknowledgement has arrived) -> closed, with exactly one `onClosed`.
  */
 import {
   type ClientHttp2Session,
@@ -30,36 +30,36 @@ import type { RoundTrips } from "../statistics.js";
 import { type Ack, type Decoded, decodeAck, STREAM_PATH } from "../wire/frame.js";
 
 /**
- * How a connection ended. `refused`: the peer said why. `distrusted`: this side refused the peer. `spared`: a better
- * one took its place.
+ * How a connection ended. `refused`: the peer refused it, with a reason. `distrusted`: this side refused the peer.
+ * `spared`: a better connection replaced it.
  */
 export type ConnectionEnd =
   | { readonly kind: "lost" | "spared" | "distrusted"; readonly reason: string }
   | { readonly kind: "refused"; readonly details: string };
 
-/** What is spoken on the stream: the method that is called, and how its answers are read. */
+/** The gRPC method called on the stream, and how to decode its responses. */
 export interface StreamMethod {
   readonly path: string;
   /** Longer answers end the connection. Unit: bytes. */
   readonly answerBytes: number;
-  /** The acknowledgement in an answer; what else stands in it the reader hands on by itself. Never throws. */
+  /** Extracts the acknowledgement from a response, and dispatches any other content itself. Never throws. */
   readonly readAnswer: (bytes: Uint8Array, isTls: boolean) => Decoded<Ack>;
 }
 
-/** Between witnesses: an answer is an acknowledgement of some twenty bytes and nothing else. */
+/** Between witnesses, a response is only an acknowledgement of about twenty bytes. */
 export const PEER_METHOD: StreamMethod = { path: STREAM_PATH, answerBytes: 256, readAnswer: decodeAck };
 
 export interface ConnectionOptions {
   readonly method: StreamMethod;
   readonly address: HostPort;
   readonly lookup: LookupFunction;
-  /** How long a dial is given as a rule. Unit: ms. */
+  /** The normal dial timeout. Unit: ms. */
   readonly dialMs: number;
   /** The first frame, made when TCP is up. */
   readonly hello: () => Buffer;
   /** Null: this process has no TLS. */
   readonly secure: TlsDialer | null;
-  /** Lives longer than the connection: one a peer and address. */
+  /** Outlives the connection: there is one per peer and address. */
   readonly roundTrips: RoundTrips;
   readonly nowMs: () => number;
   readonly onAck: () => void;
@@ -75,17 +75,17 @@ export interface InFlight {
   readonly writtenMs: number;
 }
 
-/** Unacknowledged frames and bytes at which a connection takes no more. */
+/** Maximum unacknowledged frames and bytes per connection. */
 const WINDOW_FRAMES = 256;
 const WINDOW_BYTES = 256 * 1024;
-/** What a line must carry at least, so that a large frame is given time to get through. Unit: bytes per ms. */
+/** The minimum assumed link bandwidth, which gives a large frame time to get through. Unit: bytes per ms. */
 const SLOWEST_LINE = 125;
 
 export class Connection {
   readonly dialledAtMs: number;
   readonly address: HostPort;
   state: "connecting" | "open" | "proven" | "closed" = "connecting";
-  /** When the dial began its present stage. TLS takes more round trips, so each stage gets the whole time. */
+  /** When the dial's current stage began. TLS takes more round trips, so each stage gets the full timeout. */
   stageMs: number;
   closedAtMs = 0;
   lastAckMs: number | null = null;
@@ -93,7 +93,7 @@ export class Connection {
   private readonly options: ConnectionOptions;
   private readonly stopDialling: () => void;
   private readonly credentials: Credentials | null;
-  /** What the other side has shown; null while connecting. */
+  /** The credentials that the other side presented; null while connecting. */
   private proof: Proof | null = null;
   private socket: Socket | null = null;
   private session: ClientHttp2Session | null = null;
@@ -124,7 +124,7 @@ export class Connection {
     return this.options.secure?.isOutdated(this.credentials) ?? false;
   }
 
-  /** Ends the connection unless what the other side has shown still counts; true if it goes on. */
+  /** Closes the connection if the other side's credentials are no longer accepted; true if it stays open. */
   checkPeer(): boolean {
     const reason = this.proof === null ? null : (this.options.secure?.refusalOf(this.proof) ?? null);
     if (reason !== null) this.end({ kind: "distrusted", reason });
@@ -132,8 +132,8 @@ export class Connection {
   }
 
   /**
-   * True when a frame of that size would be taken now. A frame larger than the window is taken when nothing
-   * is in flight.
+   * True if there is room for a frame of that size. A frame larger than the window is accepted when nothing is in
+   * flight.
    */
   canTake(bytes: number): boolean {
     if (this.stream === null || this.state === "closed" || this.blocked) return false;
@@ -152,7 +152,7 @@ export class Connection {
   }
 
   /**
-   * How long the oldest unacknowledged frame has waited beyond what its size excuses; 0 when all is
+   * How long the oldest unacknowledged frame has waited beyond the transfer time for its size; 0 if everything is
    * acknowledged. Unit: ms.
    */
   waitedMs(nowMs: number): number {
@@ -194,7 +194,7 @@ export class Connection {
     if (!this.checkPeer()) return;
     socket.on("error", (error) => this.lose(error.message));
     socket.on("close", () => this.lose("connection closed"));
-    // The address was dialled already. As a URL it might not even be one: names that end in a number are not.
+    // The address is already dialled, and may not be valid in a URL: host names that end in a number are not.
     const session = connectHttp2("http://pointsman", {
       createConnection: () => socket,
       settings: { enablePush: false },
@@ -215,7 +215,7 @@ export class Connection {
     });
     stream.on("response", (headers) => {
       if (headers[":status"] !== 200) this.lose(`HTTP status ${String(headers[":status"])}: not a witness`);
-      // An answer without a body carries its status in the headers.
+      // A response without a body carries its status in the headers.
       else this.onStatus(headers["grpc-status"], headers["grpc-message"]);
     });
     stream.on("trailers", (headers) => this.onStatus(headers["grpc-status"], headers["grpc-message"]));
@@ -241,7 +241,7 @@ export class Connection {
     if (this.state !== "closed") this.options.onWritable();
   }
 
-  /** The peer's last word. It comes while our half of the stream is still open, so nothing else would end it. */
+  /** The peer's final status. It arrives while our half of the stream is open, so nothing else would end the stream. */
   private onStatus(code: unknown, message: unknown): void {
     if (code === undefined) return;
     const details = percentDecoded(typeof message === "string" ? message : "");
@@ -290,7 +290,7 @@ export class Connection {
       this.options.secure?.onFailed(this.credentials, end.kind === "refused" ? end.details : end.reason);
     this.state = "closed";
     this.closedAtMs = this.options.nowMs();
-    // The error listeners stay: what dies may still speak.
+    // Keep the error listeners: closing streams and sockets may still emit errors.
     this.stream?.close(constants.NGHTTP2_CANCEL);
     this.session?.destroy();
     this.stopDialling();
@@ -299,7 +299,7 @@ export class Connection {
   }
 }
 
-/** Statuses of a peer that is going away: nothing to mend. */
+/** Statuses of a peer that is shutting down, which need no action. */
 const GRPC_OK = 0;
 const GRPC_UNAVAILABLE = 14;
 

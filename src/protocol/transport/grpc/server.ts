@@ -1,11 +1,11 @@
 /**
- * The receiving half of gRPC for streams of bytes, over node:http2: all that a witness needs of it on its peer port.
+ * A minimal gRPC server for byte streams over node:http2: all that a witness needs on its peer port.
  *
- * grpc-js serves any method with interceptors, compression and metadata; for messages that are bytes both ways all of
- * it is work for nothing, done for each of the hundreds that witnesses exchange every minute. The protocol is the
- * same (gRPC over HTTP/2): any gRPC client can open a stream, and reads in its status how it ended. Sockets are the
- * caller's. Invariants: a stream ends once, with one status; after that its owner hears nothing of it. Whatever is
- * thrown while the other side's bytes are read ends their stream and nothing else.
+ * grpc-js runs interceptors, compression and metadata handling for every method. For raw bytes that is wasted work,
+ * repeated for each of the hundreds of messages that witnesses exchange every minute. The protocol is still gRPC over
+ * HTTP/2, so any gRPC client can open a stream and read its final status. The caller owns the sockets. Invariants: a
+ * stream ends once, with one status, and its owner gets no callbacks afterwards. An exception while reading the other
+ * side's bytes ends only that stream.
  */
 import { createServer, type Http2Server, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
@@ -17,7 +17,7 @@ import {
 } from "../../../io/limits/tcp-ports.js";
 import { type FrameFlaw, frameMessage, MessageReader } from "../../../io/net/grpc-frames.js";
 
-/** Statuses that we give (grpc.io, "Status codes"). */
+/** The status codes that we send (grpc.io, "Status codes"). */
 export const GRPC_STATUS = {
   ok: 0,
   invalidArgument: 3,
@@ -28,18 +28,18 @@ export const GRPC_STATUS = {
   unavailable: 14,
 } as const;
 
-/** How a stream ends; `details` is for people. */
+/** How a stream ends; `details` is human-readable. */
 export interface StreamStatus {
   readonly code: number;
   readonly details: string;
 }
 
-/** What the owner of a stream hears. */
+/** Callbacks for the owner of a stream. */
 export interface StreamListener {
   readonly onMessage: (message: Buffer) => void;
   /** The other side has ended, or the connection is gone; not called when the owner ended it. Called once. */
   readonly onEnd: () => void;
-  /** `write` takes messages again. */
+  /** `write` has room again. */
   readonly onDrain?: () => void;
 }
 
@@ -47,30 +47,30 @@ export interface StreamListener {
 export interface ByteStream {
   /** `address:port` of the other side. */
   readonly remote: string;
-  /** True while what was written waits for the other side: whoever has newer news later need not write now. */
+  /** True while written data is waiting for the other side. A message that will be superseded can then be skipped. */
   readonly isFull: boolean;
-  /** Begins to read. To be called once, before the event loop turns. */
+  /** Starts reading. Call it once, in the same event loop turn. */
   listen(listener: StreamListener): void;
   write(message: Uint8Array): void;
-  /** Ends it; without a status it ended well. */
+  /** Ends the stream; the default status is OK. */
   end(status?: StreamStatus): void;
 }
 
 export interface GrpcServerOptions {
-  /** By path (`/package.Service/Method`): who takes its streams. */
+  /** The stream handler of each method, by path (`/package.Service/Method`). */
   readonly methods: Readonly<Record<string, (stream: ByteStream) => void>>;
   /**
-   * Largest message that is taken, once the owner of the stream has let the first one pass; that one has at most
+   * Maximum message size once the stream's owner has accepted the first message, which is limited to
    * `FIRST_FRAME_BYTES`. Unit: bytes.
    */
   readonly messageBytes: number;
   /** Streams of one connection that may be open at once. */
   readonly streamsPerConnection: number;
-  /** Something was thrown while what came from that address was read; its stream has ended. */
+  /** Reading data from that address threw, and its stream has ended. */
   readonly onFault: (remote: string, thrown: unknown) => void;
 }
 
-/** So long the other side may take to read how the stream ended, and to end its half. */
+/** Time allowed for the other side to read the final status and close its half. */
 const LAST_WORD_MS = 2000;
 const CONTENT_TYPE = "application/grpc+proto";
 
@@ -78,7 +78,7 @@ const CONTENT_TYPE = "application/grpc+proto";
 export class GrpcServer {
   private readonly options: GrpcServerOptions;
   private readonly http: Http2Server;
-  /** Sessions on which a first message was let pass. */
+  /** Sessions on which a first message was accepted. */
   private readonly known = new WeakSet<object>();
 
   constructor(options: GrpcServerOptions) {
@@ -97,17 +97,17 @@ export class GrpcServer {
       try {
         this.onStream(stream, headers);
       } catch (thrown) {
-        // A stream that the other side has reset by now takes no answer, and says so by throwing.
+        // Responding on a stream that the other side has already reset throws.
         if (!stream.destroyed && !stream.closed) options.onFault(remoteOf(stream), thrown);
         stream.destroy();
       }
     });
-    // Whatever a stranger sends ends his connection and nothing else.
+    // Bad input from an unauthenticated client ends only its own connection.
     this.http.on("sessionError", () => {});
     this.http.on("session", (session) => session.on("error", () => {}));
   }
 
-  /** Speaks gRPC on a connection that was accepted. Closing it is the caller's. */
+  /** Serves gRPC on an accepted connection. The caller closes it. */
   serve(socket: Socket): void {
     this.http.emit("connection", socket);
   }
@@ -132,8 +132,8 @@ export class GrpcServer {
 }
 
 /**
- * Ends a connection and tells its HTTP/2 client why, without reading a byte of it as HTTP/2: an empty SETTINGS frame,
- * then GOAWAY with the words as its debug data (RFC 9113, sections 6.5 and 6.8).
+ * Ends a connection and tells its HTTP/2 client why, without parsing any of its input: sends an empty SETTINGS frame,
+ * then GOAWAY with the reason as debug data (RFC 9113, sections 6.5 and 6.8).
  */
 export function turnAway(socket: Socket, why: string): void {
   const frame = (type: number, payload: Buffer): Buffer => {
@@ -187,9 +187,9 @@ class ServedStream implements ByteStream {
     if (status !== undefined) this.status = status;
     if (this.stream.writableEnded || this.stream.destroyed) return;
     this.stream.end();
-    // Whatever else the other side has to say stays with it, but for what its window allows.
+    // Stop reading, so that the other side can send no more than its flow-control window allows.
     this.stream.pause();
-    // Its own half may still be open. A reset at once would overtake the status.
+    // Its half may still be open. An immediate reset would overtake the status.
     const timer = setTimeout(() => this.stream.destroy(), LAST_WORD_MS).unref();
     this.stream.once("close", () => clearTimeout(timer));
   }
@@ -197,7 +197,7 @@ class ServedStream implements ByteStream {
   private onData(piece: Buffer): void {
     this.reader.read(piece, (message) => {
       this.listener?.onMessage(message);
-      // Whoever says the wrong thing first is let go by the owner of the stream.
+      // If the first message was invalid, the owner has ended the stream.
       if (this.listener === null || this.reader.limit !== FIRST_FRAME_BYTES) return;
       this.reader.limit = this.options.messageBytes;
       this.onFirst();
@@ -214,9 +214,7 @@ class ServedStream implements ByteStream {
     listener?.onEnd();
   }
 
-  /**
-   * Does what the other side's bytes ask for. Nothing else would catch what is thrown there, and the process would end.
-   */
+  /** Runs an action triggered by the other side's data. An exception there would otherwise crash the process. */
   private guard(action: () => void): void {
     try {
       action();
@@ -240,10 +238,7 @@ function statusOf(flaw: FrameFlaw): StreamStatus {
       };
 }
 
-/**
- * The status as HTTP/2 fields. gRPC wants percent-encoding for what is not printable ASCII, and for the per cent
- * sign.
- */
+/** The status as HTTP/2 fields. gRPC requires percent-encoding for `%` and anything that is not printable ASCII. */
 function trailersOf({ code, details }: StreamStatus): Record<string, string> {
   const text = details.replace(/\p{Surrogate}/gu, "\ufffd");
   return { "grpc-status": String(code), "grpc-message": encodeURI(text).replaceAll("%20", " ") };

@@ -1,7 +1,6 @@
 /**
- * What travels on the stream between an agent and a witness, as bytes and back: agents speak in `AgentFrame`s, a
- * witness answers each with a `WitnessFrame`, which may carry a reply. Both readers take any bytes at all and never
- * throw.
+ * Encodes and decodes the frames between an agent and a witness. Agents send `AgentFrame`s, and a witness answers each
+ * with a `WitnessFrame`, which may carry a reply. Both decoders accept any bytes and never throw.
  */
 import type { AgentReply, AgentReport } from "../../../core/model/agent.js";
 import type { BalancerAnswer, BalancerOrder } from "../../../kinds/balancers/contract.js";
@@ -26,22 +25,22 @@ import { AGENT_FRAME, pack, WITNESS_FRAME } from "./types.js";
 
 /** Full name of the stream method. */
 export const AGENT_STREAM_PATH = "/pointsman.v1.AgentTransport/Stream";
-/** The oldest reader that understands what this version of an agent writes. */
+/** The oldest protocol version that can read what this agent writes. */
 export const AGENT_PROTOCOL = 1;
 
-/** Who speaks to whom: the first frame of each stream. */
+/** The first frame of each stream, which identifies both sides. */
 export interface AgentHello {
   readonly protocol: number;
   readonly cluster: string;
   readonly agent: string;
   readonly site: string;
-  /** The witness that the agent takes this one for. */
+  /** The witness that the agent expects to reach. */
   readonly to: string;
   /** Random number of the agent's incarnation. */
   readonly incarnation: number;
 }
 
-/** An order, or the answer to the order with that number. */
+/** An order, or the response to the order with that ID. */
 export type Numbered<T> = T & { readonly id: number };
 
 export interface AgentFrame {
@@ -51,13 +50,13 @@ export interface AgentFrame {
     | { readonly kind: "hello"; readonly hello: AgentHello }
     | { readonly kind: "report"; readonly report: AgentReport }
     | { readonly kind: "answer"; readonly answer: Numbered<BalancerAnswer> }
-    /** A sign of life. */
+    /** A keepalive. */
     | { readonly kind: "ping" };
 }
 
 export interface WitnessFrame extends Ack {
   readonly reply: AgentReply | null;
-  /** In the answer to the hello: whether this witness may only be reached with TLS (io/tls/pins.ts). */
+  /** In the response to the hello: whether this witness may only be reached with TLS (io/tls/pins.ts). */
   readonly tlsRequired?: boolean;
   readonly order?: Numbered<BalancerOrder>;
 }
@@ -92,7 +91,7 @@ const body: MessageCodec<Body> = {
   encode: (value) => (value.kind === "ping" ? {} : spoken.encode(value)),
   decode: (wire) => {
     const kind = wireObject(wire)["body"];
-    // What a newer agent says and this version does not know is a sign of life, too.
+    // An unknown body from a newer agent also counts as a keepalive.
     return kind === "hello" || kind === "report" || kind === "answer"
       ? spoken.decode(wire)
       : { kind: "ping" };

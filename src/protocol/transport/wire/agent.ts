@@ -1,8 +1,7 @@
 /**
- * Reports of agents and replies to them: on the agents' own streams, and between witnesses that pass them on.
+ * Agent reports and their replies, both on the agents' own streams and relayed between witnesses.
  *
- * An agent is less trusted than a witness: whatever it claims is range-checked here, and judged by the grantor of
- * leases.
+ * An agent is less trusted than a witness: its claims are range-checked here, and evaluated by the lease grantor.
  */
 import type {
   AgentGroupReply,
@@ -45,7 +44,7 @@ const keyWithoutGroup = message<Omit<StepKey, "group">>({
   step: oneOf<StepName>(["drain", "promote"]),
   attempt: count,
 });
-/** OrderKey. The group stands once, in the message around it, from which `inGroup` takes it. */
+/** OrderKey. The group is sent once, in the enclosing message, and `inGroup` fills it in. */
 const key: Codec<StepKey> = {
   encode: keyWithoutGroup.encode,
   decode: (wire) => ({ group: "", ...keyWithoutGroup.decode(wire) }),
@@ -68,7 +67,7 @@ const outcome = message<OrderOutcome>({
   ),
 });
 
-/** It stands in the replicated log, and in the labels of metrics. */
+/** Restricted, because it appears in the replicated log and in metric labels. */
 const faultCode = checked(text, (code) => (/^\w{1,64}$/.test(code) ? null : "is not a code"));
 
 const claim = message<AgentGroupReport>({

@@ -1,4 +1,4 @@
-/** Configurations between witnesses: changes that a follower passes on to the leader, and trials. */
+/** Configuration messages between witnesses: changes that a follower forwards to the leader, and trials. */
 import { deflateSync, inflateSync } from "node:zlib";
 import { memoize } from "../../../core/base/memoize.js";
 import type { ClusterConfig } from "../../../core/model/config.js";
@@ -30,10 +30,10 @@ import {
 } from "../../protobuf/codec.js";
 import { name, text } from "./text.js";
 
-/** A message is sent again until it is answered. */
+/** Memoized, because a message is resent until it is answered. */
 const deflated = memoize((value: ClusterConfig) => deflateSync(JSON.stringify(value)));
 
-/** JSON, compressed: with all defaults filled in, a thousand groups are megabytes that repeat themselves. */
+/** Compressed JSON: with all defaults filled in, a thousand groups take megabytes of repetitive text. */
 const config: Codec<ClusterConfig> = {
   encode: deflated,
   decode: (wire) => {
@@ -84,7 +84,7 @@ const findings = list(
 
 export const trialAnswer = message<Omit<TrialAnswer, "kind">>({
   id: name,
-  // A list cannot be absent, and a message that holds it can.
+  // A list cannot be absent, but a message that wraps it can.
   findings: nullable<readonly TrialFinding[]>({
     encode: (value) => ({ list: findings.encode(value) }),
     decode: (wire) => findings.decode(wireObject(wire)["list"]),

@@ -1,4 +1,4 @@
-/** Writes that a follower passes on to the leader, and what the leader answers. */
+/** Writes that a follower forwards to the leader, and the leader's responses. */
 import type { AdminResponse, WriteRequest } from "../../../core/model/admin.js";
 import type { SessionKey } from "../../../core/model/state.js";
 import type { PeerMessage } from "../../../core/witness/contract.js";
@@ -29,7 +29,7 @@ const addresses = list(
   checked(text, (address) => (address === "" ? "is empty: not an address" : null)),
   PEER_ADDRESSES_MAX,
 );
-// The witness that the client asked has checked them.
+// The witness that received the request has validated these.
 const tables = writeTables({
   name: text,
   accessName: text,
@@ -102,6 +102,6 @@ const answer = union<Answer>("response", {
 /** Forwarded. */
 export const forwarded: MessageCodec<Of<"forwarded">> = message<Of<"forwarded">>({
   request: name,
-  // Of reads there is no other answer to send: they are answered where they arrive.
+  // No other response is ever forwarded: reads are answered where they arrive.
   response: inline(answer as MessageCodec<AdminResponse>),
 });

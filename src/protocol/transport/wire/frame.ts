@@ -1,8 +1,8 @@
 /**
- * Frames between witnesses as bytes and back: the border between what a peer claims and what the core may see.
+ * Encodes and decodes frames between witnesses. This is the trust boundary between a peer and the core.
  *
- * `decodeFrame` takes any bytes at all and returns either a frame in which each value is in range, or the reason why
- * not; it never throws. A frame whose body has too many fields is refused before protobuf unpacks it: two bytes on the
+ * `decodeFrame` accepts any bytes and never throws: it returns either a frame whose values are all in range, or the
+ * reason for refusing it. A frame with too many fields is refused before protobuf unpacks it, because two bytes on the
  * wire can cost two hundred in memory.
  */
 import { memoize } from "../../../core/base/memoize.js";
@@ -46,20 +46,20 @@ import { incarnation, name, text, witness } from "./text.js";
 import { ACK, FRAME, pack, unpack, type WireType } from "./types.js";
 import { view, viewPart, viewRequest } from "./view.js";
 
-/** The oldest reader that understands what this version writes. 2: node ids are no places in a list any more. */
+/** The oldest protocol version that can read what this release writes. In 2, node IDs are not list positions. */
 export const PROTOCOL_VERSION = 2;
-/** Writers before this one are not understood. */
+/** The oldest protocol version that this release can read. */
 export const OLDEST_PROTOCOL = 2;
 /** Full name of the stream method. */
 export const STREAM_PATH = "/pointsman.v1.PeerTransport/Stream";
 
-/** How the first two fields of a frame begin: seq, a varint, and sent_ms, a double. */
+/** The tags of a frame's first two fields: seq, a varint, and sent_ms, a double. */
 const SEQ_TAG = (1 << 3) | 0;
 const SENT_TAG = (2 << 3) | 1;
 /** The tag and seven bytes of seven bits: below 2^49, which no incarnation reaches. */
 const SEQ_BYTES = 8;
 
-/** Who speaks to whom: the first frame of each stream. */
+/** The first frame of each stream, which identifies both sides. */
 export interface Hello {
   readonly protocol: number;
   readonly cluster: string;
@@ -98,7 +98,7 @@ export type Decoded<T> =
   | { readonly kind: "ok"; readonly value: T }
   | { readonly kind: "refused"; readonly unreadable: boolean; readonly reason: string };
 
-/** A monotonic clock, or a time by it. */
+/** A time or duration on a monotonic clock. */
 export const clockMs = real(0, Number.MAX_SAFE_INTEGER);
 
 const ackCodec = message<Ack>({ frames: count, heldMs: clockMs });
@@ -110,7 +110,7 @@ const hello = checked(
     from: name,
     to: name,
     incarnation,
-    // Protocol 1 knew no disks; its hello is read all the same, so that it can be refused for what it is.
+    // Protocol 1 has no disk field. Its hello is still decoded, so that it can be refused for the right reason.
     disk: { encode: name.encode, decode: (wire) => (wire === undefined ? "" : name.decode(wire)) },
     logVersion: zeroIfMissing(0, count),
   }),
@@ -148,7 +148,7 @@ const peerMessage = union<PeerMessage>(
 
 type StreamBody = Exclude<FrameBody, { kind: "message" | "offer" }>;
 
-/** What concerns the stream itself, or a snapshot on it. */
+/** Frames that manage the stream itself, or a snapshot on it. */
 const streamBody = union<StreamBody>("body", {
   hello: only("hello", hello),
   ping: message<object>({}),
@@ -181,13 +181,13 @@ const body: MessageCodec<FrameBody> = {
 const frameCodec = checked(
   message<Frame>({ seq: count, sentMs: clockMs, body: inline(body) }),
   ({ seq, body: { kind } }) => {
-    // A chunk names its place, and needs no number to count once.
+    // A chunk carries its offset, so it needs no sequence number for deduplication.
     const isNumbered = kind === "message" || kind === "offer" || kind === "status";
     return seq > 0 === isNumbered ? null : `a ${kind} cannot have the number ${seq}`;
   },
 );
 
-/** The bytes of a frame. Asserts on values that have no place on the wire: they would be a bug of this program. */
+/** Encodes a frame. Asserts on values that cannot be sent, which would be a bug in this program. */
 export function encodeFrame(frame: Frame): Buffer {
   const carried = frame.body.kind === "message" ? frame.body.message : null;
   if (carried?.kind !== "view_part") return pack(FRAME, frameCodec, frame);
@@ -207,7 +207,9 @@ export function decodeFrame(bytes: Uint8Array): Decoded<Frame> {
   return decodeWire(FRAME, bytes, frameCodec);
 }
 
-/** The number and the time of a frame, without a look at the rest. Null: they do not stand first, as we write them. */
+/**
+ * Reads a frame's sequence number and time without decoding the rest. Null unless they come first, as we write them.
+ */
 export function peekFrame(bytes: Uint8Array): Pick<Frame, "seq" | "sentMs"> | null {
   if (bytes[0] !== SEQ_TAG) return null;
   let seq = 0;

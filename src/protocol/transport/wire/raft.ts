@@ -1,10 +1,9 @@
 /**
- * Raft's messages. Their names follow etcd's raftpb.
+ * Raft messages, named as in etcd's raftpb.
  *
- * Only what members say to one another may travel: messages to a member's own storage, and the orders that come with
- * them (`responses`, `vote`), stay at home. A MsgSnap travels without its state, as an offer (snapshot.ts). A message
- * that contradicts itself is refused here, so that consensus never has to ask whether an append's third entry has the
- * third index.
+ * Only messages between members may be sent. Messages to a member's own storage, and the fields that go with them
+ * (`responses`, `vote`), stay local. A MsgSnap is sent without its state, as an offer (snapshot.ts). An inconsistent
+ * message is refused here, so that Raft never has to check whether an append's entries have consecutive indexes.
  */
 import { assert } from "../../../core/base/assert.js";
 import { NO_NODE, nodeId } from "../../../core/base/ids.js";
@@ -24,12 +23,12 @@ import {
   termCount,
 } from "../../protobuf/codec.js";
 
-/** Node ids count the members that there ever were. */
+/** Node IDs are never reused, so this limits the number of members over a cluster's lifetime. */
 export const NODE_LIMIT = 65_535;
 /** No entry can be larger than a frame, whose size is limited first. Unit: bytes. */
 const ENTRY_BYTES_LIMIT = 64 * 1024 * 1024;
 
-/** The messages between members; all others stay at home. */
+/** The messages between members; all others are local. */
 const MESSAGE_NAMES = {
   MsgApp: "MSG_APP",
   MsgAppResp: "MSG_APP_RESP",
@@ -65,12 +64,12 @@ const entry = message<Entry>({
   data: bytes(ENTRY_BYTES_LIMIT),
 });
 
-/** A part of the message that does not travel in it: always `empty`. */
+/** A local-only field of the message, which always decodes to `empty`. */
 function atHome<T>(empty: T, isEmpty: (value: T) => boolean, what: string): Codec<T> {
   return { encode: (value) => assert(isEmpty(value), what), decode: () => empty };
 }
 
-/** RaftMessage, without what a MsgSnap has besides. */
+/** RaftMessage, without the extra fields of a MsgSnap. */
 export const raftMessage: MessageCodec<Message> = checked(
   message<Message>({
     type: {
@@ -102,9 +101,9 @@ export const raftMessage: MessageCodec<Message> = checked(
   contradiction,
 );
 
-/** An append continues the log from `index`, in terms that never fall (paper, 5.3). Proposals have no place yet. */
+/** An append continues the log from `index`, with non-decreasing terms (paper, 5.3). Proposals have no index yet. */
 function contradiction({ type, entries, index, logTerm, term }: Message): string | null {
-  // The whole of a ReadIndex request is one entry without a place, as in etcd.
+  // A ReadIndex request consists of one entry without an index, as in etcd.
   if (entries.length === 0 || type === "MsgProp" || type === "MsgReadIndex" || type === "MsgReadIndexResp")
     return null;
   if (type !== "MsgApp") return `is a ${type} with entries`;

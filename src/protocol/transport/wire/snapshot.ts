@@ -1,8 +1,8 @@
 /**
- * How a snapshot travels: the offer, the chunks, and the receiver's answers.
+ * Snapshot transfer messages: the offer, the chunks, and the receiver's statuses.
  *
- * An offer is the MsgSnap with everything but the state; the state follows in chunks (snapshot-out.ts). What is
- * wrong with the bytes of a chunk (its checksum) is for the receiver to judge, because it has to answer.
+ * An offer is the MsgSnap without the state, which follows in chunks (snapshot-out.ts). The receiver verifies a chunk's
+ * checksum rather than this decoder, because it has to respond to a mismatch.
  */
 import { assert } from "../../../core/base/assert.js";
 import { nodeId } from "../../../core/base/ids.js";
@@ -36,13 +36,13 @@ import { pack, SNAPSHOT_META, unpack } from "./types.js";
 export interface SnapshotOffer {
   /** Which transfer of the sender's incarnation, from 1. */
   readonly transfer: number;
-  /** A MsgSnap; what came over the wire has a `snapshot.data` of null. */
+  /** A MsgSnap. In a received offer, `snapshot.data` is null. */
   readonly message: OfferMessage;
 }
 
 export type OfferMessage = Message & { readonly snapshot: Snapshot };
 
-/** A run of the encoded state. */
+/** A slice of the encoded state. */
 export interface SnapshotChunk {
   readonly transfer: number;
   readonly offset: number;
@@ -50,17 +50,17 @@ export interface SnapshotChunk {
   readonly data: Uint8Array;
   /** CRC-32C of `data`. */
   readonly checksum: number;
-  /** SHA-256 of the whole, on the last chunk; else null. */
+  /** SHA-256 of the entire encoded state on the last chunk; otherwise null. */
   readonly digest: Uint8Array | null;
 }
 
-/** Why a receiver does not take a snapshot. */
+/** Why a receiver refuses a snapshot. */
 export type SnapshotRefusal = Extract<
   SnapshotFailure,
   "snapshot_checksum" | "snapshot_too_large" | "snapshot_undecodable"
 >;
 
-/** How far a receiver is with a transfer. */
+/** A receiver's progress with a transfer. */
 export type SnapshotStatus = {
   /** The incarnation of the snapshot's sender, and the transfer in it. */
   readonly incarnation: number;
@@ -73,7 +73,7 @@ export type SnapshotStatus = {
 
 const DIGEST_BYTES = 32;
 
-/** The message as an offer of what it carries. Asserts that it is a MsgSnap with a snapshot. */
+/** Narrows the message to an offer. Asserts that it is a MsgSnap with a snapshot. */
 export function offerMessage(message: Message): OfferMessage {
   const { type, snapshot } = message;
   assert(

@@ -1,9 +1,9 @@
 /**
  * Texts and names as witnesses and agents write and read them.
  *
- * Texts for people (reasons, messages, evidence) come from operators and probed servers. They are cut and cleaned when
- * written, so that none of them can make the other side refuse the message that carries it. Names come from the
- * configuration, which was checked.
+ * Human-readable texts (reasons, messages, evidence) come from operators and probed servers. They are truncated and
+ * sanitized when encoded, so that they cannot make the other side refuse the enclosing message. Names come from the
+ * validated configuration.
  */
 import { assert } from "../../../core/base/assert.js";
 import { siteId, witnessId } from "../../../core/base/ids.js";
@@ -16,10 +16,10 @@ const UNFIT_IN_TEXT_ALL = new RegExp(UNFIT_IN_TEXT.source, "gu");
 // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what this looks for.
 const UNFIT_IN_NAME = /[\u0000-\u001f\u007f-\u009f\ufffd\p{Surrogate}]/u;
 
-/** Most texts are of this kind, which is found out in a tenth of the time. */
+/** Fast path: most texts match this, and it takes a tenth of the time to test. */
 const PLAIN = /^[ -~]*$/;
 
-/** Text for people: no control characters but tab and line feed. */
+/** Human-readable text: no control characters except tab and line feed. */
 export const text: Codec<string> = {
   encode: (value) => {
     if (value.length <= PEER_TEXT_MAX && PLAIN.test(value)) return value;
@@ -47,7 +47,7 @@ export const name: Codec<string> = {
   },
 };
 
-/** Which run of its process a sender is. */
+/** Identifies one run of the sender's process. */
 export const incarnation: Codec<number> = { ...count, field: "life" };
 
 export const site = branded(siteId, name);

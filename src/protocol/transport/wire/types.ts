@@ -29,7 +29,7 @@ export function pack<T>(type: WireType, codec: MessageCodec<T>, value: T): Buffe
   return type.serialize(codec.encode(value));
 }
 
-/** What `bytes` hold as a message of that type, still to be doubted. Throws `FieldError` for what is no protobuf. */
+/** Unpacks `bytes` as a message of that type, without validating it. Throws `FieldError` for invalid protobuf. */
 export function unpack(type: WireType, bytes: Uint8Array): object {
   try {
     return type.deserialize(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));

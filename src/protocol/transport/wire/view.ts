@@ -1,4 +1,4 @@
-/** What a witness sees of the targets, as it tells the others. */
+/** A witness's view of the targets, as sent to the other witnesses. */
 import type {
   Evidence,
   Look,
@@ -38,7 +38,7 @@ const evidence = message<Evidence>({
   text,
   count,
   falseAlarm: nullable(share),
-  // A round trip that took longer than a day is not one.
+  // A round trip longer than a day is implausible.
   rttMs: nullable(real(0, 86_400_000)),
   loss: nullable(share),
 });
