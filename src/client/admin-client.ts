@@ -50,7 +50,7 @@ import { type Answered, type AnswerOf, ask, expectKind } from "./ask.js";
 import { type BeatResult, sendBeat } from "./beat.js";
 import type { AdminConnection, ExerciseAnswer } from "./connection.js";
 import { AdminError, errorOfRefusal } from "./error.js";
-import { askPatiently, newSession, repeatPatiently } from "./retry-write.js";
+import { newSession, retryCall, retryWrite } from "./retry-write.js";
 import { type AdminClientOptions, type Settings, settingsOf } from "./settings.js";
 import { type BackupOptions, type Taken, takeBackup } from "./take-backup.js";
 import { type SwitchResult, type WaitOptions, waitForSwitch } from "./wait-for-switch.js";
@@ -322,7 +322,7 @@ export class AdminClient {
   async write(request: WriteRequest): Promise<AcceptedResponse> {
     const settings = this.#settings;
     if (settings.patience === 0) return this.read(request, "accepted");
-    return expectKind((await askPatiently(settings, settings.note, request)).answer, "accepted");
+    return expectKind((await retryWrite(settings, settings.note, request)).answer, "accepted");
   }
 
   /** Makes several calls to one witness. If `work` returns a refusal that is safe to retry, tries the next witness. */
@@ -344,9 +344,7 @@ export class AdminClient {
   async #withTrial<T extends object>(send: (witness: AdminConnection) => Promise<T | Refusal>): Promise<T> {
     const settings = this.#settings;
     return (
-      await (settings.patience === 0
-        ? this.withWitness(send)
-        : repeatPatiently(settings, settings.note, send))
+      await (settings.patience === 0 ? this.withWitness(send) : retryCall(settings, settings.note, send))
     ).answer;
   }
 
@@ -372,7 +370,11 @@ function checked<K extends Kind>(
         ([key, value]) => !(key in sent || key === "filter" || value === false || value === null),
       ) ?? [];
     if (lost !== undefined)
-      throw new AdminError("usage", "usage", `${lost} is no field of ${kind}: docs/api.md lists the fields`);
+      throw new AdminError(
+        "usage",
+        "usage",
+        `${lost} is not a field of ${kind}: docs/api.md lists the fields`,
+      );
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
     const message = `a field of ${JSON.stringify(given)} is missing or of a wrong type: docs/api.md lists the fields`;

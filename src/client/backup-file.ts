@@ -151,7 +151,8 @@ export async function readBackup(path: string): Promise<Backup> {
       "backup_damaged",
       `${path} is damaged, or not a backup: ${what}. Use another backup`,
     );
-  if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) throw damaged("it does not begin as a backup does");
+  if (!bytes.subarray(0, MAGIC.length).equals(MAGIC))
+    throw damaged("it does not start with a backup signature");
   const end = bytes.length - TRAILER_LENGTH;
   const frames: Buffer[] = [];
   let at = MAGIC.length;

@@ -154,15 +154,15 @@ export async function connectAdmin(
   } catch (thrown) {
     throw new AdminClientError("admin_unreachable", `${address} is not an address: give host:port`, thrown);
   }
-  const said = await ready(client, deadline, signal);
+  const problem = await ready(client, deadline, signal);
   const handshake = tls?.handshake;
-  if (said === null)
+  if (problem === null)
     return {
       ...connection(client, address, metadata),
       witness: handshake?.kind === "verified" ? handshake.identity : undefined,
     };
   client.close();
-  if (said !== "refused") failed.abort();
+  if (problem !== "refused") failed.abort();
   if (handshake?.kind === "invalid")
     throw new AdminClientError(
       "admin_untrusted",
@@ -175,7 +175,7 @@ export async function connectAdmin(
       `${address}: ${handshake.what}. If this cluster has no TLS, give --identity none`,
       null,
     );
-  const failure = said === "refused" ? await whatIsThere(address, deadline) : said;
+  const failure = problem === "refused" ? await diagnoseAddress(address, deadline) : problem;
   throw new AdminClientError(
     "admin_unreachable",
     `no witness answers at ${address} (${failure}): is it running, and is this its admin address?`,
@@ -191,9 +191,9 @@ function ready(client: Client, deadline: Deadline, signal: AbortSignal | undefin
   const channel = client.getChannel();
   const endAt = Date.now() + deadline.leftMs;
   return new Promise((resolve) => {
-    const end = (said: string | null): void => {
+    const end = (problem: string | null): void => {
       signal?.removeEventListener("abort", giveUp);
-      resolve(said);
+      resolve(problem);
     };
     const giveUp = (): void => end("given up");
     const look = (): void => {
@@ -214,7 +214,7 @@ function ready(client: Client, deadline: Deadline, signal: AbortSignal | undefin
   });
 }
 
-const NETWORK_WORDS: Readonly<Record<string, string>> = {
+const NETWORK_ERRORS: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused",
   ENOENT: "there is no such socket",
   EACCES: "permission denied; try sudo",
@@ -225,24 +225,24 @@ const NETWORK_WORDS: Readonly<Record<string, string>> = {
 };
 
 /** gRPC does not report why a channel failed, so this opens a plain connection to get the system's error. */
-function whatIsThere(address: string, deadline: Deadline): Promise<string> {
+function diagnoseAddress(address: string, deadline: Deadline): Promise<string> {
   const to = address.startsWith("unix:") ? { path: address.slice("unix:".length) } : splitHostPort(address);
   if (typeof to === "string") return Promise.resolve(`the address ${to}`);
   return new Promise((resolve) => {
     const { leftMs } = deadline;
     const timer = setTimeout(() => end("silence"), leftMs);
-    const end = (words: string): void => {
+    const end = (reason: string): void => {
       clearTimeout(timer);
       stop();
-      resolve(words);
+      resolve(reason);
     };
     const stop = dial({ to, timeoutMs: leftMs }, (result) => {
       if (result instanceof Error) {
         const { code, message } = result as NodeJS.ErrnoException;
-        end(NETWORK_WORDS[code ?? ""] ?? code ?? message);
+        end(NETWORK_ERRORS[code ?? ""] ?? code ?? message);
       } else {
         result.destroy();
-        end("something listens there that does not speak gRPC");
+        end("something is listening there but does not speak gRPC");
       }
     });
   });
@@ -300,7 +300,7 @@ function connection(client: Client, address: string, metadata: Metadata): AdminC
     const refusal = fromGrpcStatus(answer);
     if (refusal !== null) return refusal;
     if (writeMs !== null && answer.code !== status.UNIMPLEMENTED) return lostWrite(answer, address, writeMs);
-    throw noWord(answer, address);
+    throw noResponseError(answer, address);
   }
 
   return {
@@ -428,7 +428,7 @@ function readAnswer<T>(address: string, codec: Codec<T>, wire: unknown): T {
 function streamRefusal(error: unknown, address: string): Refusal {
   if (!isServiceError(error)) throw error;
   const refusal = fromGrpcStatus(error);
-  if (refusal === null) throw noWord(error, address);
+  if (refusal === null) throw noResponseError(error, address);
   return refusal;
 }
 
@@ -438,12 +438,12 @@ function lostWrite(error: ServiceError, address: string, timeoutMs: number): Ref
   return {
     kind: "refused",
     code: "unknown_outcome",
-    message: `${address} was asked, then: ${why}. It may have happened: look at the status before trying again`,
+    message: `${address} did not confirm the request: ${why}. It may have happened: check the status before trying again`,
     leader: null,
   };
 }
 
-function noWord(error: ServiceError, address: string): AdminClientError {
+function noResponseError(error: ServiceError, address: string): AdminClientError {
   switch (error.code) {
     case status.UNAVAILABLE:
     case status.DEADLINE_EXCEEDED:

@@ -39,17 +39,17 @@ export class Failures {
   /** The error that the caller gets. */
   worst(): AdminError {
     const latest = [...this.#latest.values()];
-    const words = latest.filter(({ code }) => code !== "admin_unreachable");
-    const word = words.findLast(({ code }) => code === "no_leader") ?? words.at(-1);
-    const told =
-      word ?? latest[0] ?? new AdminError("unreachable", "admin_unreachable", "no witness answered");
+    const responses = latest.filter(({ code }) => code !== "admin_unreachable");
+    const response = responses.findLast(({ code }) => code === "no_leader") ?? responses.at(-1);
+    const primary =
+      response ?? latest[0] ?? new AdminError("unreachable", "admin_unreachable", "no witness answered");
     const silent = [...new Set(this.#addresses)].filter((address) => {
       const failure = this.#latest.get(address);
-      return failure !== told && (failure === undefined || failure.code === "admin_unreachable");
+      return failure !== primary && (failure === undefined || failure.code === "admin_unreachable");
     });
-    if (silent.length === 0) return told;
-    const also = word === undefined ? "Nor does one answer" : "No witness answers";
-    const message = `${told.message.replace(/(?<![.?!)])$/, ".")} ${also} at ${listed(silent)}`;
-    return new AdminError(told.kind, told.code, message, told.facts);
+    if (silent.length === 0) return primary;
+    const also = response === undefined ? "Nor does any witness answer" : "No witness answers";
+    const message = `${primary.message.replace(/(?<![.?!)])$/, ".")} ${also} at ${listed(silent)}`;
+    return new AdminError(primary.kind, primary.code, message, primary.facts);
   }
 }

@@ -34,13 +34,13 @@ const TRIES = 3;
 const LOGIN_REFUSALS: readonly string[] = ["no_identity", "tls_required", "not_allowed"];
 
 /** Retries until a witness reports the outcome of the write; throws `AdminError` if none does in time. */
-export function askPatiently(
+export function retryWrite(
   options: Settings,
   note: (text: string) => void,
   write: WriteRequest,
 ): Promise<Answered<Exclude<AdminResponse, Refusal>>> {
   const request = { ...write, session: write.session ?? newSession() };
-  return repeatPatiently(options, note, (connection, timeoutMs) => connection.request(request, timeoutMs));
+  return retryCall(options, note, (connection, timeoutMs) => connection.request(request, timeoutMs));
 }
 
 /** The key for the first write of a new session. */
@@ -49,7 +49,7 @@ export function newSession(): SessionKey {
 }
 
 /** Retries any call that is safe to repeat. `send` receives the timeout for one attempt. */
-export async function repeatPatiently<T extends object>(
+export async function retryCall<T extends object>(
   options: Settings,
   note: (text: string) => void,
   send: (connection: AdminConnection, timeoutMs: number) => Promise<T | Refusal>,

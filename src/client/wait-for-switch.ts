@@ -35,12 +35,12 @@ export interface SwitchResult {
   readonly isHeld: boolean;
 }
 
-const LOOK_EVERY_MS = 300;
+const POLL_INTERVAL_MS = 300;
 /** Records that close a plan. */
 const CLOSING: ReadonlySet<AuditKind> = new Set<AuditKind>(["plan_done", "plan_failed", "plan_rolled_back"]);
 
 /** The state of the plan at one poll. */
-type Look =
+type Poll =
   | { readonly kind: "waiting"; readonly plan: Plan | null; readonly nowMs: number }
   | { readonly kind: "ended"; readonly plan: Plan; readonly nowMs: number; readonly isHeld: boolean }
   /** A later plan has replaced it; `closing` holds the records that say how ours ended. */
@@ -54,28 +54,28 @@ export async function waitForSwitch(
   { timeoutMs = 300_000, onProgress }: WaitOptions,
 ): Promise<SwitchResult> {
   if (typeof epoch !== "number")
-    throw new AdminError("usage", "usage", "no switch was begun: give the answer of switchover or approve");
+    throw new AdminError("usage", "usage", "no switch was started: give the answer of switchover or approve");
   const deadline = Deadline.in(duration("timeoutMs", timeoutMs));
   let isUnreachable = false;
   while (deadline.leftMs > 0) {
     const timeout = Math.min(settings.timeout, deadline.leftMs);
-    const look = await lookAtPlan(group, epoch, index, { ...settings, timeout }).catch((error: unknown) => {
+    const poll = await pollPlan(group, epoch, index, { ...settings, timeout }).catch((error: unknown) => {
       if (!(error instanceof AdminError) || error.kind !== "unreachable") throw error;
       // The plan continues without us, so one note is enough.
       if (!isUnreachable) settings.note(`${error.message}. The switch goes on meanwhile; asking again`);
       isUnreachable = true;
       return null;
     });
-    if (look !== null) {
+    if (poll !== null) {
       isUnreachable = false;
-      if (look.kind === "replaced") {
-        const message = look.closing.join("; ") || "a later plan took its place";
-        return { reached: look.reached, message, plan: null, isHeld: false };
+      if (poll.kind === "replaced") {
+        const message = poll.closing.join("; ") || "a later plan replaced it";
+        return { reached: poll.reached, message, plan: null, isHeld: false };
       }
-      if (look.plan !== null) onProgress?.(look.plan, look.nowMs);
-      if (look.kind === "ended") return resultOf(look.plan, look.isHeld);
+      if (poll.plan !== null) onProgress?.(poll.plan, poll.nowMs);
+      if (poll.kind === "ended") return resultOf(poll.plan, poll.isHeld);
     }
-    await sleep(LOOK_EVERY_MS);
+    await sleep(POLL_INTERVAL_MS);
   }
   const message = `the switch of ${group} (epoch ${epoch}) has not ended after ${span(timeoutMs)}, and goes on`;
   throw new AdminError("unknown", "still_running", message, { index, epoch });
@@ -89,8 +89,8 @@ function resultOf(plan: Plan, isHeld: boolean): SwitchResult {
   return { reached, message, plan, isHeld };
 }
 
-async function lookAtPlan(group: string, epoch: Epoch, decidedAt: number, options: Settings): Promise<Look> {
-  const { answer } = await ask<Look>(
+async function pollPlan(group: string, epoch: Epoch, decidedAt: number, options: Settings): Promise<Poll> {
+  const { answer } = await ask<Poll>(
     options,
     () => undefined,
     async (connection, deadline) => {

@@ -56,7 +56,7 @@ export async function* watchEvents(
       first = (addresses.indexOf(address) + 1) % addresses.length;
       const stream = connection.watch({ group, since: place }, stop);
       try {
-        if (everStarted) note(`watching ${address} now, after ${placeWords(place)}`);
+        if (everStarted) note(`watching ${address} now, after ${formatPlace(place)}`);
         else if (group !== null) await checkGroup(connection, group, timeout);
         for (;;) {
           const next = await stream.next();
@@ -109,7 +109,7 @@ async function checkGroup(connection: AdminConnection, group: string, timeoutMs:
   if (answer.kind === "refused" && answer.code === "unknown_group") throw errorOfRefusal(answer);
 }
 
-function placeWords(place: Place | null): string {
+function formatPlace(place: Place | null): string {
   if (place === null) return "now";
   return `#${place.index}${place.seq === null ? "" : `.${place.seq}`}`;
 }

@@ -102,7 +102,7 @@ test("a write gets a session even if the caller's is undefined", async () => {
 
 test("a condition reaches the witness, and a field that would be dropped is refused", async () => {
   const misspelt = { group: "shop", to: "lyon", if_epoch: 3 };
-  await assert.rejects(client.switchover(misspelt), failure("usage", "usage", /if_epoch is no field/));
+  await assert.rejects(client.switchover(misspelt), failure("usage", "usage", /if_epoch is not a field/));
   const repeatable = { name: "ci", session: { id: "a-name-of-the-callers", sequence: 1 } };
   await assert.rejects(client.grantAccess(repeatable), failure("usage", "usage", /no session/));
   await client.switchover({ group: "shop", to: "lyon", ifEpoch: 3, despiteChecks: false });

@@ -111,7 +111,7 @@ const address = strict((value) => {
 function addresses(least: number): Codec<readonly string[]> {
   return checked(list(address, PEERS_MAX), (given) => {
     if (given.length < least)
-      return `has ${given.length} addresses: give ${least} to ${PEERS_MAX} of the form host:port, one a carrier`;
+      return `has ${given.length} addresses: give ${least} to ${PEERS_MAX} of the form host:port, one per network path`;
     const twice = given.find((one, at) => given.indexOf(one) !== at);
     return twice === undefined ? null : `has ${twice} twice: give each address once`;
   });
@@ -130,7 +130,7 @@ const tables = writeTables({
     // Not shown: it may be the token itself.
     throw new FieldError("is not a hash: give the SHA-256 of the token as 64 lower-case hexadecimal digits");
   }),
-  by: line("say who asks"),
+  by: line("name the requester"),
   reason: line(null),
   requiredReason: line("say why"),
   option: { encode: (value) => value, decode: (wire) => flag.decode(wire) || undefined },
@@ -148,12 +148,12 @@ const session = optional(
         `is ${show(value)}: give 16 to 64 letters, digits, dashes and underscores, chosen at random`,
       );
     }),
-    sequence: checked(count, (value) => (value > 0 ? null : "is 0: count the writes of a session from 1")),
+    sequence: checked(count, (value) => (value > 0 ? null : "is 0: number a session's writes from 1")),
   }),
 );
 
 /** The requester and reason of a write, for calls that have no table. */
-export const AUTHOR_FIELDS = { by: line("say who asks"), reason: line(null), session };
+export const AUTHOR_FIELDS = { by: line("name the requester"), reason: line(null), session };
 
 const globs = list(
   strict((value) => {
@@ -232,7 +232,7 @@ export function writeRequest(request: AdminRequest): {
 /** The request of a unary call, or why it is refused. */
 export function readRequest(method: RequestMethod, wire: WireObject): AdminRequest | Refusal {
   const kind = kinds.get(method) as Kind;
-  return judged(() => ({ kind, ...requests[kind][1].decode(wire) }) as AdminRequest);
+  return refuseIfInvalid(() => ({ kind, ...requests[kind][1].decode(wire) }) as AdminRequest);
 }
 
 /** Null selects all groups, and records without a group. */
@@ -260,7 +260,7 @@ const limit: Codec<number> = {
   decode: (wire) => {
     const value = count.decode(wire);
     if (value > HISTORY_LIMIT_MAX)
-      throw new FieldError(`is ${value}: ask for 1 to ${HISTORY_LIMIT_MAX} records, and for more in pages`);
+      throw new FieldError(`is ${value}: ask for 1 to ${HISTORY_LIMIT_MAX} records, and page for more`);
     return value === 0 ? HISTORY_LIMIT_DEFAULT : value;
   },
 };
@@ -291,7 +291,7 @@ export const beatQuery: MessageCodec<{ readonly name: string }> = message<{ read
 
 /** The query, or why it is refused. */
 export function readQuery<T extends object>(codec: Codec<T>, wire: WireObject): T | Refusal {
-  return judged(() => codec.decode(wire));
+  return refuseIfInvalid(() => codec.decode(wire));
 }
 
 /** Whether the value is a refusal rather than a result. */
@@ -299,7 +299,7 @@ export function isRefusal(value: object): value is Refusal {
   return "kind" in value && value.kind === "refused";
 }
 
-function judged<T>(read: () => T): T | Refusal {
+function refuseIfInvalid<T>(read: () => T): T | Refusal {
   try {
     return read();
   } catch (error) {

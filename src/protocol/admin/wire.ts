@@ -129,7 +129,7 @@ const stepRecord = message<StepRecord>({
 });
 
 const planKind = openEnum(["initial", "failover", "failback", "switchover", "rollback"], "PLAN_KIND");
-const personsWord = message<NonNullable<Plan["aborted"]>>({ by: string, reason: string, atMs: millis });
+const operatorDecision = message<NonNullable<Plan["aborted"]>>({ by: string, reason: string, atMs: millis });
 
 const proposal = message<Proposal>({
   index: indexCount,
@@ -140,7 +140,7 @@ const proposal = message<Proposal>({
   evidence: list(string),
   proposedAtMs: millis,
   expiresAtMs: millis,
-  rejected: nullable(personsWord),
+  rejected: nullable(operatorDecision),
 });
 
 const plan = message<Omit<Plan, "startedWallMs" | "leavesDownSite">>({
@@ -159,7 +159,7 @@ const plan = message<Omit<Plan, "startedWallMs" | "leavesDownSite">>({
   endReason: nullable(string),
   cursor: count,
   steps: list(stepRecord),
-  aborted: nullable(personsWord),
+  aborted: nullable(operatorDecision),
 });
 
 const move = message<Move>({

@@ -46,7 +46,7 @@ export interface AgentInboundOptions {
 /** Used instead of a site for an agent that only manages balancers, and may run anywhere. */
 export const ANY_SITE = "*";
 /** Interval for resending an unanswered order and checking that its agent is still connected. Unit: ms. */
-const ASK_AGAIN_MS = 500;
+const RESEND_MS = 500;
 /** An agent sends several frames a second. Unit: ms. */
 const SILENT_MS = 2000;
 
@@ -103,7 +103,7 @@ export class AgentInbound {
         for (const stream of streams) stream.order({ ...order, id });
       };
       const timer = setTimeout(giveUp, timeoutMs);
-      const again = setInterval(send, ASK_AGAIN_MS);
+      const again = setInterval(send, RESEND_MS);
       signal.addEventListener("abort", giveUp);
       this.asked.set(`${agent} ${id}`, end);
       send();
@@ -114,18 +114,18 @@ export class AgentInbound {
   }
 
   /** Why a hello is refused; null: it is accepted. */
-  judge(hello: AgentHello): { readonly reason: RefusalReason; readonly what: string } | null {
+  validateHello(hello: AgentHello): { readonly reason: RefusalReason; readonly what: string } | null {
     const { cluster, self, siteOf } = this.options;
     if (hello.protocol > AGENT_PROTOCOL) {
-      const what = `the agent needs protocol ${hello.protocol}, this witness knows up to ${AGENT_PROTOCOL}`;
+      const what = `the agent needs protocol ${hello.protocol}, this witness supports up to ${AGENT_PROTOCOL}`;
       return { reason: "newer_protocol", what };
     }
     if (hello.cluster !== cluster) {
-      const what = `this is cluster ${quoted(cluster)}, the agent is of cluster ${quoted(hello.cluster)}`;
+      const what = `this is cluster ${quoted(cluster)}, the agent belongs to cluster ${quoted(hello.cluster)}`;
       return { reason: "foreign_cluster", what };
     }
     if (hello.to !== self) {
-      const what = `this is witness ${quoted(self)}, the agent looks for ${quoted(hello.to)}`;
+      const what = `this is witness ${quoted(self)}, the agent expects ${quoted(hello.to)}`;
       return { reason: "wrong_witness", what };
     }
     const site = siteOf(hello.agent);
@@ -253,12 +253,12 @@ class InboundAgentStream {
 
   private onHello({ body }: AgentFrame): void {
     if (body.kind !== "hello") {
-      this.refuse("bad_hello", "the first frame is no hello");
+      this.refuse("bad_hello", "the first frame is not a hello");
       return;
     }
     const refusal =
       this.inbound.options.authorize(this.remote, `agent/${body.hello.agent}`) ??
-      this.inbound.judge(body.hello);
+      this.inbound.validateHello(body.hello);
     if (refusal !== null) {
       this.refuse(refusal.reason, refusal.what);
       return;
@@ -270,7 +270,7 @@ class InboundAgentStream {
   private onReport(report: AgentReport, latenessMs: number, nowMs: number): void {
     const { agent, incarnation } = this.hello ?? {};
     if (report.agent !== agent || report.incarnation !== incarnation) {
-      this.refuse("malformed", "a report speaks for another agent than the hello");
+      this.refuse("malformed", "a report names a different agent than the hello");
       return;
     }
     if (latenessMs > this.inbound.options.staleMs) {

@@ -176,7 +176,7 @@ class WitnessLink {
 
   sweep(nowMs: number): void {
     this.pool.sweep(nowMs);
-    this.tellChange(nowMs);
+    this.logReachability(nowMs);
   }
 
   contact(nowMs: number): WitnessContact {
@@ -193,7 +193,7 @@ class WitnessLink {
 
   close(): void {
     this.closed = true;
-    this.pool.close("the agent stops");
+    this.pool.close("the agent is stopping");
   }
 
   /** True if one connection has nothing unacknowledged, or the witness is unreachable. */
@@ -256,7 +256,7 @@ class WitnessLink {
   }
 
   /** Logs one line when the witness has long been silent, even if it never responded, and one when it returns. */
-  private tellChange(nowMs: number): void {
+  private logReachability(nowMs: number): void {
     const isUp = this.isUp(nowMs);
     const silentMs = Math.round(nowMs - (this.lastAckMs ?? this.openedMs));
     if (isUp === this.wasUp || (!isUp && silentMs <= transportTiming(BEAT_MS).silentMs)) return;

@@ -32,9 +32,9 @@ export interface SlotHost {
 }
 
 /** The reason for closing a connection whose address the peer no longer has. */
-export const GONE = "the peer has this address no longer";
+export const GONE = "the peer no longer has this address";
 
-interface Line {
+interface SlotEntry {
   readonly connection: Connection;
   readonly path: Path;
 }
@@ -42,8 +42,8 @@ interface Line {
 export class Slot {
   private readonly host: SlotHost;
   private readonly patient: boolean;
-  private active: Line | null = null;
-  private candidate: Line | null = null;
+  private active: SlotEntry | null = null;
+  private candidate: SlotEntry | null = null;
   /** How long a stage of the candidate's dial may take. Unit: ms. */
   private candidateMs = 0;
   /** Consecutive dials that got no acknowledgement. */
@@ -58,7 +58,7 @@ export class Slot {
 
   /** The connections that may be written to: the active one, and a candidate whose TCP is up. */
   connections(): Connection[] {
-    return [this.active, this.candidate].flatMap((line) => (line === null ? [] : [line.connection]));
+    return [this.active, this.candidate].flatMap((entry) => (entry === null ? [] : [entry.connection]));
   }
 
   /** True when the active connection works. */
@@ -71,7 +71,7 @@ export class Slot {
     this.active?.connection.checkPeer();
     if (this.isHealthy(nowMs) && this.active?.connection.isOutdated !== true) {
       // The stalled connection recovered first, so the dial is no longer needed.
-      this.candidate?.connection.close("not needed any more", "spared");
+      this.candidate?.connection.close("no longer needed", "spared");
       this.failures = 0;
       return;
     }
@@ -90,8 +90,8 @@ export class Slot {
 
   /** The peer no longer has that address: closes connections to it, and allows the next dial at once. */
   leave(path: Path): void {
-    for (const line of [this.candidate, this.active])
-      if (line?.path === path) line.connection.close(GONE, "spared");
+    for (const entry of [this.candidate, this.active])
+      if (entry?.path === path) entry.connection.close(GONE, "spared");
     this.failures = 0;
     this.notBeforeMs = 0;
   }
@@ -111,47 +111,47 @@ export class Slot {
     // TCP's handshake and the hello with its acknowledgement are two round trips.
     const expectedMs = 3 * (path.roundTrips.floorMs ?? 0);
     this.candidateMs = expectedMs + (isPatient ? timing.patientDialMs : timing.dialMs);
-    const line: Line = {
+    const entry: SlotEntry = {
       path,
       connection: this.host.open(
         path,
-        () => this.onAck(line),
-        (end) => this.onClosed(line, end),
+        () => this.onAck(entry),
+        (end) => this.onClosed(entry, end),
       ),
     };
-    this.candidate = line;
+    this.candidate = entry;
   }
 
-  private onAck(line: Line): void {
-    if (line !== this.candidate) return;
+  private onAck(entry: SlotEntry): void {
+    if (entry !== this.candidate) return;
     const stalled = this.active;
     this.candidate = null;
-    this.active = line;
+    this.active = entry;
     this.failures = 0;
     stalled?.connection.close("replaced", "spared");
   }
 
-  private onClosed(line: Line, end: ConnectionEnd): void {
-    const nowMs = line.connection.closedAtMs;
-    if (line === this.candidate) {
+  private onClosed(entry: SlotEntry, end: ConnectionEnd): void {
+    const nowMs = entry.connection.closedAtMs;
+    if (entry === this.candidate) {
       this.candidate = null;
       this.failures += 1;
       const { redialMinMs, redialMaxMs, refusedRedialMs } = this.host.timing;
       const pauseMs = clamp(redialMinMs * 2 ** Math.min(this.failures - 1, 10), redialMinMs, redialMaxMs);
       // Measured from the start of the dial, so one that used its whole deadline is retried at once.
-      this.notBeforeMs = line.connection.dialledAtMs + pauseMs;
+      this.notBeforeMs = entry.connection.dialledAtMs + pauseMs;
       const isRefused = end.kind === "refused" || end.kind === "distrusted";
       // With other credentials the next dial may succeed at once.
-      if (isRefused && !line.connection.isOutdated) this.notBeforeMs = nowMs + refusedRedialMs;
-    } else if (line === this.active) {
+      if (isRefused && !entry.connection.isOutdated) this.notBeforeMs = nowMs + refusedRedialMs;
+    } else if (entry === this.active) {
       this.active = null;
       if (end.kind === "refused") this.notBeforeMs = nowMs + this.host.timing.redialMaxMs;
     }
-    this.host.onLost(line.connection, line.path, end);
+    this.host.onLost(entry.connection, entry.path, end);
   }
 
-  private waitedMs(line: Line, nowMs: number): number {
-    return line.connection.waitedMs(nowMs);
+  private waitedMs(entry: SlotEntry, nowMs: number): number {
+    return entry.connection.waitedMs(nowMs);
   }
 
   /** Without an acknowledgement for longer than this, a connection on that path is stalled. */

@@ -55,7 +55,7 @@ export interface InboundOptions {
 export type ArrivedBody = Exclude<FrameBody, { kind: "hello" | "ping" }>;
 
 /** Incarnations per peer for which sequence windows are kept: the current one, and stragglers from earlier ones. */
-const LIVES = 4;
+const INCARNATIONS_KEPT = 4;
 
 /** What is known of one peer as a sender. */
 class Sender {
@@ -75,7 +75,7 @@ class Sender {
     this.seen.delete(incarnation);
     this.seen.set(incarnation, window);
     for (const oldest of this.seen.keys()) {
-      if (this.seen.size <= LIVES) break;
+      if (this.seen.size <= INCARNATIONS_KEPT) break;
       this.seen.delete(oldest);
     }
     return window;
@@ -86,7 +86,7 @@ class Sender {
 export class Inbound {
   private readonly known = new Map<string, Sender>();
   /** Streams that were refused before their sender was known, by reason. */
-  readonly strangers: Partial<Record<RefusalReason, number>> = {};
+  readonly unidentifiedRefusals: Partial<Record<RefusalReason, number>> = {};
   readonly options: InboundOptions;
 
   constructor(options: InboundOptions) {
@@ -115,18 +115,18 @@ export class Inbound {
   }
 
   /** Why a hello is refused, or the sender that it names. */
-  judge(hello: Hello): { reason: RefusalReason; what: string } | Sender {
+  validateHello(hello: Hello): { reason: RefusalReason; what: string } | Sender {
     const { cluster, self } = this.options;
     if (hello.protocol > PROTOCOL_VERSION) {
-      const what = `the stream needs protocol ${hello.protocol}, this witness knows up to ${PROTOCOL_VERSION}`;
+      const what = `the stream needs protocol ${hello.protocol}, this witness supports up to ${PROTOCOL_VERSION}`;
       return { reason: "newer_protocol", what };
     }
     if (hello.protocol < OLDEST_PROTOCOL) {
-      const what = `the stream is of protocol ${hello.protocol}, this witness knows ${OLDEST_PROTOCOL} and later`;
+      const what = `the stream uses protocol ${hello.protocol}, this witness supports ${OLDEST_PROTOCOL} and later`;
       return { reason: "older_protocol", what };
     }
     if (hello.cluster !== cluster) {
-      const what = `this is cluster ${quoted(cluster)}, the stream is of cluster ${quoted(hello.cluster)}`;
+      const what = `this is cluster ${quoted(cluster)}, the stream belongs to cluster ${quoted(hello.cluster)}`;
       return { reason: "foreign_cluster", what };
     }
     if (hello.to !== self) {
@@ -173,7 +173,7 @@ class InboundStream {
     const { quiet } = this.inbound.options;
     this.count(reason);
     const remedy = REFUSAL_REASONS[reason];
-    const from = this.sender?.id ?? "a stranger";
+    const from = this.sender?.id ?? "unidentified";
     quiet.warn(
       `refuse ${from} ${reason}`,
       { peer: this.sender?.id, remote: this.remote, reason },
@@ -194,7 +194,8 @@ class InboundStream {
     if (this.sender === null) {
       if (frame.kind === "ok" && frame.value.body.kind === "hello")
         this.onHello(frame.value.body.hello, frame.value);
-      else this.refuse("bad_hello", frame.kind === "refused" ? frame.reason : "the first frame is no hello");
+      else
+        this.refuse("bad_hello", frame.kind === "refused" ? frame.reason : "the first frame is not a hello");
       return;
     }
     onAlive(this.remote);
@@ -218,7 +219,7 @@ class InboundStream {
 
   private onHello(hello: Hello, frame: Frame): void {
     const { streamsPerPeer, onAlive, authorize } = this.inbound.options;
-    const verdict = authorize(this.remote, `witness/${hello.from}`) ?? this.inbound.judge(hello);
+    const verdict = authorize(this.remote, `witness/${hello.from}`) ?? this.inbound.validateHello(hello);
     if (!(verdict instanceof Sender)) {
       this.refuse(verdict.reason, verdict.what);
       return;
@@ -284,7 +285,7 @@ class InboundStream {
   }
 
   private count(reason: RefusalReason): void {
-    const counters = this.sender?.received.refused ?? this.inbound.strangers;
+    const counters = this.sender?.received.refused ?? this.inbound.unidentifiedRefusals;
     counters[reason] = (counters[reason] ?? 0) + 1;
   }
 

@@ -56,7 +56,7 @@ export interface ListenerOptions {
 
 export class Listener {
   private readonly options: ListenerOptions;
-  private readonly front: Front;
+  private readonly listener: Front;
   private readonly incoming = new Map<string, Incoming>();
   private readonly listening: number[] = [];
   /** The last resolved addresses of each witness host. */
@@ -76,7 +76,7 @@ export class Listener {
           `data from ${remote} could not be processed, and its stream was ended: ${String(thrown)}`,
         ),
     });
-    this.front = new Front({
+    this.listener = new Front({
       port: "peer",
       connectionsMax: PEER_CONNECTIONS_MAX,
       strangerMs: timing.helloMs,
@@ -101,7 +101,7 @@ export class Listener {
   async open(addresses: readonly HostPort[]): Promise<void> {
     for (const address of addresses) {
       try {
-        this.listening.push(await this.front.listen(address));
+        this.listening.push(await this.listener.listen(address));
       } catch (error) {
         await this.close();
         throw listenError(formatHostPort(address), error);
@@ -118,7 +118,7 @@ export class Listener {
   onAlive(remote: string): void {
     const incoming = this.incoming.get(remote);
     if (incoming === undefined) return;
-    if (incoming.lastFrameMs === null) this.front.identified(remote);
+    if (incoming.lastFrameMs === null) this.listener.identified(remote);
     incoming.lastFrameMs = this.options.nowMs();
   }
 
@@ -155,7 +155,7 @@ export class Listener {
   }
 
   close(): Promise<void> {
-    return this.front.close();
+    return this.listener.close();
   }
 
   private refusalOf(proof: Proof, name: string): TlsRefusal | null {
@@ -166,14 +166,14 @@ export class Listener {
   /** Returns the message for the other side. */
   private logRefusal(socket: Socket, { reason, what }: TlsRefusal): string {
     const why = `${what}; ${REFUSAL_REASONS[reason]}`;
-    this.front.refusals.tell(socket.remoteAddress ?? "", reason, reason, why);
+    this.listener.refusals.tell(socket.remoteAddress ?? "", reason, reason, why);
     return `${reason}: ${why}`;
   }
 
   private lookUp(nowMs: number): void {
     this.lookedUpMs = nowMs;
-    const { hosts, front } = this;
-    const tell = (): void => front.reserve([...hosts.values()].flat());
+    const { hosts, listener } = this;
+    const tell = (): void => listener.reserve([...hosts.values()].flat());
     for (const host of hosts.keys()) {
       if (isIP(host) !== 0) hosts.set(host, [host]);
       else

@@ -100,7 +100,7 @@ export class PeerLink {
   private readonly openedMs: number;
   private closed = false;
   /** An `unknown_peer` refusal has been logged, and is not logged again until the peer accepts this witness. */
-  private toldUnknown = false;
+  private loggedUnknown = false;
   private snapshot: OutgoingSnapshot | null = null;
   /** True when a chunk goes before the queued bulk messages. */
   private chunkIsNext = false;
@@ -123,7 +123,7 @@ export class PeerLink {
         ping: (atMs) => encodeFrame({ seq: 0, sentMs: atMs, body: { kind: "ping" } }),
         onAck: () => {
           this.lastAckMs = nowMs();
-          this.toldUnknown = false;
+          this.loggedUnknown = false;
         },
         onWritable: () => this.flush(),
         onLost: (connection, path, end) => this.onLost(connection, path, end),
@@ -177,7 +177,7 @@ export class PeerLink {
       nowMs: this.options.nowMs,
       offer: () => this.sendBody({ kind: "offer", offer: { transfer, message } }, true, "offer"),
       onWritable: () => this.flush(),
-      onEnd: (failure, words) => this.onSnapshotEnd(message, failure, words),
+      onEnd: (failure, reason) => this.onSnapshotEnd(message, failure, reason),
     });
   }
 
@@ -203,7 +203,7 @@ export class PeerLink {
     );
   }
 
-  private onSnapshotEnd(message: OfferMessage, failure: SnapshotFailure | null, words: string): void {
+  private onSnapshotEnd(message: OfferMessage, failure: SnapshotFailure | null, reason: string): void {
     const { peer } = this;
     const { index } = message.snapshot;
     this.snapshot = null;
@@ -212,7 +212,7 @@ export class PeerLink {
     else
       this.options.log.warn(
         { peer, index, code: failure },
-        `the snapshot at log index ${index} did not reach ${peer}: ${words}`,
+        `the snapshot at log index ${index} did not reach ${peer}: ${reason}`,
       );
     this.options.snapshots.onSent(peer, index, failure === null);
   }
@@ -242,7 +242,7 @@ export class PeerLink {
     this.pool.sweep(nowMs);
     this.snapshot?.sweep(nowMs);
     this.flush();
-    this.tellChange(nowMs);
+    this.logReachability(nowMs);
   }
 
   /** The number of healthy connections. */
@@ -370,7 +370,7 @@ export class PeerLink {
       const reason = refusalReason(end.details) ?? "other";
       this.sent.refused[reason] = (this.sent.refused[reason] ?? 0) + 1;
       this.lastTrouble = `${address}: ${end.details}`;
-      this.tellRefused(address, reason, end.details);
+      this.logRefusal(address, reason, end.details);
       return;
     }
     if (end.kind !== "spared") this.lastTrouble = `${address}: ${end.reason}`;
@@ -378,14 +378,14 @@ export class PeerLink {
   }
 
   /** A peer that no longer knows this witness, or does not know it yet, may refuse it for days: log that only once. */
-  private tellRefused(address: string, reason: RefusalReason | "other", details: string): void {
-    if (reason === "unknown_peer" && this.toldUnknown) return;
-    this.toldUnknown = reason === "unknown_peer";
+  private logRefusal(address: string, reason: RefusalReason | "other", details: string): void {
+    if (reason === "unknown_peer" && this.loggedUnknown) return;
+    this.loggedUnknown = reason === "unknown_peer";
     const fields = { peer: this.peer, address, reason };
     this.options.quiet.warn(
       `refused ${this.peer} ${reason}`,
       fields,
-      `witness ${this.peer} refuses this one: ${details}`,
+      `witness ${this.peer} refuses this witness: ${details}`,
     );
   }
 
@@ -400,7 +400,7 @@ export class PeerLink {
   }
 
   /** Logs one line when the peer has long been silent, even if it never responded, and one when it returns. */
-  private tellChange(nowMs: number): void {
+  private logReachability(nowMs: number): void {
     const silentMs = Math.round(nowMs - (this.lastAckMs ?? this.openedMs));
     const isSilent = silentMs > this.options.timing.silentMs;
     const isUp = this.lastAckMs !== null && !isSilent;

@@ -105,7 +105,7 @@ export class IncomingSnapshots {
   sweep(nowMs: number): void {
     for (const [from, inbox] of this.inboxes) {
       if (inbox.current !== null && nowMs - inbox.current.touchedMs > this.options.ageMs)
-        this.forget(from, inbox, "the rest did not come");
+        this.forget(from, inbox, "the rest did not arrive");
     }
   }
 
@@ -130,7 +130,7 @@ export class IncomingSnapshots {
   private begin({ from, incarnation }: Origin, transfer: number, message: OfferMessage): Assembly {
     for (const [other, inbox] of this.inboxes) {
       if (inbox.current === null || (other !== from && inbox.current.message.term >= message.term)) continue;
-      this.forget(other, inbox, "a newer one takes its place");
+      this.forget(other, inbox, "a newer one replaces it");
     }
     const { index } = message.snapshot;
     this.options.log.info(
@@ -157,7 +157,7 @@ export class IncomingSnapshots {
     const { limitBytes } = this.options;
     const { offset, data, checksum } = chunk;
     if (crc32c(data) !== checksum)
-      return this.refuse(origin, inbox, "snapshot_checksum", `the chunk at ${offset} has another checksum`);
+      return this.refuse(origin, inbox, "snapshot_checksum", `the chunk at ${offset} has a wrong checksum`);
     if (offset + data.length > limitBytes)
       return this.refuse(origin, inbox, "snapshot_too_large", `larger than the limit of ${limitBytes} bytes`);
     if (offset > current.reader.position) {
@@ -187,8 +187,8 @@ export class IncomingSnapshots {
       );
     const state = reader.finish();
     if ("error" in state) return this.refuse(origin, inbox, "snapshot_undecodable", state.error);
-    const words = misplaced(state, message);
-    if (words !== null) return this.refuse(origin, inbox, "snapshot_undecodable", words);
+    const mismatch = mismatchOf(state, message);
+    if (mismatch !== null) return this.refuse(origin, inbox, "snapshot_undecodable", mismatch);
     inbox.current = null;
     inbox.last = { incarnation, transfer, state: "done" };
     const { index } = message.snapshot;
@@ -253,7 +253,7 @@ function dueOf({ early, reader }: Assembly): SnapshotChunk | undefined {
 }
 
 /** Why the state does not match the one announced in the message, or null. */
-function misplaced({ appliedIndex, appliedTerm }: State, { snapshot }: OfferMessage): string | null {
+function mismatchOf({ appliedIndex, appliedTerm }: State, { snapshot }: OfferMessage): string | null {
   if (appliedIndex === snapshot.index && appliedTerm === snapshot.term) return null;
   return `the state has index ${appliedIndex} and term ${appliedTerm}, but ${snapshot.index} and ${snapshot.term} were announced`;
 }

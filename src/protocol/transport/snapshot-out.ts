@@ -42,7 +42,7 @@ export interface OutgoingOptions {
   /** There may be a chunk to write now. */
   readonly onWritable: () => void;
   /** `failure`: null when the receiver has all of it. */
-  readonly onEnd: (failure: SnapshotFailure | null, words: string) => void;
+  readonly onEnd: (failure: SnapshotFailure | null, reason: string) => void;
 }
 
 /** A chunk that the receiver has not confirmed. */
@@ -152,8 +152,8 @@ export class OutgoingSnapshot {
   }
 
   /** Ends it as failed. */
-  fail(failure: SnapshotFailure, words: string): void {
-    this.end(failure, words);
+  fail(failure: SnapshotFailure, reason: string): void {
+    this.end(failure, reason);
   }
 
   /** Ends it without reporting a result, because another transfer replaces it. */
@@ -162,10 +162,10 @@ export class OutgoingSnapshot {
     this.held = [];
   }
 
-  private end(failure: SnapshotFailure | null, words: string): void {
+  private end(failure: SnapshotFailure | null, reason: string): void {
     if (this.over) return;
     this.abandon();
-    this.options.onEnd(failure, words);
+    this.options.onEnd(failure, reason);
   }
 
   /** The receiver has the first `offset` bytes. */

@@ -108,7 +108,7 @@ export class StateReader {
   /** The state, after the last bytes. */
   finish(): State | { readonly error: string } {
     if (this.partBytes !== null || this.pending.length > 0)
-      return { error: "the run ends in the middle of a part" };
+      return { error: "the data ends in the middle of a part" };
     return this.decoder.finish();
   }
 }

@@ -167,7 +167,7 @@ export interface Transport {
   /** The snapshots being sent to peers. */
   snapshots(): readonly OutgoingSnapshotProgress[];
   /** Streams refused before their sender was known, by reason. */
-  strangers(): Readonly<Partial<Record<RefusalReason, number>>>;
+  unidentifiedRefusals(): Readonly<Partial<Record<RefusalReason, number>>>;
   /** The witnesses and agents that are connected to this one, once for each connection. */
   machines(): readonly ConnectedMachine[];
   /** Ports listened on, in the order of `listen`. */
@@ -220,7 +220,7 @@ class GrpcTransport implements Transport {
   private stopSweeping: (() => void) | null = null;
   private lastSweepMs: number;
   /** The last sweep was skipped because this process had been paused. */
-  private isExcused = false;
+  private skippedSweep = false;
 
   constructor(options: TransportOptions) {
     const { cluster, self, agents, log } = options;
@@ -341,7 +341,7 @@ class GrpcTransport implements Transport {
   }
 
   abandonSnapshots(): void {
-    for (const link of this.links.values()) link.abandonSnapshot("this witness no longer leads");
+    for (const link of this.links.values()) link.abandonSnapshot("this witness is no longer the leader");
   }
 
   snapshots(): readonly OutgoingSnapshotProgress[] {
@@ -358,8 +358,8 @@ class GrpcTransport implements Transport {
     return this.listener.machines;
   }
 
-  strangers(): Readonly<Partial<Record<RefusalReason, number>>> {
-    return { ...this.inbound.strangers };
+  unidentifiedRefusals(): Readonly<Partial<Record<RefusalReason, number>>> {
+    return { ...this.inbound.unidentifiedRefusals };
   }
 
   async close(): Promise<void> {
@@ -426,8 +426,8 @@ class GrpcTransport implements Transport {
     this.lastSweepMs = nowMs;
     // After a pause of our own, acknowledgements are still waiting to be read. Skip one sweep, but only one, before
     // blaming a peer.
-    this.isExcused = gapMs > OWN_GAP_MS && !this.isExcused;
-    if (this.isExcused) return;
+    this.skippedSweep = gapMs > OWN_GAP_MS && !this.skippedSweep;
+    if (this.skippedSweep) return;
     for (const link of this.links.values()) link.sweep(nowMs);
     this.incomingSnapshots.sweep(nowMs);
     this.listener.sweep(nowMs);
@@ -459,7 +459,7 @@ function checkOptions({ self, disk, incarnation, peers, heartbeatMs, listen }: T
   };
   const ids = [self, ...peers.map(({ witness }) => witness)];
   if (new Set(ids).size !== ids.length)
-    bad(`witness ids repeat: ${ids.join(", ")}; give each witness its own`);
+    bad(`duplicate witness ids: ${ids.join(", ")}; give each witness its own`);
   if (disk === "") bad("disk is empty; give the UUID of the data directory");
   if (!isCount(incarnation)) bad(`incarnation is ${incarnation}, not an integer from 0 to 2^53 - 1`);
   if (!(heartbeatMs > 0)) bad(`heartbeatMs is ${heartbeatMs}, not above 0`);

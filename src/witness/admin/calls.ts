@@ -122,7 +122,7 @@ export class AdminCalls {
   ) {
     const hasTls = tlsMode !== null;
     this.hasTls = hasTls;
-    this.backend = withFewQuestions(backend);
+    this.backend = limitLinearizableReads(backend);
     this.log = log;
     this.greeting.set("pointsman-version", version);
     const config = configCalls(backend.config, hasTls, tlsMode !== "require");
@@ -182,7 +182,7 @@ export class AdminCalls {
       if (isRefusal(request)) return request;
       // It leaves no record in the history.
       if (request.kind === "transfer")
-        this.log.info({ by: caller }, `${caller} asks that ${request.to} lead`);
+        this.log.info({ by: caller }, `${caller} requests a leadership transfer to ${request.to}`);
       return encodeResponse(await answerOf(this.backend, request, signal), reader);
     });
   }
@@ -244,7 +244,7 @@ export class AdminCalls {
     const query = readQuery(notifyTestQuery, wire);
     if (isRefusal(query)) return query;
     const report = await backend.testNotify?.({ ...query, by: askedBy(caller, query.by, this.hasTls) });
-    if (report === undefined) return refuse("invalid", "this witness sends no notifications");
+    if (report === undefined) return refuse("invalid", "this witness does not send notifications");
     return isRefusal(report) ? report : notifyTestReport.encode(report, reader);
   }
 
@@ -355,20 +355,20 @@ function withTime(request: Extract<AdminRequest, { kind: "access_revoke" }>): Ad
  * Wraps the backend to limit concurrent linearizable reads. All reads waiting for a majority are answered in one step
  * of the core, and two hundred reports on a large cluster would block it for seconds.
  */
-function withFewQuestions(backend: AdminBackend): AdminBackend {
+function limitLinearizableReads(backend: AdminBackend): AdminBackend {
   const waiting: (() => void)[] = [];
-  let places = QUESTIONS_MAX;
+  let slots = QUESTIONS_MAX;
   return {
     request: async (request, signal) => {
       if (request.kind !== "status" || !request.linearizable) return await backend.request(request, signal);
-      if (places > 0) places -= 1;
+      if (slots > 0) slots -= 1;
       else await new Promise<void>((resolve) => waiting.push(resolve));
       try {
         // An aborted request releases its slot.
         return await answerOf(backend, request, signal);
       } finally {
         const next = waiting.shift();
-        if (next === undefined) places += 1;
+        if (next === undefined) slots += 1;
         else next();
       }
     },
@@ -396,8 +396,8 @@ function unanswered(request: AdminRequest): Refusal {
     kind: "refused",
     code: read ? "no_leader" : "unknown_outcome",
     message: read
-      ? "the cluster gave no answer in time; ask again without requiring a majority"
-      : "the cluster gave no answer in time; the request may have been decided: look at the status before trying again",
+      ? "the cluster gave no answer in time; retry without requiring a majority"
+      : "the cluster gave no answer in time; the request may have been committed: check the status before trying again",
     leader: null,
   };
 }

@@ -27,7 +27,7 @@ export interface ConfigCalls {
   adopt(wire: WireObject, signal: AbortSignal, caller: string, reader?: Reader): Answer;
 }
 
-const NO_BACKEND = refuse("not_ready", "this server keeps no configuration");
+const NO_BACKEND = refuse("not_ready", "this server does not store a configuration");
 
 /** `isOpen`: unauthenticated callers are admitted. */
 export function configCalls(

@@ -82,7 +82,7 @@ export async function startAdminServer(options: {
   const { address, backend, log, version, local, logins = new Logins(null, log) } = options;
   const { endpoint } = logins;
   quietGrpc();
-  const front: Front = new Front({
+  const listener: Front = new Front({
     port: "admin",
     connectionsMax: ADMIN_CONNECTIONS_MAX,
     strangerMs: FIRST_REQUEST_MS,
@@ -103,8 +103,8 @@ export async function startAdminServer(options: {
     const server = new GuardedServer(
       { ...OPTIONS, interceptors: [authorizing(check)] },
       {
-        onRequest: (remote) => front.identified(remote),
-        drop: (remote) => front.drop(remote),
+        onRequest: (remote) => listener.identified(remote),
+        drop: (remote) => listener.drop(remote),
         onFault: (remote, thrown) =>
           log.error(
             { err: thrown, remote },
@@ -122,12 +122,12 @@ export async function startAdminServer(options: {
 
   const serveRemote = addServer((remote, authorization, needed) =>
     logins.check(
-      { port: "admin", address: remote.replace(/:\d+$/, ""), proof: front.proofOf(remote), authorization },
+      { port: "admin", address: remote.replace(/:\d+$/, ""), proof: listener.proofOf(remote), authorization },
       needed,
     ),
   );
-  const port = await listenAt(front, address);
-  log.info({ address, port }, "admin API listens");
+  const port = await listenAt(listener, address);
+  log.info({ address, port }, "admin API is listening");
   // It needs its own server: gRPC reports its clients as "unknown", like TCP clients that have just disconnected.
   const localListener =
     local &&
@@ -137,7 +137,7 @@ export async function startAdminServer(options: {
     ).catch((error: Error) =>
       log.warn(
         { code: "admin_socket" },
-        `there is no local socket at ${local.path} (${error.message}): this witness can only be asked at ${address}`,
+        `there is no local socket at ${local.path} (${error.message}): this witness can only be reached at ${address}`,
       ),
     ));
   let closing: Promise<void> | null = null;
@@ -150,7 +150,7 @@ export async function startAdminServer(options: {
 
   async function shutDown(graceMs: number): Promise<void> {
     let timer: NodeJS.Timeout | undefined;
-    void front.stop();
+    void listener.stop();
     localListener?.close();
     await new Promise<void>((resolve) => {
       timer = setTimeout(resolve, graceMs);
@@ -161,7 +161,7 @@ export async function startAdminServer(options: {
     });
     clearTimeout(timer);
     for (const server of servers) server.forceShutdown();
-    await front.close();
+    await listener.close();
   }
 
   return {
@@ -225,7 +225,7 @@ function addWith<Call>(
 }
 
 /** Listens on every address that the host has, as a client may try any of them; resolves with the port. */
-async function listenAt(front: Front, address: string): Promise<number> {
+async function listenAt(listener: Front, address: string): Promise<number> {
   try {
     const { host, port } = parseAddress(address, "admin", true);
     let chosen = port;
@@ -233,7 +233,7 @@ async function listenAt(front: Front, address: string): Promise<number> {
     let isOpen = false;
     for (const found of await lookup(host, { all: true })) {
       try {
-        chosen = await front.listen({ host: found.address, port: chosen });
+        chosen = await listener.listen({ host: found.address, port: chosen });
         isOpen = true;
       } catch (thrown) {
         failure ??= thrown;

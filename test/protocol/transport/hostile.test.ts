@@ -167,7 +167,7 @@ test("a stream without a hello, or with one of another protocol, ends with a sta
   diskless.stream.write(bytes);
   await until("the refusal", () => diskless.end.error !== null);
   assert.match(diskless.end.error?.details ?? "", /^bad_hello: .*disk/);
-  assert.equal(b.transport.strangers().newer_protocol, 1);
+  assert.equal(b.transport.unidentifiedRefusals().newer_protocol, 1);
   await isServed();
 });
 
@@ -200,7 +200,7 @@ test("one peer cannot keep more than its share of streams open", async (t) => {
   await isServed();
 });
 
-test("silent strangers are limited and do not keep peers out", async (t) => {
+test("silent unauthenticated connections are limited and do not keep peers out", async (t) => {
   const { port, isServed } = await served(t);
   const excess = 30;
   const fromMs = clock.nowMs();
@@ -215,7 +215,7 @@ test("silent strangers are limited and do not keep peers out", async (t) => {
     return socket;
   });
   t.after(() => sockets.forEach((socket) => void socket.destroy()));
-  await until("the oldest strangers to be put out", () => closed >= excess);
+  await until("the oldest connections to be closed", () => closed >= excess);
   assert.ok(clock.nowMs() - fromMs < 5000, "they were closed by the limit, not by their timeout");
   const late = await freePort();
   const c = await member(1, [[2, `127.0.0.1:${port}`]], { listen: [`127.0.0.1:${late}`] });

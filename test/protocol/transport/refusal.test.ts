@@ -39,9 +39,9 @@ for (const [what, reason, one, other] of [
     a.transport.send(to2, heartbeat(1, 2, 2), { urgent: true });
     await clock.sleep(reason === "foreign_cluster" ? 1500 : 200);
     assert.equal(b.got.length, 0);
-    assert.ok((b.transport.strangers()[reason] ?? 0) > 0);
+    assert.ok((b.transport.unidentifiedRefusals()[reason] ?? 0) > 0);
     assert.ok(
-      (b.transport.strangers()[reason] ?? 0) <= 4,
+      (b.transport.unidentifiedRefusals()[reason] ?? 0) <= 4,
       "one that is refused does not come back at once: only a person can mend it",
     );
     const warned = (one: Member) =>

@@ -342,7 +342,7 @@ describe("bad input", () => {
       "a session without a number",
       "Resume",
       Buffer.concat([field(1, "shop"), field(2, "anna"), field(3, field(1, "0123456789abcdef"))]),
-      /session\.sequence is 0: count/,
+      /session\.sequence is 0: number/,
     ],
     [
       "a reason of 501 characters",

@@ -79,7 +79,7 @@ export interface InFlight {
 const WINDOW_FRAMES = 256;
 const WINDOW_BYTES = 256 * 1024;
 /** The minimum assumed link bandwidth, which gives a large frame time to get through. Unit: bytes per ms. */
-const SLOWEST_LINE = 125;
+const MIN_BANDWIDTH = 125;
 
 export class Connection {
   readonly dialledAtMs: number;
@@ -158,7 +158,7 @@ export class Connection {
   waitedMs(nowMs: number): number {
     const oldest = this.inFlight[0];
     if (oldest === undefined) return 0;
-    return Math.max(0, nowMs - oldest.writtenMs - this.inFlightBytes / SLOWEST_LINE);
+    return Math.max(0, nowMs - oldest.writtenMs - this.inFlightBytes / MIN_BANDWIDTH);
   }
 
   /** What was written and never acknowledged, oldest first. */
@@ -203,7 +203,7 @@ export class Connection {
     session.on("close", () => this.lose("session closed"));
     session.on("goaway", (_code: number, _last: number, data?: Buffer) => {
       const details = oneLine(data?.toString() ?? "", 1000);
-      if (refusalReason(details) === null) this.lose("the peer closes the connection");
+      if (refusalReason(details) === null) this.lose("the peer closed the connection");
       else this.end({ kind: "refused", details });
     });
     const stream = session.request({
@@ -246,7 +246,7 @@ export class Connection {
     if (code === undefined) return;
     const details = percentDecoded(typeof message === "string" ? message : "");
     if (Number(code) === GRPC_OK || Number(code) === GRPC_UNAVAILABLE)
-      this.lose(`the peer ends the stream: ${details}`);
+      this.lose(`the peer ended the stream: ${details}`);
     else this.end({ kind: "refused", details: details === "" ? `gRPC status ${String(code)}` : details });
   }
 

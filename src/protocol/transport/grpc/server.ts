@@ -71,7 +71,7 @@ export interface GrpcServerOptions {
 }
 
 /** Time allowed for the other side to read the final status and close its half. */
-const LAST_WORD_MS = 2000;
+const CLOSE_GRACE_MS = 2000;
 const CONTENT_TYPE = "application/grpc+proto";
 
 /** Serves the sockets that are handed to it. */
@@ -190,7 +190,7 @@ class ServedStream implements ByteStream {
     // Stop reading, so that the other side can send no more than its flow-control window allows.
     this.stream.pause();
     // Its half may still be open. An immediate reset would overtake the status.
-    const timer = setTimeout(() => this.stream.destroy(), LAST_WORD_MS).unref();
+    const timer = setTimeout(() => this.stream.destroy(), CLOSE_GRACE_MS).unref();
     this.stream.once("close", () => clearTimeout(timer));
   }
 
@@ -234,7 +234,7 @@ function statusOf(flaw: FrameFlaw): StreamStatus {
     ? { code: GRPC_STATUS.resourceExhausted, details: "the message is larger than max" }
     : {
         code: GRPC_STATUS.unimplemented,
-        details: "compressed messages are not taken; send them as they are",
+        details: "compressed messages are not supported; send them uncompressed",
       };
 }
 

@@ -73,7 +73,7 @@ const hello = message<AgentHello>({
 });
 
 type Body = AgentFrame["body"];
-const spoken = union<Exclude<Body, { kind: "ping" }>>("body", {
+const knownBody = union<Exclude<Body, { kind: "ping" }>>("body", {
   hello: only("hello", hello),
   report: only("report", agentReport),
   answer: only(
@@ -88,12 +88,12 @@ const spoken = union<Exclude<Body, { kind: "ping" }>>("body", {
   ),
 });
 const body: MessageCodec<Body> = {
-  encode: (value) => (value.kind === "ping" ? {} : spoken.encode(value)),
+  encode: (value) => (value.kind === "ping" ? {} : knownBody.encode(value)),
   decode: (wire) => {
     const kind = wireObject(wire)["body"];
     // An unknown body from a newer agent also counts as a keepalive.
     return kind === "hello" || kind === "report" || kind === "answer"
-      ? spoken.decode(wire)
+      ? knownBody.decode(wire)
       : { kind: "ping" };
   },
 };

@@ -111,7 +111,7 @@ const order = message<Order>({
   deadlineMs: millis,
 });
 
-const word = message<AgentGroupReply>({
+const groupReply = message<AgentGroupReply>({
   group: name,
   held: nullable(epochCount),
   over: epochCount,
@@ -131,9 +131,9 @@ export const agentReply: MessageCodec<AgentReply> = message<AgentReply>({
   terms: inline(message<LeaseTerms>({ leaseMs: millis, renewEveryMs: millis, maxClockDrift: real(0, 1) })),
   groups: list(
     {
-      encode: word.encode,
+      encode: groupReply.encode,
       decode: (wire) => {
-        const value = word.decode(wire);
+        const value = groupReply.decode(wire);
         return { ...value, orders: inGroup(value.group, value.orders) };
       },
     },

@@ -115,7 +115,7 @@ const hello = checked(
     logVersion: zeroIfMissing(0, count),
   }),
   ({ protocol, disk }) =>
-    protocol >= OLDEST_PROTOCOL && disk === "" ? "does not say on which disk its sender is" : null,
+    protocol >= OLDEST_PROTOCOL && disk === "" ? "does not identify the sender's disk" : null,
 );
 
 type Of<Kind extends PeerMessage["kind"]> = Omit<Extract<PeerMessage, { kind: Kind }>, "kind">;

@@ -65,7 +65,7 @@ const entry = message<Entry>({
 });
 
 /** A local-only field of the message, which always decodes to `empty`. */
-function atHome<T>(empty: T, isEmpty: (value: T) => boolean, what: string): Codec<T> {
+function localOnly<T>(empty: T, isEmpty: (value: T) => boolean, what: string): Codec<T> {
   return { encode: (value) => assert(isEmpty(value), what), decode: () => empty };
 }
 
@@ -74,7 +74,7 @@ export const raftMessage: MessageCodec<Message> = checked(
   message<Message>({
     type: {
       encode: (value) => {
-        assert(Object.hasOwn(MESSAGE_NAMES, value), () => `${value} is no message between members`);
+        assert(Object.hasOwn(MESSAGE_NAMES, value), () => `${value} is not a message between members`);
         return MESSAGE_NAMES[value as keyof typeof MESSAGE_NAMES];
       },
       decode: choice(MESSAGE_NAMES).decode,
@@ -86,12 +86,16 @@ export const raftMessage: MessageCodec<Message> = checked(
     index: indexCount,
     entries: list(entry, FRAME_ENTRIES_MAX),
     commit: indexCount,
-    vote: atHome(NO_NODE, (vote) => vote === NO_NODE, "a vote belongs to storage"),
+    vote: localOnly(NO_NODE, (vote) => vote === NO_NODE, "a vote belongs to storage"),
     reject: flag,
     rejectHint: indexCount,
     context: bytes(CONTEXT_BYTES_MAX),
-    responses: atHome<Message["responses"]>([], ({ length }) => length === 0, "responses belong to storage"),
-    snapshot: atHome<Message["snapshot"]>(
+    responses: localOnly<Message["responses"]>(
+      [],
+      ({ length }) => length === 0,
+      "responses belong to storage",
+    ),
+    snapshot: localOnly<Message["snapshot"]>(
       null,
       (snapshot) => snapshot === null,
       "a snapshot travels in chunks",

@@ -30,7 +30,7 @@ export const text: Codec<string> = {
     const value = string.decode(wire);
     if (value.length > PEER_TEXT_MAX)
       throw new FieldError(`has ${value.length} characters, at most ${PEER_TEXT_MAX} are allowed`);
-    if (!PLAIN.test(value) && UNFIT_IN_TEXT.test(value)) throw new FieldError("holds control characters");
+    if (!PLAIN.test(value) && UNFIT_IN_TEXT.test(value)) throw new FieldError("contains control characters");
     return value;
   },
 };

@@ -631,7 +631,7 @@ test("messages that belong to a member's own storage cannot be sent", () => {
   assert.throws(() => heartbeatFrame({ responses: [raftMessage("MsgAppResp", 1, 2)] }), /responses/);
   assert.throws(() => heartbeatFrame({ vote: nodeId(1) }), /vote/);
   for (const type of ["MsgStorageAppend", "MsgForgetLeader"] as const)
-    assert.throws(() => heartbeatFrame({ type }), /no message between members/);
+    assert.throws(() => heartbeatFrame({ type }), /not a message between members/);
   assert.throws(() => heartbeatFrame({ commit: -1 as never }), /count/);
 });
 
