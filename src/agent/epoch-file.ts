@@ -1,11 +1,10 @@
 /**
- * What an agent may never forget: the highest epochs of each group (core/agent/contract.ts). One small file, replaced
- * as a whole.
+ * The agent's durable state: the highest epochs of each group (core/agent/contract.ts). One small file, replaced
+ * atomically.
  *
- * An agent asks for a lease, and runs a hook, only under an epoch that is on its disk: so an order from the past is
- * refused by every later process, too. A host that comes with a blank disk starts from nothing; the witnesses, whose
- * word needs a majority, keep it from harm. A file that cannot be read is therefore reported and ignored, and does not
- * keep a site from serving.
+ * An agent requests a lease, and runs a hook, only under an epoch that is on its disk, so every later process also
+ * rejects a stale order. A host with a blank disk starts from nothing; it is protected by the witnesses, whose replies
+ * need a majority. An unreadable file is therefore reported and ignored, and does not keep a site from serving.
  */
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -22,11 +21,11 @@ export interface OpenedEpochs {
   readonly file: EpochFile;
   /** Empty on a blank disk. */
   readonly memory: Memory;
-  /** What was wrong with the file, in words; null: nothing. */
+  /** What was wrong with the file, as a message; null: nothing. */
   readonly notice: string | null;
 }
 
-/** Whose epochs the file has. */
+/** The agent that the file belongs to. */
 interface Owner {
   readonly cluster: string;
   readonly agent: string;
@@ -35,7 +34,7 @@ interface Owner {
 export class EpochFile {
   readonly #path: string;
   readonly #owner: Owner;
-  /** Groups that the agent has no longer are kept: they may come back. */
+  /** Groups that were removed from the agent are kept, since they may come back. */
   #known: Memory;
 
   private constructor(path: string, owner: Owner, known: Memory) {
@@ -50,7 +49,7 @@ export class EpochFile {
     const path = join(directory, NAME);
     const read = await readEpochs(path, owner);
     const file = new EpochFile(path, owner, read.memory);
-    // Whether it can be written is found out now, and not when a site shall take over.
+    // Test that it is writable now, rather than when a site has to take over.
     await file.write({});
     return { file, ...read };
   }
@@ -74,7 +73,7 @@ async function readEpochs(path: string, owner: Owner): Promise<Omit<OpenedEpochs
   let text: string;
   try {
     const info = await stat(path);
-    // A pipe would never end; what is no file of ours is as good as damaged.
+    // Reading a pipe would never end; anything that cannot be our file counts as damaged.
     const isOurs = info.isFile() && info.size <= EPOCHS_BYTES_MAX;
     text = isOurs ? Buffer.from(await readBytes(path)).toString("utf8") : "";
   } catch (thrown) {
@@ -87,7 +86,7 @@ async function readEpochs(path: string, owner: Owner): Promise<Omit<OpenedEpochs
     return { memory: {}, notice };
   }
   const isOwn = found.cluster === owner.cluster && found.agent === owner.agent;
-  // One start under a wrong name leaves a file without epochs: nothing in it is anybody's.
+  // One start under a wrong name leaves a file without epochs: such a file belongs to nobody.
   if (!isOwn && Object.keys({ ...found.epochs, ...found.own }).length > 0) {
     throw new StorageError(
       "STORAGE_OTHER_AGENT",
@@ -105,11 +104,11 @@ interface Content {
   readonly agent: string;
   /** The highest epoch that was seen. */
   readonly epochs: Readonly<Record<string, number>>;
-  /** This host's own, as long as there is something to undo. */
+  /** This host's own epoch, as long as there is something to undo. */
   readonly own: Readonly<Record<string, number>>;
 }
 
-/** What the file says; null: it is not what this program writes. */
+/** Parses the file; null if it is not in this program's format. */
 function contentOf(text: string): Content | null {
   let value: Partial<Content> | null;
   try {

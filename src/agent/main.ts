@@ -1,9 +1,9 @@
 /**
  * Builds an agent out of the pure holder of tickets, its host, and the connections to the witnesses.
  *
- * Order of start: the file, the disk, the host (whatever a former incarnation left is shut first), and only then the
- * witnesses. Order of stop: everything is let go, the witnesses hear of it, the host is cleaned up. An agent also runs
- * inside a witness (`pointsman run --agent FILE`); it talks to that witness as to any other.
+ * Order of start: the file, the disk, the host (whatever a previous incarnation left is shut first), and only then the
+ * witnesses. Order of stop: everything is released, the witnesses are notified, the host is cleaned up. An agent also
+ * runs inside a witness (`pointsman run --agent FILE`); it talks to that witness as to any other.
  */
 import { randomInt } from "node:crypto";
 import { createServer } from "node:net";
@@ -39,16 +39,16 @@ export interface AgentOptions {
 
 /** Fine enough for the shortest lease that a configuration may have. Unit: ms. */
 const TICK_MS = 20;
-/** How long a stopping agent waits for the witnesses to hear its last report. Unit: ms. */
+/** How long a stopping agent waits for the witnesses to receive its last report. Unit: ms. */
 const LAST_REPORT_MS = 1_000;
-/** After this time an agent inside a witness that failed is started again. Unit: ms. */
+/** Delay before a failed agent inside a witness is restarted. Unit: ms. */
 const RESTART_MS = 10_000;
 
-/** An agent at work. */
+/** A running agent. */
 export interface RunningAgent {
   /** Resolves with the exit code when it has ended, whatever the cause. */
   readonly ended: Promise<number>;
-  /** Lets go of everything; `ended` follows. */
+  /** Releases everything; `ended` follows. */
   stop(): void;
 }
 
@@ -74,7 +74,7 @@ export async function runAgent(options: AgentOptions): Promise<number> {
   }
 }
 
-/** Keeps an agent at work inside another process, until the returned function is called and has resolved. */
+/** Keeps an agent running inside another process, until the returned function is called and has resolved. */
 export function keepAgent(config: AgentConfig, log: Log): () => Promise<void> {
   let running: RunningAgent | null = null;
   let isStopping = false;
@@ -189,7 +189,7 @@ function run(
       runtime.post({ kind: "reply", reply });
     },
     onOrder: (order) => balancers.carryOut(order),
-    // Neighbours may have learnt something else while the line was cut.
+    // Neighbours may have learnt something else while the link was down.
     onBack: () => host.announce(),
     tls,
     pins,
@@ -256,8 +256,9 @@ function watchProcesses({ groups }: AgentConfig, runtime: AgentRuntime, log: Log
 }
 
 /**
- * Two agents of one name on one host would undo each other's gates. The name is a socket without a file, which ends
- * with the process, and is as wide as the gate: one network namespace. Gives the function that lets go of it.
+ * Two agents of one name on one host would undo each other's gates. The name is claimed with an abstract socket, which
+ * disappears with the process and has the same scope as the gate: one network namespace. Returns the function that
+ * releases it.
  */
 function claimName(name: string): Promise<() => void> {
   return new Promise((resolve, reject) => {

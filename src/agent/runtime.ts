@@ -1,8 +1,8 @@
 /**
  * The loop between the agent's core (core/agent) and its host: inputs one at a time, effects in order. No policy.
  *
- * Invariants: the holder is never entered twice at once; it hears the time before anything else when a tick is due, so
- * that a process which stood still knows it; of the highest epochs one write is under way, and the newest waits.
+ * Invariants: the holder is never re-entered; a due tick is delivered before any other input, so that a process notices
+ * that it was paused; at most one write of the highest epochs is in flight, and the newest waits.
  */
 import type { Holder } from "../core/agent/agent.js";
 import type { AgentEffect, AgentEvent, AgentInput, Memory } from "../core/agent/contract.js";
@@ -10,7 +10,7 @@ import type { AgentReport } from "../core/model/agent.js";
 import { EXIT_SOFTWARE } from "../runtime/failure.js";
 import type { Host } from "./host/contract.js";
 
-/** What the effects need of the world. */
+/** What the effects need from the environment. */
 export interface AgentWorld {
   readonly host: Pick<Host, "arm" | "open" | "close" | "hook">;
   /** Rejects when the disk fails: then it is tried again. */
@@ -29,7 +29,7 @@ export interface AgentClocks {
   readonly asleepMs: () => number;
 }
 
-/** A disk that failed is tried again after so long. What is held stays held meanwhile. */
+/** Delay before a failed disk write is retried. Whatever is held stays held meanwhile. */
 const DISK_RETRY_MS = 1_000;
 
 export class AgentRuntime {
@@ -49,7 +49,7 @@ export class AgentRuntime {
     this.world = world;
   }
 
-  /** Begins to tick, after `restored` was posted; the returned function ends it. */
+  /** Starts ticking, after `restored` was posted; the returned function ends it. */
   startClock(tickMs: number, clocks: AgentClocks): () => void {
     this.clock = { tickMs, clocks, tickedAtMonoMs: Number.NEGATIVE_INFINITY };
     const tick = (): void => this.post();
@@ -126,7 +126,7 @@ export class AgentRuntime {
     void work.then((failure) => this.post({ kind: "performed", op, failure }));
   }
 
-  /** Writes the newest, which holds all that those before it hold. */
+  /** Writes only the newest state, which includes all earlier ones. */
   private async write(): Promise<void> {
     if (this.isWriting) return;
     this.isWriting = true;

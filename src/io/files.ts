@@ -20,7 +20,7 @@ export async function syncDirectory(directory: string): Promise<void> {
   }
 }
 
-/** Replaces the file at `path` as a whole: after a crash it is the old one or the new one. */
+/** Replaces the file at `path` atomically: after a crash it is the old one or the new one. */
 export async function replaceFile(path: string, content: string): Promise<void> {
   const draft = `${path}.new`;
   const handle = await open(draft, "w", 0o600);
@@ -35,8 +35,8 @@ export async function replaceFile(path: string, content: string): Promise<void> 
 }
 
 /**
- * The bytes of the file at `path`. By position, so that a read error can be injected into files alone: the
- * loop of Node itself lives on reads without one.
+ * The bytes of the file at `path`. Uses positional reads, so that a read error can be injected for files alone: Node's
+ * event loop depends on non-positional reads.
  */
 export async function readBytes(path: string): Promise<Uint8Array> {
   const handle = await open(path, "r");

@@ -1,13 +1,13 @@
 /**
- * The same work for many names or servers side by side, without one long turn of the event loop: in it elections and
- * leases would have to wait, at the very moment of a switch.
+ * Runs the same work concurrently for many names or servers without one long turn of the event loop, which would delay
+ * elections and leases at the very moment of a switch.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
-/** So many begin in one turn. To begin one takes up to a millisecond; few groups have more names than this. */
+/** Number started per turn. Starting one takes up to a millisecond; few groups have more names than this. */
 const BATCH = 5;
 
-/** Like `Promise.all(items.map(work))`, but begun in several turns; none begins after a failure. */
+/** Like `Promise.all(items.map(work))`, but started over several turns; none starts after a failure. */
 export async function mapInBatches<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
   const begun: Promise<R>[] = [];
   let isFailed = false;

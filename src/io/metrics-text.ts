@@ -1,21 +1,22 @@
 /**
- * Prometheus' text format (prometheus.io, "Exposition formats", version 0.0.4), from figures that are read when asked.
+ * Prometheus' text format (prometheus.io, "Exposition formats", version 0.0.4), from figures that are read on each
+ * scrape.
  *
- * A witness knows all that it tells already: nothing is counted twice for the sake of metrics, so there is no registry
- * to keep in step with the truth. Labels come from the configuration and from closed lists, never from what others
- * send.
+ * A witness already has all the data that it exports: nothing is counted twice for the sake of metrics, so there is no
+ * registry to keep in step with the truth. Labels come from the configuration and from closed lists, never from what
+ * others send.
  */
 import type { Histogram } from "../core/base/histogram.js";
 
 export type Labels = Readonly<Record<string, string>>;
 
-/** One number; `labels` tell it from the others of its family. */
+/** One number; `labels` distinguish it from the others of its family. */
 export interface Sample {
   readonly labels?: Labels;
   readonly value: number;
 }
 
-/** What is told under one name. By convention the unit ends the name, and `_total` that of a counter. */
+/** The samples exported under one name. By convention the name ends with the unit, and a counter's with `_total`. */
 export type Family =
   | {
       readonly name: string;
@@ -46,14 +47,14 @@ export class Tally {
   }
 }
 
-/** One sample for each word, 1 for the one that is true: so an alert can ask for it by name. */
+/** One sample per state, with 1 for the current one, so that an alert can select it by name. */
 export function oneOf(
-  words: readonly string[],
+  states: readonly string[],
   current: string,
   label: string,
   labels: Labels = {},
 ): Sample[] {
-  return words.map((word) => ({ labels: { ...labels, [label]: word }, value: word === current ? 1 : 0 }));
+  return states.map((state) => ({ labels: { ...labels, [label]: state }, value: state === current ? 1 : 0 }));
 }
 
 /** The whole answer to a scrape. Families without a sample are left out. */
@@ -62,8 +63,8 @@ export function metricsText(families: readonly Family[]): string {
     const { name, type, help } = family;
     const samples =
       type === "histogram" ? histogramLines(name, family.histogram) : plainLines(name, family.samples);
-    const words = help.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
-    return samples.length === 0 ? [] : [`# HELP ${name} ${words}`, `# TYPE ${name} ${type}`, ...samples];
+    const escaped = help.replaceAll("\\", "\\\\").replaceAll("\n", "\\n");
+    return samples.length === 0 ? [] : [`# HELP ${name} ${escaped}`, `# TYPE ${name} ${type}`, ...samples];
   });
   return `${lines.join("\n")}\n`;
 }

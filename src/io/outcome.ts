@@ -16,7 +16,7 @@ export function unknown(code: string, message: string, detail = ""): StepOutcome
   return { kind: "unknown", code, message, retriable: true, detail };
 }
 
-/** What a failed exchange with a product means: when the change may have been made, nobody knows. */
+/** The outcome of a failed exchange with a product: unknown if the change may have been made. */
 export function outcomeOf({
   code,
   message,
@@ -34,9 +34,9 @@ export interface Part {
 }
 
 /**
- * The outcome of the whole: done when every part is. Else the gravest part speaks: one that can never
- * succeed, then one of which nobody knows, then one that may be tried again. Every part is in the detail. While one
- * part is unknown, so is the whole.
+ * The outcome of the whole: done when every part is. Otherwise the most severe part decides: a permanent failure, then
+ * an unknown outcome, then a retriable failure. Every part is in the detail. While one part is unknown, so is the
+ * whole.
  */
 export function join(parts: readonly Part[]): StepOutcome {
   const detail = parts
@@ -53,11 +53,11 @@ export function join(parts: readonly Part[]): StepOutcome {
     const message = parts.map(({ outcome }) => outcome.message).join("; ");
     return { ...done(message, detail), ...(reached === undefined ? {} : { reached }) };
   }
-  const gravest =
+  const worst =
     open.find((outcome) => !outcome.retriable) ??
     open.find((outcome) => outcome.kind === "unknown") ??
     open[0];
-  const { code, retriable } = gravest ?? failed("bug", "", false);
+  const { code, retriable } = worst ?? failed("bug", "", false);
   const kind = open.some((outcome) => outcome.kind === "unknown") ? "unknown" : "failed";
   const message = open.map((outcome) => outcome.message).join("; ");
   const some = open.length < parts.length ? ` (${parts.length - open.length} of ${parts.length} done)` : "";
@@ -68,8 +68,8 @@ export function join(parts: readonly Part[]): StepOutcome {
 const CONFLICT_CODES: readonly string[] = ["stale_epoch", "foreign_change"];
 
 /**
- * The same for parts that each do good alone: while one of them can still succeed the step is tried again, whatever is
- * hopeless about another one. Not so after a conflict.
+ * The same for parts that are each useful alone: the step is retried while any part can still succeed, even if another
+ * has failed permanently. A conflict ends the retries.
  */
 export function joinIndependent(parts: readonly Part[]): StepOutcome {
   const whole = join(parts);

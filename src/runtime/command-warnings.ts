@@ -1,9 +1,9 @@
-/** Tells at a start which programs of the user's cannot be started here, while there is time to correct it. */
+/** Warns at startup about user programs that cannot be started here, while there is still time to fix them. */
 import { adviseCommandsHere, type ConfiguredCommand } from "../config/commands.js";
 import type { Log } from "../io/log/log.js";
 import { formatPath } from "../schema/problem.js";
 
-/** Nobody waits for it: a program may lie on a file system that does not answer. */
+/** Not awaited: a program may be on an unresponsive file system. */
 export function warnOfCommands(
   commands: readonly Pick<ConfiguredCommand, "path" | "command">[],
   log: Log,

@@ -13,7 +13,9 @@ export const EXIT_STORAGE = 74;
 export const EXIT_UNAVAILABLE = 69;
 export const EXIT_CONFIG = 78;
 
-/** The stable code of a failure of the world; null for anything else, Node's own ERR_ codes too, which is a bug. */
+/**
+ * The stable code of an environmental failure; null for anything else (including Node's ERR_ codes), which is a bug.
+ */
 export function codeOf(thrown: unknown): string | null {
   const code = thrown instanceof Error && "code" in thrown ? thrown.code : null;
   return typeof code === "string" && !code.startsWith("ERR_") ? code : null;
@@ -23,12 +25,12 @@ export function messageOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
-/** The stack of a bug. What has a code says all in its message, and a stack would only hide it. */
+/** The stack of a bug. An error with a code is fully explained by its message, and a stack would only hide it. */
 export function stackOf(thrown: unknown): { readonly err?: unknown } {
   return thrown === null || codeOf(thrown) !== null ? {} : { err: thrown };
 }
 
-/** Logs what a process could not go on with; gives its exit code. */
+/** Logs a fatal error and returns the exit code for it. */
 export function logFailure(log: Log, thrown: unknown): number {
   const code = codeOf(thrown);
   log.fatal({ code: code ?? "internal", ...stackOf(thrown) }, messageOf(thrown));

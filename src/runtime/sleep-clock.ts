@@ -1,7 +1,7 @@
 /**
- * For how long this machine has slept since it was started: the monotonic clock stands still then, the uptime does not.
+ * How long this machine has been suspended since boot: the monotonic clock pauses during suspend, but uptime does not.
  *
- * The two are read one after the other, and this process may be stopped in between; so a reading counts only when the
+ * The two are read one after the other, and this process may be paused in between; so a reading counts only when the
  * monotonic clock has hardly moved around it, and the result never shrinks.
  */
 import { readFileSync } from "node:fs";
@@ -9,11 +9,11 @@ import { readFileSync } from "node:fs";
 /** Unit: ms. */
 const SPREAD_MS = 5;
 
-/** Gives the clock. Unit: ms, right to 15 ms; 0 for ever where the system does not tell its uptime. */
+/** Returns the clock. Unit: ms, accurate to 15 ms; always 0 if the system does not report its uptime. */
 export function sleepClock(readUptime: () => string = readSystemUptime): () => number {
   let asleepMs = 0;
   return () => {
-    for (let trial = 0; trial < 3; trial++) {
+    for (let attempt = 0; attempt < 3; attempt++) {
       const before = monotonicMs();
       const uptimeMs = Number(readUptime().split(" ", 1)[0]) * 1000;
       const after = monotonicMs();
@@ -26,13 +26,13 @@ export function sleepClock(readUptime: () => string = readSystemUptime): () => n
   };
 }
 
-/** Wall clock and monotonic clock go apart by more than this in a sleep, or when somebody sets the time. Unit: ms. */
+/** Wall clock and monotonic clock diverge by more than this in a sleep, or when somebody sets the time. Unit: ms. */
 const APART_MS = 100;
 
 /**
- * A clock that nobody can set and that goes on while the machine sleeps, as Linux's CLOCK_BOOTTIME does: a witness that
- * slept finds its time passed on, and abstains until it has fresh results. Cheap: the uptime is read only when the wall
- * clock says that something was odd. Unit: ms, whole.
+ * A clock that nobody can set and that keeps running during suspend, like Linux's CLOCK_BOOTTIME: a witness that was
+ * suspended sees that time has passed, and abstains until it has fresh results. It is cheap, since uptime is read only
+ * when the wall clock jumps. Unit: whole ms.
  */
 export function boottimeClock(asleepMs: () => number = sleepClock()): () => number {
   const beganMs = asleepMs();
@@ -49,7 +49,7 @@ export function boottimeClock(asleepMs: () => number = sleepClock()): () => numb
   };
 }
 
-/** Since the start of the machine, without its sleep. */
+/** Time since boot, excluding suspend. */
 function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1000n) / 1000;
 }

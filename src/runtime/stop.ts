@@ -6,7 +6,7 @@ import type { Log } from "../io/log/log.js";
 /** Ends something that was opened. */
 export type Closer = () => Promise<void> | void;
 
-/** What does not close within this time is left to the end of the process. */
+/** Anything that does not close within this time is left for process exit to clean up. */
 const CLOSE_MS = 5000;
 
 /** SIGHUP: the terminal was closed. */
@@ -14,7 +14,7 @@ const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 /**
  * The first signal, or the end of the parent that started us over IPC, calls `stop`; each later one calls `stopAtOnce`.
- * Gives the function that ends this.
+ * Returns the function that removes the handlers.
  */
 export function onStopSignal(log: Log, stop: () => void, stopAtOnce: () => void): () => void {
   let wasAsked = false;
@@ -33,7 +33,7 @@ export function onStopSignal(log: Log, stop: () => void, stopAtOnce: () => void)
   };
 }
 
-/** Closes everything, what was opened last first. Never rejects. */
+/** Closes everything in reverse order of opening. Never rejects. */
 export async function closeAll(closers: readonly Closer[], log: Log): Promise<void> {
   for (const close of closers.toReversed()) {
     const late = new Promise<"late">((resolve) => setTimeout(() => resolve("late"), CLOSE_MS).unref());
@@ -41,13 +41,10 @@ export async function closeAll(closers: readonly Closer[], log: Log): Promise<vo
       if ((await Promise.race([close(), late])) === "late")
         log.warn(
           { code: "close" },
-          `a part of this witness did not close within ${CLOSE_MS / 1000} s; it stops all the same`,
+          `a part of this witness did not close within ${CLOSE_MS / 1000} s; stopping anyway`,
         );
     } catch (thrown) {
-      log.warn(
-        { code: "close", err: thrown },
-        "a part of this witness failed to close; it stops all the same",
-      );
+      log.warn({ code: "close", err: thrown }, "a part of this witness failed to close; stopping anyway");
     }
   }
 }

@@ -1,4 +1,4 @@
-/** TLS of a running witness or agent: its files, and what it tells people about them. */
+/** TLS of a running witness or agent: its files, and its reports about them. */
 
 import type { AgentConfig } from "../config/agent-file.js";
 import { NO_ACCESS, type TlsReport } from "../core/model/access.js";
@@ -50,7 +50,9 @@ export function reportTls(
   };
 }
 
-/** Follows the files, and logs now and once a day if the certificate expires; gives the function that ends both. */
+/**
+ * Watches the files, and warns now and once a day if the certificate is expiring. Returns the function that stops both.
+ */
 export function watchFiles(files: TlsFiles, log: Log): () => void {
   const warnOfExpiry = (): void => {
     const own = files.current === null ? [] : [files.current.identity];

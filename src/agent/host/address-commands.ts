@@ -1,10 +1,10 @@
 /**
- * How a virtual address is put on its interface, as the lines that `ip -batch` reads.
+ * The `ip -batch` commands that add a virtual address to its interface and remove it.
  *
- * Linux removes, with the first IPv4 address of a network, all others of that network on the interface, unless
- * `promote_secondaries` is set. If ours were the first, the host would lose its own address at the end of a lease. So
- * ours stands alone, with the full length as its prefix. The way to its network is a route of its own, which the kernel
- * removes with the address, and which gives way to any other to that network. IPv6 knows no such order of addresses.
+ * When the first IPv4 address of a network is deleted, Linux deletes all others of that network on the interface,
+ * unless `promote_secondaries` is set. If ours were the first, the host would lose its own address at the end of a
+ * lease. So ours is added as a /32. Its network is reached by a separate route, which the kernel removes with the
+ * address, and which yields to any other route to that network. IPv6 has no such ordering of addresses.
  *
  * On interfaces without neighbours (`lo`, a dummy) the prefix stays as it was written: a routing daemon may announce
  * it.
@@ -13,7 +13,7 @@ import { isIPv6 } from "node:net";
 import type { VirtualAddress } from "../../config/host-config.js";
 import { hasNeighbours } from "./interface.js";
 
-/** Above all that distributions and network managers use. */
+/** Higher than any metric that distributions and network managers use. */
 const METRIC = 2 ** 31;
 
 /** The prefix that the address has on its interface. */
@@ -21,8 +21,8 @@ export function prefixOn({ address, prefix, interface: device }: VirtualAddress)
   return isIPv6(address) || !hasNeighbours(device) ? prefix : 32;
 }
 
-/** Adds it, or prolongs its lifetime. Unit: s. */
-export function putOn(one: VirtualAddress, lifetime: number): string[] {
+/** Adds it, or extends its lifetime. Unit: s. */
+export function addCommands(one: VirtualAddress, lifetime: number): string[] {
   const { address, prefix, interface: device } = one;
   const place = `${address}/${prefixOn(one)} dev ${device}`;
   // Not preferred as the source of this host's own connections, which may outlive the lease.
@@ -32,12 +32,12 @@ export function putOn(one: VirtualAddress, lifetime: number): string[] {
   const bits = address.split(".").reduce((sum, byte) => sum * 256 + Number(byte), 0);
   const host = bits % 2 ** (32 - prefix);
   const network = [24, 16, 8, 0].map((shift) => ((bits - host) / 2 ** shift) & 0xff).join(".");
-  // `replace` looks for the metric, so each address of a network has one of its own.
+  // `replace` matches on the metric, so each address of a network has its own.
   const metric = METRIC + (host % METRIC);
   const route = `${network}/${prefix} dev ${device} proto kernel scope link src ${address} metric ${metric}`;
   return [...lines, `route replace ${route}`];
 }
 
-export function takeOff(one: VirtualAddress): string {
+export function removeCommand(one: VirtualAddress): string {
   return `addr del ${one.address}/${prefixOn(one)} dev ${one.interface}`;
 }

@@ -1,26 +1,26 @@
 /**
  * The virtual addresses of one group: on an interface while the lease runs, behind the gate.
  *
- * Each is put on with a lifetime, so that the kernel removes it when nobody is left to do it: in whole seconds,
- * rounded up, because the gate has shut before. By lifetime and prefix an address of ours is also known from one that a
- * person or the network's configuration (DHCP) put there: that one is never changed or removed.
+ * Each is added with a lifetime, so that the kernel removes it if the agent cannot. The lifetime is rounded up to whole
+ * seconds, which is safe because the gate shuts first. Lifetime and prefix also distinguish our addresses from those
+ * added by an operator or the network configuration (DHCP), which are never changed or removed.
  *
- * Before an address is taken, its neighbours are asked for it, by the kernel's own resolution (`ip neigh … use`), for
- * IPv4 and IPv6 alike. All that is done while the lease is being asked for, so that a failover need not wait for it.
+ * Before an address is taken, the neighbours are probed for it through the kernel's own resolution (`ip neigh … use`),
+ * for IPv4 and IPv6 alike. This happens while the lease request is in flight, so that a failover need not wait for it.
  */
 
 import type { VirtualAddress } from "../../config/host-config.js";
-import { prefixOn, putOn, takeOff } from "./address-commands.js";
+import { addCommands, prefixOn, removeCommand } from "./address-commands.js";
 import { firstLine, HostError } from "./host-error.js";
 import { askNeighbours, plain } from "./neighbours.js";
 import { ipBatch, ipShow } from "./tools.js";
 
-/** So long a verdict is believed; then an address that was refused is judged again. */
+/** How long a verdict is cached; after that a refused address is evaluated again. */
 const VERDICT_MS = 2000;
 /** No lease, and so no lifetime of ours, is longer. */
 const LIFETIME_S_MAX = 601;
 
-/** What `ip addr del` says of an address that is not there, or of an interface. */
+/** What `ip addr del` prints for a missing address or interface. */
 const IS_GONE = /address not found|cannot assign requested address|cannot find device/i;
 
 interface AddressInfo {
@@ -35,7 +35,7 @@ interface AddressShown {
   readonly valid_life_time?: number;
 }
 
-/** Of the addresses that are not held: which could be, and why the others not. */
+/** For the addresses that are not held: which are free, and why the others are not. */
 interface Verdict {
   readonly at: number;
   readonly free: readonly VirtualAddress[];
@@ -44,12 +44,12 @@ interface Verdict {
 
 const UNKNOWN: Verdict = { at: Number.NEGATIVE_INFINITY, free: [], refused: [] };
 
-/** Its operations are carried out one after the other, in the order of the calls. */
+/** Operations run one at a time, in call order. */
 export class Addresses {
   readonly #addresses: readonly VirtualAddress[];
-  /** On an interface by our hand, as far as we know. */
+  /** The addresses that we added, as far as we know. */
   readonly #held = new Set<VirtualAddress>();
-  /** How the lifetimes were set last; null: something has to be put on. */
+  /** The lifetimes as last set; null: an address still has to be added. */
   #lifetime: { readonly forMs: number; readonly endsAt: number } | null = null;
   #verdict: Verdict = UNKNOWN;
   #queue: Promise<unknown> = Promise.resolve();
@@ -58,12 +58,12 @@ export class Addresses {
     this.#addresses = addresses;
   }
 
-  /** Those that are on now. */
+  /** The addresses currently held. */
   get held(): readonly VirtualAddress[] {
     return [...this.#held];
   }
 
-  /** Whether none of them is on, by whoever's hand; false also where that cannot be told. */
+  /** Whether none of them is on its interface, no matter who added it; false if unknown. */
   async isClear(): Promise<boolean> {
     if (this.#addresses.length === 0) return true;
     if (this.#held.size > 0) return false;
@@ -73,40 +73,40 @@ export class Addresses {
     );
   }
 
-  /** Removes what a former process left. */
+  /** Removes what a previous process left behind. */
   async start(): Promise<void> {
     if (this.#addresses.length === 0) return;
-    await this.#inTurn(async () => {
+    await this.#enqueue(async () => {
       const foreign = await this.foreign();
       for (const one of this.#addresses) if (!foreign.has(one)) this.#held.add(one);
       await this.#release();
     });
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(work);
     this.#queue = result.catch(() => {});
     return result;
   }
 
   /**
-   * Puts on what is free, for `forMs` and a second more at most; what is on already goes on. Gives what went wrong,
-   * one sentence for each address that is not on.
+   * Adds the free addresses for at most `forMs` plus a second, and extends those already held. Returns one error for
+   * each address that was not added.
    */
   take(forMs: number): Promise<HostError[]> {
-    return this.#inTurn(async () => {
-      await this.#judge();
+    return this.#enqueue(async () => {
+      await this.#evaluate();
       for (const one of this.#verdict.free) {
         this.#held.add(one);
         this.#lifetime = null;
       }
       this.#verdict = { ...this.#verdict, free: [] };
-      return [...this.#verdict.refused, ...(await this.#putOn(forMs))];
+      return [...this.#verdict.refused, ...(await this.#add(forMs))];
     });
   }
 
-  /** Judges the addresses that are not held, unless that was done a moment ago. */
-  async #judge(): Promise<void> {
+  /** Evaluates the addresses that are not held, unless that was done a moment ago. */
+  async #evaluate(): Promise<void> {
     const missing = this.#addresses.filter((one) => !this.#held.has(one));
     if (missing.length === 0 || performance.now() < this.#verdict.at + VERDICT_MS) return;
     const [foreign, owners] = await Promise.all([this.foreign(), askNeighbours(missing)]);
@@ -135,9 +135,9 @@ export class Addresses {
     this.#verdict = { at: performance.now(), free, refused };
   }
 
-  /** Takes off what we put on. Rejects when it is still there; then it goes with its lifetime. */
+  /** Removes the addresses that we added. Rejects if one remains; it then expires with its lifetime. */
   release(): Promise<void> {
-    return this.#inTurn(() => this.#release());
+    return this.#enqueue(() => this.#release());
   }
 
   async #release(): Promise<void> {
@@ -145,7 +145,7 @@ export class Addresses {
     this.#lifetime = null;
     const held = [...this.#held];
     if (held.length === 0) return;
-    const { output } = await ipBatch(held.map(takeOff));
+    const { output } = await ipBatch(held.map(removeCommand));
     const failures = failuresOf(output).filter((line) => !IS_GONE.test(line));
     if (failures.length > 0) {
       throw new HostError(
@@ -156,16 +156,16 @@ export class Addresses {
     this.#held.clear();
   }
 
-  async #putOn(forMs: number): Promise<HostError[]> {
+  async #add(forMs: number): Promise<HostError[]> {
     const held = [...this.#held];
     const now = performance.now();
     const last = this.#lifetime;
-    // Leases may be renewed many times in a second; lifetimes have a second to spare.
+    // Leases may be renewed many times a second; lifetimes have a second to spare.
     const isLongEnough = last !== null && last.forMs === forMs && now + forMs <= last.endsAt;
     if (held.length === 0 || isLongEnough) return [];
     const lifetime = Math.ceil(forMs / 1000) + 1;
     this.#lifetime = null;
-    const { output, exitCode } = await ipBatch(held.flatMap((one) => putOn(one, lifetime)));
+    const { output, exitCode } = await ipBatch(held.flatMap((one) => addCommands(one, lifetime)));
     if (exitCode === 0) {
       this.#lifetime = { forMs, endsAt: now + lifetime * 1000 };
       return [];
@@ -174,7 +174,7 @@ export class Addresses {
     return [new HostError("hands_address_failed", message)];
   }
 
-  /** Those of the addresses that stand on their interface by somebody else's hand. */
+  /** The addresses that somebody else added to their interface. */
   async foreign(): Promise<Set<VirtualAddress>> {
     const lines = this.#addresses.map(
       ({ address, interface: device }) => `addr show to ${address} dev ${device}`,

@@ -2,12 +2,12 @@
  * Tells the neighbours where an address is now: gratuitous ARP for IPv4, an unsolicited neighbour advertisement for
  * IPv6.
  *
- * Once is not enough. An announcement is lost, or is made while a switch still learns or a line is down, and whoever
- * missed it sends to the old host until its own entry is old enough. So it is said at once, soon again, again when an
- * interface has its carrier back, again when the agent says that a line has healed, and every now and then as long as
- * the address is held. Interfaces are looked at where the kernel counts their changes; that costs no process.
+ * Once is not enough. An announcement may be lost, or sent while a switch is still learning or a link is down, and a
+ * neighbour that missed it keeps sending to the old host until its cache entry expires. So it is sent at once, repeated
+ * soon after, when an interface regains its carrier, when the agent reports that a link has recovered, and periodically
+ * while the address is held. Interfaces are polled through the kernel's change counters, which needs no process.
  *
- * A program that was stopped in the midst of this cannot say it late: the gate drops what speaks for the address.
+ * A program that was paused midway cannot announce late: the gate drops packets that claim the address.
  */
 import { isIPv6 } from "node:net";
 import type { VirtualAddress } from "../../config/host-config.js";
@@ -15,19 +15,19 @@ import { firstLine, HostError } from "./host-error.js";
 import { carrierChanges, hasNeighbours } from "./interface.js";
 import { runTool, type Tool } from "./tools.js";
 
-/** After the first: when it is said again. Then the last pause goes on. Unit: ms. */
+/** Delays between repeats; the last delay recurs. Unit: ms. */
 const PAUSES_MS: readonly number[] = [200, 1000, 3000, 10_000];
-const LOOK_MS = 200;
-/** An interface that has just come up refuses for a second or two; what fails in a later round is told. */
+const POLL_MS = 200;
+/** An interface that has just come up fails for a second or two; only failures in later rounds are reported. */
 const EARLY_ROUNDS = 3;
 
 export class Announcer {
   readonly #onProblem: (error: HostError) => void;
   #addresses: readonly VirtualAddress[] = [];
-  /** A program that is missing is missed every ten seconds, and reported once. */
+  /** A missing program fails every ten seconds, but is reported once. */
   readonly #reported = new Set<string>();
   #next: NodeJS.Timeout | null = null;
-  #look: NodeJS.Timeout | null = null;
+  #poll: NodeJS.Timeout | null = null;
   #carriers = "";
 
   constructor(onProblem: (error: HostError) => void) {
@@ -37,47 +37,47 @@ export class Announcer {
   /** How many addresses it was given. */
   count = 0;
 
-  /** Begins to announce these, from the first pause on; an empty list ends it. */
+  /** Starts announcing these from the first round; an empty list stops announcing. */
   announce(addresses: readonly VirtualAddress[]): void {
     this.stop();
     this.count = addresses.length;
     this.#addresses = addresses.filter((one) => hasNeighbours(one.interface));
     if (this.#addresses.length === 0) return;
     this.#carriers = this.#readCarriers();
-    this.#look = setInterval(() => {
+    this.#poll = setInterval(() => {
       const carriers = this.#readCarriers();
       if (carriers === this.#carriers) return;
       this.#carriers = carriers;
       this.again();
-    }, LOOK_MS);
+    }, POLL_MS);
     this.again();
   }
 
-  /** A line is back: everything is said again, from the beginning. */
+  /** A link has recovered: restarts the announcements from the first round. */
   again(): void {
-    if (this.#addresses.length > 0) this.#say(0);
+    if (this.#addresses.length > 0) this.#announceRound(0);
   }
 
   stop(): void {
     if (this.#next !== null) clearTimeout(this.#next);
-    if (this.#look !== null) clearInterval(this.#look);
+    if (this.#poll !== null) clearInterval(this.#poll);
     this.#next = null;
-    this.#look = null;
+    this.#poll = null;
     this.#addresses = [];
     this.count = 0;
   }
 
-  #say(round: number): void {
+  #announceRound(round: number): void {
     if (this.#next !== null) clearTimeout(this.#next);
     for (const one of this.#addresses) {
-      sayOnce(one, round).catch((error: HostError) => {
+      announceOnce(one, round).catch((error: HostError) => {
         if (error.code === "hands_not_announced" && round < EARLY_ROUNDS) return;
         if (!this.#reported.has(error.message)) this.#onProblem(error);
         this.#reported.add(error.message);
       });
     }
     const pause = PAUSES_MS[Math.min(round, PAUSES_MS.length - 1)];
-    this.#next = setTimeout(() => this.#say(round + 1), pause);
+    this.#next = setTimeout(() => this.#announceRound(round + 1), pause);
   }
 
   #readCarriers(): string {
@@ -86,10 +86,10 @@ export class Announcer {
 }
 
 /**
- * Both forms of ARP take their turns: some hosts heed only requests, some only answers. Rejects when the program did
- * not do it: there is another `arping`, which reads these options in its own way.
+ * Alternates both forms of ARP: some hosts accept only requests, others only replies. Rejects when the program fails:
+ * there is another `arping`, which interprets these options differently.
  */
-async function sayOnce({ address, interface: device }: VirtualAddress, round: number): Promise<void> {
+async function announceOnce({ address, interface: device }: VirtualAddress, round: number): Promise<void> {
   const form = round % 2 === 0 ? "-U" : "-A";
   const [tool, args]: readonly [Tool, readonly string[]] = isIPv6(address)
     ? ["ndptool", ["-t", "na", "-U", "-T", address, "-i", device, "send"]]
@@ -97,7 +97,7 @@ async function sayOnce({ address, interface: device }: VirtualAddress, round: nu
   const { exitCode, output } = await runTool(tool, args);
   if (exitCode === 0) return;
   const remedy =
-    "Until that works, neighbours may go on sending to the old host. `pointsman agent check` looks at the program";
+    "Until that works, neighbours may keep sending to the old host. `pointsman agent check` checks the program";
   const message = `${address} could not be announced on ${device}: ${tool} failed (${firstLine(output)}). ${remedy}`;
   throw new HostError("hands_not_announced", message);
 }

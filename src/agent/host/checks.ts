@@ -1,9 +1,9 @@
 /**
- * Harmless checks of what an agent needs of its host. A running agent repeats them (preflight.ts), and
+ * Side-effect-free checks of what an agent needs from its host. A running agent repeats them (preflight.ts), and
  * `pointsman agent check` runs them once.
  *
- * Each gives its fault, or null. A message follows the name of what was checked ("interface eth1: …"), names the
- * remedy, and stays the same while the fault lasts. What cannot be found out is no fault.
+ * Each returns its fault, or null. A message follows the name of what was checked ("interface eth1: …"), names the
+ * remedy, and stays the same while the fault lasts. An inconclusive check is not a fault.
  */
 import { constants } from "node:fs";
 import { access, statfs } from "node:fs/promises";
@@ -16,7 +16,7 @@ import { Addresses } from "./addresses.js";
 import { askBird } from "./bird.js";
 import { reachHelper } from "./exabgp.js";
 import type { HostCode } from "./host-error.js";
-import { hasIpv6, hasNeighbours, linkState, lookAtInterfaces } from "./interface.js";
+import { hasIpv6, hasNeighbours, linkState, readInterfaces } from "./interface.js";
 import { answersDirectly, isNear, plain, whoAnswers, withoutStatic } from "./neighbours.js";
 import { ipShow, runTool, TOOL_PACKAGES, type Tool } from "./tools.js";
 
@@ -33,12 +33,12 @@ function warning(code: HostCode, message: string): HostFault {
 
 /** The name under which the kernel lists an interface, which may have several; null: there is no such interface. */
 export async function listedName(device: string): Promise<string | null> {
-  if (lookAtInterfaces()(device)) return device;
+  if (readInterfaces()(device)) return device;
   const first = (shown: readonly { readonly ifname?: string }[]): string | null => shown[0]?.ifname ?? null;
   return ipShow([`link show dev ${device}`], first).catch(() => null);
 }
 
-/** `name`: what `listedName` gave. */
+/** `name`: what `listedName` returned. */
 export function interfaceFault(name: string | null): HostFault | null {
   if (name === null) {
     const remedy = "Restore it, or correct its name in the agent's file and restart the agent";
@@ -73,13 +73,13 @@ export function toolsOf({ address, interface: device }: VirtualAddress): Tool[] 
   return hasNeighbours(device) ? ["ip", isIPv6(address) ? "ndptool" : "arping", "ping"] : ["ip"];
 }
 
-const NOT_ANNOUNCED = "neighbours go on sending to the old host for a while after a switch";
-/** What follows when the program cannot be used. */
+const NOT_ANNOUNCED = "neighbours keep sending to the old host for a while after a switch";
+/** The consequence when the program cannot be used. */
 const WITHOUT: Readonly<Record<Tool, string>> = {
   ip: "no address can be added",
   arping: NOT_ANNOUNCED,
   ndptool: NOT_ANNOUNCED,
-  ping: "an address is not taken where the network answers in place of hosts",
+  ping: "an address is not taken where the network answers on behalf of hosts",
 };
 
 function unusable(tool: Tool, why: string): HostFault {
@@ -97,10 +97,10 @@ export async function missingToolFault(tool: Tool): Promise<HostFault | null> {
 export async function wrongToolFault(tool: Tool): Promise<HostFault | null> {
   if (tool === "ip") {
     const lists = await ipShow(["link show dev lo"], (shown) => shown.length > 0);
-    return lists ? null : unusable(tool, "this program does not take the options -json and -batch");
+    return lists ? null : unusable(tool, "this program does not support the options -json and -batch");
   }
   const { output } = await runTool(tool, ["-V"]);
-  // BusyBox's takes the same options. Another one, of that name too, announces nothing.
+  // BusyBox's arping takes the same options. Another program of the same name announces nothing.
   if (tool !== "arping" || /iputils|busybox/i.test(output)) return null;
   return unusable(tool, "this program is not the one from iputils, and cannot announce an address");
 }
@@ -160,7 +160,7 @@ export async function birdProtocol(socket: string, protocol: string): Promise<st
   );
 }
 
-/** An address that is configured for good outlives every lease, and so does a route that depends on it. */
+/** An address that is configured permanently outlives every lease, and so does a route that depends on it. */
 export async function foreignFaults(addresses: readonly VirtualAddress[]): Promise<AddressFault[]> {
   return [...(await new Addresses(addresses).foreign())].map((one) => [
     one,
@@ -176,7 +176,7 @@ interface Shown {
   readonly addr_info?: readonly { readonly local?: string }[];
 }
 
-/** On an interface with neighbours a virtual address stands alone, whatever its prefix (address-commands.ts). */
+/** On an interface with neighbours a virtual address is added as a /32, whatever its prefix (address-commands.ts). */
 export async function prefixFaults(addresses: readonly VirtualAddress[]): Promise<AddressFault[]> {
   const wide = addresses.filter((one) => !isIPv6(one.address) && prefixOn(one) < 32);
   if (wide.length === 0) return [];
@@ -205,32 +205,32 @@ function networkOf(ipv4: string, prefix: number): number {
 }
 
 /**
- * Who answers for addresses that another site holds, other than its hosts, whose hardware addresses are `holders`.
- * A router may answer for the holder (proxy ARP), so only a host that answers a ping directly blocks.
+ * Finds unexpected hosts that answer for addresses held by another site, whose own hosts have the hardware addresses
+ * `holders`. A router may answer for the holder (proxy ARP), so only a host that answers a ping directly blocks.
  */
-export async function strangerFaults(
+export async function unexpectedOwnerFaults(
   addresses: readonly VirtualAddress[],
   holders: readonly string[],
 ): Promise<AddressFault[]> {
   const faults: AddressFault[] = [];
   const byAddress = new Map(addresses.map((one) => [plain(one.address), one]));
-  // Each is judged once, because a router answers for all addresses.
-  const judged = new Map<string, HostFault | null>(holders.map((hardware) => [hardware, null]));
+  // Each hardware address is evaluated once, because a router answers for all addresses.
+  const evaluated = new Map<string, HostFault | null>(holders.map((hardware) => [hardware, null]));
   for (const { address, hardware } of await whoAnswers(await withoutStatic(addresses))) {
     const one = byAddress.get(address);
     if (one === undefined) continue;
-    if (!judged.has(hardware)) judged.set(hardware, await strangerFault(one, hardware));
-    const fault = judged.get(hardware) ?? null;
+    if (!evaluated.has(hardware)) evaluated.set(hardware, await unexpectedOwnerFault(one, hardware));
+    const fault = evaluated.get(hardware) ?? null;
     if (fault !== null) faults.push([one, fault]);
   }
   return faults;
 }
 
-async function strangerFault(one: VirtualAddress, hardware: string): Promise<HostFault | null> {
+async function unexpectedOwnerFault(one: VirtualAddress, hardware: string): Promise<HostFault | null> {
   const answers = `${hardware} answers for it, and is not a host of the primary site`;
   const remedy = "Find that host (ip neigh), and remove the address there";
   if (await answersDirectly(one)) return blocking("hands_address_in_use", `${answers}. ${remedy}`);
-  // A host that is near takes the address when nobody answers its ping (addresses.ts).
+  // A host on the same network takes the address when nobody answers its ping (addresses.ts).
   if (await isNear(one)) return null;
   const doubt = "If it is a router (proxy ARP), give this host an address of its own in that network";
   return warning(

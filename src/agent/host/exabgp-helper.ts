@@ -5,14 +5,13 @@
  *
  *   process pointsman { run /usr/bin/pointsman-exabgp /run/pointsman/exabgp.sock; encoder text; }
  *
- * ExaBGP keeps announcing what it was told, whatever becomes of the teller. So the agent does not tell it; it tells
- * this helper until when (on the clock that all processes of a host share), and the helper withdraws at that time by
- * itself, or at once when the agent's connection ends. An agent that is killed or stopped announces nothing for
- * longer than its lease.
+ * ExaBGP keeps announcing a route whatever happens to the process that requested it. So the agent gives this helper an
+ * end time instead (on the clock that all processes of a host share), and the helper withdraws the route at that time,
+ * or as soon as the agent's connection closes. The routes of a killed or paused agent never outlast its lease.
  *
- * The helper withdraws everything before it ends. One that is killed cannot, and the agent may be killed with it. So
- * each announced route stands with its end in a file beside the socket. ExaBGP starts another helper, which withdraws
- * each of them at its end unless an agent has renewed it by then.
+ * The helper withdraws everything before it exits. A killed helper cannot, and the agent may be killed with it. So each
+ * announced route is saved with its end time in a file next to the socket. ExaBGP starts another helper, which
+ * withdraws each route at its end time unless an agent has renewed it.
  */
 import { lstatSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
@@ -21,11 +20,17 @@ import {
   EXABGP_ROUTE_MS_MAX,
   EXABGP_ROUTES_BYTES_MAX,
 } from "../../io/limits/host.js";
-import { type ExabgpOrder, readOrder, readStanding, type Standing, writeStanding } from "./exabgp-order.js";
+import {
+  type ExabgpOrder,
+  formatSavedRoute,
+  parseSavedRoute,
+  readOrder,
+  type SavedRoute,
+} from "./exabgp-order.js";
 import { hostMs } from "./route.js";
 
 interface Announced {
-  /** Null: a former helper announced it, and no agent has renewed it since. */
+  /** Null: a previous helper announced it, and no agent has renewed it since. */
   readonly by: Socket | null;
   /** On the host's monotonic clock, ms. */
   readonly untilMs: number;
@@ -41,63 +46,63 @@ if (path === undefined) {
 }
 const list = `${path}.routes`;
 
-function say(text: string): void {
+function warn(text: string): void {
   process.stderr.write(`pointsman-exabgp: ${text}\n`);
 }
 
-/** Withdraws everything, and ends. The list stays: the next process does it again, in case ExaBGP did not hear. */
-function leave(code: number): never {
+/** Withdraws everything and exits. The list stays: the next process withdraws again, in case ExaBGP missed it. */
+function withdrawAndExit(code: number): never {
   for (const route of announced.keys()) process.stdout.write(`withdraw route ${route}\n`);
   process.exit(code);
 }
 
 process.on("uncaughtException", (error) => {
-  say(`a bug: all routes are withdrawn: ${error.stack ?? error.message}`);
-  leave(1);
+  warn(`internal error, all routes are withdrawn: ${error.stack ?? error.message}`);
+  withdrawAndExit(1);
 });
-for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => leave(0));
+for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"] as const) process.on(signal, () => withdrawAndExit(0));
 // ExaBGP answers each line on our input, and closes it when it ends.
 process.stdin.resume();
-process.stdin.on("end", () => leave(0));
-process.stdin.on("error", () => leave(0));
-// Nobody hears us any more.
+process.stdin.on("end", () => withdrawAndExit(0));
+process.stdin.on("error", () => withdrawAndExit(0));
+// ExaBGP is no longer reading.
 process.stdout.on("error", () => process.exit(0));
 process.stderr.on("error", () => {});
 
 let isListWritten = true;
 
-/** A process may be killed at any time, so the file is replaced as a whole. */
-function remember(): void {
+/** A process may be killed at any time, so the file is replaced atomically. */
+function saveRoutes(): void {
   try {
-    const lines = [...announced].map(([route, { untilMs }]) => writeStanding({ route, untilMs }));
+    const lines = [...announced].map(([route, { untilMs }]) => formatSavedRoute({ route, untilMs }));
     writeFileSync(`${list}.new`, lines.join(""));
     renameSync(`${list}.new`, list);
     isListWritten = true;
   } catch (error) {
     if (isListWritten)
-      say(`cannot write ${list}, so a route may stay announced if this program is killed: ${String(error)}`);
+      warn(`cannot write ${list}, so a route may stay announced if this program is killed: ${String(error)}`);
     isListWritten = false;
   }
 }
 
-/** What a former process announced and did not withdraw. */
+/** Adopts the routes that a previous process announced and did not withdraw. */
 function takeOver(): void {
   let text: string;
   try {
     if (statSync(list).size > EXABGP_ROUTES_BYTES_MAX) throw new Error("it is too long");
     text = readFileSync(list, "utf8");
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") say(`cannot read ${list}: ${String(error)}`);
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") warn(`cannot read ${list}: ${String(error)}`);
     return;
   }
   for (const line of text.split("\n")) {
-    const standing = readStanding(line);
-    if (standing !== null) keep(standing, null);
+    const saved = parseSavedRoute(line);
+    if (saved !== null) keep(saved, null);
   }
 }
 
-/** Withdraws the route at its end, or now if that has passed. Gives whether it may be announced. */
-function keep({ route, untilMs }: Standing, by: Socket | null): boolean {
+/** Withdraws the route at its end time, or now if that has passed. Returns whether it may be announced. */
+function keep({ route, untilMs }: SavedRoute, by: Socket | null): boolean {
   const leftMs = Math.min(untilMs - hostMs(), EXABGP_ROUTE_MS_MAX);
   if (leftMs <= 0) {
     withdraw(route);
@@ -111,18 +116,18 @@ function keep({ route, untilMs }: Standing, by: Socket | null): boolean {
 function withdraw(route: string): void {
   clearTimeout(announced.get(route)?.timer);
   process.stdout.write(`withdraw route ${route}\n`);
-  if (announced.delete(route)) remember();
+  if (announced.delete(route)) saveRoutes();
 }
 
-function obey({ prefix, nextHop, epoch, untilMs }: ExabgpOrder, by: Socket): void {
+function execute({ prefix, nextHop, epoch, untilMs }: ExabgpOrder, by: Socket): void {
   const route = `${prefix} next-hop ${nextHop}`;
   if (!keep({ route, untilMs: untilMs ?? 0 }, by)) return;
-  remember();
-  // ExaBGP ignores what it knows already. The newest epoch has the lowest metric.
+  saveRoutes();
+  // ExaBGP ignores duplicates. The newest epoch has the lowest metric.
   process.stdout.write(`announce route ${route} med ${Math.max(0, 2 ** 31 - epoch)}\n`);
 }
 
-/** Obeys each whole line; what stands after the last one when the connection ends is no order. */
+/** Executes each complete line; a partial line at the end of the connection is ignored. */
 function listen(socket: Socket): void {
   let rest = "";
   socket.setEncoding("utf8");
@@ -135,7 +140,7 @@ function listen(socket: Socket): void {
     rest = lines.pop() ?? "";
     const orders = lines.map(readOrder);
     if (orders.includes(null) || rest.length > EXABGP_ORDER_BYTES_MAX) {
-      say(
+      warn(
         "an order could not be read; its connection is closed, and the routes of that connection are withdrawn",
       );
       socket.destroy();
@@ -143,7 +148,7 @@ function listen(socket: Socket): void {
     }
     for (const order of orders) {
       if (order === null) continue;
-      obey(order, socket);
+      execute(order, socket);
       socket.write("ok\n");
     }
   });
@@ -151,7 +156,7 @@ function listen(socket: Socket): void {
 
 takeOver();
 try {
-  // Left by a former process. Anything else than a socket is somebody's file.
+  // Left behind by a previous process. Anything other than a socket is somebody else's file.
   if (lstatSync(path).isSocket()) rmSync(path, { force: true });
 } catch {
   // There is none.
@@ -161,6 +166,6 @@ process.umask(0o077);
 const server = createServer(listen);
 server.listen(path);
 server.on("error", (error) => {
-  say(error.message);
+  warn(error.message);
   process.exit(1);
 });

@@ -1,7 +1,7 @@
 /**
- * What the agent tells the helper that ExaBGP runs: one line of JSON an order, each answered by a line.
+ * What the agent tells the helper that ExaBGP runs: one line of JSON per order, each answered by a line.
  *
- * The helper writes parts of an order into commands for ExaBGP, so they are read strictly: a line break in an address
+ * The helper writes parts of an order into commands for ExaBGP, so they are parsed strictly: a line break in an address
  * would be a command of its own.
  */
 import { isIPv4, isIPv6 } from "node:net";
@@ -16,7 +16,7 @@ export interface ExabgpOrder {
   readonly untilMs: number | null;
 }
 
-/** The order in a line; null: it is none. */
+/** Parses an order; null if the line is invalid. */
 export function readOrder(line: string): ExabgpOrder | null {
   if (line.length > EXABGP_ORDER_BYTES_MAX) return null;
   let value: Partial<Record<keyof ExabgpOrder, unknown>> | null;
@@ -32,20 +32,20 @@ export function readOrder(line: string): ExabgpOrder | null {
   return { prefix, nextHop, epoch, untilMs: untilMs as number | null };
 }
 
-/** A route that is announced, as the helper's file has it: one line each. */
-export interface Standing {
-  /** `PREFIX next-hop ADDRESS`, as ExaBGP has it. */
+/** An announced route, as saved in the helper's file: one per line. */
+export interface SavedRoute {
+  /** `PREFIX next-hop ADDRESS`, in ExaBGP's syntax. */
   readonly route: string;
   /** On the host's monotonic clock, ms. */
   readonly untilMs: number;
 }
 
-export function writeStanding({ route, untilMs }: Standing): string {
+export function formatSavedRoute({ route, untilMs }: SavedRoute): string {
   return `${route} until ${untilMs}\n`;
 }
 
-/** Null: the line is none. One without an end is an older helper's, and counts as ended. */
-export function readStanding(line: string): Standing | null {
+/** Null if the line is invalid. A line without an end time comes from an older helper and counts as expired. */
+export function parseSavedRoute(line: string): SavedRoute | null {
   const [route = "", end = "0", ...more] = line.split(" until ");
   const [prefix = "", word, nextHop = "", ...rest] = route.split(" ");
   const untilMs = Number(end);

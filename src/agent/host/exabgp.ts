@@ -1,5 +1,5 @@
 /**
- * A route by ExaBGP: the agent's end of the line to the helper that ExaBGP runs (exabgp-helper.ts).
+ * A route announced by ExaBGP: the agent's end of the connection to the helper that ExaBGP runs (exabgp-helper.ts).
  *
  * The connection stays open as long as the agent lives, because the helper withdraws when it ends.
  */
@@ -22,11 +22,11 @@ export class ExabgpRoute implements Route {
   }
 
   announce({ epoch, untilMs }: RouteLease): Promise<void> {
-    return this.#tell(epoch, untilMs);
+    return this.#sendOrder(epoch, untilMs);
   }
 
   withdraw(): Promise<void> {
-    return this.#tell(0, null);
+    return this.#sendOrder(0, null);
   }
 
   close(): void {
@@ -34,20 +34,20 @@ export class ExabgpRoute implements Route {
     this.#socket = null;
   }
 
-  async #tell(epoch: number, untilMs: number | null): Promise<void> {
+  async #sendOrder(epoch: number, untilMs: number | null): Promise<void> {
     const order: ExabgpOrder = { prefix: this.#prefix, nextHop: this.#nextHop, epoch, untilMs };
     try {
       await this.#ask(`${JSON.stringify(order)}\n`);
     } catch (error) {
       this.close();
       const reason = error instanceof Error ? error.message : String(error);
-      const remedy = "Does ExaBGP run, with pointsman-exabgp as a process on this socket?";
+      const remedy = "Is ExaBGP running, with pointsman-exabgp as a process on this socket?";
       const message = `${this.#prefix} could not be ${untilMs === null ? "withdrawn from" : "announced by"} ExaBGP at ${this.#path}: ${reason}. ${remedy}`;
       throw new HostError("hands_route_failed", message, error);
     }
   }
 
-  /** One that breaks while nobody waits for an answer is forgotten: the next order connects anew. */
+  /** A connection that breaks while idle is discarded; the next order reconnects. */
   #connect(): Socket {
     const socket = createConnection(this.#path);
     socket.on("error", () => {});
@@ -79,7 +79,7 @@ export class ExabgpRoute implements Route {
   }
 }
 
-/** Connects to the helper and leaves again, which changes no route. Rejects when nobody listens. */
+/** Connects to the helper and disconnects, which changes no route. Rejects when nobody listens. */
 export function reachHelper(path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     const socket = createConnection(path, () => {

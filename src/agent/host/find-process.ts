@@ -13,22 +13,22 @@ export type Found =
   /** This host could not tell. */
   | { readonly kind: "unknown"; readonly why: string };
 
-/** The kernel keeps so many bytes of a process's name. */
+/** How many bytes of a process name the kernel keeps. */
 const NAME_BYTES = 15;
 
-/** What is watched, for people. */
+/** Describes the watch for messages. */
 export function describeWatch({ kind, name }: ProcessWatch): string {
   return kind === "pidFile" ? `the process of ${name}` : `${kind} ${name}`;
 }
 
 /**
- * When the process began, in ticks since boot, which tells it from a later one with its pid; null: it has ended.
- * Throws if /proc cannot be read.
+ * When the process started, in ticks since boot, which distinguishes it from a later one with the same pid; null: it
+ * has ended. Throws if /proc cannot be read.
  */
 export function startOf(pid: number): number | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    // Its name, in brackets, may hold anything.
+    // Its name, in parentheses, may contain anything.
     const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
     return fields[0] === "Z" || fields[0] === "X" ? null : Number(fields[19]);
   } catch (error) {
@@ -93,9 +93,9 @@ async function byUnit(name: string): Promise<Found> {
 }
 
 async function byContainer(name: string): Promise<Found> {
-  const words = ["container", "inspect", "--format", "{{.State.Status}} {{.State.Pid}}", "--", name];
-  let result = await tryTool("docker", words);
-  if (result.spawnError?.code === "ENOENT") result = await tryTool("podman", words);
+  const args = ["container", "inspect", "--format", "{{.State.Status}} {{.State.Pid}}", "--", name];
+  let result = await tryTool("docker", args);
+  if (result.spawnError?.code === "ENOENT") result = await tryTool("podman", args);
   if (/no such (container|object)/i.test(result.output))
     return { kind: "absent", why: `there is no container ${name}` };
   const [, state, pid] = /^(\w+) (\d+)$/m.exec(result.output) ?? [];

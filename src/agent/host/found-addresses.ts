@@ -3,13 +3,13 @@
 import type { GroupResources } from "../../config/host-config.js";
 import { Addresses } from "./addresses.js";
 
-/** By group, in words that follow "the host". Groups without such an address are left out. Never rejects. */
+/** By group, as a phrase that follows "the host". Groups without such an address are left out. Never rejects. */
 export async function addressesFound(
   groups: readonly GroupResources[],
 ): Promise<Readonly<Record<string, string>>> {
   const found = await Promise.all(
     groups.map(async ({ group, addresses }) => {
-      // A host whose tools fail is told so when they are needed.
+      // Tool failures are reported when the tools are needed.
       const foreign = await new Addresses(addresses).foreign().catch(() => new Set<never>());
       const places = [...foreign].map(({ address, interface: device }) => `${address} on ${device}`);
       return places.length === 0 ? [] : [[group, `has ${places.join(", ")}`] as const];

@@ -1,6 +1,4 @@
-/**
- * What nftables can do on this host, found by trying: a transaction that takes back what it made.
- */
+/** What nftables can do on this host, detected with a transaction that undoes its own changes. */
 import type { GroupResources } from "../../config/host-config.js";
 import { type GateFeatures, GateRules, removeTables } from "./gate-rules.js";
 import { firstLine, HostError } from "./host-error.js";
@@ -25,7 +23,7 @@ function trial(family: string, hook: string, rule: string): string {
   ].join("; ");
 }
 
-/** Rejects with `hands_no_nft` when there is no nftables for us at all. */
+/** Rejects with `hands_no_nft` when nftables cannot be used at all. */
 export async function gateFeatures(shell: NftShell): Promise<GateFeatures> {
   const ask = async (line: string): Promise<string> => {
     try {
@@ -40,7 +38,9 @@ export async function gateFeatures(shell: NftShell): Promise<GateFeatures> {
   return { egress: await works(EGRESS), time: await works(TIME) };
 }
 
-/** What `nft` says of the gate of these groups, which is installed under another name and removed; empty: it works. */
+/**
+ * Installs the gate of these groups under another name and removes it. Returns the output of `nft`; empty on success.
+ */
 export async function tryRules(
   shell: NftShell,
   groups: readonly GroupResources[],
@@ -66,5 +66,5 @@ export function refusedHost(answer: string): HostError {
       "this kernel or this nft lacks what the gate needs: load the module nf_tables, or use a newer Linux (5.4; 5.6 for ranges of ports; 5.9 for `refuse: reset`)",
     );
   }
-  return because("nftables refused to hold the gate");
+  return because("nftables rejected the gate");
 }

@@ -1,21 +1,20 @@
 /**
- * The text of the gate: what nftables is told, from the first table to the rule that lets traffic in.
+ * The nftables commands of the gate, from the first table to the rule that lets traffic in.
  *
- * One table of our own in each of three families, named for cluster and agent: `inet` for packets, `arp` for
- * questions about IPv4 addresses and answers to them, `netdev` for announcements that programs such as arping send
- * past the other two. In each, a group has two sets, `lease-GROUP-0` and `lease-GROUP-1`, whose elements the kernel
- * removes by itself when their time is out (by a clock that nobody can set, in steps of one tick, never late), and a
- * chain `gate-GROUP`, to which everything goes that belongs to the group's ticket. The chain ends with a refusal; an
- * open gate has one rule before it:
+ * One table of our own in each of three families, named for cluster and agent: `inet` for packets, `arp` for ARP
+ * requests and replies, `netdev` for announcements from programs such as arping, which bypass the other two. In each, a
+ * group has two sets, `lease-GROUP-0` and `lease-GROUP-1`, whose elements the kernel removes when they time out (by a
+ * clock that nobody can set, in steps of one tick, never late), and a chain `gate-GROUP`, which receives all traffic
+ * covered by the group's ticket. The chain ends with a refusal; an open gate has one rule before it:
  *
  *   meta protocol @lease-web-1 meta time < "2026-12-18 02:40:12" return
  *
- * `meta protocol` is always an element while the timer runs. The second condition is for a machine that slept: the
- * kernel's timers stand still then, the wall clock does not. It has whole seconds, rounded up, so it alone is up to a
+ * `meta protocol` is always an element while the timer runs. The second condition is for a machine that was suspended:
+ * the kernel's timers pause then, but the wall clock does not. It has whole seconds, rounded up, so it alone is up to a
  * second late.
  *
- * What is gated is what the interface of an address sees of it, and what any other interface brings for it while it
- * is an address of this host; so a host that forwards to the address at the other site is not in the way.
+ * The gate covers an address's traffic on its own interface, and its traffic on any other interface while it is a local
+ * address. So a host can still forward packets to the address at the other site.
  */
 
 import { isIPv6 } from "node:net";
@@ -40,7 +39,7 @@ export function tableName(cluster: string, agent: string): string {
   return `pointsman-${cluster}-${agent}`;
 }
 
-/** Takes the tables away, also when they are not there. */
+/** Removes the tables; succeeds if they do not exist. */
 export function removeTables(table: string): string[] {
   return (["inet", "arp", "netdev"] as const).flatMap((family) => [
     `add table ${family} ${table}`,
@@ -74,17 +73,17 @@ export class GateRules {
     this.#features = features;
   }
 
-  /** Everything anew in one transaction, all gates shut, whatever was there. `turn`: the first of the new process. */
+  /** Rebuilds everything in one transaction, with all gates shut. `turn`: the new process's first turn. */
   build(turn: number): string {
     return [...removeTables(this.table), ...this.#inet(turn), ...this.#arp(), ...this.#netdev()].join("\n");
   }
 
-  /** The same where no table of ours is yet. Where one is it fails as a whole: an agent may serve through it. */
+  /** Like `build`, but the whole transaction fails if our table exists: an agent may be serving through it. */
   buildFirst(turn: number): string {
     return `create table inet ${this.table}\n${this.build(turn)}`;
   }
 
-  /** Starts the slot's timer anew, whether it runs or not. */
+  /** Restarts the slot's timer, whether or not it is running. */
   arm(group: GroupResources, slot: Slot, forMs: number): string[] {
     return this.#families(group).flatMap((family) => {
       const set = `element ${family} ${this.table} ${leaseSet(group.group, slot)}`;
@@ -95,13 +94,13 @@ export class GateRules {
     });
   }
 
-  /** Lets pass while the slot's timer runs, and by that slot alone. `until`: wall clock, ms since 1970. */
+  /** Lets traffic pass while this slot's timer runs, ignoring the other slot. `until`: wall clock, ms since 1970. */
   open(group: GroupResources, slot: Slot, until: number): string[] {
     const time = this.#features.time ? ` meta time < "${wallSecond(until)}"` : "";
     return this.#rewrite(group, [`meta protocol @${leaseSet(group.group, slot)}${time} return`]);
   }
 
-  /** Lets nothing pass. */
+  /** Blocks all traffic. */
   shut(group: GroupResources): string[] {
     return this.#rewrite(group, []);
   }
@@ -169,7 +168,7 @@ export class GateRules {
       `  set turn { type mark; elements = { ${turn} }; }`,
       ...this.#sets("inet"),
       ...this.#groups.flatMap(({ group, ports }) => (ports === null ? [] : portChains(group, ports))),
-      // Before addresses are translated: containers publish ports so. And after it, on the way out.
+      // Before NAT, which containers use to publish ports; and after it on the way out.
       chain("arrive", "type filter hook prerouting priority -300", arrive),
       chain("leave", "type filter hook postrouting priority 300", leave),
       ...(cut.length === 0 ? [] : [chain("answer", "type filter hook output priority -300", cut)]),
@@ -183,7 +182,7 @@ export class GateRules {
     return [
       `table arp ${this.table} {`,
       ...this.#sets("arp"),
-      // Questions alone: what another host announces about the address is news that this one needs.
+      // Requests only: this host needs to see what another host announces about the address.
       chain(
         "ask",
         "type filter hook input priority 0",

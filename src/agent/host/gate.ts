@@ -1,13 +1,13 @@
 /**
  * The gate of every group in the kernel: it opens for as long as a timer runs that was started before the lease was
- * asked for, and shuts by itself.
+ * requested, and shuts by itself.
  *
- * Why nothing can open late, whatever is stopped, killed or frozen in the middle of its work: each change of the table
- * is one transaction that removes the number of the change before it (set `turn`) and puts its own. One that is
- * carried out after another one, by a tool that was frozen meanwhile or that a former process left, finds another
- * number there and fails as a whole. So changes happen in their order or not at all. `arm` starts the timer of a slot
- * by which nothing passes. `open` adds the rule that lets traffic pass by that slot, and never touches a timer: when it
- * comes late, the time of the slot has run out, and nothing passes.
+ * Why the gate cannot open late, whatever is paused, killed or frozen midway: each change to the table is one
+ * transaction that deletes the previous change's number (set `turn`) and adds its own. A change that runs after a later
+ * one, from a tool that was frozen or left behind by a previous process, finds a different number and fails entirely.
+ * So changes apply in order or not at all. `arm` starts the timer of a slot that passes no traffic. `open` adds the
+ * rule that passes traffic through that slot, and never touches a timer: if it runs late, the slot has expired and
+ * nothing passes.
  *
  * `nft flush ruleset`, which some hosts run whenever their firewall is restarted, removes our table too, and with it
  * what keeps a site from serving. So the table is checked every second. When its number is not ours, it is installed
@@ -24,7 +24,7 @@ import { NftShell, oneLine } from "./nft-shell.js";
 
 /** How often the table is checked while nothing else happens. */
 const CHECK_MS = 1000;
-/** A change is given up when `nft` was lost so many times over it. */
+/** Maximum attempts at a change when the `nft` process is lost. */
 const TRIES = 3;
 
 export interface GateOptions {
@@ -38,15 +38,15 @@ export interface GateOptions {
 }
 
 /**
- * For the time from the boot of a host to its agent's start: installs the tables, all gates shut, where there are none.
- * Gives false, and changes nothing, where they are: an agent may serve through them. Rejects with `hands_no_nft`.
+ * Covers the time between boot and the agent's start: installs the tables with all gates shut. If they already exist,
+ * changes nothing and returns false, since an agent may be serving through them. Rejects with `hands_no_nft`.
  */
 export async function installShutGate({
   cluster,
   agent,
   groups,
 }: Pick<GateOptions, "cluster" | "agent" | "groups">): Promise<boolean> {
-  // What else this kernel can do matters to a gate that opens; the agent finds it out and installs its own.
+  // Optional kernel features only matter to a gate that opens; the agent detects them and installs its own.
   const rules = new GateRules(tableName(cluster, agent), groups, { egress: false, time: false });
   const shell = new NftShell();
   try {
@@ -69,7 +69,7 @@ export class Gate {
   readonly #shell = new NftShell();
   /** By group: the slot whose timer lets traffic in. */
   readonly #open = new Map<string, Slot>();
-  /** By group and slot: what the wall clock says when the slot's time runs out. */
+  /** By group and slot: the wall-clock time at which the slot expires. */
   readonly #until = new Map<string, number>();
   #features: GateFeatures = { egress: false, time: false };
   #rules: GateRules | null = null;
@@ -84,26 +84,26 @@ export class Gate {
   }
 
   /**
-   * Installs the tables, all gates shut, whatever was there; gives what this kernel can do. Rejects with `hands_no_nft`
-   * when it cannot hold a gate at all.
+   * Installs the tables, all gates shut, replacing any existing ones; returns this kernel's features. Rejects with
+   * `hands_no_nft` when it cannot hold a gate at all.
    */
   async start(): Promise<GateFeatures> {
-    const features = await this.#inTurn(async () => {
+    const features = await this.#enqueue(async () => {
       this.#features = await gateFeatures(this.#shell);
       return this.#installAll();
     });
     if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
     this.#checkTimer = setInterval(() => {
-      this.#inTurn(() => this.#check()).catch(() => {
+      this.#enqueue(() => this.#check()).catch(() => {
         // `onLost` has reported it, and it is tried again in a second.
       });
     }, CHECK_MS);
     return features;
   }
 
-  /** Resolves when the timer runs in the kernel. If traffic passes by that slot, it is stopped first. */
+  /** Resolves when the timer runs in the kernel. If traffic passes through that slot, it is stopped first. */
   arm(group: GroupResources, slot: Slot, forMs: number): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const rules = this.#installed();
       const isOpen = this.#open.get(group.group) === slot;
       const until = this.#wallMs() + forMs;
@@ -116,9 +116,9 @@ export class Gate {
     });
   }
 
-  /** Lets traffic in while the timer of this slot runs, and by that slot alone. */
+  /** Lets traffic in while the timer of this slot runs, ignoring the other slot. */
   open(group: GroupResources, slot: Slot): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       await this.#change(this.#installed().open(group, slot, this.#until.get(`${group.group} ${slot}`) ?? 0));
       this.#open.set(group.group, slot);
     });
@@ -126,7 +126,7 @@ export class Gate {
 
   /** Lets nothing in, and ends both timers. */
   shut(group: GroupResources): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const rules = this.#installed();
       await this.#change([...rules.shut(group), ...rules.disarm(group)]);
       this.#open.delete(group.group);
@@ -134,13 +134,12 @@ export class Gate {
   }
 
   /**
-   * The end of this process's work: our tables are removed. But a fence of ports stays, and stays shut: without a
-   * ticket its site must not serve. So does everything while an address of ours could not be taken off (`isTidy`
-   * false).
+   * Shuts down and removes our tables. But a fence of ports stays, and stays shut: without a ticket its site must not
+   * serve. So does everything while an address of ours could not be removed (`isTidy` false).
    */
   async stop(isTidy: boolean): Promise<void> {
     if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
-    await this.#inTurn(async () => {
+    await this.#enqueue(async () => {
       const fenced = this.#options.groups.filter(({ ports }) => ports !== null);
       try {
         if (this.#rules === null || !isTidy) return;
@@ -156,7 +155,7 @@ export class Gate {
     });
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(work);
     this.#queue = result.catch(() => {});
     return result;
@@ -175,7 +174,7 @@ export class Gate {
   async #install(features: GateFeatures, groups = this.#options.groups): Promise<GateFeatures> {
     const rules = new GateRules(this.#table, groups, features);
     const turn = randomTurn();
-    const answer = await this.#ask(`${oneLine(rules.build(turn))}\n${this.#question()}`);
+    const answer = await this.#ask(`${oneLine(rules.build(turn))}\n${this.#turnQuery()}`);
     if (turnIn(answer) !== turn) throw refusedHost(answer);
     this.#turn = turn;
     this.#rules = rules;
@@ -187,18 +186,18 @@ export class Gate {
     throw new HostError("hands_gate_lost", "the gate was never installed: start the agent again");
   }
 
-  /** One transaction, in its order or not at all. */
+  /** Runs one transaction, in order or not at all. */
   async #change(commands: readonly string[]): Promise<void> {
     const set = `element inet ${this.#table} turn`;
     const next = randomTurn();
     const line = [`delete ${set} { ${this.#turn} }`, `add ${set} { ${next} }`, ...commands].join("; ");
     let lost: unknown;
-    for (let trial = 0; trial < TRIES; trial++) {
+    for (let attempt = 0; attempt < TRIES; attempt++) {
       let answer: string;
       try {
-        answer = await this.#shell.ask(`${line}\n${this.#question()}`);
+        answer = await this.#shell.ask(`${line}\n${this.#turnQuery()}`);
       } catch (error) {
-        // Carried out or not: the next trial will say, because both name the same turn.
+        // It may or may not have run; the next attempt will tell, because both name the same turn.
         lost = error;
         continue;
       }
@@ -215,24 +214,24 @@ export class Gate {
     throw new HostError("hands_gate_refused", `the gate could not be changed: ${reason}`, lost);
   }
 
-  /** For what may be done twice: whoever stops the agent may end its `nft` in the same moment. */
+  /** For idempotent commands: whoever stops the agent may kill its `nft` at the same moment. */
   async #ask(line: string): Promise<string> {
-    for (let trial = 1; ; trial++) {
+    for (let attempt = 1; ; attempt++) {
       try {
         return await this.#shell.ask(line);
       } catch (error) {
-        if (trial === TRIES) throw error;
+        if (attempt === TRIES) throw error;
       }
     }
   }
 
   async #check(): Promise<void> {
     if (this.#rules === null) return;
-    const found = turnIn(await this.#ask(this.#question()));
+    const found = turnIn(await this.#ask(this.#turnQuery()));
     if (found !== this.#turn) await this.#reinstall();
   }
 
-  #question(): string {
+  #turnQuery(): string {
     return `list set inet ${this.#table} turn`;
   }
 
@@ -253,7 +252,7 @@ function turnIn(answer: string): number | null {
   return found === undefined ? null : Number(found);
 }
 
-/** Unlike any other of this process and of former ones. */
+/** Differs from all other turns of this process and of previous ones. */
 function randomTurn(): number {
   return randomInt(1, 2 ** 32);
 }

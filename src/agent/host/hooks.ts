@@ -1,6 +1,6 @@
 /**
- * The hooks that an agent runs on its own host: drain, promote, demote. They are told what the hooks of a witness are
- * told, in the same words, with the agent and its site in place of the witness.
+ * The hooks that an agent runs on its own host: drain, promote, demote. They receive the same facts as a witness's
+ * hooks, under the same names, with the agent and its site in place of the witness.
  */
 
 import type { HostConfig } from "../../config/host-config.js";
@@ -21,7 +21,7 @@ export async function runAgentHook(
   const facts = {
     cluster: config.cluster,
     group: order.group,
-    // A demote is the agent's own: all it knows is that its site lets go.
+    // A demote is local to the agent, which knows only that its site is giving up the group.
     from: plan === null ? config.site : plan.from,
     to: plan?.to ?? null,
     epoch: order.epoch,

@@ -34,13 +34,13 @@ export const HOST_CODES = {
 
 export type HostCode = keyof typeof HOST_CODES;
 
-/** Something on this host did not do what it should; the message names remedy and cause. */
+/** An operation on this host failed; the message gives the cause and the remedy. */
 export class HostError extends Error {
   override readonly name = "HostError";
   readonly code: HostCode;
 
   constructor(code: HostCode, message: string, cause?: unknown) {
-    // A tool's own words are part of it, and may be any number.
+    // The message includes tool output, which may be of any length.
     super(message.length <= HOST_MESSAGE_MAX ? message : `${message.slice(0, HOST_MESSAGE_MAX - 1)}…`, {
       cause,
     });
@@ -48,12 +48,12 @@ export class HostError extends Error {
   }
 }
 
-/** The first line of what a tool wrote, for a message; `none` when it was silent. */
+/** The first line of what a tool wrote, for a message; a placeholder if it printed nothing. */
 export function firstLine(output: string): string {
   return (
     output
       .split("\n")
       .map((line) => line.trim())
-      .find((line) => line !== "") ?? "it said nothing"
+      .find((line) => line !== "") ?? "no output"
   );
 }

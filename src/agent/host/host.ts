@@ -10,10 +10,10 @@ import { Gate } from "./gate.js";
 import { runAgentHook } from "./hooks.js";
 import { HostError } from "./host-error.js";
 import { HostedGroup } from "./hosted-group.js";
-import { lookAtInterfaces } from "./interface.js";
+import { readInterfaces } from "./interface.js";
 import { Watchdog } from "./watchdog.js";
 
-/** Far below what any watchdog waits for. */
+/** Far below any watchdog's timeout. */
 const FEED_MS = 1000;
 
 export class LinuxHost implements Host {
@@ -41,7 +41,7 @@ export class LinuxHost implements Host {
   async start(): Promise<void> {
     // An agent that only changes balancers needs no nftables.
     if (this.#groups.size === 0) return;
-    // First the gate: behind it all the rest may take its time.
+    // The gate comes first: once it is shut, the rest may take its time.
     const { egress, time } = await this.#gate.start();
     if (!egress)
       this.#weak(
@@ -53,7 +53,7 @@ export class LinuxHost implements Host {
     if (this.#watchdog === null) return;
     this.#watchdog.start();
     this.#feeding = setInterval(() => {
-      // A lease that is over behind a gate that was not seen to shut: only a reset ends that for certain.
+      // If a lease has expired and its gate is not confirmed shut, only a reset is certain to stop traffic.
       if (![...this.#groups.values()].some((group) => group.isOverdue)) this.#watchdog?.feed();
     }, FEED_MS);
   }
@@ -75,7 +75,7 @@ export class LinuxHost implements Host {
   }
 
   troubles(): ReadonlyMap<string, string> {
-    const isThere = lookAtInterfaces();
+    const isThere = readInterfaces();
     const troubles = new Map<string, string>();
     for (const [name, group] of this.#groups) {
       const trouble = group.trouble(isThere);

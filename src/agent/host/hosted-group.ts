@@ -2,8 +2,8 @@
  * One group's ticket on this host: the gate, and behind it addresses, routes and their announcement.
  *
  * The gate alone decides who serves. It is armed first and shut first; everything else may be late, or fail, without
- * a second site being reached. So only what keeps the group from being served is a failure of `open`, and a renewal
- * waits for the gate alone: lifetimes and routes are prolonged beside it.
+ * traffic reaching a second site. So only what keeps the group from being served is a failure of `open`, and a renewal
+ * waits for the gate alone: lifetimes and routes are extended in the background.
  */
 
 import { type GroupResources, ownAddresses, type RouteAnnouncement } from "../../config/host-config.js";
@@ -24,7 +24,7 @@ interface Armed {
   readonly untilMs: number;
 }
 
-/** An interface may be away for a moment, while the network is configured anew. Unit: ms. */
+/** An interface may disappear briefly while the network is reconfigured. Unit: ms. */
 const AWAY_MS = 3000;
 
 export class HostedGroup {
@@ -35,15 +35,15 @@ export class HostedGroup {
   readonly #announcer: Announcer;
   readonly #routes: readonly Route[];
   readonly #armed = new Map<Slot, Armed>();
-  /** What a person knows of already. */
+  /** Messages that were already reported. */
   #reported: ReadonlySet<string> = new Set();
   #queue: Promise<unknown> = Promise.resolve();
-  /** What was opened; null after the gate was seen to be shut. */
+  /** What was opened; null after the gate was confirmed shut. */
   #lease: RouteLease | null = null;
   /** Between the beginning of an `open` and that of a `close`. */
   #isServing = false;
   /** An interface that is not there: since when (`performance.now()`), and what was found. Null: all are there. */
-  #missing: { readonly since: number; isJudged: boolean; trouble: string | null } | null = null;
+  #missing: { readonly since: number; isChecked: boolean; trouble: string | null } | null = null;
 
   constructor(group: GroupResources, gate: Gate, onProblem: (error: HostError) => void) {
     this.#group = group;
@@ -58,22 +58,22 @@ export class HostedGroup {
     ];
   }
 
-  /** Its lease is over, and the gate was not seen to shut since. */
+  /** The lease has expired, and the gate has not been confirmed shut since. */
   get isOverdue(): boolean {
     return this.#lease !== null && this.#lease.untilMs < hostMs();
   }
 
-  /** An interface that was renamed or removed, and did not come back. It is told once, too. */
+  /** An interface that was renamed or removed, and did not come back. It is also reported, once. */
   trouble(isThere: IsThere): string | null {
     const missing = this.#group.addresses.find((one) => !isThere(one.interface));
     if (missing === undefined) {
       this.#missing = null;
       return null;
     }
-    this.#missing ??= { since: performance.now(), isJudged: false, trouble: null };
+    this.#missing ??= { since: performance.now(), isChecked: false, trouble: null };
     const seen = this.#missing;
-    if (!seen.isJudged && performance.now() - seen.since >= AWAY_MS) {
-      seen.isJudged = true;
+    if (!seen.isChecked && performance.now() - seen.since >= AWAY_MS) {
+      seen.isChecked = true;
       void this.#try(async () => {
         // An interface may have more names than the one that it is listed by.
         const { output } = await runTool("ip", ["link", "show", "dev", missing.interface]);
@@ -82,25 +82,26 @@ export class HostedGroup {
         throw new HostError("hands_address_failed", seen.trouble);
       });
     }
-    // A hook may make the interface when the site becomes primary.
+    // A hook may create the interface when the site becomes primary.
     return this.#group.hooks.promote === null ? seen.trouble : null;
   }
 
-  /** Gives up what a former process left. */
+  /** Releases what a previous process left behind. */
   async start(): Promise<void> {
     await Promise.all([this.#try(() => this.#addresses.start()), ...this.#withdraw()]);
   }
 
   arm(slot: Slot, forMs: number): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const untilMs = hostMs() + forMs;
       await this.#gate.arm(this.#group, slot, forMs);
       this.#armed.set(slot, { forMs, untilMs });
-      // The ticket is held here already: the addresses go on behind the shut gate while the lease is being asked for.
+      // The ticket is held here already: the addresses are added behind the shut gate while the lease request is in
+      // flight.
       if (this.#lease === null) {
         soon(() => {
           this.#addresses.take(forMs).catch(() => {
-            // `open` will say it.
+            // `open` will report it.
           });
         });
       }
@@ -108,7 +109,7 @@ export class HostedGroup {
   }
 
   open(slot: Slot, epoch: number, isFresh: boolean): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       const { forMs, untilMs } = this.#armed.get(slot) ?? { forMs: 0, untilMs: 0 };
       const lease = { epoch, untilMs };
       const isNew = isFresh || this.#lease === null;
@@ -120,32 +121,34 @@ export class HostedGroup {
     });
   }
 
-  /** Resolves when nothing passes any more; the next operation waits until all is tidied up. */
+  /** Resolves when nothing passes any more; the next operation waits for the cleanup. */
   close(): Promise<void> {
-    const shut = this.#inTurn(async () => {
+    const shut = this.#enqueue(async () => {
       this.#isServing = false;
       this.#announcer.stop();
       await this.#gate.shut(this.#group);
       this.#lease = null;
     });
-    void this.#inTurn(() => new Promise<void>((resolve) => soon(() => resolve(this.#giveUp()))));
+    void this.#enqueue(() => new Promise<void>((resolve) => soon(() => resolve(this.#release()))));
     return shut;
   }
 
-  /** A line has healed. */
+  /** A link has recovered. */
   announce(): void {
     this.#announcer.again();
   }
 
-  /** After `close`: gives whether no address is left that the gate would have to guard, a person's neither. */
+  /**
+   * Call after `close`. Returns whether no address is left for the gate to guard, including any added by an operator.
+   */
   async end(): Promise<boolean> {
-    await this.#inTurn(async () => {});
+    await this.#enqueue(async () => {});
     for (const route of this.#routes) route.close();
     // Keepalived gives its addresses up only a moment later.
     return (await this.#addresses.isClear()) && this.#group.keepalived === undefined;
   }
 
-  /** Addresses, routes and announcements; gives what keeps the group from being served. Never rejects. */
+  /** Addresses, routes and announcements; returns what keeps the group from being served. Never rejects. */
   async #openBehind(forMs: number, lease: RouteLease, isNew: boolean): Promise<HostError[]> {
     const results = await Promise.allSettled([
       this.#addresses.take(forMs),
@@ -160,21 +163,21 @@ export class HostedGroup {
         if (this.#isServing) this.#announcer.announce(this.#addresses.held);
       });
     }
-    // What a person put there serves too, guarded by the gate; it is only reported.
-    const grave = errors.filter(
+    // An address added by an operator also serves, guarded by the gate; it is only reported.
+    const blocking = errors.filter(
       ({ code }) => code !== "hands_address_foreign" && code !== "hands_address_doubtful",
     );
-    this.#tell(isNew ? errors.filter((error) => !grave.includes(error)) : errors);
-    return grave;
+    this.#report(isNew ? errors.filter((error) => !blocking.includes(error)) : errors);
+    return blocking;
   }
 
   /** Addresses and routes. Never rejects. */
-  async #giveUp(): Promise<void> {
+  async #release(): Promise<void> {
     await Promise.all([this.#try(() => this.#addresses.release()), ...this.#withdraw()]);
   }
 
-  /** Each once, as long as it lasts: a lease is renewed several times in a second. */
-  #tell(errors: readonly HostError[]): void {
+  /** Reports each error once while it lasts: a lease is renewed several times a second. */
+  #report(errors: readonly HostError[]): void {
     for (const error of errors) if (!this.#reported.has(error.message)) this.#onProblem(error);
     this.#reported = new Set(errors.map(({ message }) => message));
   }
@@ -191,14 +194,14 @@ export class HostedGroup {
     }
   }
 
-  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+  #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(work);
     this.#queue = result.catch(() => {});
     return result;
   }
 }
 
-/** After whoever waits has heard: starting a program holds up this process for milliseconds. */
+/** Defers work until waiting callers have resumed: starting a program blocks this process for milliseconds. */
 function soon(work: () => void): void {
   setImmediate(work);
 }
@@ -209,7 +212,7 @@ function routeOf(route: RouteAnnouncement): Route {
     : new ExabgpRoute(route.socket, route.prefix, route.nextHop);
 }
 
-/** One error that says all. */
+/** Throws one error that combines them all. */
 function throwAll(errors: readonly HostError[]): void {
   const [first] = errors;
   if (first === undefined) return;
@@ -218,7 +221,7 @@ function throwAll(errors: readonly HostError[]): void {
     : new HostError(first.code, errors.map(({ message }) => message).join("; "));
 }
 
-/** Whatever was thrown below is one of ours already, or a bug that a person has to see. */
+/** Anything thrown below is either a HostError already, or a bug that the operator has to see. */
 function asHostError(error: unknown): HostError {
   if (error instanceof HostError) return error;
   const message = error instanceof Error ? error.message : String(error);

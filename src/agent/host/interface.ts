@@ -1,4 +1,4 @@
-/** What the kernel says of an interface, in files that are read without starting a program. */
+/** The state of network interfaces, read from kernel files without starting a program. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 
 /** As `ip link` shows them: UP, LOOPBACK and NOARP. */
@@ -13,25 +13,25 @@ const LINK = 0x20;
 export type IsThere = (device: string) => boolean;
 
 /**
- * Looks at all interfaces once. Other than /sys, this file always belongs to the process's own network namespace; where
- * it cannot be read, nothing is missing.
+ * Takes one snapshot of all interfaces. Unlike /sys, this file always belongs to the process's own network namespace.
+ * If it cannot be read, no interface counts as missing.
  */
-export function lookAtInterfaces(): IsThere {
+export function readInterfaces(): IsThere {
   const all = read("/proc/net/dev");
   const names = new Set(all.split("\n").map((line) => line.split(":")[0]?.trim()));
   return (device) => all === "" || names.has(device);
 }
 
-/** False for `lo`, dummy interfaces and tunnels: there nobody is asked for an address, and nobody is told of it. */
+/** False for `lo`, dummy interfaces and tunnels: addresses are neither probed nor announced there. */
 export function hasNeighbours(device: string): boolean {
-  // Empty is 0: of an interface that is not there nothing is known.
+  // Empty becomes 0: nothing is known about a missing interface.
   const flags = Number(read(`/sys/class/net/${device}/flags`));
   return device !== "lo" && (flags & (LOOPBACK | NO_ARP)) === 0;
 }
 
 /**
- * Whether the interface is still making sure that its own IPv6 address is unique, as it does for a second or two after
- * it came up. Until then the kernel asks no neighbour.
+ * Whether IPv6 duplicate address detection is still running, as it does for a second or two after the interface comes
+ * up. Until then the kernel sends no neighbour solicitations.
  */
 export function isJustUp(device: string): boolean {
   return read("/proc/net/if_inet6")
@@ -61,7 +61,7 @@ export function hasIpv6(device: string): boolean {
   return isDisabled === "" ? !existsSync(`/proc/sys/net/ipv4/conf/${device}`) : isDisabled === "0";
 }
 
-/** Of all interfaces that can answer on a network, each once; empty where the kernel does not say. */
+/** The distinct addresses of all interfaces that can answer on a network; empty if the kernel does not report them. */
 export function hardwareAddresses(): string[] {
   const devices = existsSync("/sys/class/net") ? readdirSync("/sys/class/net") : [];
   const addresses = devices

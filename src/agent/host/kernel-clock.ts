@@ -1,9 +1,9 @@
 /**
- * The wall clock as the kernel has it, which `meta time` of nftables compares with.
+ * The wall clock of the kernel, which `meta time` of nftables compares against.
  *
  * `Date.now()` is nearly always the same. It is not when the clock of this process alone was shifted (faketime, a
- * preloaded library), and a gate that shut for that would be an outage for nothing. Where the kernel does not say it,
- * it has to do.
+ * preloaded library), and a gate that shut for that would cause a needless outage. `Date.now()` is only the fallback
+ * where the kernel does not expose its clock.
  */
 import { closeSync, openSync, readSync } from "node:fs";
 import { TIMER_LIST_BYTES_MAX } from "../../io/limits/host.js";

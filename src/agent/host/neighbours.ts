@@ -1,6 +1,6 @@
 /**
- * Who else has an address: asked by the kernel's own resolution, which knows ARP and neighbour discovery alike, and
- * needs no program that waits.
+ * Detects other hosts that have an address, using the kernel's own resolution, which covers both ARP and neighbour
+ * discovery and needs no program that waits.
  */
 import { isIPv6 } from "node:net";
 import type { VirtualAddress } from "../../config/host-config.js";
@@ -9,11 +9,11 @@ import type { HostError } from "./host-error.js";
 import { hasNeighbours, isJustUp } from "./interface.js";
 import { ipBatch, ipShow, runTool } from "./tools.js";
 
-/** How long neighbours have for their answer; on one network it takes about a millisecond. */
+/** How long to wait for neighbours to answer; on one network it takes about a millisecond. */
 const ANSWER_MS = 100;
-/** So long at most an interface is waited for that has just come up, and how often it is looked at. */
+/** Maximum wait for an interface that has just come up, and the polling interval. */
 const UP_MS = 3000;
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 interface Neighbour {
   readonly dst?: string;
@@ -25,13 +25,13 @@ export interface Owner {
   /** Hardware address. */
   readonly hardware: string;
   /**
-   * Whether a host answers a ping there; null: nothing is heard, and that proves nothing, because this host cannot ask,
-   * or has no address in that network to which an answer would come back.
+   * Whether a host answers a ping there; null: no reply, but that proves nothing, because this host cannot ping, or has
+   * no address in that network to which an answer would come back.
    */
   readonly isAlive: boolean | null;
 }
 
-/** Who answers for an address, by address as `plain` has it. */
+/** The owner of each address, keyed by its `plain` form. */
 export async function askNeighbours(addresses: readonly VirtualAddress[]): Promise<Map<string, Owner>> {
   const owners = await whoAnswers(addresses);
   return new Map(
@@ -45,13 +45,13 @@ export async function askNeighbours(addresses: readonly VirtualAddress[]): Promi
   );
 }
 
-/** The hardware address that answers first, for each address (as `plain` has it) for which one does. */
+/** The hardware address that answers first, for each address (in `plain` form) for which one does. */
 export async function whoAnswers(
   addresses: readonly VirtualAddress[],
 ): Promise<{ readonly address: string; readonly hardware: string }[]> {
   const asked = addresses.filter((one) => hasNeighbours(one.interface));
   if (asked.length === 0) return [];
-  await provoke(asked);
+  await probe(asked);
   return ipShow(
     asked.map(({ address, interface: device }) => `neigh show to ${address} dev ${device}`),
     (neighbours: readonly Neighbour[]) =>
@@ -61,7 +61,7 @@ export async function whoAnswers(
   );
 }
 
-/** Those for which nobody has made a static entry; asking on the wire would replace it. */
+/** The addresses without a static neighbour entry; probing would replace such an entry. */
 export async function withoutStatic(
   addresses: readonly VirtualAddress[],
 ): Promise<readonly VirtualAddress[]> {
@@ -77,24 +77,24 @@ export async function withoutStatic(
   return asked.filter(({ address }) => !fixed.includes(plain(address)));
 }
 
-/** Asks on the wire, and waits for the answers. */
-async function provoke(asked: readonly VirtualAddress[]): Promise<void> {
+/** Probes the network and waits for the replies. */
+async function probe(asked: readonly VirtualAddress[]): Promise<void> {
   const ipv6 = asked.filter(({ address }) => isIPv6(address));
   const endAt = performance.now() + UP_MS;
-  while (ipv6.some((one) => isJustUp(one.interface)) && performance.now() < endAt) await pause(LOOK_MS);
+  while (ipv6.some((one) => isJustUp(one.interface)) && performance.now() < endAt) await pause(POLL_MS);
   const place = (one: VirtualAddress): string => `neigh replace ${one.address} dev ${one.interface}`;
-  // An old entry would answer in place of its host. (`neigh del` of none ends the whole batch.)
+  // A stale entry would pass for an answer. (`neigh del` of a missing entry aborts the whole batch.)
   const { output } = await ipBatch([
     ...asked.map((one) => `${place(one)} nud none`),
     ...asked.map((one) => `${place(one)} use`),
   ]);
-  // Before 5.16 `ip` does not know `use`. The kernel heeds the answers to other programs too.
+  // Before 5.16 `ip` does not know `use`. The kernel learns from replies to other programs too.
   if (/"use" is a garbage/.test(output)) {
     for (const { address, interface: device } of asked) {
       const asking = isIPv6(address)
         ? runTool("ndptool", ["-t", "ns", "-T", address, "-i", device, "send"])
         : runTool("arping", ["-q", "-D", "-c", "1", "-w", "1", "-I", device, address]);
-      // One that is missing is told when the address is announced.
+      // A missing program is reported when the address is announced.
       asking.catch(() => {});
     }
   }
@@ -102,17 +102,17 @@ async function provoke(asked: readonly VirtualAddress[]): Promise<void> {
 }
 
 /**
- * Some networks answer for hosts, from memory or on principle: to believe them would keep an address from its new
- * host for as long as they remember the old one.
+ * Some networks answer on behalf of hosts, from a cache or unconditionally. Trusting them would keep an address from
+ * its new host for as long as they remember the old one.
  */
 async function answersPing(one: VirtualAddress): Promise<boolean | null> {
   try {
     const { exitCode } = await ping(one);
     if (exitCode === 0) return true;
-    // 1: it asked, and heard nothing. Else it could not ask, for want of a right or a way.
+    // 1: sent, but no reply. Anything else: it could not send, for lack of permission or a route.
     if (exitCode !== 1) return null;
   } catch (error) {
-    // Without `ping` the network is believed. One that does not end has heard nothing.
+    // Without `ping` the network's answer is trusted. A ping that times out got no reply.
     if ((error as HostError).code === "hands_no_tool") return null;
   }
   return (await isNear(one)) ? false : null;

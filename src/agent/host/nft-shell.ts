@@ -1,12 +1,12 @@
 /**
- * One long-lived `nft -i`, asked one line at a time.
+ * One long-lived `nft -i`, fed one line at a time.
  *
- * A process of its own for each change costs ten times as much as the change (it loads ten libraries), and a lease is
- * renewed every second. What a frozen `nft` might do late is no concern of this file: each change of the gate names
- * the one before it and fails when that is not the last (gate.ts), however late and by whomever it is carried out.
+ * A new process for each change costs ten times as much as the change (it loads ten libraries), and a lease is renewed
+ * every second. This file need not worry about a frozen `nft` acting late: each change of the gate names its
+ * predecessor and fails unless that is the latest (gate.ts), whenever and by whichever process it runs.
  *
  * Commands of one line, separated by semicolons, are one transaction. An answer ends with a line that `nft` prints
- * whatever became of the command; errors and output share one pipe, so that they keep their order.
+ * whether or not the command succeeded; errors and output share one pipe, so that they keep their order.
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { baseEnvironment } from "../../io/exec/run-command.js";
@@ -15,43 +15,43 @@ import { NFT_ANSWER_MAX, NFT_MS_MAX } from "../../io/limits/host.js";
 /** Any expression that `describe` knows; it needs neither kernel nor rules. */
 const MARKER_COMMAND = "describe mark";
 const MARKER = /^meta expression, datatype mark .*\n/m;
-/** `nft -i` remembers every line for a person who might want it again: so it is replaced now and then. */
+/** `nft -i` keeps every line in its history, so the process is replaced periodically. */
 const LINES_MAX = 2000;
-/** Where `nft` is built with GNU readline, it prints its prompt and repeats what it reads, also on a pipe. */
+/** Where `nft` is built with GNU readline, it prints its prompt and echoes its input, even on a pipe. */
 const PROMPT = "nft> ";
 const REPEATED = /^nft> [^\n]*\n/gm;
-/** A killed process that does not go (uninterruptible sleep) is left behind. */
+/** A killed process that does not exit (uninterruptible sleep) is left behind. */
 const GONE_MS = 500;
 
-/** `nft` ended, or was killed because it was silent: the command may have been carried out, and may not. */
+/** `nft` exited, or was killed for not responding: the command may or may not have run. */
 class NftLost extends Error {
   override readonly name = "NftLost";
 }
 
-interface Question {
+interface Request {
   readonly line: string;
   readonly resolve: (answer: string) => void;
   readonly reject: (error: Error) => void;
 }
 
 export class NftShell {
-  readonly #waiting: Question[] = [];
+  readonly #waiting: Request[] = [];
   #child: ChildProcess | null = null;
   /** How many lines the process was given. */
   #lines = 0;
   readonly #linesMax: number;
 
-  /** `linesMax`: a process is asked so much at most. */
+  /** `linesMax`: maximum number of lines sent to one process. */
   constructor(linesMax: number = LINES_MAX) {
     this.#linesMax = linesMax;
   }
-  #current: Question | null = null;
+  #current: Request | null = null;
   #timer: NodeJS.Timeout | null = null;
-  #heard = "";
-  /** Where the last line of that begins, which is not whole yet. */
+  #output = "";
+  /** Offset of the last, still incomplete line of that output. */
   #lineAt = 0;
 
-  /** Gives everything that `nft` wrote, errors included. Rejects with NftLost alone. */
+  /** Returns everything that `nft` wrote, errors included. Rejects only with NftLost. */
   ask(line: string): Promise<string> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ line, resolve, reject });
@@ -59,26 +59,26 @@ export class NftShell {
     });
   }
 
-  /** Ends the process; what still waits is lost. A later question starts another. */
+  /** Ends the process; pending requests are lost. A later request starts a new one. */
   close(): void {
     this.#lose("the gate is being closed");
   }
 
   #next(): void {
     if (this.#current !== null) return;
-    const question = this.#waiting.shift();
-    if (question === undefined) return;
-    this.#current = question;
-    this.#heard = this.#heard.endsWith(PROMPT) ? PROMPT : "";
+    const request = this.#waiting.shift();
+    if (request === undefined) return;
+    this.#current = request;
+    this.#output = this.#output.endsWith(PROMPT) ? PROMPT : "";
     this.#lineAt = 0;
     if (this.#lines >= this.#linesMax) this.#retire();
     this.#lines++;
     const child = this.#child ?? this.#start();
     this.#timer = setTimeout(() => this.#lose(`nft gave no answer within ${NFT_MS_MAX} ms`), NFT_MS_MAX);
-    child.stdin?.write(`${question.line}\n${MARKER_COMMAND}\n`);
+    child.stdin?.write(`${request.line}\n${MARKER_COMMAND}\n`);
   }
 
-  /** It has answered all that it was asked: it may go in its own time. */
+  /** It has answered every request, so it may exit in its own time. */
   #retire(): void {
     this.#child?.stdin?.end();
     this.#child = null;
@@ -86,8 +86,7 @@ export class NftShell {
 
   #start(): ChildProcess {
     this.#lines = 1;
-    // Dates are written in UTC, and what was typed is kept for nobody. The shell is replaced at once: it only joins the
-    // two outputs.
+    // Dates are written in UTC, and no history is saved. The shell is replaced at once: it only joins the two outputs.
     const env = baseEnvironment({ LC_ALL: "C", TZ: "UTC", HOME: "/dev/null" });
     const child = spawn("/bin/sh", ["-c", "exec nft -i 2>&1"], {
       env,
@@ -99,33 +98,33 @@ export class NftShell {
     child.stdin?.on("error", () => {});
     child.stdout?.setEncoding("utf8");
     child.stdout?.on("data", (text: string) => {
-      if (this.#child === child) this.#hear(text);
+      if (this.#child === child) this.#onOutput(text);
     });
     const onEnd = (): void => {
-      if (this.#child === child) this.#lose(`nft ended: ${this.#heard.trim() || "it said nothing"}`);
+      if (this.#child === child) this.#lose(`nft ended: ${this.#output.trim() || "no output"}`);
     };
     child.on("error", onEnd);
     child.on("close", onEnd);
     return child;
   }
 
-  #hear(text: string): void {
-    const question = this.#current;
-    this.#heard += text;
-    if (question === null) {
-      // Nothing is said without being asked, but for the prompt.
-      this.#heard = this.#heard.slice(-PROMPT.length);
+  #onOutput(text: string): void {
+    const request = this.#current;
+    this.#output += text;
+    if (request === null) {
+      // Only the prompt is printed unasked.
+      this.#output = this.#output.slice(-PROMPT.length);
       return;
     }
-    if (this.#heard.length > NFT_ANSWER_MAX) return this.#lose("the answer of nft has no end");
+    if (this.#output.length > NFT_ANSWER_MAX) return this.#lose("the output of nft is too long");
     if (!text.includes("\n")) return;
-    const marker = MARKER.exec(this.#heard.slice(this.#lineAt));
+    const marker = MARKER.exec(this.#output.slice(this.#lineAt));
     if (marker === null) {
-      this.#lineAt = this.#heard.lastIndexOf("\n") + 1;
+      this.#lineAt = this.#output.lastIndexOf("\n") + 1;
       return;
     }
     this.#settle();
-    question.resolve(this.#heard.slice(0, this.#lineAt + marker.index).replace(REPEATED, ""));
+    request.resolve(this.#output.slice(0, this.#lineAt + marker.index).replace(REPEATED, ""));
     this.#next();
   }
 
@@ -135,27 +134,27 @@ export class NftShell {
     this.#current = null;
   }
 
-  /** Nothing goes on before the old process is gone, so that what it did can be looked at. */
+  /** Waits for the old process to exit before continuing, so that its effects can be inspected. */
   #lose(reason: string): void {
     const child = this.#child;
     const lost = this.#current;
     this.#child = null;
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
-    const goOn = (): void => {
+    const proceed = (): void => {
       this.#current = null;
       lost?.reject(new NftLost(reason));
       this.#next();
     };
     if (child === null || child.exitCode !== null || child.signalCode !== null || child.pid === undefined) {
-      goOn();
+      proceed();
       return;
     }
-    const patience = setTimeout(once, GONE_MS);
+    const exitTimer = setTimeout(once, GONE_MS);
     let isGone = false;
     function once(): void {
-      clearTimeout(patience);
-      if (!isGone) goOn();
+      clearTimeout(exitTimer);
+      if (!isGone) proceed();
       isGone = true;
     }
     child.once("exit", once);

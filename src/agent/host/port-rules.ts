@@ -1,9 +1,9 @@
 /**
- * The rules of the gate for sites that serve under their own addresses: their ports pass it, and so does what answers
- * from them.
+ * The rules of the gate for sites that serve under their own addresses: traffic to their ports goes through it, and so
+ * do the replies.
  *
- * `ports-GROUP` stands where packets arrive, `answers-GROUP` where they leave. With `reset` there is a chain of its
- * own, `cut-GROUP`, which refuses in place of dropping.
+ * `ports-GROUP` handles incoming packets, `answers-GROUP` outgoing ones. With `reset` there is a separate chain,
+ * `cut-GROUP`, which rejects instead of dropping.
  */
 import { isIPv6 } from "node:net";
 import type { GroupResources, PortFence } from "../../config/host-config.js";
@@ -25,7 +25,7 @@ export function portsCut({ group, ports }: GroupResources): string[] {
   return jumps(ports, "from", `cuts-${group}`);
 }
 
-/** Whoever is allowed in any case returns early; all others meet the gate. */
+/** Always-allowed networks return early; all other traffic goes through the gate. */
 export function portChains(group: string, { allow, refuse }: PortFence): string[] {
   const gate = refuse === "reset" ? `cut-${group}` : `gate-${group}`;
   const passing = (way: "saddr" | "daddr", device: string): string[] =>

@@ -27,11 +27,11 @@ import {
   missingToolFault,
   prefixFaults,
   socketFault,
-  strangerFaults,
   toolsOf,
+  unexpectedOwnerFaults,
   wrongToolFault,
 } from "./checks.js";
-import { lookAtInterfaces } from "./interface.js";
+import { readInterfaces } from "./interface.js";
 
 export interface GroupFault extends HostFault {
   readonly group: string;
@@ -42,7 +42,7 @@ export interface Check {
   readonly what: string;
   /** The groups that need it. */
   readonly groups: readonly GroupResources[];
-  /** Rejects when it cannot tell; what it found before stands then. */
+  /** Rejects when inconclusive; its previous result then remains valid. */
   run(): Promise<GroupFault[]>;
 }
 
@@ -54,9 +54,9 @@ export interface Holders {
   readonly hardware: readonly string[] | null;
 }
 
-/** So many addresses are checked by one run of `ip`. */
+/** Number of addresses checked by one run of `ip`. */
 const BATCH = 64;
-/** An interface that is not listed is looked for under its other names so often, which takes a process. Unit: ms. */
+/** Interval between searches for an unlisted interface under its other names; each starts a process. Unit: ms. */
 const OTHER_NAMES_MS = 20_000;
 
 /** Interfaces, tools and the data directory. */
@@ -115,7 +115,7 @@ export function routeChecks(groups: readonly GroupResources[]): Check[] {
   );
 }
 
-/** The programs of which systems have several kinds under one name. Each check starts a process. */
+/** Checks the programs that have several implementations under one name. Each check starts a process. */
 export function toolChecks(groups: readonly GroupResources[]): Check[] {
   return usersOf(groups, (group) => ownAddresses(group).flatMap(toolsOf))
     .filter(([tool]) => tool === "ip" || tool === "arping")
@@ -138,7 +138,7 @@ function addressCheck(batch: ReadonlyMap<VirtualAddress, GroupResources>, holder
   const addresses = [...batch.keys()];
   const isElsewhere = (one: VirtualAddress): boolean | null =>
     holders.isElsewhere(batch.get(one)?.group ?? "");
-  let strangers: AddressFault[] = [];
+  let unexpected: AddressFault[] = [];
   const run = async (): Promise<GroupFault[]> => {
     const local = [...(await foreignFaults(addresses)), ...(await prefixFaults(addresses))];
     const { hardware } = holders;
@@ -146,22 +146,22 @@ function addressCheck(batch: ReadonlyMap<VirtualAddress, GroupResources>, holder
       const asked = addresses.filter(
         (one) => isElsewhere(one) === true && !local.some(([own]) => own === one),
       );
-      const found = await strangerFaults(asked, hardware);
+      const found = await unexpectedOwnerFaults(asked, hardware);
       // If a group has moved meanwhile, its new holder may have answered.
-      if (holders.hardware === hardware) strangers = found;
-    } else if (strangers.length > 0) {
-      // Nobody new can be judged a stranger, but a repair has to be noticed.
-      const known = strangers;
-      const found = await strangerFaults(
+      if (holders.hardware === hardware) unexpected = found;
+    } else if (unexpected.length > 0) {
+      // No new host can be classified as unexpected, but a repair has to be noticed.
+      const known = unexpected;
+      const found = await unexpectedOwnerFaults(
         known.map(([one]) => one),
         [],
       );
-      strangers = known.filter(([one, { message }]) =>
+      unexpected = known.filter(([one, { message }]) =>
         found.some(([other, fault]) => other === one && fault.message === message),
       );
     }
-    strangers = strangers.filter(([one]) => isElsewhere(one) !== false);
-    return [...local, ...strangers].flatMap(([one, fault]) => {
+    unexpected = unexpected.filter(([one]) => isElsewhere(one) !== false);
+    return [...local, ...unexpected].flatMap(([one, fault]) => {
       const group = batch.get(one);
       return group === undefined
         ? []
@@ -176,7 +176,7 @@ function interfaceCheck(device: string, groups: readonly GroupResources[]): Chec
   let name: string | null = device;
   let askedAt = Number.NEGATIVE_INFINITY;
   const run = async (): Promise<GroupFault[]> => {
-    const isListed = lookAtInterfaces();
+    const isListed = readInterfaces();
     if (isListed(device)) name = device;
     else if (name === null ? performance.now() > askedAt + OTHER_NAMES_MS : !isListed(name)) {
       askedAt = performance.now();

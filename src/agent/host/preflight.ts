@@ -1,9 +1,9 @@
 /**
- * The preflight checks of a running agent: when each one runs, and who hears of a change.
+ * The preflight checks of a running agent: when each one runs, and who is notified of a change.
  *
- * The checks stand in a few queues. A queue runs one check at a time and only so many in a round, and goes on from
- * there in the next one. So the cost at rest has a limit however many groups there are, and a file system that hangs
- * holds up one queue and one thread. Nothing here shares a queue or a process with the renewal of a lease.
+ * The checks are divided among a few queues. A queue runs one check at a time and a limited number per round, and
+ * resumes there in the next round. So the idle cost is bounded however many groups there are, and a hung file system
+ * blocks only one queue and one thread. Nothing here shares a queue or a process with lease renewal.
  */
 
 import type { GroupResources } from "../../config/host-config.js";
@@ -21,14 +21,14 @@ import {
   toolChecks,
 } from "./preflight-checks.js";
 
-/** Between two rounds of checks that start no process. Unit: ms. */
+/** Interval between rounds of checks that start no process. Unit: ms. */
 const QUICK_MS = 2000;
-/** The same for those that start one, and for them while they find something that blocks. Unit: ms. */
+/** The same for checks that start a process: normally, and while they find a blocking fault. Unit: ms. */
 const SLOW_MS = 20_000;
 const SLOW_BLOCKED_MS = 6000;
 /** A check that takes longer is reported. A batch of addresses may wait a second for each one's ping. Unit: ms. */
 const STUCK_MS = 120_000;
-/** How many checks a round has at most. */
+/** Maximum number of checks per round. */
 const QUICK_CHECKS = 32;
 
 export interface PreflightOptions {
@@ -51,15 +51,15 @@ interface Queue {
 
 export class HostPreflight {
   readonly #options: PreflightOptions;
-  readonly #holders = new HeardHolders();
+  readonly #holders = new ReportedHolders();
   readonly #queues: readonly Queue[];
   readonly #addresses: Queue;
-  /** Of the checks that have found something. */
+  /** The faults of each check that found any. */
   readonly #found = new Map<Check, readonly GroupFault[]>();
-  /** What `onChecked` was told last, as JSON, of the groups that have faults. */
+  /** The faults last passed to `onChecked`, as JSON, for each group that has any. */
   #reported = new Map<string, string>();
-  /** What it has yet to be told. */
-  readonly #untold = new Map<string, readonly HostFault[]>();
+  /** Faults not yet passed to it. */
+  readonly #unreported = new Map<string, readonly HostFault[]>();
   /** The codes of the faults that were logged, by message. */
   #logged = new Map<string, string>();
   #hardware = { text: "", readAt: Number.NEGATIVE_INFINITY };
@@ -98,7 +98,7 @@ export class HostPreflight {
     return this.#hardware.text;
   }
 
-  /** A reply of the leader, which says who rightly answers for the addresses. */
+  /** A reply of the leader, which says which hosts are expected to answer for the addresses. */
   onReply(reply: AgentReply): void {
     if (this.#holders.take(reply)) this.#addresses.dueAt = 0;
   }
@@ -139,10 +139,10 @@ export class HostPreflight {
       .flat()
       .sort((a, b) => Number(b.blocks) - Number(a.blocks) || (a.message < b.message ? -1 : 1));
     this.#log(all);
-    this.#tell(all);
+    this.#report(all);
   }
 
-  #tell(all: readonly GroupFault[]): void {
+  #report(all: readonly GroupFault[]): void {
     const byGroup = new Map<string, HostFault[]>([...this.#reported.keys()].map((group) => [group, []]));
     for (const { group, ...fault } of all) byGroup.set(group, [...(byGroup.get(group) ?? []), fault]);
     const before = this.#reported;
@@ -151,17 +151,17 @@ export class HostPreflight {
       const text = JSON.stringify(faults);
       if (faults.length > 0) this.#reported.set(group, text);
       if (text === before.get(group)) continue;
-      if (this.#untold.size === 0) setImmediate(() => this.#tellNext());
-      this.#untold.set(group, faults);
+      if (this.#unreported.size === 0) setImmediate(() => this.#reportNext());
+      this.#unreported.set(group, faults);
     }
   }
 
   /** One group at a time, so that a fault of a thousand groups does not hold up the renewal of their leases. */
-  #tellNext(): void {
-    const [next] = this.#untold;
+  #reportNext(): void {
+    const [next] = this.#unreported;
     if (next === undefined || this.#timer === null) return;
-    this.#untold.delete(next[0]);
-    if (this.#untold.size > 0) setImmediate(() => this.#tellNext());
+    this.#unreported.delete(next[0]);
+    if (this.#unreported.size > 0) setImmediate(() => this.#reportNext());
     this.#options.onChecked(...next);
   }
 
@@ -190,7 +190,7 @@ function stuck({ what, groups }: Check): GroupFault[] {
   return groups.map(({ group }) => ({ group, code: "hands_check_stuck", message, blocks: false }));
 }
 
-class HeardHolders implements Holders {
+class ReportedHolders implements Holders {
   #reply: AgentReply | null = null;
   /** The last list that was heard; the same object until it changes. */
   #known = { text: "", list: [] as readonly string[] };
@@ -210,7 +210,7 @@ class HeardHolders implements Holders {
   }
 
   isElsewhere(group: string): boolean | null {
-    const word = this.#reply?.groups.find((one) => one.group === group);
-    return word === undefined || word.primary === null ? null : word.held === null;
+    const entry = this.#reply?.groups.find((one) => one.group === group);
+    return entry === undefined || entry.primary === null ? null : entry.held === null;
   }
 }

@@ -1,8 +1,9 @@
 /**
  * What the announcements of a group's routes have in common, whichever daemon makes them.
  *
- * Each is told again at every renewal: a daemon that was restarted meanwhile has forgotten it. And each goes without
- * us when the lease is over: with BIRD it hangs on the leased address, with ExaBGP on a helper that knows the time.
+ * Each is repeated at every renewal, because a restarted daemon has forgotten it. And each is withdrawn without the
+ * agent when the lease ends: with BIRD it depends on the leased address, with ExaBGP on a helper that knows the end
+ * time.
  */
 
 /** A lease as a route needs it. */
@@ -13,9 +14,9 @@ export interface RouteLease {
 }
 
 export interface Route {
-  /** Announces, or goes on announcing. Rejects with `hands_route_failed`. */
+  /** Announces, or keeps announcing. Rejects with `hands_route_failed`. */
   announce(lease: RouteLease): Promise<void>;
-  /** Withdraws, also what a former process announced. Rejects with `hands_route_failed`. */
+  /** Withdraws, including what a previous process announced. Rejects with `hands_route_failed`. */
   withdraw(): Promise<void>;
   close(): void;
 }

@@ -1,11 +1,9 @@
-/**
- * The few programs besides `nft` that change a host or ask about it. Each is run to its end, with a limit.
- */
+/** The few programs besides `nft` that change a host or query it. Each runs to completion, with a timeout. */
 import { baseEnvironment, type CommandResult, runCommand } from "../../io/exec/run-command.js";
 import { TOOL_MS_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../io/limits/host.js";
 import { HostError } from "./host-error.js";
 
-/** In which package a program is, as Debian and its children name it, and others mostly too. */
+/** The package of each program, as named by Debian, its derivatives and most other distributions. */
 export const TOOL_PACKAGES = {
   ip: "iproute2",
   arping: "iputils-arping",
@@ -32,8 +30,8 @@ export function tryTool(
 }
 
 /**
- * Rejects with `hands_no_tool` when the program is not there, and with `hands_tool_failed` when it does not end: what
- * it printed until then says nothing. How it ended is up to the caller.
+ * Rejects with `hands_no_tool` when the program is missing, and with `hands_tool_failed` when it times out, since
+ * partial output is meaningless. The caller interprets the exit status.
  */
 export async function runTool(tool: Tool, args: readonly string[], stdinText = ""): Promise<CommandResult> {
   const result = await tryTool(tool, args, stdinText);
@@ -46,20 +44,20 @@ export async function runTool(tool: Tool, args: readonly string[], stdinText = "
   );
 }
 
-/** All lines are tried, whatever became of the one before. */
+/** Every line is tried, even after one fails. */
 export function ipBatch(lines: readonly string[]): Promise<CommandResult> {
   return runTool("ip", ["-force", "-batch", "-"], `${lines.join("\n")}\n`);
 }
 
 /**
- * What is there, of the few things that are asked for (a host may have thousands of addresses and neighbours), as
- * `read` takes it from the parsed lists. Rejects with `hands_tool_failed` when that cannot be told.
+ * Queries only the given items (a host may have thousands of addresses and neighbours), and passes the parsed lists to
+ * `read`. Rejects with `hands_tool_failed` when the output is unusable.
  */
 export async function ipShow<T, R>(lines: readonly string[], read: (shown: readonly T[]) => R): Promise<R> {
   const args = ["-force", "-json", "-batch", "-"];
   const { output, outputCut } = await runTool("ip", args, `${lines.join("\n")}\n`);
   if (outputCut) throw toolFailed("ip", args, `printed more than ${TOOL_OUTPUT_BYTES_MAX} bytes`);
-  // One list for each command. Complaints, such as a missing interface, are on lines of their own.
+  // One list for each command. Errors, such as a missing interface, are on lines of their own.
   const lists = output.split("\n").filter((line) => line.startsWith("["));
   // Parsing a flood of small lists would delay the renewal of leases.
   if (lists.length > lines.length)
@@ -67,7 +65,7 @@ export async function ipShow<T, R>(lines: readonly string[], read: (shown: reado
   try {
     return read(lists.flatMap((line) => JSON.parse(line) as T[]));
   } catch (error) {
-    throw toolFailed("ip", args, `printed what cannot be read (${String(error)})`, error);
+    throw toolFailed("ip", args, `printed unreadable output (${String(error)})`, error);
   }
 }
 

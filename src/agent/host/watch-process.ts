@@ -1,16 +1,16 @@
 /**
- * Watches one process. Finding it may take a program's run, so that is done seldom; that it still runs is one read of
- * /proc, which is done twenty times a second.
+ * Watches one process. Finding it may require running a program, so that is done rarely. Checking that it still runs
+ * takes one read of /proc, and is done twenty times a second.
  */
 import type { ProcessWatch } from "../../config/host-config.js";
 import { describeWatch, type Found, findProcess, startOf } from "./find-process.js";
 
-/** Between two reads of /proc. Unit: ms. */
-const LOOK_MS = 50;
-/** Between two searches for a process that is absent, and for one that runs. Unit: ms. */
+/** Interval between reads of /proc. Unit: ms. */
+const POLL_MS = 50;
+/** Interval between searches for a process that is absent, and for one that runs. Unit: ms. */
 const FIND_MS = 1000;
 const FIND_AGAIN_MS = 5000;
-/** After a process has ended, its manager has so long to name a successor. Unit: ms. */
+/** How long a process's manager has to name a successor after the process exits. Unit: ms. */
 const SUCCESSOR_MS = 40;
 
 /** Calls `onFound` with the first result and with each change, until `signal` is aborted. Never rejects. */
@@ -19,15 +19,15 @@ export async function watchProcess(
   onFound: (found: Found) => void,
   signal: AbortSignal,
 ): Promise<void> {
-  let told = "";
-  const tell = (found: Found): void => {
+  let reported = "";
+  const report = (found: Found): void => {
     const text = found.kind === "running" ? found.kind : found.why;
-    if (text !== told && !signal.aborted) onFound(found);
-    told = text;
+    if (text !== reported && !signal.aborted) onFound(found);
+    reported = text;
   };
   const isManaged = watch.kind === "unit" || watch.kind === "container";
   const mainEnded = { kind: "absent", why: `the main process of ${describeWatch(watch)} has ended` } as const;
-  /** A manager may name a process for a moment after its end. */
+  /** A manager may still report a process for a moment after it exits. */
   let ended: number | null = null;
   let finding = findProcess(watch);
   while (!signal.aborted) {
@@ -35,7 +35,7 @@ export async function watchProcess(
     const pid = found.kind === "running" ? found.pid : null;
     const start = pid === null ? null : startOrElse(pid, null);
     // Any other pid that /proc lacks belongs to another pid namespace: then only the manager can tell.
-    tell(start === null && pid !== null && pid === ended ? mainEnded : found);
+    report(start === null && pid !== null && pid === ended ? mainEnded : found);
     if (pid === null || start === null) {
       finding = pause(FIND_MS).then(() => findProcess(watch));
       continue;
@@ -46,7 +46,7 @@ export async function watchProcess(
     ended = pid;
     if (!isManaged) continue;
     const answer = await Promise.race([finding, pause(SUCCESSOR_MS)]);
-    if (answer === undefined || answer.kind === "unknown") tell(mainEnded);
+    if (answer === undefined || answer.kind === "unknown") report(mainEnded);
   }
 }
 
@@ -58,8 +58,8 @@ async function whileRunning(
   signal: AbortSignal,
 ): Promise<boolean> {
   let isAbsent = false;
-  for (let ms = LOOK_MS; !signal.aborted && !isAbsent; ms += LOOK_MS) {
-    await pause(LOOK_MS);
+  for (let ms = POLL_MS; !signal.aborted && !isAbsent; ms += POLL_MS) {
+    await pause(POLL_MS);
     if (startOrElse(pid, start) !== start) return true;
     // Not waited for: a manager that hangs must not hold up the reads.
     if (ms % FIND_AGAIN_MS === 0)

@@ -1,10 +1,10 @@
 /**
  * The last resort: a timer in hardware or kernel (`/dev/watchdog`) that resets the host when nobody feeds it.
  *
- * It is fed as long as the agent can say that all is well: its leases are renewed, or it has let go. An agent that
- * hangs, or that can neither renew nor shut its gate, stops feeding; the host is reset, and serves nothing. Whoever
- * closes the device after a `V` disarms it (drivers loaded with `nowayout` go on, and reset the host all
- * the same).
+ * It is fed as long as the agent can say that all is well: its leases are renewed, or it has released them. An agent
+ * that hangs, or that can neither renew nor shut its gate, stops feeding; the host is reset, and serves nothing.
+ * Closing the device after writing `V` disarms it (drivers loaded with `nowayout` keep running, and reset the host
+ * anyway).
  */
 import { closeSync, constants, openSync, writeSync } from "node:fs";
 import { HostError } from "./host-error.js";
@@ -29,12 +29,12 @@ export class Watchdog {
     }
   }
 
-  /** Starts the timer anew. */
+  /** Restarts the timer. */
   feed(): void {
     if (this.#file !== null) write(this.#file, ".");
   }
 
-  /** Ends the watch: only after everything was let go. */
+  /** Disarms the watchdog. Call it only after everything was released. */
   stop(): void {
     if (this.#file === null) return;
     write(this.#file, "V");
@@ -43,7 +43,7 @@ export class Watchdog {
   }
 }
 
-/** Without effect when the device is busy or gone: the timer goes on, as if nobody had written. */
+/** Has no effect when the device is busy or gone: the timer keeps running, as if nobody had written. */
 function write(file: number, text: string): void {
   try {
     writeSync(file, text);

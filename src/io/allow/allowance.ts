@@ -8,7 +8,7 @@ import type { Use } from "./uses.js";
 
 /** The section `allow` of the local file. */
 export interface AllowLists {
-  /** Absolute paths of directories; those below them count too. */
+  /** Absolute paths of directories; subdirectories are included. */
   readonly programs: readonly string[];
   /** `place` and `to` as in `SecretUse`. */
   readonly secrets: readonly { readonly place: string; readonly to: readonly string[] }[];
@@ -47,7 +47,7 @@ export class Allowance {
   #ofCommand(command: readonly string[]): string | null {
     if (this.#commands.has(JSON.stringify(command))) return null;
     const [program = ""] = command;
-    // Behind a symbolic link, `..` leads elsewhere than it reads.
+    // After a symbolic link, `..` does not lead where it appears to.
     if (!program.startsWith("/") || program.split("/").includes(".."))
       return `${program} is not allowed: write its full path, without ".."`;
     return this.#directories.some((directory) => normalize(program).startsWith(directory))

@@ -1,12 +1,12 @@
 /**
- * Holds a witness to its allowance at the only two places where it matters: where a program is started
- * (io/exec/run-command.ts), and where a secret is read (io/secrets/secret.ts). So it also covers a configuration that was
- * applied while this witness was down, and whatever uses.ts does not know yet is refused.
+ * Enforces a witness's allowance at the only two places where it matters: where a program is started
+ * (io/exec/run-command.ts), and where a secret is read (io/secrets/secret.ts). So it also covers a configuration that
+ * was applied while this witness was down, and whatever uses.ts does not know yet is refused.
  *
  * There is one guard for the process, because those two functions are called from everywhere.
  */
 
-/** Each gives the reason for a refusal, or null. */
+/** Each returns the reason for a refusal, or null. */
 export interface Guard {
   ofCommand(command: readonly string[]): string | null;
   /** `ref`: as `SecretUse` has it. */
@@ -15,7 +15,7 @@ export interface Guard {
 
 let guard: Guard | null = null;
 
-/** From now on the guard judges; null: nothing is refused. */
+/** Installs the guard; null: nothing is refused. */
 export function installGuard(next: Guard | null): void {
   guard = next;
 }

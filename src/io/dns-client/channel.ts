@@ -1,13 +1,12 @@
 /**
- * Channels: how a request gets to a name server and its answer back. What all kinds share: the shape, and how
- * an exchange ends.
+ * Channels: how a request gets to a name server and its answer back. This file has what all kinds share: the interface,
+ * and how an exchange ends.
  *
- * `tcp.ts` is one connection, `udp.ts` packets that are sent again, `hedge.ts` both side by side, for a line
- * that loses packets.
+ * `tcp.ts` uses one connection, `udp.ts` retransmits packets, and `hedge.ts` uses both in parallel, for lossy links.
  *
- * Copies: where a request is sent more than once, an answer speaks for one copy, and another may still be on
- * its way. That is no matter for a question or for a "yes"; a "no" to an update is no proof that nothing was
- * changed. So each reply says how many copies were sent.
+ * When a request is sent more than once, an answer covers one copy, and another may still be in flight. That does not
+ * matter for a query or a success, but a rejected update does not prove that nothing changed. So each reply says how
+ * many copies were sent.
  */
 
 import { DnsError, type DnsErrorCode } from "../dns/error.js";
@@ -20,7 +19,7 @@ export interface Reply {
   readonly copies: number;
 }
 
-/** True for an answer that the holder of the key gave to this request. */
+/** True for an answer to this request that was signed with the key. */
 export type IsAuthentic = (answer: Buffer) => boolean;
 
 /** Carries requests to one server. */
@@ -29,8 +28,8 @@ export interface Channel {
   /** An id that no open request on this channel has. */
   nextId(): number;
   /**
-   * Sends one message and gives its answer. Throws `DnsError`. `isAuthentic`: null where no key is in use; a
-   * channel may use it to wait past answers that prove nothing.
+   * Sends one message and returns its answer. Throws `DnsError`. `isAuthentic`: null where no key is in use; a channel
+   * may use it to skip unauthenticated answers.
    */
   exchange(
     request: Buffer,
@@ -42,7 +41,7 @@ export interface Channel {
   close(): void;
 }
 
-/** The one place where an error of Node's sockets becomes ours. */
+/** Converts a Node socket error into a `DnsError`; no other code does. */
 export function socketError(cause: unknown, server: Endpoint, maybeDone: boolean): DnsError {
   const code = (cause as NodeJS.ErrnoException | null)?.code ?? "end of stream";
   if (!maybeDone) {
@@ -71,7 +70,7 @@ export function socketError(cause: unknown, server: Endpoint, maybeDone: boolean
   );
 }
 
-/** The error of an exchange that its deadline or its caller ended. */
+/** The error for an exchange that timed out or was aborted. */
 function ended(
   code: DnsErrorCode & ("dns_timeout" | "dns_aborted"),
   server: Endpoint,
@@ -85,7 +84,7 @@ function ended(
   return new DnsError(code, text, { server: server.text, maybeDone, retriable: true });
 }
 
-/** Settles a promise at the deadline or on abort, whichever comes first; always clears what it set up. */
+/** Settles a promise at the deadline or on abort, whichever comes first; always cleans up. */
 export function withDeadline<T>(
   deadline: Deadline,
   signal: AbortSignal,

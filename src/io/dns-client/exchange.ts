@@ -1,9 +1,9 @@
 /**
- * One request and its believed answer: id, signature, question and answer code checked.
+ * One request and its verified answer: id, signature, question and response code are checked.
  *
- * What comes out of `ask` is an answer that belongs to the request and, where a key is in use, was signed by the holder
- * of the key over exactly these bytes and this request. An answer that says "no" without a signature is passed on
- * as a "no" (many servers cannot or do not sign refusals); an unsigned "yes" is never believed.
+ * `ask` returns an answer that matches the request and, if a key is in use, is signed with it over exactly these bytes
+ * and this request. An unsigned refusal is passed on as a refusal (many servers cannot or do not sign them); an
+ * unsigned success is never trusted.
  */
 
 import { DnsError, DnsFormatError } from "../dns/error.js";
@@ -21,7 +21,7 @@ import { signMessage, type TsigKey, type TsigVerdict, verifyAnswer } from "../dn
 import type { Deadline } from "../net/deadline.js";
 import type { Channel, IsAuthentic } from "./channel.js";
 
-/** What TCP can carry, without a signature, whose two names may be long. Unit: bytes. */
+/** The largest message that TCP can carry, less room for a signature, whose two names may be long. Unit: bytes. */
 const REQUEST_BYTES_MAX = 65_535 - 700;
 
 /** What an exchange needs besides the request. */
@@ -35,7 +35,7 @@ export interface AskContext {
   readonly signal: AbortSignal;
 }
 
-/** A `DnsError` for an answer code; `maybeDone` is true only for SERVFAIL, which forwarders give for silence. */
+/** A `DnsError` for an answer code; `maybeDone` is true only for SERVFAIL, which forwarders return on a timeout. */
 function rcodeError(info: RcodeInfo, server: string, note: string): DnsError {
   const message = `name server ${server} answered ${info.mnemonic}${note}: ${info.meaning}; ${info.remedy}`;
   return new DnsError(info.code, message, {
@@ -56,10 +56,14 @@ function clockError(verdict: TsigVerdict & { kind: "bad_time" }, server: string)
   const message =
     `name server ${server}: BADTIME: ${info.meaning}: it is ${utc(verdict.ourTime)} here and ` +
     `${utc(verdict.serverTime)} there, this witness is ${Math.abs(skew)} s ${skew > 0 ? "ahead" : "behind"}; ${info.remedy}`;
-  return new DnsError(info.code, message, { server, maybeDone: verdict.judge === "us", retriable: true });
+  return new DnsError(info.code, message, {
+    server,
+    maybeDone: verdict.detectedBy === "us",
+    retriable: true,
+  });
 }
 
-/** The error of a verdict that is not "authentic", or null where an unsigned refusal speaks for itself. */
+/** The error for a verdict other than "authentic"; null for an unsigned refusal, which is accepted as it is. */
 function signatureError(
   verdict: TsigVerdict,
   server: string,
@@ -91,20 +95,22 @@ function signatureError(
   }
 }
 
-/** The same of an answer that speaks for one of several copies: what it denies, another copy may still bring about. */
+/**
+ * Adjusts the error for a request sent in several copies: another copy may still succeed where this one was refused.
+ */
 function withCopies(error: DnsError, copies: number): DnsError {
   return copies > 1 ? error.about({ maybeDone: true, copies }) : error;
 }
 
-/** An answer that is believed. */
+/** An answer that passed verification. */
 export interface VerifiedAnswer extends DecodedMessage {
-  /** The key that the request was signed with and the answer is not: a refusal, perhaps of the key. */
+  /** Set if the request was signed with this key but the answer is unsigned: a refusal, possibly of the key. */
   readonly unconfirmedKey: string | null;
   /** How many copies of the request were sent; it answers one of them. */
   readonly copies: number;
 }
 
-/** Damaged or forged on its way, or by a server that is broken: the next answer may be a good one. */
+/** Retriable: the answer was damaged or forged in transit, or the server is broken, and the next one may be good. */
 function malformed(server: string, what: string, cause?: unknown): DnsError {
   return new DnsError("dns_malformed", `the answer of name server ${server} cannot be read: ${what}`, {
     server,
@@ -115,8 +121,8 @@ function malformed(server: string, what: string, cause?: unknown): DnsError {
 }
 
 /**
- * Sends a request (its id is chosen here) and gives the believed answer, whatever its answer code. Throws `DnsError`,
- * and `DnsFormatError` for a request that no message can hold.
+ * Sends a request (its id is chosen here) and returns the verified answer, whatever its response code. Throws
+ * `DnsError`, and `DnsFormatError` for a request that does not fit in a message.
  */
 export async function ask(request: DnsMessage, context: AskContext): Promise<VerifiedAnswer> {
   const { channel, key } = context;
@@ -159,7 +165,7 @@ function isFrom(bytes: Buffer, { key, mac }: Signed, nowSeconds: number): boolea
   }
 }
 
-/** The answer, if it belongs to the request and says what may be believed. Throws `DnsError`. */
+/** The answer, if it belongs to the request and can be trusted. Throws `DnsError`. */
 function verifyReply(
   request: DnsMessage,
   bytes: Buffer,
@@ -191,7 +197,7 @@ function verifyReply(
     canonicalName(asked.name) === canonicalName(echoed.name);
   // RFC 2136 section 3.8 lets a server leave the sections of an update's answer empty.
   if (!answer.isResponse || answer.opcode !== request.opcode || (echoed !== undefined && !isSame))
-    throw malformed(server, "it answers another question");
+    throw malformed(server, "it answers a different question");
   return answer;
 }
 

@@ -1,19 +1,18 @@
 /**
- * A channel for a line that loses packets: each request goes over several connections, and the first answer wins (a
- * hedged request).
+ * A channel for a lossy link: each request goes over several connections, and the first answer wins (a hedged request).
  *
- * One TCP connection waits longer and longer before it repeats what was lost: with 30 % of the packets lost, one change
- * of a name in ten took more than 7 s over it, and none more than 1 s this way. So while something is unanswered,
- * another connection is opened after each pause. Every connection that is up carries every open request, and the oldest
- * is closed when there are too many. A request that is signed and small enough also goes as a UDP packet. A clean line
- * sees one connection, and one copy of each update.
+ * A single TCP connection backs off between retransmissions: at 30 % packet loss, one name change in ten took more than
+ * 7 s over it, while none took more than 1 s with hedging. So while a request is unanswered, another connection is
+ * opened after each pause. Every established connection carries every open request, and the oldest is closed when there
+ * are too many. A signed request that is small enough is also sent over UDP. A healthy link sees one connection, and
+ * one copy of each update.
  *
  * Why this is safe:
- * - All copies are the same bytes. A question changes nothing; a second copy of an update meets a
- *   prerequisite that no longer holds (zone/switch.ts); a late copy from an older epoch does, too.
+ * - All copies are the same bytes. A query changes nothing; a second copy of an update meets a prerequisite that no
+ *   longer holds (zone/switch.ts); a late copy from an older epoch does, too.
  * - Over UDP only an answer that is signed with the key for exactly this request counts: a forged one is ignored, and
- *   so is a truncated one (TCP brings the whole).
- * - `Reply.copies` counts what was sent: an answer speaks for one copy.
+ *   so is a truncated one (TCP delivers the full answer).
+ * - `Reply.copies` counts what was sent: an answer covers one copy.
  * - If the server refuses the connection while none is up, the exchange has failed, as with a single connection.
  */
 import { randomInt } from "node:crypto";
@@ -25,7 +24,7 @@ import type { Endpoint } from "./endpoint.js";
 import { openTcp } from "./tcp.js";
 import { exchangeUdp, isTruncated, nextPause, RESEND_MS, UDP_MAX_BYTES } from "./udp.js";
 
-/** Connections at a time, those that are still being opened included. */
+/** Maximum number of connections, including those still being opened. */
 const CONNECTIONS_MAX = 6;
 
 /** A connection that is being opened (channel null) or is up. */
@@ -43,7 +42,7 @@ interface PendingRequest {
   readonly stop: AbortController;
   readonly sinceMs: number;
   /** It changes nothing, so copies are free. */
-  readonly isQuestion: boolean;
+  readonly isQuery: boolean;
   /** How many times it was sent, as far as we know. */
   copies: number;
   /** Where an answer may still come from. */
@@ -69,7 +68,7 @@ class HedgedChannel implements Channel {
     this.#connect();
   }
 
-  /** Never the same twice in the life of a channel, so that a late copy of an answer meets no other request. */
+  /** Never repeats within a channel's lifetime, so that a late duplicate answer cannot match another request. */
   nextId(): number {
     this.#id = (this.#id + 1) & 0xffff;
     return this.#id;
@@ -90,8 +89,8 @@ class HedgedChannel implements Channel {
       () => copies() > 0,
       (resolve, reject) => {
         const sinceMs = performance.now();
-        const isQuestion = peekHeader(request)?.opcode === OPCODE.QUERY;
-        const parts = { request, deadline, isAuthentic, stop, sinceMs, isQuestion, resolve, reject };
+        const isQuery = peekHeader(request)?.opcode === OPCODE.QUERY;
+        const parts = { request, deadline, isAuthentic, stop, sinceMs, isQuery, resolve, reject };
         const pending: PendingRequest = { ...parts, copies: 0, sentOver: new Set() };
         if (this.#failure !== null) {
           reject(this.#failure);
@@ -125,7 +124,7 @@ class HedgedChannel implements Channel {
     if (pending.sentOver.size === 0) this.#sendByUdp(pending);
   }
 
-  /** After each pause in which something stayed unanswered: once more, every way that there is, and one more. */
+  /** After each pause without an answer, resends over every available path and opens one more connection. */
   #repeatAfter(pauseMs: number): void {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
@@ -145,12 +144,12 @@ class HedgedChannel implements Channel {
     this.#connections.add(connection);
     openTcp(this.server, this.#deadline, connection.stop.signal).then(
       (channel) => {
-        // It came up at the very moment in which it was given up.
+        // It connected just as it was abandoned.
         if (!this.#connections.has(connection)) return channel.close();
         connection.channel = channel;
-        // An update that went by UDP a moment ago is given its time: a clean line sees one copy.
-        const isDue = ({ isQuestion, sentOver, sinceMs }: PendingRequest): boolean =>
-          isQuestion || sentOver.size === 0 || performance.now() - sinceMs >= RESEND_MS;
+        // An update that was just sent over UDP gets time to be answered, so a healthy link sees one copy.
+        const isDue = ({ isQuery, sentOver, sinceMs }: PendingRequest): boolean =>
+          isQuery || sentOver.size === 0 || performance.now() - sinceMs >= RESEND_MS;
         for (const pending of this.#pending) if (isDue(pending)) this.#sendOver(connection, pending);
       },
       (error: DnsError) => {
@@ -176,7 +175,7 @@ class HedgedChannel implements Channel {
       },
       (error: DnsError) => {
         pending.sentOver.delete(connection);
-        // Nothing left on a connection that was closed already.
+        // Nothing was sent, because the connection was already closed.
         if (!error.maybeDone) pending.copies--;
         if (error.code === "dns_closed") this.#connections.delete(connection);
         if (pending.sentOver.size === 0 && this.#connections.size === 0)
@@ -202,7 +201,7 @@ class HedgedChannel implements Channel {
       },
       onSend: (): void => void pending.copies++,
     };
-    // Truncated, or no UDP there: the rest is for TCP, at once.
+    // Truncated, or UDP is unavailable: fall back to TCP at once.
     const end = (): void => {
       pending.sentOver.delete("udp");
       if (this.#pending.has(pending)) this.#sendOverAll(pending);
@@ -219,7 +218,7 @@ class HedgedChannel implements Channel {
     connection.channel?.close();
   }
 
-  /** The end of the channel: nothing goes over it any more, and what is open has failed. */
+  /** Closes the channel and fails all open requests. */
   #fail(error: DnsError): void {
     this.#failure ??= error;
     clearTimeout(this.#timer);
@@ -228,7 +227,7 @@ class HedgedChannel implements Channel {
   }
 }
 
-/** A failure of the line, as it is for one request: copies of it may have left. */
+/** A channel failure as it applies to one request, of which copies may have been sent. */
 function ofRequest(error: DnsError, { copies }: PendingRequest): DnsError {
   return error.about({ maybeDone: copies > 0, copies });
 }

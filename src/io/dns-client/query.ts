@@ -1,8 +1,8 @@
 /**
- * Asking a name server a plain question: UDP first, TCP when the answer is truncated, one time budget for all of it.
+ * A plain DNS query: UDP first, TCP when the answer is truncated, one time budget for all of it.
  *
  * Used to verify a switch, by the demo, and by anybody who wants to know what a server says right now. Nothing is
- * cached and nothing is followed: what comes back is what this server said.
+ * cached and nothing is followed: the result is this server's own answer.
  */
 
 import { DnsFormatError } from "../dns/error.js";
@@ -32,7 +32,7 @@ export interface QueryOptions {
   /** Default IN. */
   readonly class?: number;
   readonly signal?: AbortSignal;
-  /** First pause before an unanswered UDP packet is sent again. Default: by what is known of the server. */
+  /** First pause before an unanswered UDP packet is sent again. The default depends on what is known of the server. */
   readonly resendAfterMs?: number;
 }
 
@@ -50,17 +50,17 @@ export interface QueryAnswer {
   readonly server: string;
   /** "NOERROR", "NXDOMAIN", "SERVFAIL"… */
   readonly rcode: string;
-  /** True when the server speaks for the zone itself (AA bit). */
+  /** True when the server is authoritative for the zone (AA bit). */
   readonly authoritative: boolean;
   readonly answers: readonly AnswerRecord[];
   readonly authorities: readonly AnswerRecord[];
   readonly additionals: readonly AnswerRecord[];
   readonly tookMs: number;
-  /** The answer as decoded, for those who need the bytes. */
+  /** The answer as decoded, for callers that need the bytes. */
   readonly message: DnsMessage;
 }
 
-/** A question as a message; EDNS is added for UDP only, where it lets a larger answer through. */
+/** Builds a query message; EDNS is added for UDP only, where it lets a larger answer through. */
 export function queryMessage(
   name: string,
   type: number,
@@ -74,7 +74,7 @@ export function queryMessage(
   };
 }
 
-/** A record as text; data that is no valid value of its type is shown as bytes. */
+/** A record as text; data that is invalid for its type is shown as bytes. */
 function showRecord(record: ResourceRecord): AnswerRecord {
   let value: string;
   try {
@@ -95,8 +95,8 @@ export function recordSet(message: DnsMessage, name: string, type: number): Reso
 }
 
 /**
- * Asks `server` ("host:port") for `name` and `type`. Any answer code is an answer; throws `DnsError` when there is no
- * believable answer in time, `DnsFormatError` for a name or address that cannot be asked for.
+ * Asks `server` ("host:port") for `name` and `type`. Any response code counts as an answer; throws `DnsError` when
+ * there is no trustworthy answer in time, `DnsFormatError` for a name or address that cannot be asked for.
  */
 export async function queryDns(
   server: string,

@@ -2,8 +2,8 @@
  * DNS over one TCP connection, with several requests in flight that are told apart by their ids (RFC 7766
  * section 6.2.1).
  *
- * One request has one answer, size does not matter, nobody off the path can answer in the server's stead, and
- * a refused or silent connect says for sure that nothing was sent.
+ * One request has one answer, size does not matter, no off-path attacker can spoof the server, and a connect that is
+ * refused or times out proves that nothing was sent.
  */
 import { randomInt } from "node:crypto";
 import type { Socket } from "node:net";
@@ -26,7 +26,7 @@ class TcpChannel implements Channel {
   readonly #socket: Socket;
   readonly #waiting = new Map<number, Waiter>();
   readonly #frames = new Frames();
-  /** Questions that were sent and not answered yet; one has one answer. */
+  /** Number of requests sent but not yet answered; each has exactly one answer. */
   #unanswered = 0;
   #failure: DnsError | null = null;
   #id = randomInt(0x10000);
@@ -56,7 +56,7 @@ class TcpChannel implements Channel {
       (resolve, reject) => {
         assert(!this.#waiting.has(id), () => `two open DNS requests with id ${id}`);
         if (this.#failure !== null) {
-          // Nothing of this request left, whatever happened to the others.
+          // This request was not sent, whatever happened to the others.
           reject(
             new DnsError("dns_closed", `the connection to name server ${this.server.text} is closed`, {
               server: this.server.text,
@@ -69,8 +69,8 @@ class TcpChannel implements Channel {
         }
         this.#waiting.set(id, { resolve, reject });
         this.#unanswered++;
-        // What is asked in one go leaves in one segment: on a line that loses packets, that is lost less often than one
-        // of five segments.
+        // Requests made in the same tick leave in one segment: on a lossy link, that is less likely to be lost than any
+        // one of five segments.
         this.#socket.cork();
         process.nextTick(() => this.#socket.uncork());
         this.#socket.write(frameOf(request));
@@ -87,7 +87,7 @@ class TcpChannel implements Channel {
   #onData(chunk: Buffer): void {
     this.#frames.add(chunk);
     for (let answer = this.#frames.next(); answer !== null; answer = this.#frames.next()) {
-      // Whoever sends on and on would keep us busy for as long as we wait for something.
+      // A server that keeps sending would keep us busy for as long as a request is open.
       if (this.#unanswered === 0) {
         this.#socket.destroy();
         this.#fail(

@@ -1,8 +1,8 @@
 /**
  * DNS over UDP: small, quick, sent again with the same bytes when no answer comes, and over TCP when it does not fit.
  *
- * An answer that fits no open request (id, question, sender) is dropped and waited past, as an attacker's
- * guess must not end the exchange. When many come, TCP has to tell.
+ * An answer that matches no open request (id, question, sender) is ignored, because an attacker's guess must not end
+ * the exchange. After many of them the exchange falls back to TCP.
  */
 import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
@@ -18,8 +18,7 @@ import { openTcp } from "./tcp.js";
 export const UDP_MAX_BYTES = 1232;
 
 /**
- * How long a name server has for its answer before the same is sent once more: most paths between sites and a server's
- * disk need less. Unit: ms.
+ * How long to wait for an answer before resending: most paths between sites and a server's disk need less. Unit: ms.
  */
 export const RESEND_MS = 200;
 
@@ -28,15 +27,15 @@ export function nextPause(pauseMs: number): number {
   return Math.min(1.25 * pauseMs, 1000);
 }
 
-/** The cheap look that comes first, whatever else an answer is asked for. */
+/** The cheap check that precedes all others. */
 function hasSameId(answer: Buffer, request: Buffer): boolean {
   return answer.length >= 12 && answer.readUInt16BE(0) === request.readUInt16BE(0);
 }
 
-/** True when two messages ask the same; compared as bytes because an honest server copies the question. */
+/** True when two messages have the same question; compared as bytes because an honest server copies the question. */
 function isAnswerTo(answer: Buffer, request: Buffer): boolean {
   if ((answer.readUInt16BE(2) & 0x8000) === 0) return false;
-  // FORMERR and the like may come without a question; the id and the connected socket must do then.
+  // FORMERR and the like may come without a question; the id and the connected socket must then suffice.
   if (answer.readUInt16BE(4) === 0) return (answer.readUInt16BE(2) & 0xf) !== 0;
   let end = 12;
   while (end < request.length && request[end] !== 0) end += 1 + (request[end] ?? 0);
@@ -50,15 +49,15 @@ export interface UdpOptions {
   readonly signal: AbortSignal;
   /** First pause before the same packet is sent again; it grows. Unit: ms. */
   readonly resendAfterMs: number;
-  /** What is no answer, though it has the id of one, is waited past. Default: by question. */
+  /** Packets with the right id that fail this test are ignored. Default: compare the question. */
   readonly isAnswer?: (bytes: Buffer) => boolean;
-  /** Told of each copy that leaves. */
+  /** Called for each copy that is sent. */
   readonly onSend?: () => void;
 }
 
 /**
- * Sends a packet until its answer comes, from a port of its own; null: so much came that is no answer that only TCP can
- * tell. Throws `DnsError`.
+ * Resends a packet from a dedicated port until it is answered. Null: too many invalid answers arrived, so TCP must be
+ * used. Throws `DnsError`.
  */
 export function exchangeUdp(server: Endpoint, request: Buffer, options: UdpOptions): Promise<Reply | null> {
   const isAnswer = options.isAnswer ?? ((bytes: Buffer) => isAnswerTo(bytes, request));
@@ -79,7 +78,7 @@ export function exchangeUdp(server: Endpoint, request: Buffer, options: UdpOptio
           copies++;
           options.onSend?.();
           socket.send(request);
-          // Lost packets are the normal case here; the same bytes again, with growing patience.
+          // Lost packets are the normal case here; resend the same bytes with backoff.
           resend = setTimeout(send, waitMs);
           waitMs = nextPause(waitMs);
         };
@@ -95,7 +94,7 @@ export function exchangeUdp(server: Endpoint, request: Buffer, options: UdpOptio
           if (hasSameId(bytes, request) && isAnswer(bytes)) resolve({ bytes, copies });
           else if (++wrong > UDP_WRONG_ANSWERS_MAX) resolve(null);
         });
-        // A connected socket hears "port unreachable" and takes answers from this server alone.
+        // A connected socket receives "port unreachable" and accepts answers only from this server.
         socket.connect(server.port, address, (error?: Error) => {
           if (error === undefined || error === null) send();
           else reject(socketError(error, server, false));
@@ -103,7 +102,7 @@ export function exchangeUdp(server: Endpoint, request: Buffer, options: UdpOptio
       };
       let isOver = false;
       if (isIP(server.host) !== 0) begin(server.host);
-      // Of which family the socket has to be, only the address says.
+      // The socket's family depends on the resolved address.
       else
         lookup(server.host, (error, address) => {
           if (isOver) return;
@@ -118,7 +117,7 @@ export function exchangeUdp(server: Endpoint, request: Buffer, options: UdpOptio
   );
 }
 
-/** Whether this host knows a way to that address at all; nothing is sent. */
+/** Whether this host has a route to that address at all; nothing is sent. */
 export function hasRoute(address: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createSocket(isIPv6(address) ? "udp6" : "udp4");
@@ -132,12 +131,12 @@ export function hasRoute(address: string): Promise<boolean> {
   });
 }
 
-/** True when the server had more to say than fits a packet. */
+/** True when the answer did not fit in a packet. */
 export function isTruncated(answer: Buffer): boolean {
   return (answer.readUInt16BE(2) & 0x0200) !== 0;
 }
 
-/** A UDP socket a request; falls back to TCP when the answer is truncated or the request is too large. */
+/** A UDP socket per request; falls back to TCP when the answer is truncated or the request is too large. */
 class UdpChannel implements Channel {
   readonly server: Endpoint;
   readonly #resendAfterMs: number;

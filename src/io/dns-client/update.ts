@@ -1,5 +1,5 @@
 /**
- * Dynamic update messages (RFC 2136): a list of conditions and a list of changes that the server takes as one.
+ * Dynamic update messages (RFC 2136): a list of conditions and a list of changes that the server applies atomically.
  *
  * The server checks every prerequisite against the zone and then makes all changes or none (section 3.2,
  * 3.4), under its own lock: compare-and-swap, decided where the data is. That is why a stale update cannot do
@@ -56,9 +56,9 @@ function updateMessage(update: DnsUpdate): DnsMessage {
 }
 
 /**
- * Sends an update and returns when the server says that it was carried out. Throws `DnsError`: by its `maybeDone` the
- * caller knows whether the update may have happened; prerequisite failures have the codes `dns_nxrrset`,
- * `dns_yxrrset`, `dns_nxdomain`, `dns_yxdomain`.
+ * Sends an update and returns when the server says that it was carried out. Throws `DnsError`: its `maybeDone` says
+ * whether the update may have happened; prerequisite failures have the codes `dns_nxrrset`, `dns_yxrrset`,
+ * `dns_nxdomain`, `dns_yxdomain`.
  */
 export async function sendUpdate(update: DnsUpdate, context: AskContext): Promise<void> {
   const answer = await ask(updateMessage(update), context);

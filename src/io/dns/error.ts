@@ -1,9 +1,9 @@
 /**
  * What can go wrong when this program speaks DNS, as two classes.
  *
- * `DnsFormatError`: bytes or text that are no valid DNS. `DnsError`: an exchange with a server that failed. The second
- * carries the one fact that decides between "failed" and "unknown" for an update: whether the request may have
- * reached the server. A failure before the first byte left is definite; silence after it is not.
+ * `DnsFormatError`: bytes or text that are not valid DNS. `DnsError`: an exchange with a server that failed. The second
+ * carries the one fact that decides between "failed" and "unknown" for an update: whether the request may have reached
+ * the server. A failure before the first byte was sent is definite; a timeout after it is not.
  */
 import type { RcodeCode } from "./rcode.js";
 
@@ -26,7 +26,7 @@ export type DnsErrorCode =
   | "dns_answer_not_authentic"
   | "dns_not_authoritative";
 
-/** Facts of a `DnsError` besides its sentence. */
+/** Facts of a `DnsError` besides its message. */
 export interface DnsErrorFacts {
   /** "host:port" of the server. */
   readonly server: string;
@@ -46,7 +46,7 @@ export class DnsError extends Error {
   readonly server: string;
   readonly maybeDone: boolean;
   readonly retriable: boolean;
-  /** Copies of the request that were sent: what the server said was said of one of them. */
+  /** Copies of the request that were sent: the server's answer covers only one of them. */
   readonly copies: number;
 
   constructor(code: DnsErrorCode, message: string, facts: DnsErrorFacts) {
@@ -58,7 +58,7 @@ export class DnsError extends Error {
     this.copies = facts.copies ?? 1;
   }
 
-  /** The same failure, of a request that was sent that often. */
+  /** The same failure for a request that was sent `copies` times. */
   about(facts: { readonly maybeDone: boolean; readonly copies: number }): DnsError {
     const { server, retriable, cause } = this;
     return new DnsError(this.code, this.message, { server, retriable, cause, ...facts });

@@ -1,5 +1,5 @@
 /**
- * DNS messages out of the pieces that TCP brings: two bytes of length, then the message (RFC 1035 section 4.2.2).
+ * Reassembles DNS messages from a TCP stream: two bytes of length, then the message (RFC 1035 section 4.2.2).
  *
  * Each message is copied once into its place, so that a peer which sends single bytes costs no more than one that
  * sends them together.
@@ -12,17 +12,17 @@ export class Frames {
   #filled = 0;
   #isLength = true;
 
-  /** Of a longer message `next` gives the first `bytesMax` bytes; what follows them is not understood any more. */
+  /** For a longer message `next` returns the first `bytesMax` bytes; the stream cannot be parsed after that. */
   constructor(bytesMax = 0xffff) {
     this.#bytesMax = bytesMax;
   }
 
-  /** Takes what came; call `next` until it gives null. */
+  /** Adds received bytes; call `next` until it returns null. */
   add(chunk: Buffer): void {
     this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
   }
 
-  /** The next whole message, or null until more has come. */
+  /** The next whole message, or null until more has arrived. */
   next(): Buffer | null {
     for (;;) {
       const taken = this.#rest.copy(this.#part, this.#filled);
@@ -40,7 +40,7 @@ export class Frames {
   }
 }
 
-/** A message as it goes over TCP, in one piece: some servers do not expect the length to come alone (RFC 7766). */
+/** A message framed for TCP, in one piece: some servers do not expect the length to come alone (RFC 7766). */
 export function frameOf(message: Buffer): Buffer {
   const frame = Buffer.allocUnsafe(2 + message.length);
   frame.writeUInt16BE(message.length, 0);

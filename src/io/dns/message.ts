@@ -7,9 +7,9 @@
  * four. It is the oracle of the tests instead.
  *
  * A decoded record holds its data uncompressed, so it can be moved into another message. Whatever bytes come in,
- * decoding returns a message or throws `DnsFormatError`; bytes after the last record are an error too. The data of
- * the types that others here read (addresses, names, TXT, SOA) are right in what was decoded: who sent them wrong is
- * found here, where it is known who that is. The work is linear in the length of the message.
+ * decoding returns a message or throws `DnsFormatError`; bytes after the last record are an error too. The data of the
+ * types that other modules read (addresses, names, TXT, SOA) is validated here, where the sender is known. The work is
+ * linear in the length of the message.
  */
 import { MESSAGE_RECORDS_MAX } from "../limits/dns.js";
 import { DnsFormatError } from "./error.js";
@@ -75,7 +75,7 @@ export const EMPTY_MESSAGE: DnsMessage = {
   additionals: [],
 };
 
-/** So many last labels of a name are pointed to. */
+/** Maximum number of trailing labels that a compression pointer may share. */
 const SHARED_LABELS_MAX = 8;
 
 /** Appends to a message and remembers where a name can be pointed to. */
@@ -84,7 +84,7 @@ class Writer {
   #length = 0;
   readonly #offsets = new Map<string, number>();
 
-  /** Makes room for so many bytes and gives the offset where they begin. */
+  /** Reserves `count` bytes and returns their offset. */
   #take(count: number): number {
     const at = this.#length;
     this.#length += count;
@@ -112,8 +112,8 @@ class Writer {
   }
 
   /**
-   * A name in wire form. Spelling matters: a pointer to it in other case would change what was asked. Bytes that are no
-   * name are written as they are.
+   * A name in wire form. Case matters: a pointer to a different spelling would change the question. Bytes that are not
+   * a valid name are written as they are.
    */
   name(wire: Buffer): void {
     const start = this.#length;
@@ -122,7 +122,7 @@ class Writer {
     for (; end < wire.length && wire[end] !== 0; end += 1 + (wire[end] ?? 0)) labels.push(end);
     if (end !== wire.length - 1) return this.bytes(wire);
     for (const [place, at] of labels.entries()) {
-      // Names of a zone share the whole or its last labels; a hundred ends of one name would only cost time.
+      // Names of a zone share the whole or its last labels; a hundred suffixes of one name would only cost time.
       if (place > 0 && labels.length - place > SHARED_LABELS_MAX) continue;
       const suffix = wire.toString("latin1", at);
       const known = this.#offsets.get(suffix);
@@ -199,7 +199,7 @@ export interface DnsHeader {
   readonly isResponse: boolean;
   readonly opcode: number;
   readonly rd: boolean;
-  /** How many questions and records are said to follow. */
+  /** How many questions and records the header declares. */
   readonly questions: number;
   readonly answers: number;
   readonly authorities: number;
@@ -222,7 +222,7 @@ export function peekHeader(bytes: Buffer): DnsHeader | null {
   };
 }
 
-/** Where the data of a record lie: at `start` to `end` of a message whose names are `known`. */
+/** The location of a record's data: from `start` to `end` in a message whose names are `known`. */
 interface Span {
   readonly bytes: Buffer;
   readonly start: number;
@@ -230,7 +230,7 @@ interface Span {
   readonly known: KnownNames;
 }
 
-/** Uncompressed data of a record. Throws `DnsFormatError` for data that are none of that type. */
+/** Uncompressed data of a record. Throws `DnsFormatError` for data that is invalid for the type. */
 function readRdata(type: number, recordClass: number, { bytes, start, end, known }: Span): Buffer {
   const rest = (from: number): Buffer => Buffer.from(bytes.subarray(from, end));
   const nameAt = (from: number): { wire: Buffer; next: number } => {
@@ -244,7 +244,7 @@ function readRdata(type: number, recordClass: number, { bytes, start, end, known
     case TYPE.A:
     case TYPE.AAAA: {
       const length = type === TYPE.A ? 4 : 16;
-      // In other classes than the Internet's an address has another form (RFC 1035 section 3.4.1).
+      // In classes other than IN an address has a different form (RFC 1035 section 3.4.1).
       if (recordClass === CLASS.IN && end - start !== length)
         throw new DnsFormatError(`an address of ${end - start} bytes in place of ${length}`);
       return rest(start);
@@ -286,7 +286,7 @@ export function decodeMessage(bytes: Buffer): DecodedMessage {
   if (header === null) throw new DnsFormatError(`${bytes.length} bytes are too few for a header`);
   const count = header.questions + header.answers + header.authorities + header.additionals;
   if (count > MESSAGE_RECORDS_MAX)
-    throw new DnsFormatError(`it announces ${count} records, at most ${MESSAGE_RECORDS_MAX} are read`);
+    throw new DnsFormatError(`it declares ${count} records, at most ${MESSAGE_RECORDS_MAX} are read`);
   const flags = bytes.readUInt16BE(2);
   const known: KnownNames = new Map();
   let at = 12;

@@ -3,19 +3,19 @@
  *
  * A name is held as text in one normal form: labels joined by dots, no trailing dot, "." for the root, a dot or
  * backslash inside a label escaped by a backslash, every byte outside printable ASCII as `\DDD`. The form is a
- * bijection with the wire bytes, so a query's spelling (its 0x20 case bits, bytes that are no UTF-8) comes back
+ * bijection with the wire bytes, so a query's spelling (its 0x20 case bits, bytes that are not UTF-8) comes back
  * exactly, and `a\.b` (one label) never equals `a.b` (two). Case is kept in names and ignored in comparisons.
  *
- * A compression pointer must point before the name that it stands in: that alone makes every read terminate. While a
- * message is read, names are remembered by where they start (`KnownNames`): each byte is read as part of a name
- * once, however many pointers lead to it.
+ * A compression pointer must point before the name that contains it: that alone makes every read terminate. While a
+ * message is read, names are remembered by where they start (`KnownNames`): each byte is read as part of a name once,
+ * however many pointers lead to it.
  */
 import { DnsFormatError } from "./error.js";
 
 /** The longest name on the wire, with its length bytes and the root. Unit: bytes. */
 const MAX_NAME_BYTES = 255;
 const MAX_LABEL_BYTES = 63;
-/** Labels and pointers of one name: a name has at most 127 labels, and honest ones few pointers. */
+/** Labels and pointers of one name: a name has at most 127 labels, and legitimate ones have few pointers. */
 const MAX_STEPS = 255;
 const DOT = 0x2e;
 const BACKSLASH = 0x5c;
@@ -32,14 +32,14 @@ function threeDigits(bytes: Buffer, at: number): number | null {
 }
 
 /**
- * A name in text as uncompressed wire form; `lower` gives the canonical form that signatures are made over. Throws
+ * A name in text as uncompressed wire form; `lower` returns the canonical form that signatures are made over. Throws
  * `DnsFormatError` that says what is wrong with the name.
  */
 export function nameToWire(text: string, lower = false): Buffer {
   if (text === "." || text === "") return Buffer.alloc(1);
   const bytes = Buffer.from(text, "utf8");
   const wire = Buffer.allocUnsafe(bytes.length + 2);
-  // Where the length of the label in hand will stand, and where its next byte.
+  // The offsets of the current label's length byte and of its next byte.
   let start = 0;
   let end = 1;
   const endLabel = (): void => {
@@ -98,10 +98,10 @@ export function canonicalName(text: string): string {
   return normalName(text).toLowerCase();
 }
 
-/** A name, or the end of one, as it was read from a message. */
+/** A name, or a suffix of one, as it was read from a message. */
 interface KnownName {
   readonly name: string;
-  /** The offset after it, where it stands. */
+  /** The offset after it in the message. */
   readonly next: number;
   /** Its length on the wire without compression. */
   readonly bytes: number;
@@ -116,7 +116,7 @@ function nameAt(bytes: Buffer, at: number, start: number, steps: number, known?:
   if (before !== undefined) return before;
   const length = bytes[at];
   if (length === undefined) throw new DnsFormatError(`name at byte ${start} runs past the end`);
-  if (steps > MAX_STEPS) throw new DnsFormatError(`name at byte ${start} hops too often`);
+  if (steps > MAX_STEPS) throw new DnsFormatError(`name at byte ${start} has too many labels and pointers`);
   let found: KnownName;
   if (length === 0) {
     found = { name: ".", next: at + 1, bytes: 1 };
@@ -169,7 +169,7 @@ export function copyName(bytes: Buffer, offset: number): Buffer {
   }
 }
 
-/** What a name in normal form is directly below: "b.test" for "a.b.test", "." for "test", null for ".". */
+/** The parent of a name in normal form: "b.test" for "a.b.test", "." for "test", null for ".". */
 export function parentName(name: string): string | null {
   if (name === ".") return null;
   for (let at = 0; at < name.length; at++) {

@@ -1,9 +1,9 @@
 /**
  * Every answer code of DNS as a stable code, a meaning and a remedy.
  *
- * Who reads this was woken by it: so each line says what the server meant and which knob to turn, on which machine.
- * Numbers up to 15 are the RCODE of the header (RFC 1035, RFC 2136 section 2.2), the larger ones come in OPT
- * (RFC 6891) or in the error field of TSIG (RFC 8945 section 5.2). 16 is BADVERS in OPT and BADSIG in TSIG.
+ * The reader has just been paged, so each entry says what the server meant and which knob to turn, on which machine.
+ * Numbers up to 15 are the RCODE of the header (RFC 1035, RFC 2136 section 2.2), the larger ones come in OPT (RFC 6891)
+ * or in the error field of TSIG (RFC 8945 section 5.2). 16 is BADVERS in OPT and BADSIG in TSIG.
  */
 
 /** Stable codes of answers that are not NOERROR. */
@@ -193,7 +193,7 @@ function unknown(number: number): RcodeInfo {
   };
 }
 
-/** Explains a header RCODE (extended by OPT); NOERROR is a caller's mistake and comes out as unknown. */
+/** Explains a header RCODE (extended by OPT); NOERROR is a caller's mistake and is reported as unknown. */
 export function explainRcode(rcode: number): RcodeInfo {
   return HEADER[rcode] ?? unknown(rcode);
 }

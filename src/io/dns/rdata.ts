@@ -149,7 +149,7 @@ export function encodeValue(type: RecordType | "NS", text: string): Buffer {
   }
 }
 
-/** A value as a person reads it; types without a form here as `\# LENGTH HEX` (RFC 3597). */
+/** A value formatted for display; types without a form here as `\# LENGTH HEX` (RFC 3597). */
 export function showValue(type: number, rdata: Buffer): string {
   switch (type) {
     case TYPE.A:

@@ -2,7 +2,7 @@
  * Transaction signatures: TSIG (RFC 8945).
  *
  * A request is signed with a shared key; the answer's signature also covers the signature of the request, so an answer
- * to another request, an old one, or one with a single bit changed is not believed. A server that could not check our
+ * to another request, an old one, or one with a single bit changed is rejected. A server that could not check our
  * signature cannot sign its answer (BADSIG, BADKEY come unsigned); such an answer is reported as what it says, and
  * never counts as success. BADTIME comes signed and carries the server's clock.
  *
@@ -45,24 +45,24 @@ export interface Tsig {
   readonly other: Buffer;
 }
 
-/** What is to be thought of an answer to a signed request. */
+/** The result of verifying an answer to a signed request. */
 export type TsigVerdict =
   | { readonly kind: "authentic"; readonly error: 0 }
   /**
-   * Signed, but the clocks differ too much; `judge` says who found so: the server (it did nothing) or we (it may have
-   * done what was asked). Times in seconds since 1970.
+   * Signed, but the clocks differ too much; `detectedBy` says who noticed: the server (it did nothing) or we (it may
+   * have done what was asked). Times in seconds since 1970.
    */
   | {
       readonly kind: "bad_time";
-      readonly judge: "server" | "us";
+      readonly detectedBy: "server" | "us";
       readonly serverTime: number;
       readonly ourTime: number;
     }
-  /** The server says why it did not believe us; unsigned by nature. */
+  /** The server says why it rejected our signature; such an answer cannot be signed. */
   | { readonly kind: "rejected"; readonly error: number }
   /** No TSIG at all. */
   | { readonly kind: "unsigned" }
-  /** A TSIG that does not hold; `reason` is a sentence part. */
+  /** An invalid TSIG; `reason` is a sentence fragment. */
   | { readonly kind: "forged"; readonly reason: string };
 
 /** Reads the data of a TSIG record. Throws `DnsFormatError`. */
@@ -169,8 +169,8 @@ export function signMessage(
 }
 
 /**
- * Judges the signature of an answer (RFC 8945 section 5.3 and 5.4). `bytes` is the whole answer as it came,
- * `nowSeconds` our wall clock. Never throws for what the bytes contain, unless they are no DNS message at all.
+ * Verifies the signature of an answer (RFC 8945 section 5.3 and 5.4). `bytes` is the whole answer as it came,
+ * `nowSeconds` our wall clock. Never throws for what the bytes contain, unless they are not a DNS message at all.
  */
 export function verifyAnswer(
   bytes: Buffer,
@@ -199,19 +199,19 @@ export function verifyAnswer(
     return forged(`it is signed with the key "${tsig.keyName}", not with "${key.name}"`);
   if (canonicalName(tsig.algorithm) !== key.algorithm)
     return forged(`it is signed by ${tsig.algorithm}, not by ${key.algorithm}`);
-  if (tsig.mac.length !== HASH[key.algorithm].bytes) return forged("the signature is cut short");
+  if (tsig.mac.length !== HASH[key.algorithm].bytes) return forged("the signature is truncated");
   // What was signed is the message as it was before the TSIG record was added, with the id of the request.
   const unsigned = Buffer.from(bytes.subarray(0, message.lastRecordOffset));
   unsigned.writeUInt16BE(unsigned.readUInt16BE(10) - 1, 10);
   unsigned.writeUInt16BE(tsig.originalId, 0);
   if (!timingSafeEqual(macOf(key, unsigned, tsig, requestMac), tsig.mac))
-    return forged("the signature does not fit the answer");
+    return forged("the signature does not match the answer");
   if (tsig.error === TSIG_ERROR.BADTIME) {
     const serverTime = tsig.other.length === 6 ? tsig.other.readUIntBE(0, 6) : tsig.timeSigned;
-    return { kind: "bad_time", judge: "server", serverTime, ourTime: nowSeconds };
+    return { kind: "bad_time", detectedBy: "server", serverTime, ourTime: nowSeconds };
   }
   if (tsig.error !== 0) return { kind: "rejected", error: tsig.error };
   if (Math.abs(nowSeconds - tsig.timeSigned) > tsig.fudgeSeconds)
-    return { kind: "bad_time", judge: "us", serverTime: tsig.timeSigned, ourTime: nowSeconds };
+    return { kind: "bad_time", detectedBy: "us", serverTime: tsig.timeSigned, ourTime: nowSeconds };
   return { kind: "authentic", error: 0 };
 }

@@ -1,10 +1,10 @@
 /**
- * Runs one command of the operator's and always comes back: for exec probes and for the hooks of a plan.
+ * Runs one operator-defined command and always returns: for exec probes and for the hooks of a plan.
  *
- * A command is a program and its arguments, never a shell line. It gets a process group of its own, so that what it
- * forked can be ended with it, and only the environment that the caller hands in: the witness's own holds secrets.
- * The promise ends by `timeoutMs` plus half a second at the latest, whatever the command does: one that ignores
- * SIGTERM is killed, one whose grandchildren keep its output open is not waited for, one that cannot even be killed
+ * A command is a program and its arguments, never a shell line. It gets a process group of its own, so that its
+ * children can be killed with it, and only the environment that the caller passes: the witness's own holds secrets. The
+ * promise resolves within `timeoutMs` plus half a second, whatever the command does: one that ignores SIGTERM is
+ * killed, one whose grandchildren keep its output open is not waited for, one that cannot even be killed
  * (uninterruptible sleep) is left behind. A process that leaves the group on purpose (setsid) outlives it.
  *
  * It never rejects: how a command can end is data, and the caller decides what it means. A command that timed out or
@@ -32,16 +32,16 @@ export interface CommandOptions {
   /** By then it has ended or has been killed with its group. */
   readonly timeoutMs: number;
   /**
-   * So long before the end of the time, and so long after an abort before SIGKILL, SIGTERM is sent. Default
-   * 0: none.
+   * Time between SIGTERM and SIGKILL: SIGTERM is sent this long before the timeout, or at once on abort. Default 0: no
+   * SIGTERM.
    */
   readonly graceMs?: number;
   /** Ends the command early, as the timeout does. */
   readonly signal?: AbortSignal;
-  /** The last so many bytes of standard output and error, mixed as they came, are kept. Default 4096. */
+  /** How many trailing bytes of standard output and error to keep, interleaved as they arrived. Default 4096. */
   readonly outputLimit?: number;
   /**
-   * What the command leaves running in its group after it ended well: `keep` (a hook may start a daemon) or `kill`
+   * What the command leaves running in its group after a normal exit: `keep` (a hook may start a daemon) or `kill`
    * (nothing of a probe outlives it). After a timeout or an abort the group is killed in any case. Default `keep`.
    */
   readonly leftovers?: "keep" | "kill";
@@ -54,23 +54,23 @@ export interface CommandOptions {
 export interface CommandResult {
   readonly exitCode: number | null;
   readonly signal: string | null;
-  /** Its time ran out and it was told to end; with a grace it may have ended by itself then, and has an `exitCode`. */
+  /** It timed out and was signalled. With a grace period it may then have exited by itself, and has an `exitCode`. */
   readonly timedOut: boolean;
   readonly aborted: boolean;
   /** The last `outputLimit` bytes of what it wrote, as text. */
   readonly output: string;
   /** True when more was written than is kept. */
   readonly outputCut: boolean;
-  /** How much it wrote in all, as far as it was waited for. */
+  /** Total bytes written while its output was being read. */
   readonly outputBytes: number;
   readonly durationMs: number;
   /** It never ran: no such program, not executable, out of processes. Code as node names it, such as ENOENT. */
   readonly spawnError: { readonly code: string; readonly message: string } | null;
 }
 
-/** How long after its end a command's output is waited for when something still holds it open. */
+/** How long to wait for output after the command exits, if something still holds the pipe open. */
 const DRAIN_MS = 50;
-/** How long a killed command may take to be gone before it is left behind. */
+/** How long a killed command may take to exit before it is abandoned. */
 const ABANDON_MS = 400;
 
 /** The few variables that programs need and that hold no secret. `extra` is added to them. */
@@ -83,7 +83,7 @@ export function baseEnvironment(extra: Readonly<Record<string, string>> = {}): R
   return { ...env, ...extra };
 }
 
-/** Runs the command to its end, or to the end of its time. Never rejects. */
+/** Runs the command until it exits or times out. Never rejects. */
 export function runCommand(options: CommandOptions): Promise<CommandResult> {
   return new Promise((resolve) => {
     new Run(options, resolve).start();
@@ -142,7 +142,7 @@ class Run {
     child.on("exit", (exitCode, exitSignal) => this.#onExit(exitCode, exitSignal));
     child.on("close", () => this.#finish(null));
     for (const stream of [child.stdout, child.stderr]) if (stream !== null) this.#read(stream);
-    // A command that does not read its input closes the pipe under our hands; that is its right.
+    // A command that does not read its input may close the pipe early; that is allowed.
     child.stdin?.on("error", () => {});
     const { stdinJson, stdinText = "" } = this.#options;
     child.stdin?.end(stdinJson === undefined ? stdinText : `${JSON.stringify(stdinJson)}\n`);
@@ -158,7 +158,7 @@ class Run {
     signal?.addEventListener("abort", this.#onAbort, { once: true });
   }
 
-  /** The command waits while its pipe is full; a witness has other things to do than to read. */
+  /** Throttles reading: the command blocks on its full pipe, and the witness is free for other work. */
   #read(stream: Readable): void {
     let burst = 0;
     stream.on("error", () => {});
@@ -204,7 +204,7 @@ class Run {
     try {
       process.kill(-pid, signal);
     } catch {
-      // Gone already, or now another user's (setuid program): nothing more that we may do.
+      // Gone already, or now another user's (setuid program): there is nothing more we can do.
     }
   }
 
@@ -230,7 +230,7 @@ class Run {
   }
 }
 
-/** More pieces than that are put together: a command may write single letters. */
+/** Beyond this many chunks they are merged, since a command may write one byte at a time. */
 const PIECES_MAX = 64;
 
 /** The end of a stream of bytes: never holds more than `limit` and one piece. */
@@ -267,7 +267,7 @@ class Tail {
 
   text(): string {
     const bytes = this.#bytes();
-    // A cut may fall inside a character; its remains at the front are dropped.
+    // A cut may fall inside a character; its leading continuation bytes are dropped.
     let start = 0;
     if (this.cut) while (start < 3 && ((bytes[start] ?? 0) & 0xc0) === 0x80) start++;
     return bytes.subarray(start).toString("utf8");

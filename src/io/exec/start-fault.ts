@@ -1,8 +1,8 @@
 /**
- * Why a program cannot be started here, known without starting it: for hooks, checks and whatever else is the user's.
+ * Finds out why a program cannot be started here, without starting it: for hooks, checks and other user programs.
  *
- * The kernel says "No such file or directory" of a script that is there when its interpreter is not, so the first line
- * is read too. Looked up as `spawn` would, with the PATH that hooks and checks get.
+ * The kernel says "No such file or directory" for an existing script whose interpreter is missing, so the first line is
+ * read too. Looked up as `spawn` would, with the PATH that hooks and checks get.
  */
 import { constants } from "node:fs";
 import { access, open, stat } from "node:fs/promises";
@@ -18,11 +18,11 @@ export interface StartFault {
   readonly remedy: string;
 }
 
-/** The kernel reads so much of a script for its interpreter (BINPRM_BUF_SIZE). Unit: bytes. */
+/** How much of a script the kernel reads to find its interpreter (BINPRM_BUF_SIZE). Unit: bytes. */
 const FIRST_LINE_BYTES = 256;
-/** An interpreter may be a script itself; the kernel follows so many. */
+/** An interpreter may be a script itself; this is how many levels the kernel follows. */
 const INTERPRETERS_MAX = 4;
-/** Interpreters that take a carriage return behind their options for one more option. Perl and Ruby do not. */
+/** Interpreters that treat a carriage return after their options as another option. Perl and Ruby do not. */
 const REFUSES_CR = /(?:^|\/)(?:(?:ba|da|k|z)?sh|python[\d.]*)$/;
 
 /** Null: nothing is known that would keep the program from starting. Never rejects. */
@@ -56,14 +56,14 @@ function absent(program: string): StartFault {
   }
   return program.includes("/")
     ? { message: `${program} does not exist`, remedy: "install it, or correct its path" }
-    : { message: `${program} is in no directory of PATH`, remedy: "install it, or write its whole path" };
+    : { message: `${program} was not found in PATH`, remedy: "install it, or write its full path" };
 }
 
 async function faultOfFile(file: string, interpretersLeft: number): Promise<"absent" | StartFault | null> {
   try {
     const found = await stat(file);
     if (!found.isFile()) {
-      const what = found.isDirectory() ? "a directory" : "no regular file";
+      const what = found.isDirectory() ? "a directory" : "not a regular file";
       return { message: `${file} is ${what}`, remedy: "name the program itself" };
     }
     await access(file, constants.X_OK);
@@ -76,14 +76,14 @@ async function faultOfFile(file: string, interpretersLeft: number): Promise<"abs
   return faultOfFirstLine(file, interpretersLeft);
 }
 
-/** Of a script: whether its interpreter can be started. */
+/** For a script: whether its interpreter can be started. */
 async function faultOfFirstLine(file: string, interpretersLeft: number): Promise<StartFault | null> {
   const line = /^#![ \t]*([^ \t]+)[ \t]*(.*)$/s.exec(await firstLine(file));
   if (line === null || interpretersLeft === 0) return null;
   const [, interpreter = "", argument = ""] = line;
   const isEnv = basename(interpreter) === "env";
   const wanted = isEnv ? programOfEnv(argument) : null;
-  // The kernel does not look into PATH.
+  // The kernel does not search PATH.
   const fault =
     (await faultOf(interpreter.includes("/") ? interpreter : `./${interpreter}`, interpretersLeft - 1)) ??
     (wanted === null ? null : await faultOf(wanted, interpretersLeft - 1));
@@ -104,7 +104,7 @@ async function faultOfFirstLine(file: string, interpretersLeft: number): Promise
   return { message, remedy: "install it, or correct the first line of the script" };
 }
 
-/** What `env` will start; null: that cannot be told. It gets everything behind its name as one word. */
+/** The program that `env` will start; null: unknown. `env` receives the rest of the line as one argument. */
 function programOfEnv(argument: string): string | null {
   const [, split] = /^(?:-S|--split-string=?)\s*(.*)$/s.exec(argument) ?? [];
   if (split === undefined) return argument === "" || /^-|=/.test(argument) ? null : argument;
@@ -112,7 +112,7 @@ function programOfEnv(argument: string): string | null {
   return program === undefined || !/^[\w./+]/.test(program) ? null : program;
 }
 
-/** Without its line end; empty for a file that may be run and not read. */
+/** Without its line ending; empty for a file that is executable but not readable. */
 async function firstLine(file: string): Promise<string> {
   try {
     const handle = await open(file, constants.O_RDONLY | constants.O_NONBLOCK);

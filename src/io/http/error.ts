@@ -1,16 +1,16 @@
 /**
  * What can go wrong with a product that moves traffic (a balancer, a provider of DNS), in one form.
  *
- * The question that counts is `maybeDone`: a change that was sent and not answered may have happened, or may still.
+ * The key field is `maybeDone`: a change that was sent but not answered may have been applied, or may still be.
  */
 export interface ProviderErrorFacts {
-  /** It may have been carried out. Always false for a question. */
+  /** It may have been carried out. Always false for a read. */
   readonly maybeDone: boolean;
-  /** Time may cure it. */
+  /** A later retry may succeed. */
   readonly retriable: boolean;
-  /** No word at all came from there: it may be as dead as its site. */
+  /** There was no response at all: it may be down along with its site. */
   readonly isSilent?: boolean;
-  /** So long it wants to be left alone. Unit: ms. */
+  /** How long it asks us to wait before retrying. Unit: ms. */
   readonly retryAfterMs?: number;
   /** Why it refused, in its own words. */
   readonly words?: string;

@@ -1,10 +1,10 @@
 /**
- * One HTTP exchange with the API of a product: JSON there and back, one deadline for all of it, an answer of bounded
- * length, a connection of its own.
+ * One HTTP exchange with the API of a product: JSON in both directions, one deadline for all of it, an answer of
+ * bounded length, a connection of its own.
  *
- * No redirects, no proxy, TLS verified. An exchange that is given up resets its connection, so that the kernel does not
- * deliver the request after a cut line has healed; whether it was carried out nobody knows then, and the error says so.
- * Questions change nothing, so a slow one is asked again beside the first (`askHedged`).
+ * No redirects, no proxy, TLS verified. An abandoned exchange resets its connection, so that the kernel does not
+ * deliver the request after a broken link recovers. Its outcome is then unknown, and the error says so. Reads change
+ * nothing, so a slow one is repeated in parallel (`askHedged`).
  */
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from "node:http";
 import { request as httpsRequest } from "node:https";
@@ -20,37 +20,37 @@ import { type Budget, ProviderError } from "./error.js";
 import { dropSocket } from "./socket.js";
 
 export interface HttpRequest {
-  /** Who is asked, for messages: "PowerDNS at http://10.0.0.53:8081". */
+  /** The server's description, for messages: "PowerDNS at http://10.0.0.53:8081". */
   readonly product: string;
   readonly method: "GET" | "POST" | "PATCH" | "PUT";
   readonly url: string;
-  /** Whose certificates are trusted; left out: those of the system's authorities. */
+  /** The CA file to trust; default: the system's authorities. */
   readonly caFile?: string | null | undefined;
   readonly headers: Readonly<Record<string, string>>;
   /** Sent as JSON; left out: no body. */
   readonly body?: unknown;
   /** The answer holds a list under that key, and only its items with these names are needed; they are canonical. */
   readonly pick?: { readonly list: string; readonly names: readonly string[] };
-  /** Only the status counts: of the rest so many bytes are kept, and so long waited for. Unit: ms. */
+  /** Only the status matters: keep at most `bytes` of the body, and wait at most `ms` for it. */
   readonly answerStart?: { readonly bytes: number; readonly ms: number };
 }
 
 export interface HttpAnswer {
   readonly status: number;
-  /** All of it, or its beginning; of a long list what was picked. */
+  /** The body or its beginning; for a long list, only the picked items. */
   readonly text: string;
-  /** So long it wants to be left alone. Unit: ms. */
+  /** How long it asks us to wait before retrying. Unit: ms. */
   readonly retryAfterMs?: number;
 }
 
-/** Providers are asked while something moves, and then for a while not. Unit: ms. */
+/** Providers are called in bursts during a switch, with long gaps in between. Unit: ms. */
 const IDLE_MS = 5000;
 /** Reads long lists: whole zones of tens of thousands of names. */
 const thread = new TaskThread({ memoryMb: LIST_MEMORY_MB, idleMs: IDLE_MS });
-/** So long a question may be without an answer before it is asked once more. Unit: ms. */
-const PATIENCE_MS = 800;
-/** Questions under way at once. */
-const ASKED_MAX = 4;
+/** How long to wait for an answer before repeating a read. Unit: ms. */
+const HEDGE_AFTER_MS = 800;
+/** Maximum number of concurrent copies of a read. */
+const COPIES_MAX = 4;
 
 /** Sends it once. Rejects with `ProviderError`: `api_unreachable`, `api_timeout`, `api_broken`, `api_tls`. */
 export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<HttpAnswer> {
@@ -73,7 +73,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
     };
     const fail = (code: string, what: string, retriable = true): void => {
       if (!end()) return;
-      // In this order: the end of the request would close the connection in the plain way.
+      // Order matters: destroying the request first would close the connection without a reset.
       if (raw !== null) dropSocket(raw);
       sent.destroy();
       const maybeDone = isConnected && method !== "GET";
@@ -151,7 +151,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
     });
     let interim = 0;
     sent.on("information", () => {
-      if (++interim > INTERIM_ANSWERS_MAX) fail("api_broken", "sends interim answers (HTTP 1xx) without end");
+      if (++interim > INTERIM_ANSWERS_MAX) fail("api_broken", "sent too many interim answers (HTTP 1xx)");
     });
     sent.on("error", (error: NodeJS.ErrnoException) => {
       fail(...describeFailure(error, isConnected));
@@ -166,7 +166,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
   });
 }
 
-/** The code of a failed connection, the rest of a sentence about the product, and whether time may cure it. */
+/** The code of a failed connection, the rest of a sentence about the product, and whether it is retriable. */
 function describeFailure(error: NodeJS.ErrnoException, isConnected: boolean): [string, string, boolean] {
   const code = error.code ?? "unknown error";
   if (error instanceof CaFileError) return ["api_tls", `was not asked: this witness ${error.message}`, false];
@@ -237,7 +237,7 @@ async function readStart(
   try {
     for await (const chunk of response as AsyncIterable<Buffer>) if (!received.add(chunk)) break;
   } catch {
-    // The status is there, and nobody needs more.
+    // The status has arrived, and nothing more is needed.
   }
   clearTimeout(timer);
   return received.bytes.toString("utf8");
@@ -264,13 +264,13 @@ async function filterList(
   }
   if (text !== null && text.length > WORDS_BYTES_MAX)
     throw error("api_rejected", "has too many records at the names that are moved", false);
-  // Nothing, which is no JSON.
+  // An empty string, which is not valid JSON.
   return text ?? "";
 }
 
 /**
- * Asks a question that changes nothing, and asks it again beside the first when no answer comes: a lost packet costs
- * less than a retransmission. The first answer counts. Rejects when all that were asked have failed.
+ * Sends a read, and repeats it in parallel if no answer comes, so that a lost packet costs less than a retransmission
+ * timeout. The first answer wins. Rejects when all copies have failed.
  */
 export function askHedged<T>(ask: (budget: Budget) => Promise<T>, budget: Budget): Promise<T> {
   return new Promise((resolve, reject) => {
@@ -286,8 +286,8 @@ export function askHedged<T>(ask: (budget: Budget) => Promise<T>, budget: Budget
     };
     const start = (): void => {
       const timeoutMs = Math.max(1, endAt - performance.now());
-      // The first is asked in any case: its end is the end of all.
-      if (asked === ASKED_MAX || (asked > 0 && timeoutMs === 1)) return;
+      // The first copy is always sent, so that its timeout settles the whole call.
+      if (asked === COPIES_MAX || (asked > 0 && timeoutMs === 1)) return;
       asked++;
       open++;
       ask({ timeoutMs, signal }).then(
@@ -298,7 +298,7 @@ export function askHedged<T>(ask: (budget: Budget) => Promise<T>, budget: Budget
         },
       );
     };
-    const timer = setInterval(start, PATIENCE_MS);
+    const timer = setInterval(start, HEDGE_AFTER_MS);
     start();
   });
 }

@@ -1,15 +1,13 @@
-/**
- * The end of a connection over which an order went out and no answer came back.
- */
+/** Closes a connection on which a command was sent but not answered. */
 import type { Socket } from "node:net";
 
 /**
- * Closes the connection and throws away what the kernel has not delivered. A plain close would let it go on sending:
- * after a cut line has healed, minutes later, an order from the past would arrive.
+ * Closes the connection and throws away what the kernel has not delivered. A plain close would let it go on sending: a
+ * stale command could arrive minutes later, when a broken link recovers.
  */
 export function dropSocket(socket: Socket): void {
   const isTcp = socket.remoteAddress !== undefined;
-  // A reset of a connection that is not made yet would wait for it to be made.
+  // A reset of a connection that is not established yet would wait until it is.
   if (isTcp && !socket.connecting) socket.resetAndDestroy();
   else socket.destroy();
 }

@@ -1,9 +1,9 @@
 /**
  * One announcement by HTTP: POST JSON, once.
  *
- * The status of the answer counts, not its body, of which the first kilobyte is kept for people. A webhook that accepts
- * and stays silent ends at its timeout, as unknown: it may have been delivered. Chat services put a secret into the
- * path of the URL, so messages show scheme and host only.
+ * The status of the answer counts, not its body, of which the first kilobyte is kept for display. A webhook that
+ * accepts but never answers times out with an unknown outcome: it may have been delivered. Chat services put a secret
+ * into the path of the URL, so messages show scheme and host only.
  */
 import type { StepOutcome } from "../../core/model/state.js";
 import { WEBHOOK_ANSWER_BYTES_MAX, WEBHOOK_ANSWER_MS_MAX } from "../limits/webhooks.js";
@@ -15,7 +15,7 @@ import { exchangeHttp } from "./exchange.js";
 export interface WebhookRequest {
   /** `http:` or `https:`. */
   readonly url: string;
-  /** Whose certificates are trusted; left out: those of the system's authorities. */
+  /** The CA file to trust; default: the system's authorities. */
   readonly caFile?: string | null | undefined;
   /** The value of the header Authorization; left out: none. */
   readonly authorization?: string;
@@ -28,7 +28,7 @@ export interface WebhookRequest {
   readonly signal: AbortSignal;
 }
 
-/** The codes of failed exchanges, as announcements have them. */
+/** Maps the codes of failed exchanges to those of announcements. */
 const CODES: Readonly<Record<string, string>> = {
   api_unreachable: "webhook_unreachable",
   api_timeout: "webhook_timeout",
@@ -63,19 +63,19 @@ export async function postWebhook(webhook: WebhookRequest): Promise<StepOutcome>
       { product, method: "POST", url, caFile, headers, body, answerStart },
       { timeoutMs, signal },
     );
-    return judge(product, answer.status, oneLine(answer.text, WEBHOOK_ANSWER_BYTES_MAX));
+    return outcomeOfStatus(product, answer.status, oneLine(answer.text, WEBHOOK_ANSWER_BYTES_MAX));
   } catch (error) {
     if (!(error instanceof ProviderError)) throw error;
     return { ...outcomeOf(error), code: CODES[error.code] ?? error.code };
   }
 }
 
-function judge(product: string, status: number, words: string): StepOutcome {
+function outcomeOfStatus(product: string, status: number, detail: string): StepOutcome {
   const message = `${product} answered ${status}`;
   const code = `webhook_${status}`;
-  if (status >= 200 && status < 300) return done(message, words);
+  if (status >= 200 && status < 300) return done(message, detail);
   if (status >= 300 && status < 400)
-    return failed(code, `${message}: redirects are not followed, so write the final URL`, false, words);
-  // 408 and 429 ask for another try; a server's own trouble may pass, too.
-  return failed(code, message, status === 408 || status === 429 || status >= 500, words);
+    return failed(code, `${message}: redirects are not followed, so write the final URL`, false, detail);
+  // 408 and 429 ask for another try; a server error may be transient, too.
+  return failed(code, message, status === 408 || status === 429 || status >= 500, detail);
 }

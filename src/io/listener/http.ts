@@ -1,25 +1,25 @@
-/** An HTTP/1.1 server behind a front: what the metrics port and the dashboard's port share. */
+/** An HTTP/1.1 server behind a listener: what the metrics port and the dashboard's port share. */
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from "node:http";
 import { FIRST_REQUEST_MS, IGNORED_BODY_BYTES } from "../limits/tcp-ports.js";
 import type { AcceptorOptions } from "../tls/acceptor.js";
-import { Front, type FrontOptions } from "./listener.js";
+import { Front, type TcpListenerOptions } from "./listener.js";
 
-export interface HttpFrontOptions extends Pick<FrontOptions, "port" | "connectionsMax" | "log"> {
+export interface HttpListenerOptions extends Pick<TcpListenerOptions, "port" | "connectionsMax" | "log"> {
   /** Undefined: the port has no TLS. */
   readonly tlsFiles: AcceptorOptions["files"] | undefined;
-  /** A connection that neither sends nor reads for so long is closed; absent: never. Unit: ms. */
+  /** A connection that neither sends nor reads for this long is closed; absent: never. Unit: ms. */
   readonly idleMs?: number;
 }
 
-/** A front that passes each request to `answer`, once it listens. */
-export function httpFront(options: HttpFrontOptions, answer: RequestListener): Front {
+/** A listener that passes each request to `answer`, once it listens. */
+export function httpFront(options: HttpListenerOptions, answer: RequestListener): Front {
   const { port, connectionsMax, log, tlsFiles: files, idleMs = 0 } = options;
   const server = createServer((request, response) => {
-    front.identified(remoteOf(request));
+    listener.identified(remoteOf(request));
     answer(request, response);
   });
   server.timeout = idleMs;
-  const front = new Front({
+  const listener = new Front({
     port,
     connectionsMax,
     strangerMs: FIRST_REQUEST_MS,
@@ -30,10 +30,10 @@ export function httpFront(options: HttpFrontOptions, answer: RequestListener): F
     tls: files && { files, protocol: "http/1.1", minVersion: "TLSv1.2" },
     serve: (socket) => void server.emit("connection", socket),
   });
-  return front;
+  return listener;
 }
 
-/** The `address:port` by which the front knows a request's connection. */
+/** The `address:port` by which the listener identifies a request's connection. */
 export function remoteOf({ socket }: IncomingMessage): string {
   return `${socket.remoteAddress}:${socket.remotePort}`;
 }

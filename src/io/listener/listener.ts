@@ -1,11 +1,11 @@
 /**
- * The front of a TCP port: it accepts connections, limits how many strangers there are, and hands each socket on to
- * the server that speaks its protocol (a plain `http` or `http2` server, or grpc-js's connection injector). The
- * rules are in admission.ts. Where the port has TLS, the handshake comes after the admission.
+ * The listener of a TCP port: it accepts connections, limits the unauthenticated ones, and hands each socket on to the
+ * server that speaks its protocol (a plain `http` or `http2` server, or grpc-js's connection injector). The rules are
+ * in admission.ts. Where the port has TLS, the handshake comes after the admission.
  *
- * What identifies a connection is known to the server behind, which says so with `identified`. A socket is not read
- * before it is admitted, so that a waiting one costs no memory here. Invariant: every socket that was accepted
- * is known here until it closes, so that `close` leaves none behind.
+ * The server decides when a connection is authenticated, and then calls `identified`. A socket is not read before it is
+ * admitted, so that a waiting one costs no memory here. Invariant: every socket that was accepted is known here until
+ * it closes, so that `close` leaves none behind.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { type AcceptorOptions, TlsAcceptor } from "../tls/acceptor.js";
@@ -14,25 +14,25 @@ import { Admission, type AdmissionOptions, type Connection, type Reason } from "
 import { type FrontLog, Refusals } from "./refusals.js";
 import { sourceOf } from "./source.js";
 
-export interface FrontOptions extends AdmissionOptions {
-  /** Which port this is, for people: `peer`, `admin`, `metrics` or `dashboard`. */
+export interface TcpListenerOptions extends AdmissionOptions {
+  /** Which port this is, for messages: `peer`, `admin`, `metrics` or `dashboard`. */
   readonly port: string;
   readonly log: FrontLog;
   /** Monotonic clock. Unit: ms. */
   readonly nowMs: () => number;
   /** Absent: the port has no TLS. */
   readonly tls?: AcceptorOptions | undefined;
-  /** Speaks with a connection from now on. */
+  /** Takes over an admitted connection. */
   readonly serve: (socket: Socket, proof: Proof) => void;
 }
 
-/** How often connections that wait or are not identified are looked at. Unit: ms. */
+/** Interval between sweeps of waiting and unauthenticated connections. Unit: ms. */
 const SWEEP_MS = 50;
-/** A sweep that comes so much too late tells of this process's own standstill. Unit: ms. */
-const OWN_GAP_MS = 150;
+/** A sweep that is this late means that this process was paused. Unit: ms. */
+const PAUSED_MS = 150;
 
 export class Front {
-  private readonly options: FrontOptions;
+  private readonly options: TcpListenerOptions;
   private readonly admission: Admission;
   readonly refusals: Refusals;
   private readonly acceptor: TlsAcceptor | null;
@@ -42,7 +42,7 @@ export class Front {
   private timer: NodeJS.Timeout | null = null;
   private sweptMs = 0;
 
-  constructor(options: FrontOptions) {
+  constructor(options: TcpListenerOptions) {
     this.options = options;
     this.admission = new Admission(options);
     this.refusals = new Refusals(options.port, options.log, options.nowMs);
@@ -52,14 +52,14 @@ export class Front {
         : new TlsAcceptor(options.tls, (socket, proof) => this.serve(socket, proof));
   }
 
-  /** Listens on one more address; resolves with its port. Rejects with what the operating system says. */
+  /** Listens on one more address; resolves with its port. Rejects with the operating system's error. */
   listen({ host, port }: { readonly host: string; readonly port: number }): Promise<number> {
     return new Promise((resolve, reject) => {
       const server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => this.accept(socket));
       server.once("error", reject);
       server.listen({ host, port, exclusive: true }, () => {
         server.off("error", reject);
-        // Running out of file descriptors is no reason to die: the next connection may be taken again.
+        // Running out of file descriptors is no reason to die: the next connection may succeed.
         server.on("error", () => {});
         this.servers.push(server);
         const address = server.address();
@@ -74,7 +74,7 @@ export class Front {
     if (connection !== undefined) this.admission.identified(connection, this.options.nowMs());
   }
 
-  /** What the connection from that `address:port` has shown; null: there is none. */
+  /** What the connection from that `address:port` has presented; null: there is none. */
   proofOf(remote: string): Proof | null {
     return this.connections.get(remote)?.proof ?? null;
   }
@@ -84,12 +84,12 @@ export class Front {
     this.connections.get(remote)?.close("unread");
   }
 
-  /** Reserves places for these addresses. */
+  /** Reserves slots for these addresses. */
   reserve(addresses: readonly string[]): void {
     this.admission.reserve(new Set(addresses.map(sourceOf)));
   }
 
-  /** Stops listening; connections go on. */
+  /** Stops listening; existing connections stay open. */
   stop(): Promise<void> {
     const servers = this.servers.splice(0);
     return Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve)))).then(
@@ -136,15 +136,15 @@ export class Front {
     connection.socket = socket;
     connection.proof = proof;
     this.options.serve(socket, proof);
-    // node:http2 fetches what has been read already in its next tick; a socket that flows before that loses it.
+    // node:http2 picks up buffered data in its next tick; a socket that flows before that loses it.
     process.nextTick(() => socket.resume());
   }
 
   private sweep(): void {
     const nowMs = this.options.nowMs();
-    const isLate = nowMs - this.sweptMs > SWEEP_MS + OWN_GAP_MS;
+    const isLate = nowMs - this.sweptMs > SWEEP_MS + PAUSED_MS;
     this.sweptMs = nowMs;
-    // What came while this process stood still is read before anybody is called silent.
+    // Data that arrived while this process was paused is read before any connection counts as silent.
     if (isLate) return;
     this.admission.sweep(nowMs);
     if (this.admission.isBusy || this.timer === null) return;

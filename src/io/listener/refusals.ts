@@ -1,28 +1,28 @@
 /**
- * What the front tells of connections that it closed: each source at most once a minute, and few sources, because
- * whoever floods a port would otherwise fill the disk with our own log.
+ * Logs the connections that the listener closed: each source at most once a minute, and few sources, because whoever
+ * floods a port would otherwise fill the disk with our own log.
  */
 import type { Reason } from "./admission.js";
 import { sourceOf } from "./source.js";
 
-/** What the front needs of a log. */
+/** The logger that the listener needs. */
 export interface FrontLog {
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;
 }
 
 const QUIET_MS = 60_000;
-/** Sources that are named in a minute; the others are only counted. */
+/** Maximum number of sources logged per minute; the others are only counted. */
 const NAMED_MAX = 16;
 
-const WORDS: Readonly<Record<Reason, string>> = {
+const EXPLANATIONS: Readonly<Record<Reason, string>> = {
   silent: "it sent no valid request in time",
   flood: "it sent too much before its first valid request",
-  crowded: "a newer connection needed its place",
-  unread: "it does not read the answers to what it asked",
+  crowded: "a newer connection needed its slot",
+  unread: "it does not read the responses to its requests",
   full: "there are too many connections, most of them from that address",
 };
-/** Who belongs at each port. */
+/** The expected clients of each port. */
 const CLIENTS: Readonly<Record<string, string>> = {
   peer: "only witnesses and agents of this cluster need this port",
   admin: "only operators and their programs need this port",
@@ -41,29 +41,29 @@ export function countRefused(port: string, connections: number): void {
 export class SourceLog {
   private readonly log: FrontLog;
   private readonly nowMs: () => number;
-  private readonly tellRest: (count: number) => void;
+  private readonly onSuppressed: (count: number) => void;
   private readonly named = new Set<string>();
-  private untold = 0;
+  private suppressed = 0;
   private sinceMs = Number.NEGATIVE_INFINITY;
 
-  /** `tellRest` hears how many lines of the last minute were left out. */
-  constructor(log: FrontLog, nowMs: () => number, tellRest: (count: number) => void) {
+  /** `onSuppressed` receives the number of lines suppressed in the last minute. */
+  constructor(log: FrontLog, nowMs: () => number, onSuppressed: (count: number) => void) {
     this.log = log;
     this.nowMs = nowMs;
-    this.tellRest = tellRest;
+    this.onSuppressed = onSuppressed;
   }
 
   /** `address`: the IP address that the line is about. */
-  tell(address: string, level: keyof FrontLog, fields: object, message: string): void {
+  write(address: string, level: keyof FrontLog, fields: object, message: string): void {
     const nowMs = this.nowMs();
     if (nowMs - this.sinceMs >= QUIET_MS) {
-      if (this.untold > 0) this.tellRest(this.untold);
+      if (this.suppressed > 0) this.onSuppressed(this.suppressed);
       this.named.clear();
-      this.untold = 0;
+      this.suppressed = 0;
       this.sinceMs = nowMs;
     }
     const source = sourceOf(address);
-    if (this.named.has(source) || this.named.size >= NAMED_MAX) this.untold += 1;
+    if (this.named.has(source) || this.named.size >= NAMED_MAX) this.suppressed += 1;
     else {
       this.named.add(source);
       this.log[level](fields, message);
@@ -85,19 +85,24 @@ export class Refusals {
     );
   }
 
-  /** The front's own rules closed a connection from that IP address. */
+  /** The listener's own rules closed a connection from that IP address. */
   add(remote: string, reason: Reason): void {
-    const who = CLIENTS[this.port] ?? "few need this port";
-    this.tell(remote, "stranger", reason, `${WORDS[reason]}; ${who}: block all others in your firewall`);
+    const who = CLIENTS[this.port] ?? "few clients need this port";
+    this.tell(
+      remote,
+      "stranger",
+      reason,
+      `${EXPLANATIONS[reason]}; ${who}: block all others in your firewall`,
+    );
   }
 
   /** Counts and logs a connection that was closed for any reason. */
   tell(remote: string, code: string, reason: string, why: string): void {
     const { port } = this;
     countRefused(port, 1);
-    // An idle connection of an honest client ends like this too.
+    // An idle connection of a legitimate client ends like this too.
     const level = reason === "silent" ? "info" : "warn";
-    this.log.tell(
+    this.log.write(
       remote,
       level,
       { code, port, remote, reason },

@@ -1,5 +1,6 @@
 /**
- * The source of a connection, by which connections are counted: all addresses that one machine can easily have are one.
+ * The source of a connection, by which connections are counted: all addresses that one machine can easily obtain count
+ * as one.
  */
 import { isIPv6 } from "node:net";
 import { ipv6Hex } from "../../core/base/ipv6.js";

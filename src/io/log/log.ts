@@ -1,9 +1,9 @@
 /**
- * The log of a process: one JSON object a line, or readable lines on a terminal.
+ * The log of a process: one JSON object per line, or readable lines on a terminal.
  *
- * A witness logs to standard output; what a command has to say to a person goes to standard error. Each line
- * carries the witness, whatever `context` adds (term), and the bindings of the part that speaks (group,
- * epoch, step). Redaction is redact.ts.
+ * A witness logs to standard output; a command's messages for the user go to standard error. Each line carries the
+ * witness, whatever `context` adds (term), and the bindings of the component that logs (group, epoch, step). Redaction
+ * is redact.ts.
  *
  * A witness must not stop because its log does (sink.ts).
  */
@@ -23,14 +23,14 @@ export type Log = Logger;
 export type { LogFormat, LogLevel } from "./levels.js";
 
 export interface LogOptions {
-  /** Stands in each line; null for a command that is no witness. */
+  /** Included in each line; null for a command that is not a witness. */
   readonly witness: string | null;
   readonly level: LogLevel;
   /** `auto`: pretty when the output is a terminal, else JSON. */
   readonly format: LogFormat;
   /** File descriptor 1 or 2, or a stream (which gets whole lines). */
   readonly output: 1 | 2 | DestinationStream;
-  /** Fields that change with time, such as the term; asked for each line. */
+  /** Fields that change with time, such as the term; called for each line. */
   readonly context?: () => Readonly<Record<string, unknown>>;
 }
 
@@ -51,13 +51,13 @@ export function createLog(options: LogOptions): Log {
         level: (label) => ({ level: label }),
         log: loggable,
       },
-      // Errors are made plain by sanitize; pino's own serializer would take the result for an error again.
+      // Errors are made plain by sanitize; pino's own serializer would treat the result as an error again.
       serializers: { err: (error: unknown) => error },
       hooks: { streamWrite: (line) => (isPretty ? withVisibleMarks : String)(scrubLine(line, secrets)) },
     },
     isPretty ? prettyStream(output) : jsonStream(output),
   );
-  // Pino formats the bindings of the first logger only; children take this method over from it.
+  // Pino formats the bindings of the first logger only; children inherit this method from it.
   const { child } = log;
   log.child = function (this: Log, bindings, options) {
     return child.call(this, loggable(bindings) as typeof bindings, options);
@@ -65,10 +65,10 @@ export function createLog(options: LogOptions): Log {
   return log;
 }
 
-/** The fields as they may stand in a line, whose own `level` and `time` nobody else's may replace. */
+/** Sanitizes the fields, and renames any that would overwrite the line's own `level` and `time`. */
 function loggable(fields: object): Record<string, unknown> {
   const plain = sanitize(fields);
-  // One that cannot be read is told in a word.
+  // An unreadable object is sanitized to a placeholder string.
   if (typeof plain !== "object" || plain === null) return { fields: plain };
   const { level, time, ...rest } = plain as Record<string, unknown>;
   return {
@@ -78,7 +78,7 @@ function loggable(fields: object): Record<string, unknown> {
   };
 }
 
-/** JSON escapes ESC, but not the other marks that a terminal obeys: in a line of JSON they become the text `\u009b`. */
+/** JSON escapes ESC, but not the other terminal control characters: in a line of JSON they become the text `\u009b`. */
 function withVisibleMarks(line: string): string {
   return line.replace(/[^\n -~]+/g, (marks) => JSON.stringify(printableLine(marks)).slice(1, -1));
 }
@@ -89,7 +89,7 @@ function jsonStream(output: LogOptions["output"]): DestinationStream {
 
 function prettyStream(output: LogOptions["output"]): DestinationStream {
   const isTerminal = typeof output === "number" && isatty(output);
-  // Loaded for people only: a witness in the background writes JSON, and keeps what it loads for years.
+  // Loaded only for interactive use: a witness in the background writes JSON, and keeps what it loads for years.
   const pretty = load("pino-pretty") as typeof import("pino-pretty");
   return pretty({
     sync: true,
@@ -103,7 +103,7 @@ function prettyStream(output: LogOptions["output"]): DestinationStream {
   });
 }
 
-/** The fields by which every line of one step is found again. */
+/** The fields that identify all log lines of one step. */
 export function stepBindings(key: {
   readonly group: string;
   readonly epoch: Epoch | number;

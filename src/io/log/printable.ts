@@ -1,11 +1,11 @@
-/** Text of strangers (errors of a service, output of a hook), made safe for a person's terminal. */
+/** Makes untrusted text (errors of a service, output of a hook) safe to print on a terminal. */
 
-/** Control characters, line separators, and marks that turn the direction of writing. */
+/** Control characters, line separators, and bidirectional formatting characters. */
 const UNPRINTABLE = /[\p{Cc}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/gu;
 
 /**
  * One line without control characters: an escape sequence could rewrite the screen, and a second line could look like
- * one of ours. A line break becomes a space, with the blanks around it.
+ * one of ours. A line break becomes a space, together with the whitespace around it.
  */
 export function printableLine(text: string): string {
   return text
@@ -13,11 +13,11 @@ export function printableLine(text: string): string {
     .replace(UNPRINTABLE, (mark) => `\\u${mark.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-/** Foreign text as one harmless line: no control characters, at most `max` characters, whatever its length. */
+/** Untrusted text as one harmless line: no control characters, at most `max` characters, whatever its length. */
 export function oneLine(text: string, max = 200): string {
   const start = text.slice(0, 10 * max);
   const line = start.replace(/[\p{Cc}\p{Cf}\s]+/gu, " ").trim();
   if (line.length <= max && start.length === text.length) return line;
-  // Half a character (a lone surrogate) would come back from the log as another one.
+  // Half a character (a lone surrogate) would come back from the log as a different character.
   return `${line.slice(0, max - 1).replace(/[\ud800-\udbff]$/, "")}…`;
 }

@@ -1,10 +1,10 @@
 /**
- * No secret in a log, by three nets of different mesh.
+ * Keeps secrets out of the log, with three filters.
  *
- * (1) Fields whose name smells of a secret, and all bytes, are replaced, however deep they lie. (2)
- * Credentials inside text that have a known shape (a URL's password, an Authorization header) are replaced in
- * the finished line. (3) Every secret that this process ever fetched is known (`protectSecret`), and its text
- * is replaced wherever it stands, as it is, in base64 or in hex.
+ * (1) Fields whose name suggests a secret, and all binary values, are replaced at any depth. (2) Credentials inside
+ * text that have a known shape (a URL's password, an Authorization header) are replaced in the finished line. (3) Every
+ * secret that this process ever fetched is known (`protectSecret`), and its text is replaced wherever it appears:
+ * verbatim, in base64 or in hex.
  */
 import { isSecretName } from "../secrets/detect.js";
 
@@ -12,7 +12,7 @@ const REDACTED = "[redacted]";
 const DEPTH_MAX = 8;
 const ITEMS_MAX = 200;
 
-/** Names that hold the place of a secret, or tell of one, and not the secret itself. */
+/** Fields that give a secret's location or status, not the secret itself. */
 const HARMLESS = /^(secretFile|secretEnv|idempotencyKey)$|_(missing|unreadable|malformed)$/;
 
 /** A copy of `value` that may be logged. Total: handles errors, cycles, getters that throw and depth. */
@@ -61,8 +61,8 @@ function copyFields(value: object, depth: number, above: Set<object>): Record<st
 const secrets = new Set<string>();
 
 /**
- * From now on this secret is replaced wherever a log line holds it. Shorter ones than 6 bytes would hit
- * ordinary text.
+ * From now on this secret is replaced in every log line. Secrets shorter than 6 bytes are skipped, since they would
+ * match ordinary text.
  */
 export function protectSecret(secret: string | Uint8Array): void {
   const bytes = typeof secret === "string" ? Buffer.from(secret) : Buffer.from(secret);
@@ -71,7 +71,7 @@ export function protectSecret(secret: string | Uint8Array): void {
   for (const text of [base64, bytes.toString("base64url"), bytes.toString("hex"), bytes.toString("utf8")]) {
     if (text.includes("\uFFFD")) continue;
     secrets.add(text);
-    // As it stands inside a line of JSON.
+    // As it appears inside a line of JSON.
     secrets.add(JSON.stringify(text).slice(1, -1));
   }
 }

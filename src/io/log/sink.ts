@@ -1,12 +1,11 @@
 /**
  * Where log lines go: a file descriptor that never makes the process wait for its reader.
  *
- * The stock destinations do not fit a process that others depend on. A synchronous one stops the event loop
- * for as long as the reader of a pipe stalls, and a witness that stops is a witness lost; sonic-boom's
- * asynchronous one never ends its flush at exit on a full disk. Here pipes and
- * sockets are made non-blocking, so a write happens at once or not at all; what the reader does not take
- * waits in a bounded buffer, then is dropped and counted. Files and terminals are written synchronously. No
- * error gets out: a log on a full disk is silent, and the process lives.
+ * The stock destinations do not fit a process that others depend on. A synchronous one stops the event loop for as long
+ * as the reader of a pipe stalls, and a witness that stops is a witness lost; sonic-boom's asynchronous one never ends
+ * its flush at exit on a full disk. Here pipes and sockets are made non-blocking, so a write happens at once or not at
+ * all; what the reader does not take waits in a bounded buffer, then is dropped and counted. Files and terminals are
+ * written synchronously. No error escapes: a log on a full disk is silent, and the process lives.
  */
 import { constants, fstatSync, openSync, writeSync } from "node:fs";
 import { Socket } from "node:net";
@@ -15,7 +14,7 @@ import { Socket } from "node:net";
 const BUFFER_BYTES_MAX = 4 * 1024 * 1024;
 const RETRY_MS = 20;
 /** How long the process's exit waits for a slow reader. Unit: ms. */
-const EXIT_PATIENCE_MS = 500;
+const EXIT_WAIT_MS = 500;
 
 /** A sink of whole lines. */
 export class LineSink {
@@ -31,7 +30,7 @@ export class LineSink {
     process.on("exit", () => this.#drainAtExit());
   }
 
-  /** Takes a line with its line end. Never throws; waits for no reader of a pipe. */
+  /** Takes a line with its line ending. Never throws; waits for no reader of a pipe. */
   write(line: string): void {
     const bytes = Buffer.from(line);
     if (this.#waitingBytes + bytes.length > BUFFER_BYTES_MAX) {
@@ -47,7 +46,7 @@ export class LineSink {
     this.#waitingBytes += bytes.length;
   }
 
-  /** Writes what it can; sees to it that the rest is tried again. */
+  /** Writes what it can; schedules a retry for the rest. */
   #drain(): void {
     this.#retry = null;
     if (this.#writeAll()) return;
@@ -68,39 +67,39 @@ export class LineSink {
       this.#waitingBytes -= written;
       if (written < next.length) this.#waiting[0] = next.subarray(written);
       else this.#waiting.shift();
-      if (this.#waiting.length === 0 && this.#dropped > 0) this.#tellDropped();
+      if (this.#waiting.length === 0 && this.#dropped > 0) this.#reportDropped();
     }
     return true;
   }
 
-  #tellDropped(): void {
+  #reportDropped(): void {
     const msg = "log lines were lost: the program that reads them was too slow, or the disk was full";
     const line = { level: "warn", time: new Date().toISOString(), lost: this.#dropped, msg };
     try {
       writeSync(this.#fd, `${JSON.stringify(line)}\n`);
       this.#dropped = 0;
     } catch {
-      // Still no room: the count stands.
+      // Still no room: the count is kept.
     }
   }
 
   #drainAtExit(): void {
-    const untilMs = performance.now() + EXIT_PATIENCE_MS;
+    const untilMs = performance.now() + EXIT_WAIT_MS;
     const nap = new Int32Array(new SharedArrayBuffer(4));
     while (!this.#writeAll() && performance.now() < untilMs) Atomics.wait(nap, 0, 0, RETRY_MS);
   }
 }
 
-/** Never collected: a stream that goes closes its descriptor. */
+/** Kept alive, because a garbage-collected stream closes its descriptor. */
 const held: Socket[] = [];
 
-/** A descriptor of the same pipe or socket that does not block; the descriptor itself where that cannot be had. */
+/** A descriptor of the same pipe or socket that does not block; the descriptor itself if that is not possible. */
 function nonBlocking(fd: number): number {
   try {
     const stat = fstatSync(fd);
     if (stat.isFIFO()) return openSync(`/proc/self/fd/${fd}`, constants.O_WRONLY | constants.O_NONBLOCK);
-    // A socket (journald, a parent that is node) cannot be opened again. Taking it into a stream sets the
-    // flag, which is all that is wanted of the stream.
+    // A socket (journald, a parent that is node) cannot be opened again. Wrapping it in a stream sets the
+    // non-blocking flag, which is all that the stream is for.
     if (stat.isSocket())
       held.push(new Socket({ fd, readable: false, writable: true }).on("error", () => {}).unref());
   } catch {

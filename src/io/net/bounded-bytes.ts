@@ -1,6 +1,6 @@
 /**
- * Bytes as they arrive, up to a limit. They are copied together at once: of a sender that writes single bytes we would
- * else keep an object of a hundred bytes for each.
+ * Collects incoming bytes up to a limit. They are copied into one buffer at once; otherwise a sender that writes single
+ * bytes would cost us an object of a hundred bytes for each.
  */
 export class BoundedBytes {
   readonly #max: number;
@@ -12,7 +12,7 @@ export class BoundedBytes {
     this.#max = max;
   }
 
-  /** False when the limit is passed: what lies beyond is dropped. */
+  /** False when the limit is exceeded; the excess is dropped. */
   add(chunk: Buffer): boolean {
     const length = Math.min(this.#max, this.#length + chunk.length);
     if (length > this.#room.length) {

@@ -1,18 +1,15 @@
 /**
- * Names to addresses, without harm to the rest of the process when name servers are out of reach.
+ * Resolves names without harming the rest of the process when name servers are unreachable.
  *
  * Node looks names up with `getaddrinfo`, on the same few threads that LevelDB writes on. Without an answer it holds a
- * thread for ten seconds and more, and it cannot be cancelled. So each name is asked for once at a time. While the
- * resolver fails or is silent, the addresses that are known serve on.
+ * thread for ten seconds and more, and it cannot be cancelled. So each name has at most one lookup in flight. While the
+ * resolver fails or does not answer, the cached addresses stay in use.
  */
 import { type LookupAddress, lookup as lookupByNode } from "node:dns";
 import type { LookupFunction } from "node:net";
 
-/**
- * How long a caller waits for news of a name whose addresses are known; the shortest budget of a probe bears it. Unit:
- * ms.
- */
-const PATIENCE_MS = 5;
+/** How long a caller waits for a refresh of a cached name; short enough for the smallest probe budget. Unit: ms. */
+const REFRESH_WAIT_MS = 5;
 
 /** Finds all addresses of a name, as `dns.lookup` does with `all`. */
 export type Resolve = (
@@ -21,19 +18,19 @@ export type Resolve = (
 ) => void;
 
 export interface CachedLookupOptions {
-  /** How many names may be asked for at once, each of which may hold a thread. */
+  /** Maximum number of concurrent lookups, each of which may hold a thread. */
   readonly parallelMax: number;
   /** How long an answer is used without asking again. Unit: ms. */
   readonly freshMs: number;
-  /** Whether known addresses also serve on when the resolver says that the name does not exist. */
+  /** Whether cached addresses stay in use even when the resolver says that the name does not exist. */
   readonly keepsMissing: boolean;
 }
 
 /** Names of probed targets. One that does not exist any more is the target's fault, not the resolver's. */
 export const TARGET_NAMES: CachedLookupOptions = { parallelMax: 2, freshMs: 5000, keepsMissing: false };
 /**
- * Names of witnesses: a wrong zone must not part them, and while one name waits for a dead name server the others are
- * needed most.
+ * Names of witnesses: a wrong zone must not partition them, and while one name waits for a dead name server the others
+ * are needed most.
  */
 export const PEER_NAMES: CachedLookupOptions = {
   parallelMax: Number.POSITIVE_INFINITY,
@@ -94,7 +91,7 @@ export class CachedLookup {
       return;
     }
     const wake: Wake = (error) => done(error, entry.addresses);
-    entry.waiting.push(entry.addresses.length === 0 ? wake : impatient(wake));
+    entry.waiting.push(entry.addresses.length === 0 ? wake : withRefreshTimeout(wake));
     if (entry.waiting.length === 1) this.#queue.push(name);
     this.#next();
   }
@@ -115,20 +112,20 @@ export class CachedLookup {
     const entry = this.#entries.get(name);
     if (entry === undefined) return;
     const waiting = entry.waiting.splice(0);
-    const servesOn =
+    const keepsCached =
       entry.addresses.length > 0 && (this.#options.keepsMissing || error?.code !== "ENOTFOUND");
     if (error === null) {
       entry.addresses = addresses;
       entry.knownAtMs = performance.now();
-    } else if (!servesOn) {
+    } else if (!keepsCached) {
       this.#entries.delete(name);
     }
-    for (const wake of waiting) wake(error === null || servesOn ? null : error);
+    for (const wake of waiting) wake(error === null || keepsCached ? null : error);
   }
 }
 
-/** `wake`, called without an error after `PATIENCE_MS` unless it was called before. */
-function impatient(wake: Wake): Wake {
+/** `wake`, called without an error after `REFRESH_WAIT_MS` unless it was called before. */
+function withRefreshTimeout(wake: Wake): Wake {
   let isAwake = false;
   const once: Wake = (error) => {
     if (isAwake) return;
@@ -136,6 +133,6 @@ function impatient(wake: Wake): Wake {
     clearTimeout(timer);
     wake(error);
   };
-  const timer = setTimeout(() => once(null), PATIENCE_MS);
+  const timer = setTimeout(() => once(null), REFRESH_WAIT_MS);
   return once;
 }

@@ -1,5 +1,5 @@
 /**
- * A point in monotonic time until which something must be finished.
+ * A point in monotonic time by which something must be finished.
  *
  * Connecting, sending, waiting and trying the next server all draw on the same deadline, so a caller's `timeoutMs`
  * means what it says.

@@ -1,16 +1,16 @@
 /**
- * Connects to a name that may have several addresses, as RFC 8305 ("Happy Eyeballs") has it: whichever answers first.
+ * Connects to a name that may have several addresses, following RFC 8305 ("Happy Eyeballs"): the first to answer wins.
  *
- * node does so, too, but gives up each address but the last after 250 ms, so that a host behind a long line, or one
- * lost packet, counts as silent. Here an address that has not answered yet goes on while the next one is tried, and has
- * all of the caller's time.
+ * Node does this too, but abandons every address except the last after 250 ms, so a host behind a high-latency link, or
+ * one lost packet, looks unreachable. Here an unanswered attempt continues while the next address is tried, and has all
+ * of the caller's time.
  */
 import { ADDRCONFIG, type LookupAddress, lookup as lookupByNode } from "node:dns";
 import { connect, isIP, type LookupFunction, type Socket } from "node:net";
 import { ADDRESSES_MAX } from "../limits/dns.js";
 import type { HostPort } from "./host-port.js";
 
-/** So long the first address is alone, then the second joins it, and so on (RFC 8305, section 5). Unit: ms. */
+/** Delay before each further address is tried (RFC 8305, section 5). Unit: ms. */
 const HEAD_START_MS = 250;
 
 export interface DialOptions {
@@ -18,13 +18,16 @@ export interface DialOptions {
   readonly to: HostPort | { readonly path: string };
   /** Default: node's own. */
   readonly lookup?: LookupFunction;
-  /** How long the caller waits. It ends the dial by itself; here it says how soon the last address must be tried. */
+  /**
+   * How long the caller waits. The caller cancels the dial itself; this only determines how soon the last address must
+   * be tried.
+   */
   readonly timeoutMs: number;
 }
 
 /**
- * Calls `done` once, never before it returns: with a socket that is connected, to which the caller listens from then
- * on, or with the error when every address has refused. Gives the function that ends the dial without a word.
+ * Calls `done` once, never before it returns: with a socket that is connected, which the caller then owns, or with the
+ * error when every address has refused. Returns the function that cancels the dial without calling `done`.
  */
 export function dial(
   { to, lookup, timeoutMs }: DialOptions,
@@ -56,7 +59,7 @@ export function dial(
     const socket = start();
     open.add(socket);
     socket.on("connect", () => end(socket));
-    // It stays: what was given up may still speak.
+    // This handler stays, because an abandoned socket may still emit errors.
     socket.on("error", (error) => {
       if (isOver) return;
       open.delete(socket);
@@ -87,7 +90,9 @@ export function dial(
   return stop;
 }
 
-/** In the resolver's order, but IPv6 and IPv4 in turn: when one of them leads nowhere, the other is the next. */
+/**
+ * In the resolver's order, but IPv6 and IPv4 alternating, so that if one family is unreachable the other is tried next.
+ */
 function alternate(addresses: readonly LookupAddress[]): string[] {
   const [first] = addresses;
   const one = addresses.filter(({ family }) => family === first?.family);
@@ -97,7 +102,7 @@ function alternate(addresses: readonly LookupAddress[]): string[] {
   return all.flatMap((found) => found?.address ?? []).slice(0, ADDRESSES_MAX);
 }
 
-/** The only one as it is; else all of them, with the code of the first. */
+/** A single error as it is; otherwise all of them, with the code of the first. */
 function joinErrors(errors: readonly Error[]): Error {
   const [first] = errors;
   if (first !== undefined && errors.length === 1) return first;

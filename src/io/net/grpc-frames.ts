@@ -1,11 +1,11 @@
 /**
  * gRPC's framing of messages on a stream: one byte that says whether it is compressed, four for the length, the rest.
- * We compress nothing and take nothing that is: our messages are small, and what unpacks can unpack to anything.
+ * We neither send nor accept compressed messages: ours are small, and compressed data can expand to any size.
  */
 
 const PREFIX = 5;
 
-/** The message as it travels. */
+/** The message in wire format. */
 export function frameMessage(message: Uint8Array): Buffer {
   const framed = Buffer.allocUnsafe(PREFIX + message.length);
   framed[0] = 0;
@@ -14,17 +14,17 @@ export function frameMessage(message: Uint8Array): Buffer {
   return framed;
 }
 
-/** Why a stream cannot be read on. */
+/** Why a stream cannot be read any further. */
 export type FrameFlaw = "compressed" | "too_large";
 
 /**
- * Puts messages together out of the pieces in which they arrive. Invariant: what is kept of a message that is not whole
- * has the size of that message, at most `limit`, however small the pieces are that bring it.
+ * Reassembles messages from the chunks in which they arrive. Invariant: the memory kept for an incomplete message is
+ * that message's size, at most `limit`, however small the chunks are.
  */
 export class MessageReader {
   /** The first thing that was wrong; nothing is read after it. */
   flaw: FrameFlaw | null = null;
-  /** The largest message that is taken; may be changed between two. Unit: bytes. */
+  /** The largest message accepted; may be changed between messages. Unit: bytes. */
   limit: number;
   /** The message that has begun to arrive, or the prefix of one, and how much of it is here. */
   private begun: Buffer | null = null;
@@ -34,7 +34,7 @@ export class MessageReader {
     this.limit = limit;
   }
 
-  /** Takes what arrived; calls `take` for each message that is whole now. Those may be views of the piece. */
+  /** Consumes a chunk and calls `take` for each completed message, which may be a view of the chunk. */
   read(piece: Buffer, take: (message: Buffer) => void): void {
     let at = 0;
     while (this.flaw === null && at < piece.length) {
@@ -52,7 +52,7 @@ export class MessageReader {
     }
   }
 
-  /** Adds to the message that has begun to arrive; gives the place up to which the piece is read. */
+  /** Appends to the incomplete message; returns the offset up to which the chunk was consumed. */
   private keep(piece: Buffer, from: number, take: (message: Buffer) => void): number {
     this.begun ??= Buffer.allocUnsafeSlow(PREFIX);
     const at = from + piece.copy(this.begun, this.begunBytes, from);
@@ -74,7 +74,7 @@ export class MessageReader {
     return at;
   }
 
-  /** The length in a prefix; null when there is a flaw in it. */
+  /** The length in a prefix; null when the prefix is invalid. */
   private lengthAt(bytes: Buffer, at: number): number | null {
     const length = bytes.readUInt32BE(at + 1);
     if (bytes[at] !== 0) this.flaw = "compressed";

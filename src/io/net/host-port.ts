@@ -6,7 +6,7 @@
 import { isIPv4, isIPv6 } from "node:net";
 import { domainToASCII } from "node:url";
 
-/** An IPv6 address stands here without brackets. */
+/** An IPv6 address is stored without brackets. */
 export interface HostPort {
   readonly host: string;
   readonly port: number;
@@ -42,13 +42,13 @@ export function splitHostPort(
 
 /**
  * Reads `host:port` as people write it into a configuration or a command. The host must be an address or a possible
- * name, and comes out in its normal spelling, so that equal addresses are equal texts.
+ * name, and comes out in its normal spelling, so that equal addresses are equal strings.
  */
 export function readHostPort(text: string, defaultPort?: number): HostPort | string {
   const found = splitHostPort(text, defaultPort === undefined ? {} : { defaultPort });
   if (typeof found === "string") return found;
   const host = normalHostName(found.host);
-  // 10.1.0.256 is a valid host name by its letters, and never meant as one.
+  // 10.1.0.256 is syntactically a valid host name, but never meant as one.
   const isHost = /^[\d.]+$/.test(host) ? isIPv4(host) : isIPv6(host) ? !host.includes("%") : isHostName(host);
   return isHost ? { host, port: found.port } : "has no host name or address before the port";
 }
@@ -69,7 +69,7 @@ export function isHostName(text: string): boolean {
   );
 }
 
-/** Where a URL leads. */
+/** The host and port of a URL. */
 export function hostPortOf(url: URL): HostPort {
   const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));
   return { host: url.hostname.replace(/^\[|\]$/g, ""), port };

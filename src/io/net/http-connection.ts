@@ -12,9 +12,9 @@ import { trustOf } from "./trust.js";
 export interface HttpConnectionOptions extends Pick<DialOptions, "lookup" | "timeoutMs"> {
   /** `http:` or `https:`. */
   readonly url: URL;
-  /** Whose certificates are trusted; null: those of the system's authorities. */
+  /** The CA file to trust; null: the system's authorities. */
   readonly caFile: string | null;
-  /** Stands in the certificate. Default: the URL's host. */
+  /** The name expected in the certificate. Default: the URL's host. */
   readonly serverName?: string;
   /** False: any certificate will do. Default true. */
   readonly verify?: boolean;
@@ -25,7 +25,7 @@ export interface HttpConnectionOptions extends Pick<DialOptions, "lookup" | "tim
 }
 
 export interface HttpConnection {
-  /** For `http.request` and `https.request`, without an `agent`: else node does not use them. */
+  /** For `http.request` and `https.request`, without an `agent`: otherwise node ignores them. */
   readonly options: Pick<RequestOptions, "createConnection" | "defaultPort">;
   /** The same without a request; for https the handshake has only begun. */
   open(): Promise<Socket>;
@@ -39,7 +39,7 @@ export function httpConnection(options: HttpConnectionOptions): HttpConnection {
   const isTls = url.protocol === "https:";
   let isOver = false;
   let stop = (): void => {};
-  /** What it throws the request tells as its error. */
+  /** The request reports anything thrown here as its error. */
   const open = async (): Promise<Socket> => {
     const secureContext = isTls ? await trustOf(caFile) : null;
     const socket = await new Promise<Socket>((resolve, reject) => {
@@ -49,7 +49,7 @@ export function httpConnection(options: HttpConnectionOptions): HttpConnection {
     onTcp?.(socket);
     if (secureContext === null) return socket;
     const host = options.serverName ?? to.host;
-    // An address is no name to ask for (RFC 6066), but stands in certificates.
+    // An IP address is not valid for SNI (RFC 6066), but may appear in certificates.
     const servername = isIP(host) === 0 ? host : "";
     const offered = options.alpn === undefined ? {} : { ALPNProtocols: options.alpn };
     return connectTls({ socket, host, servername, secureContext, rejectUnauthorized: verify, ...offered });

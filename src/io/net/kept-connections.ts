@@ -1,11 +1,11 @@
 /**
  * Connections that a probe has left open. When a service dies, its host closes them at once, long before the next
- * probe. That is no evidence, since servers close idle connections too: it is only a reason to probe now.
+ * probe. That proves nothing, since servers close idle connections too: it is only a reason to probe now.
  */
 import type { Socket } from "node:net";
 import { KEPT_CONNECTIONS_MAX } from "../limits/probes.js";
 
-/** For how long a connection is kept, and who hears if the target ends it before. Unit: ms. */
+/** How long a connection is kept, and the callback for when the target closes it earlier. Unit: ms. */
 export interface KeepOpen {
   readonly forMs: number;
   readonly onClosed: () => void;
@@ -19,7 +19,7 @@ export class KeptConnections {
     return this.#closers.size < KEPT_CONNECTIONS_MAX;
   }
 
-  /** Takes over the socket, in place of an earlier one of that target. */
+  /** Takes over the socket, replacing any earlier one for that target. */
   keep(target: string, socket: Socket, { forMs, onClosed }: KeepOpen): void {
     this.close(target);
     const close = (): void => {
@@ -34,7 +34,7 @@ export class KeptConnections {
     };
     const timer = setTimeout(close, forMs).unref();
     this.#closers.set(target, close);
-    // Nobody has asked anything, so data can only announce the end, such as HTTP 408.
+    // No request is open, so any data can only announce the close, such as HTTP 408.
     for (const event of ["data", "end", "error", "close"]) socket.on(event, onEvent);
     socket.resume().unref();
   }

@@ -1,8 +1,8 @@
 /**
- * Whose certificates our TLS connections trust: the authorities of the system, where a company adds its own, and those
- * that node brings along; or, where the configuration names a file, the ones in it alone.
+ * The authorities that our TLS connections trust: the system's, to which a company adds its own, plus those bundled
+ * with node; or only those in the CA file, if the configuration names one.
  *
- * node by itself knows only its own, and the system's when the process was started for that.
+ * By default node uses only its bundled authorities, and the system's only if the process was started with an option.
  */
 import { X509Certificate } from "node:crypto";
 import { constants } from "node:fs";
@@ -10,7 +10,7 @@ import { open, readFile } from "node:fs/promises";
 import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
 import { CA_FILE_BYTES_MAX } from "../limits/files.js";
 
-/** Where systems keep them, all in one file; the first that is there counts. */
+/** The systems' CA bundles; the first that exists is used. */
 const SYSTEM_FILES = [
   // Debian, Ubuntu, Alpine, Arch
   "/etc/ssl/certs/ca-certificates.crt",
@@ -19,20 +19,20 @@ const SYSTEM_FILES = [
   // SUSE
   "/etc/ssl/ca-bundle.pem",
 ];
-/** The files are read again so often, so that a new authority counts without a restart. Unit: ms. */
+/** Interval for rereading the files, so that a new authority takes effect without a restart. Unit: ms. */
 const FRESH_MS = 60_000;
 
 interface Trust {
-  /** What the files said. */
+  /** The contents of the files. */
   readonly text: string;
-  /** Making one parses every certificate, some ten milliseconds. */
+  /** Making one parses every certificate, which takes some tens of milliseconds. */
   readonly context: SecureContext;
 }
 
 /** By CA file, "" for the system's. Bounded by the number of files that were ever configured. */
 const known = new Map<string, { readonly readAt: number; readonly trust: Promise<Trust> }>();
 
-/** The file of the configuration cannot be used; the message says why. */
+/** The configured CA file cannot be used; the message says why. */
 export class CaFileError extends Error {}
 
 /** For `tls.connect`. Rejects with `CaFileError`. */
@@ -51,7 +51,7 @@ async function readOwn(caFile: string, last: Promise<Trust> | undefined): Promis
   try {
     const text = await readCaFile(caFile);
     return await renew(text, last, () => {
-      // Node.js takes any text without a word, and then every server looks like an impostor.
+      // Node.js silently accepts any text, and then every server looks like an impostor.
       if (!holdsCertificate(text)) throw new Error(`${caFile} holds no certificate in PEM form`);
       return createSecureContext({ ca: text });
     });
@@ -84,7 +84,7 @@ async function readCaFile(path: string): Promise<string> {
 }
 
 async function readSystem(last: Promise<Trust> | undefined): Promise<Trust> {
-  // What node and OpenSSL's programs are told by their environment.
+  // The environment variables that node and OpenSSL programs use.
   const { NODE_EXTRA_CA_CERTS: extra = "", SSL_CERT_FILE: own = "" } = process.env;
   const read = (path: string): Promise<string> => readFile(path, "utf8").catch(() => "");
   const files = await Promise.all(
@@ -102,7 +102,7 @@ async function readSystem(last: Promise<Trust> | undefined): Promise<Trust> {
   });
 }
 
-/** As node writes its own, so that each is parsed once. */
+/** In the format of node's bundled certificates, so that duplicates are parsed once. */
 function certificatesIn(text: string): string[] {
   return text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 }
@@ -116,7 +116,7 @@ async function renew(
   return before?.text === text ? before : { text, context: make() };
 }
 
-/** OpenSSL's words for certificates that do not hold (verify errors), and node's for handshakes that fail. */
+/** OpenSSL's codes for invalid certificates (verify errors), and node's for handshakes that fail. */
 export function isTlsCode(code: string): boolean {
   return /^ERR_SSL_|^ERR_TLS_CERT_|CERT|SELF_SIGNED|UNABLE_TO_|CRL|INVALID_CA|INVALID_PURPOSE|HOSTNAME_MISMATCH/.test(
     code,

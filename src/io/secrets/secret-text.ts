@@ -1,6 +1,6 @@
 /**
- * The secret in what a tool has printed or a person has pasted. Only whole outputs are known: a secret is never picked
- * out of other text. No message repeats any of it.
+ * Extracts a secret from a tool's output or from pasted text. Only complete outputs are recognised: a secret is never
+ * picked out of other text. No message repeats any of it.
  */
 
 /** A TSIG key in base64, with what the text says about it. */
@@ -43,7 +43,7 @@ export function printedKey(written: string): PrintedKey | null {
 const QUOTED = /^(["'])([^"']*)\1$/;
 
 const MISTAKES: readonly (readonly [RegExp, string])[] = [
-  [/\0/, "is UTF-16, or no text; save it as UTF-8"],
+  [/\0/, "is UTF-16, or not text; save it as UTF-8"],
   [
     /^(<[\w -]+>|\$\{\w+\}|\$[A-Z_]+|\{\{.*\}\})$/,
     "holds a template variable that was not filled in; write the secret itself",
@@ -56,13 +56,15 @@ const MISTAKES: readonly (readonly [RegExp, string])[] = [
   [/^[“”„‘’]/, "has the typographic quotes of a word processor; write the secret without them"],
 ];
 
-/** What is wrong with the text of a secret and what helps, to follow the name of its place; null: nothing known. */
+/**
+ * What is wrong with the text of a secret and the remedy, as a phrase that follows its location; null: nothing known.
+ */
 export function secretMistake(text: string): string | null {
   const unquoted = text.trim().replace(QUOTED, "$2");
   return MISTAKES.find(([pattern]) => pattern.test(unquoted))?.[1] ?? null;
 }
 
-/** The same for a token. Unlike a key in base64 it may contain quotes, so they cannot be taken off. */
+/** The same for a token. Unlike a key in base64 it may contain quotes, so they cannot be stripped. */
 export function tokenMistake(text: string): string | null {
   return (
     secretMistake(text) ??

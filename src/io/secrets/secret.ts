@@ -2,7 +2,7 @@
  * Secrets, fetched from where the configuration says they are: a file or the environment of the witness.
  *
  * A secret passes through here as bytes on the way to the one use that needs it. No error, log line or state ever holds
- * one: messages name the place, never the content, and the cause of a failed read is reduced to its code.
+ * one: messages name the location, never the content, and the cause of a failed read is reduced to its code.
  *
  * What was fetched is handed to the log's redaction first, so that even a careless line could not show it.
  */
@@ -18,7 +18,7 @@ import { type PrintedKey, printedKey, secretMistake, tokenMistake } from "./secr
 
 export type SecretErrorCode = "secret_unreadable" | "secret_missing" | "secret_malformed";
 
-/** A secret cannot be had. `retriable` is false: somebody has to change something. */
+/** A secret is unavailable. `retriable` is false: somebody has to change something. */
 export class SecretError extends Error {
   override readonly name = "SecretError";
   readonly code: SecretErrorCode;
@@ -33,17 +33,17 @@ export class SecretError extends Error {
 /** A secret and what was noticed while fetching it. */
 export interface ResolvedSecret {
   readonly bytes: Buffer;
-  /** A sentence on a file that others may read, or null. */
+  /** A warning about a file that others can read, or null. */
   readonly warning: string | null;
-  /** A sentence on a token that looks like a mistake and is used as it is, or null. */
+  /** A warning about a token that looks like a mistake and is used as it is, or null. */
   readonly doubt: string | null;
-  /** It is a file that no other user than root can read. */
+  /** It is a file that only root can read. */
   readonly isForRootOnly: boolean;
   /** What a file says of its TSIG key, where a tool wrote it. */
   readonly key?: Omit<PrintedKey, "secret">;
 }
 
-/** RFC 8945 section 6: shorter keys than 128 bits are no keys. Unit: bytes. */
+/** RFC 8945 section 6: keys must have at least 128 bits. Unit: bytes. */
 const SECRET_BYTES_MIN = 16;
 
 /** Fetches a secret, by default a base64 one; rejects with `SecretError`. */
@@ -58,8 +58,9 @@ export function requireAllowed(ref: object): void {
 /**
  * The bytes of a secret. Rejects with `SecretError`.
  *
- * A token may be any word, even one that looks like a mistake, such as `NAME=token`. A "check" refuses such a token.
- * Whoever needs it for work asks for a "start", and gets it unchanged, with a `doubt`: the server may well accept it.
+ * A token may be any word, even one that looks like a mistake, such as `NAME=token`. A "check" refuses such a token. A
+ * caller that needs it at run time passes "start", and gets it unchanged, with a `doubt`: the server may well accept
+ * it.
  */
 export async function resolveSecret(
   ref: SecretRef,
@@ -126,7 +127,7 @@ async function readSecretFile(
   }
 }
 
-/** One line of printable text; what does not fit into a header would end in an error that repeats it. */
+/** One line of printable text; anything invalid in a header would cause an error that repeats it. */
 function decodeText(text: string, where: string): Buffer {
   const secret = text.trim();
   if (!/^[\x21-\x7e]{8,}$/.test(secret)) {
@@ -145,7 +146,7 @@ function refuseMistake(text: string, where: string): void {
   if (mistake !== null) throw new SecretError("secret_malformed", `${where} ${mistake}`);
 }
 
-/** The address of a chat's webhook, whose path or query is all that it takes to write there. */
+/** The address of a chat webhook, whose path or query is all that is needed to post to it. */
 function decodeUrl(text: string, where: string): Buffer {
   const secret = text.trim();
   if (!/^https?:\/\/\S+$/i.test(secret) || !URL.canParse(secret))
@@ -159,7 +160,7 @@ function decodeUrl(text: string, where: string): Buffer {
   return Buffer.from(secret);
 }
 
-/** One line; unlike a token it may be short, and hold blanks. */
+/** One line; unlike a token it may be short, and contain spaces. */
 function decodePassword(text: string, where: string): Buffer {
   const secret = text.replace(/\r?\n$/, "");
   if (!/^\P{Cc}+$/u.test(secret))
@@ -172,8 +173,8 @@ function decodePassword(text: string, where: string): Buffer {
 }
 
 /**
- * Strict base64, alone or as a tool prints the key: Buffer.from skips what it does not know, and a mangled key
- * would only show as BADSIG at the server.
+ * Strict base64, alone or as a tool prints the key: Buffer.from skips invalid characters, and a mangled key would only
+ * show as BADSIG at the server.
  */
 function decodeBase64(text: string, where: string): Buffer {
   const compact = printedKey(text)?.secret ?? "";

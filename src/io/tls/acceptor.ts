@@ -1,5 +1,6 @@
 /**
- * The listening side of TLS: tells TLS from plain TCP by the first byte, shakes hands, and verifies the certificate.
+ * The listening side of TLS: tells TLS from plain TCP by the first byte, performs the handshake, and verifies the
+ * certificate.
  *
  * No certificate is refused during the handshake, because neither side would learn why. The caller decides.
  */
@@ -28,13 +29,13 @@ export class TlsAcceptor {
   readonly #onReady: (socket: Socket, proof: Proof) => void;
   readonly #servers = new WeakMap<ServerCredentials, Server>();
 
-  /** `onReady` gets the socket to speak on, unless the handshake fails. */
+  /** `onReady` gets the socket to use, unless the handshake fails. */
   constructor(options: AcceptorOptions, onReady: (socket: Socket, proof: Proof) => void) {
     this.#options = options;
     this.#onReady = onReady;
   }
 
-  /** Takes a socket of which nothing was read yet. The caller closes one that takes too long. */
+  /** Takes a socket from which nothing has been read yet. The caller closes one that takes too long. */
   accept(socket: Socket): void {
     socket.once("data", (first: Buffer) => {
       socket.pause().unshift(first);
@@ -55,7 +56,7 @@ export class TlsAcceptor {
       ALPNProtocols: [protocol],
       requestCert: true,
       rejectUnauthorized: false,
-      // A resumed session shows no certificate anew, and a renegotiated one could show another.
+      // A resumed session does not present its certificate again, and a renegotiated one could present a different one.
       secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
     };
     const server = createServer(options, (socket) => {

@@ -1,7 +1,8 @@
 /**
- * What one witness or agent knows about TLS, and whether a verified certificate counts at this moment.
+ * What one witness or agent knows about TLS, and whether a verified certificate is currently acceptable.
  *
- * Expired certificates of machines count unless the configuration says otherwise (docs/decisions.md, "Certificates").
+ * Expired certificates of machines are accepted unless the configuration says otherwise (docs/decisions.md,
+ * "Certificates").
  */
 import type { Access, TlsConfig } from "../../core/model/access.js";
 import type { TlsFiles } from "./files.js";
@@ -9,7 +10,7 @@ import { DAY_MS, formatDate, type Identity, isMachine } from "./verify.js";
 
 export interface TlsEndpoint extends Pick<TlsConfig, "mode" | "expired"> {
   readonly files: TlsFiles;
-  /** As it is replicated here. */
+  /** The access state as replicated to this machine. */
   readonly access: () => Access;
 }
 
@@ -19,7 +20,7 @@ export interface TlsRefusal {
   readonly what: string;
 }
 
-/** What the other side of an incoming connection has shown. */
+/** What the other side of an incoming connection has presented. */
 export type Proof =
   | { readonly kind: "plain" }
   /** TLS without a certificate. */
@@ -27,7 +28,7 @@ export type Proof =
   | { readonly kind: "invalid"; readonly what: string }
   | { readonly kind: "verified"; readonly identity: Identity };
 
-/** Null: it counts. Ask again while a connection is open, because the answer changes. */
+/** Null: it is accepted. Call again while a connection is open, because the answer changes. */
 export function refusalOfIdentity({ access, expired }: TlsEndpoint, identity: Identity): TlsRefusal | null {
   const { name, kind, issuedWallMs, expiresWallMs } = identity;
   if (access().revocations.some((one) => one.name === name && issuedWallMs <= one.untilWallMs))
@@ -54,7 +55,7 @@ export function refusalOfMachine(endpoint: TlsEndpoint, proof: Proof, name: stri
         ? { reason: "tls_required", what: "the connection has no TLS" }
         : null;
     case "anonymous":
-      return { reason: "wrong_certificate", what: "no certificate was shown" };
+      return { reason: "wrong_certificate", what: "no certificate was presented" };
     case "invalid":
       return { reason: "wrong_certificate", what: proof.what };
     case "verified":

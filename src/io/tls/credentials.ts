@@ -1,6 +1,4 @@
-/**
- * A key, its certificate and the trusted authorities: read from files, and accepted only if they fit together.
- */
+/** A key, its certificate and the trusted authorities: read from files, and accepted only if they match. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,7 +6,7 @@ import { createSecureContext, type SecureContext } from "node:tls";
 import { TLS_FILE_BYTES_MAX } from "../limits/files.js";
 import { type Identity, type Trust, verifyCertificate } from "./verify.js";
 
-/** Where witnesses and agents have their files unless they are told otherwise. */
+/** The default directory for the files of witnesses and agents. */
 export const TLS_DIRECTORY = "/etc/pointsman/tls";
 
 /** The three parts: their texts in PEM, or their paths. */
@@ -55,7 +53,7 @@ export async function ownPaths(directory: string, kind: "witness" | "agent"): Pr
   );
 }
 
-/** The text of a small file, without what editors put around it. Rejects with `TlsFileError`. */
+/** The text of a small file, without surrounding whitespace or a byte order mark. Rejects with `TlsFileError`. */
 export async function readTlsFile(path: string): Promise<string> {
   try {
     const found = await stat(path);
@@ -148,7 +146,7 @@ export function parseCredentials(texts: Parts, paths: Parts, name: string | null
   return { authorities, domain: identity.domain, identity, pem, context };
 }
 
-/** A person's one file with key, certificate and authority. Rejects with `TlsFileError`. */
+/** A user's single file with key, certificate and authority. Rejects with `TlsFileError`. */
 export async function readIdentityFile(path: string): Promise<Credentials> {
   const text = await readTlsFile(path);
   return parseCredentials({ key: text, cert: text, ca: text }, { key: path, cert: path, ca: path }, null);

@@ -31,14 +31,14 @@ export class TlsDialer {
 
   /**
    * Whether a working connection should be replaced. New credentials are tried at once, so that bad ones show now and
-   * not when a line breaks months later.
+   * not when a link breaks months later.
    */
   isOutdated(used: Credentials | null): boolean {
     const { credentials } = this;
     return credentials !== null && credentials !== used;
   }
 
-  /** Why nothing may be said to a side that has shown this, as `reason: words`; null: it may. */
+  /** Why a side that presented this proof must be refused, as `reason: detail`; null: it is accepted. */
   refusalOf(proof: Proof): string | null {
     if (proof.kind === "plain")
       return this.#isRequired()

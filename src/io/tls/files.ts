@@ -1,9 +1,9 @@
 /**
- * The credentials of a running witness or agent, which follow its files without a restart.
+ * The credentials of a running witness or agent, reloaded from its files without a restart.
  *
- * The files are polled, because `fs.watch` misses replaced links and network disks. Files that do not fit together, as
- * in the middle of a copy, change nothing. New credentials that a witness refuses give way to the previous ones, and
- * are tried again later.
+ * The files are polled, because `fs.watch` misses replaced links and network disks. Files that do not match, as in the
+ * middle of a copy, change nothing. New credentials that a witness refuses give way to the previous ones, and are tried
+ * again later.
  */
 import {
   type Credentials,
@@ -23,7 +23,7 @@ export interface TlsFilesOptions {
   readonly directory: string;
   readonly kind: "witness" | "agent";
   readonly id: string;
-  /** True: a certificate that has never been there is no problem. */
+  /** True: it is not an error if the certificate has never existed. */
   readonly isOptional: boolean;
   readonly log: { info(fields: object, message: string): void; error(fields: object, message: string): void };
 }
@@ -76,7 +76,7 @@ export class TlsFiles {
     this.#problem = problem;
   }
 
-  /** Reads them again and again, until the returned function is called. */
+  /** Reads them periodically until the returned function is called. */
   poll(): () => void {
     // The next read follows the last, so a disk that hangs holds one thread and not all.
     const timer = setTimeout(() => void this.read().then(() => timer.refresh()), POLL_MS).unref();

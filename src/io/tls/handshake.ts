@@ -19,7 +19,7 @@ export function shakeHands(tcp: Socket, trust: ClientTrust, done: (result: Hands
     socket: tcp,
     secureContext: trust.context,
     ALPNProtocols: ["h2"],
-    // Both are done by `verifySocket`, which goes by the identity and lets the caller judge the dates.
+    // Both are done by `verifySocket`, which goes by the identity and lets the caller validate the dates.
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,
   });

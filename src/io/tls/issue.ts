@@ -1,6 +1,6 @@
 /**
- * Makes keys and certificates. Only commands load this: a witness holds no key of the authority, so whoever takes one
- * over cannot make identities.
+ * Creates keys and certificates. Only commands load this: a witness does not hold the authority's key, so an attacker
+ * who compromises one cannot create identities.
  */
 import "reflect-metadata";
 import { createPrivateKey, KeyObject, webcrypto } from "node:crypto";
@@ -20,7 +20,7 @@ export interface Authority extends KeyPair {
 }
 
 export interface Validity {
-  /** Unit: ms since 1970. Not earlier than now, because revocations go by this time. */
+  /** Unit: ms since 1970. Not earlier than now, because revocations are compared with this time. */
   readonly fromWallMs: number;
   readonly days: number;
 }

@@ -1,7 +1,8 @@
 /**
- * Who calls at the admin, metrics and dashboard ports, and whether their role allows what they ask.
+ * Authenticates callers at the admin, metrics and dashboard ports, and checks that their role allows the request.
  *
- * Refusals go to this witness's own log and a counter, never into the replicated log, which strangers could fill.
+ * Refusals go to this witness's own log and a counter, never into the replicated log, which unauthenticated clients
+ * could fill.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
 import { type CallerRole, isAllowed, type TlsReport } from "../../core/model/access.js";
@@ -12,7 +13,7 @@ import { Tally } from "../metrics-text.js";
 import { type Proof, refusalOfIdentity, type TlsEndpoint } from "./certificate-policy.js";
 import { DAY_MS, formatDate, isMachine } from "./verify.js";
 
-/** What a request comes with. */
+/** The credentials and origin of a request. */
 export interface Presented {
   readonly port: "admin" | "metrics" | "dashboard";
   /** The caller's IP address. */
@@ -38,7 +39,7 @@ const HOW = {
 
 const WHO = { admin: "a client", metrics: "a scraper", dashboard: "a browser" };
 
-/** What the cluster keeps of a token. A slow hash would add nothing to 256 random bits. */
+/** What the cluster stores for a token. A slow hash would add nothing to 256 random bits. */
 export function hashToken(token: string): string {
   return createHash("sha256").update(token).digest("hex");
 }
@@ -60,7 +61,7 @@ export class Logins {
       (count) =>
         log.warn(
           { code: "no_identity", requests: count },
-          `${count} more requests were refused for their login since the last such message`,
+          `${count} more requests failed the login check since the last such message`,
         ),
     );
   }
@@ -78,7 +79,7 @@ export class Logins {
           );
     const { port, address } = presented;
     this.refused.add({ port, code: refusal.code });
-    this.#log.tell(
+    this.#log.write(
       address,
       "warn",
       { code: refusal.code, port, remote: address },
@@ -123,7 +124,7 @@ export class Logins {
     if (endpoint.mode === "require")
       return proof.kind === "plain"
         ? refuse("tls_required", `this port wants TLS: ${HOW[port]}`)
-        : refuse("no_identity", `neither a certificate nor a token was shown: ${HOW[port]}`);
+        : refuse("no_identity", `neither a certificate nor a token was presented: ${HOW[port]}`);
     this.#remember(presented);
     return unprovenCaller(presented);
   }

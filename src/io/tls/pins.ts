@@ -1,5 +1,5 @@
 /**
- * The witnesses that have told an agent, over TLS, that they are never reached without it.
+ * The witnesses that have told an agent, over TLS, that they must never be reached without it.
  *
  * A forged reply could make a site serve beside the real primary, and an agent's own file cannot change without a
  * restart, which interrupts the service. So the agent learns it, and keeps an empty file for each such witness.
@@ -14,7 +14,7 @@ export class TlsPins {
   readonly #directory: string;
   readonly #pinned: Set<string>;
   readonly #onError: (message: string) => void;
-  /** Resolves when the files say what was set. */
+  /** Resolves when the files match what was set. */
   saved: Promise<void> = Promise.resolve();
 
   private constructor(directory: string, pinned: readonly string[], onError: (message: string) => void) {
@@ -37,7 +37,7 @@ export class TlsPins {
     return this.#pinned.has(witness);
   }
 
-  /** Counts at once, and after a restart as soon as it is `saved`. */
+  /** Takes effect at once, and after a restart as soon as it is `saved`. */
   set(witness: string, isPinned: boolean): void {
     if (this.has(witness) === isPinned) return;
     if (isPinned) this.#pinned.add(witness);

@@ -1,9 +1,8 @@
 /**
- * Whose certificate is this? The one rule for all ports, and for both sides of a connection.
+ * Determines whose certificate this is, with one rule for all ports, and for both sides of a connection.
  *
- * A certificate names exactly one identity, as the URI `spiffe://DOMAIN/KIND/NAME`, and is signed directly by a
- * trusted authority. Host names play no part. Dates are only read here: what follows from them is in
- * certificate-policy.ts.
+ * A certificate names exactly one identity, as the URI `spiffe://DOMAIN/KIND/NAME`, and is signed directly by a trusted
+ * authority. Host names play no part. Dates are only read here: they are enforced in certificate-policy.ts.
  */
 import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
@@ -35,7 +34,7 @@ const URI = /^URI:spiffe:\/\/([a-z0-9._-]{1,255})\/([a-z]+)\/([A-Za-z0-9][A-Za-z
 
 /** The identity in Node's text of the alternative names; null unless there is exactly one. */
 export function readIdentity(names: string): Pick<Identity, "domain" | "kind" | "name"> | null {
-  // Node puts a name in quotes when it has a comma or the like in it, by which it could pass for two names.
+  // Node puts a name in quotes when it has a comma or the like in it, which could make it pass for two names.
   if (names.includes('"')) return null;
   const [uri = "", ...more] = names.split(", ").filter((name) => name.startsWith("URI:"));
   const [, domain, word, name] = URI.exec(uri) ?? [];
@@ -44,7 +43,7 @@ export function readIdentity(names: string): Pick<Identity, "domain" | "kind" | 
   return { domain, kind, name: `${kind}/${name}` };
 }
 
-/** The identity, or what is wrong, as words that follow "the certificate". */
+/** The identity, or what is wrong, as a phrase that follows "the certificate". */
 export function verifyCertificate(
   certificate: X509Certificate,
   trust: Trust,
@@ -67,13 +66,14 @@ export function verifyCertificate(
   return { ...named, issuedWallMs, expiresWallMs };
 }
 
-/** The same for the other side of a finished handshake; null: it showed no certificate. */
+/** The same for the other side of a finished handshake; null: it presented no certificate. */
 export function verifySocket(socket: TLSSocket, trust: Trust, usage: Usage): Identity | string | null {
-  // Not `getPeerX509Certificate`: Node never frees the chain that comes with it, and a stranger chooses its size.
+  // Not `getPeerX509Certificate`: Node never frees the chain that comes with it, and an unauthenticated client chooses
+  // its size.
   const raw = socket.getPeerCertificate()?.raw;
   if (raw === undefined) return null;
   const certificate = new X509Certificate(raw);
-  // OpenSSL reports only the last fault, so a foreign certificate may be called expired: this check comes first.
+  // OpenSSL reports only the last fault, so a foreign certificate may be reported as expired: this check comes first.
   const identity = verifyCertificate(certificate, trust, usage);
   if (typeof identity === "string" || socket.authorized) return identity;
   const fault = String(socket.authorizationError);

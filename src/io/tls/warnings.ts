@@ -1,4 +1,4 @@
-/** What people are told about TLS, in the same words by the checks, the log and `status`. */
+/** TLS warnings, shared by the checks, the log and `status`. */
 import { shortened } from "../../core/base/shortened.js";
 import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
 import { LOOPBACK, sourceOf } from "../listener/source.js";
@@ -32,7 +32,7 @@ export function isLoopback(host: string): boolean {
   return host === "localhost" || sourceOf(host) === LOOPBACK;
 }
 
-/** That the cluster is not protected; null: it is, or it cannot be reached from other machines. */
+/** A warning that the cluster is not protected; null: it is, or it cannot be reached from other machines. */
 export function modeWarning({ tls, witnesses }: ClusterConfig): TlsWarning | null {
   if (tls?.mode === "prefer")
     return {
@@ -48,7 +48,7 @@ export function modeWarning({ tls, witnesses }: ClusterConfig): TlsWarning | nul
   };
 }
 
-/** Those of the certificates that expire within so many days, or have. */
+/** The certificates that expire within `days` days, or have expired. */
 export function expiringWithin<T extends Pick<Identity, "expiresWallMs">>(
   days: number,
   certificates: readonly T[],
@@ -73,7 +73,10 @@ export function expiryWarning(
   };
 }
 
-/** One warning for all tokens that expire soon; null: none does. One that has expired may have been meant to. */
+/**
+ * One warning for all tokens that expire soon; null: none does. Expired tokens are left out, since their expiry may be
+ * intended.
+ */
 export function tokenWarning(
   tokens: readonly Pick<Identity, "name" | "expiresWallMs">[],
 ): (Omit<TlsWarning, "code"> & { readonly code: "token_expires" }) | null {

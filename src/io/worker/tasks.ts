@@ -1,23 +1,24 @@
 /**
- * What is done with foreign content where its sender decides how long it takes or how much memory: plain functions of
- * text and bytes.
+ * Tasks on untrusted content whose sender controls their time or memory use: plain functions of text and bytes.
  *
  * This file is the whole program of the thread that runs them (thread.ts), so it imports nothing.
  */
 
-/** What stands at a place of a JSON document. Of lists and objects only that: they may be nested without end. */
+/**
+ * The value at a path in a JSON document. For lists and objects only the kind, since they may nest arbitrarily deep.
+ */
 export type Found =
   | { readonly is: "a value"; readonly value: string | number | boolean | null }
   | { readonly is: "nothing" | "a list" | "an object" | "no JSON" };
 
-/** The values of one time series. NaN, which 0/0 gives, is no value. */
+/** The values of one time series. NaN, which 0/0 gives, does not count as a value. */
 export interface Series {
   readonly count: number;
   readonly least: number;
   readonly most: number;
 }
 
-/** What a query of Prometheus gave. `atSeconds`: the time of its first value, by the server's clock. */
+/** The result of a Prometheus query. `atSeconds`: the time of its first value, by the server's clock. */
 export type Queried =
   | { readonly is: "values" | "ranges"; readonly series: readonly Series[]; readonly atSeconds: number }
   | { readonly is: "an error"; readonly text: string }
@@ -29,7 +30,7 @@ export const tasks = {
 
   contains: (part: string, text: string): boolean => text.includes(part),
 
-  /** What stands at those steps, names and indexes, of a JSON text. Only own members count. */
+  /** The value at a path (names and indexes) in a JSON text. Only own members count. */
   valueAt(text: string, steps: readonly (string | number)[]): Found {
     let at: unknown;
     try {
@@ -83,9 +84,9 @@ export const tasks = {
   },
 
   /**
-   * A JSON object with a list under `list`, and of that only the items whose `name` is one of `names` (in lower case,
-   * without a last dot), as JSON again, beside the plain values of the object and of objects in it. Null: it is no such
-   * object.
+   * Filters the list under `list` in a JSON object to the items whose `name` is in `names` (lower case, without a
+   * trailing dot). Returns it as JSON, together with the scalar values of the object and of its nested objects. Null:
+   * the input is not such an object.
    */
   itemsNamed(json: Uint8Array, list: string, names: readonly string[]): string | null {
     let whole: Record<string, unknown> | null;

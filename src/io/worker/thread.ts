@@ -1,9 +1,9 @@
 /**
- * A thread that can be ended, for work whose time or memory somebody outside decides (tasks.ts).
+ * A thread that can be terminated, for work whose time or memory use is controlled from outside (tasks.ts).
  *
- * The thread that votes and renews leases only hands the work over. A task that does not end in time, or takes too much
- * memory, is ended together with its thread, and the next task gets a new one: half a tenth of a second, and only then.
- * There is no thread before the first task, and none after a while without any: it takes 9 MB.
+ * The thread that votes and renews leases only hands the work over. A task that takes too long or too much memory is
+ * terminated with its thread, and the next task gets a new one, which costs 50 ms in that case only. Because it takes 9
+ * MB, the thread starts with the first task and ends when idle.
  */
 import { readFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
@@ -13,13 +13,13 @@ import type { Tasks } from "./tasks.js";
 const PROGRAM = `${readFileSync(new URL("./tasks.js", import.meta.url), "utf8")}
 import { parentPort } from "node:worker_threads";
 parentPort.on("message", ({ name, args }) => {
-  let said;
+  let reply;
   try {
-    said = { answer: tasks[name](...args) };
+    reply = { answer: tasks[name](...args) };
   } catch (error) {
-    said = { error: String(error).slice(0, 200) };
+    reply = { error: String(error).slice(0, 200) };
   }
-  parentPort.postMessage(said);
+  parentPort.postMessage(reply);
 });
 parentPort.postMessage("ready");`;
 const PROGRAM_URL = new URL(`data:text/javascript;base64,${Buffer.from(PROGRAM).toString("base64")}`);
@@ -27,7 +27,7 @@ const PROGRAM_URL = new URL(`data:text/javascript;base64,${Buffer.from(PROGRAM).
 /** A thread starts in 50 ms, on a busy machine in a second. Unit: ms. */
 const START_MS = 10_000;
 
-/** Why there is no answer: it took too long; it never had its turn; it took too much memory; it was thrown out. */
+/** Why there is no answer: it took too long; it never had its turn; it took too much memory; it threw an error. */
 export type TaskFailure = "late" | "waited" | "memory" | "error";
 
 export class TaskError extends Error {
@@ -41,7 +41,7 @@ export class TaskError extends Error {
 }
 
 export interface TaskThreadOptions {
-  /** Beyond it a task is ended. Unit: MB. */
+  /** A task that uses more is terminated. Unit: MB. */
   readonly memoryMb: number;
   /** A thread without work ends after this time. Unit: ms. */
   readonly idleMs: number;
@@ -69,14 +69,14 @@ export class TaskThread {
   #waiting: readonly Job[] = [];
   #running: Job | null = null;
   #worker: Worker | null = null;
-  /** Of the task that runs, or of the rest after the last one. */
+  /** The timeout of the running task, or the idle timer after the last one. */
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: TaskThreadOptions) {
     this.#options = options;
   }
 
-  /** Does the task there. Rejects with `TaskError`. */
+  /** Runs the task in the thread. Rejects with `TaskError`. */
   run<Name extends keyof Tasks>(
     name: Name,
     args: Parameters<Tasks[Name]>,
@@ -106,7 +106,7 @@ export class TaskThread {
     else this.#post(this.#worker, job);
   }
 
-  /** The next one whose turn it is; those that have waited too long are told so. */
+  /** The next job to run; jobs that have waited too long are rejected. */
   #take(): Job | undefined {
     const nowMs = performance.now();
     const isLate = (job: Job): boolean => job.waitUntilMs < nowMs;
@@ -124,7 +124,7 @@ export class TaskThread {
     try {
       worker = new Worker(PROGRAM_URL, {
         resourceLimits: { maxOldGenerationSizeMb: this.#options.memoryMb, maxYoungGenerationSizeMb: 4 },
-        // What the operator has Node load for a witness is not for this thread.
+        // Modules that the operator preloads into a witness do not apply to this thread.
         execArgv: [],
         env: {},
       });
@@ -136,13 +136,13 @@ export class TaskThread {
     const ifCurrent = (act: () => void): void => {
       if (this.#worker === worker) act();
     };
-    worker.on("message", (said: "ready" | { readonly answer: unknown } | { readonly error: string }) =>
+    worker.on("message", (reply: "ready" | { readonly answer: unknown } | { readonly error: string }) =>
       ifCurrent(() => {
         const job = this.#running;
         if (job === null) return;
-        if (said === "ready") this.#post(worker, job);
-        else if ("error" in said) this.#settle(() => job.reject(new TaskError("error", said.error)));
-        else this.#settle(() => job.resolve(said.answer));
+        if (reply === "ready") this.#post(worker, job);
+        else if ("error" in reply) this.#settle(() => job.reject(new TaskError("error", reply.error)));
+        else this.#settle(() => job.resolve(reply.answer));
       }),
     );
     worker.on("error", (error: NodeJS.ErrnoException) =>
@@ -160,7 +160,7 @@ export class TaskThread {
     worker.postMessage(job.message);
   }
 
-  /** Ends the task after that time, unless its answer has come and was not read yet. */
+  /** Ends the task after that time, unless its answer has arrived but has not been read yet. */
   #limit(timeMs: number): void {
     clearTimeout(this.#timer);
     const job = this.#running;

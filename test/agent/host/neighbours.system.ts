@@ -109,11 +109,11 @@ test("an arping that is another program than that of iputils is told", { skip },
   );
 });
 
-test("the check for strangers finds one, and leaves a static neighbour entry alone", { skip }, () => {
+test("the check for unexpected owners finds one, and leaves a static neighbour entry alone", { skip }, () => {
   sh(1, `ip neigh replace ${V4} dev eth0 lladdr 02:00:00:00:00:50 nud permanent`);
   const checks = new URL("../../../src/agent/host/checks.js", import.meta.url).href;
-  const script = `const { strangerFaults } = await import("${checks}");
-    const faults = await strangerFaults(${JSON.stringify(GROUP.addresses)}, []);
+  const script = `const { unexpectedOwnerFaults } = await import("${checks}");
+    const faults = await unexpectedOwnerFaults(${JSON.stringify(GROUP.addresses)}, []);
     console.log(faults.map(([{ address }]) => address).join());`;
   const found = (): string => segment.run(1, process.execPath, ["--input-type=module", "-e", script]).trim();
   assert.doesNotMatch(found(), new RegExp(V4));

@@ -199,7 +199,7 @@ test("a routing daemon that does not run is told of, with its socket and what to
   await agent.call("arm", { forMs: LONG_MS });
   assert.match(
     String(await agent.call("open")),
-    /nobody\.ctl did not enable the protocol vip: .*ENOENT.*\. Does it run/,
+    /nobody\.ctl did not enable the protocol vip: .*ENOENT.*\. Is it running/,
   );
 });
 

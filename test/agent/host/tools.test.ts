@@ -58,10 +58,10 @@ const answers: readonly (readonly [string, string, RegExp])[] = [
   ["never ends", "exec sleep 60", /^ip did not end within 3000 ms: to see why, run `ip -force -json/],
   ["never stops talking", `exec yes '[{"ifname":"eth0"}]'`, /^ip did not end within/],
   ["says too much", `head -c ${2 * TOOL_OUTPUT_BYTES_MAX} /dev/zero`, /^ip printed more than \d+ bytes/],
-  ["breaks off", `echo '[{"ifname"'`, /^ip printed what cannot be read/],
-  ["says what it never said", `echo '[{"addr_info":5}]'`, /^ip printed what cannot be read/],
+  ["breaks off", `echo '[{"ifname"'`, /^ip printed unreadable output/],
+  ["says what it never said", `echo '[{"addr_info":5}]'`, /^ip printed unreadable output/],
   ["floods with lists", "yes '[]' | head -n 1000", /^ip printed 1000 lists, but was asked for 1:/],
-  ["has lists of nothing", "echo '[null]'", /^ip printed what cannot be read/],
+  ["has lists of nothing", "echo '[null]'", /^ip printed unreadable output/],
 ];
 for (const [what, answer, expected] of answers) {
   test(`an ip that ${what} is named, and no address is taken off on its word`, async (t) => {
@@ -98,7 +98,7 @@ test("an nft that never stops talking is ended, and the next one is asked", asyn
   );
   const shell = new NftShell();
   t.after(() => shell.close());
-  await assert.rejects(shell.ask("list ruleset"), /the answer of nft has no end/);
+  await assert.rejects(shell.ask("list ruleset"), /the output of nft is too long/);
   assert.equal(await shell.ask("again"), "heard again\n");
 });
 
@@ -119,7 +119,7 @@ test("a BIRD that never stops talking is told of, with its socket, in a message 
   await new Promise<void>((resolve) => server.listen(path, resolve));
   text = "x".repeat(10_000);
   const endless = await failure(new BirdRoute(path, "vip").announce());
-  assert.match(endless.message, /bird\.ctl did not enable the protocol vip: its answer has no end/);
+  assert.match(endless.message, /bird\.ctl did not enable the protocol vip: its answer is too long/);
   text = `0001 BIRD ready.\n9001 ${"no ".repeat(10_000)}\n`;
   const refused = await failure(new BirdRoute(path, "vip").announce());
   assert.match(refused.message, /enable the protocol vip: no no/);

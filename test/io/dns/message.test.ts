@@ -158,7 +158,7 @@ test("a packet that is nothing but pointers to pointers is refused at the first 
   const header = Buffer.alloc(12);
   header.writeUInt16BE(900, 6);
   const bytes = Buffer.concat([header, first, ...Array.from({ length: 899 }, () => second)]);
-  assert.throws(() => decodeMessage(bytes), /hops too often/);
+  assert.throws(() => decodeMessage(bytes), /has too many labels and pointers/);
 });
 
 /** A message whose records all have a name of 127 labels as owner and as data, at two bytes each. */
@@ -188,9 +188,9 @@ test("a name that two thousand pointers lead to is read once", () => {
 });
 
 test("a message that announces more records than any answer has is refused unread", () => {
-  assert.throws(() => decodeMessage(longNames(MESSAGE_RECORDS_MAX)), /announces 2001 records, at most 2000/);
+  assert.throws(() => decodeMessage(longNames(MESSAGE_RECORDS_MAX)), /declares 2001 records, at most 2000/);
   const header = Buffer.alloc(12, 0xff);
-  assert.throws(() => decodeMessage(header), /announces 262140 records/);
+  assert.throws(() => decodeMessage(header), /declares 262140 records/);
 });
 
 test("names that were read before, whole or in part, are the same as names read alone", () => {

@@ -105,7 +105,7 @@ test("an answer signed at another time than ours is told as clock skew, with bot
   assert.deepEqual(verifyAnswer(answer, key, tsig.mac, tsig.timeSigned + 300).kind, "authentic");
   assert.deepEqual(verifyAnswer(answer, key, tsig.mac, tsig.timeSigned - 301), {
     kind: "bad_time",
-    judge: "us",
+    detectedBy: "us",
     serverTime: tsig.timeSigned,
     ourTime: tsig.timeSigned - 301,
   });
@@ -121,7 +121,7 @@ test("BADTIME carries the server's clock and is believed only when signed", () =
   const signed = signMessage(plain, key, options).bytes;
   assert.deepEqual(verifyAnswer(signed, key, tsig.mac, tsig.timeSigned), {
     kind: "bad_time",
-    judge: "server",
+    detectedBy: "server",
     serverTime: tsig.timeSigned + 9_999,
     ourTime: tsig.timeSigned,
   });

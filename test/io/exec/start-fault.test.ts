@@ -37,11 +37,7 @@ describe("a program", () => {
     ["windows-option", "#!/bin/sh -e\r\nexit 0\r\n", /Windows line ends/],
     ["windows-env", "#!/usr/bin/env sh\r\nexit 0\r\n", /Windows line ends/],
     ["removed", "#!/usr/bin/python1.5\n", /needs an interpreter.*python1\.5 does not exist/],
-    [
-      "env-removed",
-      "#!/usr/bin/env python1.5\n",
-      /needs an interpreter.*python1\.5 is in no directory of PATH/,
-    ],
+    ["env-removed", "#!/usr/bin/env python1.5\n", /needs an interpreter.*python1\.5 was not found in PATH/],
     ["env-arguments", "#!/usr/bin/env sh -e\n", /write #!\/usr\/bin\/env -S sh -e/],
   ];
   for (const [name, text, expected] of scripts) {
@@ -70,7 +66,7 @@ describe("a program", () => {
 
   test("what is absent, a directory, or not to be run says so", async () => {
     assert.match(await told(join(directory, "absent")), /absent does not exist: install it/);
-    assert.match(await told("no-such-program-anywhere"), /is in no directory of PATH/);
+    assert.match(await told("no-such-program-anywhere"), /was not found in PATH/);
     assert.match(await told(directory), /is a directory/);
     assert.match(await told(write("data", "#!/bin/sh\n", 0o644)), /may not be run by this user.*chmod 755/);
     assert.equal(await told("sh"), "");

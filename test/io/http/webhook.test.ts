@@ -175,7 +175,7 @@ describe("a webhook", () => {
     });
     const outcome = await post(await listen(context, server), 60_000);
     assert.deepEqual([outcome.kind, outcome.code], ["unknown", "webhook_broken"], outcome.message);
-    assert.match(outcome.message, /interim answers .* without end/);
+    assert.match(outcome.message, /too many interim answers/);
   });
 
   test("that cuts the connection after it was told is unknown", async (context) => {

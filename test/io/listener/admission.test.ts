@@ -151,7 +151,7 @@ test("when all connections are taken, whoever has most of them loses one", () =>
   assert.equal(port.count("inside"), 100);
 });
 
-test("a stranger that says nothing, or too much, is put out", () => {
+test("an unauthenticated connection that sends nothing, or too much, is closed", () => {
   const port = new Port();
   const silent = port.connect("192.0.2.1");
   const loud = port.connect("192.0.2.2");

@@ -1,5 +1,5 @@
 /**
- * The front over real sockets: what it hands on can be served, what says nothing is closed, and it leaves nothing open.
+ * The listener over real sockets: admitted connections can be served, silent ones are closed, and nothing stays open.
  */
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
@@ -11,14 +11,14 @@ import { clock } from "../../protocol/transport/clock.js";
 import { MemoryLog } from "../../protocol/transport/memory-log.js";
 import { until } from "../../support/until.js";
 
-/** An HTTP server behind a front, and its port. */
+/** An HTTP server behind a listener, and its port. */
 async function served(t: TestContext, strangerMs: number) {
   const log = new MemoryLog();
   const server = createServer((request, response) => {
-    front.identified(`${request.socket.remoteAddress}:${request.socket.remotePort}`);
+    listener.identified(`${request.socket.remoteAddress}:${request.socket.remotePort}`);
     response.end("served");
   });
-  const front: Front = new Front({
+  const listener: Front = new Front({
     port: "metrics",
     connectionsMax: 100,
     strangerMs,
@@ -27,8 +27,8 @@ async function served(t: TestContext, strangerMs: number) {
     nowMs: clock.nowMs,
     serve: (socket) => void server.emit("connection", socket),
   });
-  t.after(() => front.close());
-  return { front, log, port: await front.listen({ host: "127.0.0.1", port: 0 }) };
+  t.after(() => listener.close());
+  return { listener, log, port: await listener.listen({ host: "127.0.0.1", port: 0 }) };
 }
 
 function dial(port: number): { readonly socket: Socket; isOpen: boolean; text: string } {
@@ -65,10 +65,10 @@ test("a connection that asks for something stays, one that does not is closed an
 });
 
 test("a port that is taken rejects with the system's word, and closing ends every connection", async (t) => {
-  const { front, port } = await served(t, 60_000);
-  await assert.rejects(front.listen({ host: "127.0.0.1", port }), { code: "EADDRINUSE" });
+  const { listener, port } = await served(t, 60_000);
+  await assert.rejects(listener.listen({ host: "127.0.0.1", port }), { code: "EADDRINUSE" });
   const client = dial(port);
   await new Promise((resolve) => client.socket.once("connect", resolve));
-  await front.close();
+  await listener.close();
   await until("the end of the connection", () => !client.isOpen);
 });

@@ -1,4 +1,4 @@
-/** What it costs to look at the certificate of a stranger. */
+/** What it costs to verify the certificate of an unauthenticated client. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
@@ -9,7 +9,7 @@ import { runInNewContext } from "node:vm";
 import { contentsOf, sign } from "../../../src/io/tls/issue.js";
 import { verifySocket } from "../../../src/io/tls/verify.js";
 
-test("the chain that a stranger sends is freed", async (t) => {
+test("the chain that an unauthenticated client sends is freed", async (t) => {
   setFlagsFromString("--expose-gc");
   const collect: () => void = runInNewContext("gc");
   const validity = { fromWallMs: Date.now(), days: 1 };
