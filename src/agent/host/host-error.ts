@@ -48,7 +48,7 @@ export class HostError extends Error {
   }
 }
 
-/** The first line of what a tool wrote, for a message; a placeholder if it printed nothing. */
+/** The first line of what a tool wrote, for a message; "no output" if it printed nothing. */
 export function firstLine(output: string): string {
   return (
     output

@@ -68,7 +68,7 @@ export function createLog(options: LogOptions): Log {
 /** Sanitizes the fields, and renames any that would overwrite the line's own `level` and `time`. */
 function loggable(fields: object): Record<string, unknown> {
   const plain = sanitize(fields);
-  // An unreadable object is sanitized to a placeholder string.
+  // An unreadable object is sanitized to a short string.
   if (typeof plain !== "object" || plain === null) return { fields: plain };
   const { level, time, ...rest } = plain as Record<string, unknown>;
   return {
