@@ -1,9 +1,9 @@
 /**
  * Runs one `pointsman` command line; verb-table.ts has the verbs.
  *
- * Verbs throw `CliError` to end with a code of exit-codes.ts; anything else that is thrown is a bug and ends with 70.
- * With `--json` the answer on stdout is JSON in every case: a failure prints one document
- * `{"error":{"code":…,"message":…}}` there, and the sentence for people goes to stderr.
+ * Verbs throw `CliError` to exit with a code from exit-codes.ts; anything else that is thrown is a bug and exits with
+ * 70. With `--json`, stdout is always JSON: a failure prints `{"error":{"code":…,"message":…}}` there, and the
+ * human-readable message goes to stderr.
  */
 import { CommanderError } from "commander";
 import { AdminError } from "../client/error.js";
@@ -13,18 +13,18 @@ import type { Cli } from "../text/terminal.js";
 import { CliError, cliErrorOf, EXIT } from "./exit-codes.js";
 import { loadVerbs, programWith } from "./verb-table.js";
 
-/** Runs one command line; gives the exit code. */
+/** Runs one command line, and returns the exit code. */
 export async function run(cli: Cli, argv: readonly string[]): Promise<number> {
   try {
     await programWith(await loadVerbs(argv[0]), cli).parseAsync(argv, { from: "user" });
     return cli.exit;
   } catch (error) {
     if (error instanceof CommanderError) {
-      // Commander has printed its own sentence, and help and version are no failures.
+      // Commander has printed its own message, and help and version are not failures.
       if (error.exitCode === 0) return EXIT.ok;
       const message = error.message.replace(/^error: /, "");
       if (argv.includes("--json")) cli.json({ error: { code: "usage", message, exit: EXIT.usage } });
-      // To monitoring, 2 says that the service is down.
+      // To a monitoring system, 2 means that the service is down.
       const isCheck = argv[0] === "status" && argv.includes("--check");
       return isCheck ? checkResult("unknown", message).exit : EXIT.usage;
     }

@@ -1,9 +1,9 @@
 /**
- * Exit codes of the `pointsman` command: the part of its answer that scripts read.
+ * Exit codes of the `pointsman` command, for scripts.
  *
- * The rule: the code says what the caller may do next. 1: trying the same again will not help. 3: nothing was
- * done, trying again is safe. 4: look first. Codes from 64 on are those of sysexits.h. docs/errors.md holds
- * the same table, and a test compares the two.
+ * The code tells the caller what to do next. 1: retrying will not help. 3: nothing was done, so retrying is safe. 4:
+ * check the state first. Codes from 64 up are those of sysexits.h. docs/errors.md has the same table, and a test
+ * compares the two.
  */
 import { type AdminError, kindOfRefusal } from "../client/error.js";
 import type { RefusalCode } from "../core/model/code.js";
@@ -51,7 +51,7 @@ export function exitCodeHelp(): string {
   return `\nExit codes:\n${rows.join("\n")}\n`;
 }
 
-/** Ends the command: what to print, which code to exit with, and a stable code for `--json`. */
+/** Ends the command, with a message, an exit code, and a stable code for `--json`. */
 export class CliError extends Error {
   override readonly name = "CliError";
   readonly exit: number;
@@ -67,7 +67,7 @@ export class CliError extends Error {
   }
 }
 
-/** An error of the client library as the end of the command. */
+/** Converts an error of the client library to a `CliError`. */
 export function cliErrorOf({ kind, code, message, facts }: AdminError): CliError {
   return new CliError(EXIT[kind], code, message, facts);
 }

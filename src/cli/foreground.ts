@@ -1,6 +1,4 @@
-/**
- * What `run` and `agent` share, which stay in the foreground: the options of their log.
- */
+/** The logging options shared by `run` and `agent`, which stay in the foreground. */
 import { type Command, Option } from "commander";
 import { LOG_FORMATS, LOG_LEVELS, type LogFormat, type LogLevel } from "../io/log/levels.js";
 
@@ -13,11 +11,7 @@ export interface LogOptions {
 /** Adds --log-level and --log-format. */
 export function withLogOptions(command: Command): Command {
   return command
-    .addOption(
-      new Option("--log-level <level>", "leave out what is below this level")
-        .choices(LOG_LEVELS)
-        .default("info"),
-    )
+    .addOption(new Option("--log-level <level>", "minimum level to log").choices(LOG_LEVELS).default("info"))
     .addOption(
       new Option("--log-format <format>", "auto: pretty on a terminal, otherwise JSON")
         .choices(LOG_FORMATS)

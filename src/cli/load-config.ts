@@ -1,4 +1,4 @@
-/** Reads the configuration for a command, or ends the command with what is wrong in it. */
+/** Loads the configuration for a command, or ends the command with its errors. */
 import type { ClusterConfig } from "../core/model/config.js";
 import { CliError, EXIT } from "./exit-codes.js";
 

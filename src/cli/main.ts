@@ -1,15 +1,16 @@
 #!/usr/bin/env node
-import { terminal } from "../text/terminal.js";
 /** The `pointsman` program: runs its command line (command-line.ts) on the real terminal, then ends the process. */
+
+import { terminal } from "../text/terminal.js";
 import { run } from "./command-line.js";
 
-/** So long the process may take to end by itself. Unit: ms. */
-const END_PATIENCE_MS = 250;
+/** Maximum wait for the process to exit on its own. Unit: ms. */
+const EXIT_WAIT_MS = 250;
 
-// Set to nothing is not set.
+// Treat an empty value as unset.
 if (process.env["POINTSMAN_ADDRESS"] === "") delete process.env["POINTSMAN_ADDRESS"];
 process.exitCode = await run(terminal(), process.argv.slice(2));
-// Whatever was left open must not keep the prompt. What is printed is waited for.
+// Open handles must not keep the process alive, but pending output is flushed first.
 setInterval(() => {
   if (process.stdout.writableLength + process.stderr.writableLength === 0) process.exit();
-}, END_PATIENCE_MS).unref();
+}, EXIT_WAIT_MS).unref();

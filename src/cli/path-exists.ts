@@ -1,7 +1,7 @@
-/** Whether something is at a path. What cannot be reached is not there. */
+/** Whether a path exists. An inaccessible path counts as absent. */
 import { access } from "node:fs/promises";
 
-export function isThere(path: string): Promise<boolean> {
+export function pathExists(path: string): Promise<boolean> {
   return access(path).then(
     () => true,
     () => false,

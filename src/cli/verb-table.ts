@@ -17,7 +17,7 @@ export interface Verb {
 
 /** By heading and name, in the order of the help. */
 const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
-  "See what is going on:": {
+  "Inspect the cluster:": {
     status: async () => (await import("./verbs/status.js")).registerStatus,
     explain: async () => (await import("./verbs/explain.js")).registerExplain,
     history: async () => (await import("./verbs/history.js")).registerHistory,
@@ -36,14 +36,14 @@ const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
     hold: async () => (await import("./verbs/hold.js")).registerHold,
     resume: async () => (await import("./verbs/resume.js")).registerResume,
   },
-  "Look after the witnesses:": {
+  "Manage the witnesses:": {
     members: async () => (await import("./verbs/members.js")).registerMembers,
     transfer: async () => (await import("./verbs/transfer.js")).registerTransfer,
     backup: async () => (await import("./verbs/backup.js")).registerBackup,
     restore: async () => (await import("./verbs/restore.js")).registerRestore,
     "unsafe-recover": async () => (await import("./verbs/unsafe-recover.js")).registerUnsafeRecover,
   },
-  "Control who may do what:": {
+  "Control access:": {
     tls: async () => (await import("./verbs/tls.js")).registerTls,
     access: async () => (await import("./verbs/access.js")).registerAccess,
   },
@@ -62,7 +62,7 @@ const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
   },
 };
 
-/** The verb of that name. Without one, all verbs: the help lists them, and a typing error is compared with them. */
+/** The verb of that name. If there is none, all verbs, for the help and for suggestions after a typo. */
 export function loadVerbs(name?: string): Promise<Verb[]> {
   const all = Object.entries(VERBS).flatMap(([heading, verbs]) =>
     Object.entries(verbs).map(([verb, load]) => ({ heading, verb, load })),
@@ -77,7 +77,7 @@ export function loadVerbs(name?: string): Promise<Verb[]> {
 export function programWith(verbs: readonly Verb[], cli: Cli): Command {
   const program = new Command("pointsman")
     .description(
-      "Failover between datacentres. Witnesses agree on which site is primary; the one that leads moves the traffic.",
+      "Failover between datacentres. Witnesses agree on which site is primary; their leader moves the traffic.",
     )
     .version(packageVersion())
     .exitOverride()
@@ -94,7 +94,7 @@ export function programWith(verbs: readonly Verb[], cli: Cli): Command {
   return program;
 }
 
-/** That a flag is off unless it is given needs no words. */
+/** Omits the default of a flag: it is obviously off unless given. */
 function optionDescription(option: Option): string {
   return new Help().optionDescription(option).replace(" (default: false)", "");
 }

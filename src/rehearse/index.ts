@@ -1,4 +1,4 @@
-/** What `import … from "pointsman/sim"` gives. */
+/** The exports of "pointsman/sim". */
 export type { Switch, Verdict } from "../../sim/rehearsal/rehearsal.js";
 // biome-ignore lint/performance/noBarrelFile: an entry point of the package
 export { junitReport } from "./junit.js";

@@ -17,7 +17,7 @@ interface Case {
   };
 }
 
-/** So many seeds are named in the message of a failure. */
+/** Maximum number of seeds named in a failure message. */
 const SEEDS_NAMED_MAX = 10;
 
 /** One XML document for all of them. */

@@ -1,7 +1,7 @@
 /**
- * A rehearsal from files or texts to its result, for programs and for `pointsman sim`.
+ * Runs a rehearsal from files or strings, for programs and for `pointsman sim`.
  *
- * It opens no port, runs no hook and reads no key: all but the configuration and the scenario is simulated.
+ * It opens no port, runs no hook and reads no key: everything but the configuration and the scenario is simulated.
  */
 import { isUtf8 } from "node:buffer";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -23,14 +23,14 @@ export interface RehearseOptions {
   /** Path of your configuration. */
   readonly config?: string;
   readonly configText?: string;
-  /** Path of a scenario: one event a line. */
+  /** Path of a scenario, with one event per line. */
   readonly scenario?: string;
   readonly scenarioText?: string;
   /** What reports call the scenario. Default: its path. */
   readonly name?: string;
-  /** Of the first run; the same seed gives the same run. Default: 1. */
+  /** Seed of the first run; the same seed gives the same run. Default: 1. */
   readonly seed?: number;
-  /** How many runs, each with other random losses and delays. Default: 1. */
+  /** Number of runs, each with different random losses and delays. Default: 1. */
   readonly seeds?: number;
   /** Ends the rehearsal after the current run; the result has the runs so far. */
   readonly signal?: AbortSignal;
@@ -56,7 +56,7 @@ export interface RehearsalResult {
   toJSON(): object;
 }
 
-/** The options, the configuration or the scenario cannot be used. A missed expectation is no error. */
+/** The options, the configuration or the scenario cannot be used. A missed expectation is not an error. */
 export class RehearsalError extends Error {
   override readonly name = "RehearsalError";
   /** `usage`, `unreadable`, `invalid_scenario`, or the code of the first error in the configuration. */
@@ -78,7 +78,7 @@ export async function rehearse(options: RehearseOptions): Promise<RehearsalResul
   let shown = play(config, lines, seed);
   const runs = [withoutRecording(shown)];
   while (runs.length < seeds) {
-    // Timers and signals of the caller are heard between two runs.
+    // Let the caller's timers and signal handlers run between two runs.
     await nextTurn();
     if (options.signal?.aborted) break;
     options.onRun?.(runs.length + 1);

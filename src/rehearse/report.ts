@@ -1,7 +1,4 @@
-/**
- * A rehearsal in words: what happened, what the cluster did about it and how long each part took, in one column of
- * time.
- */
+/** A rehearsal as text: a timeline of what happened, how the cluster reacted, and how long each part took. */
 
 import { ASSUMPTIONS, type Rehearsal, type Switch } from "../../sim/rehearsal/rehearsal.js";
 import type { Line } from "../../sim/rehearsal/scenario.js";
@@ -10,7 +7,7 @@ import { plural, span } from "../text/format.js";
 import { renderStep } from "../text/plan.js";
 import type { Paint } from "../text/terminal.js";
 
-/** Since the scenario began, in seconds with one place. */
+/** Time since the scenario began, in seconds with one decimal place. */
 function clock(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`.padStart(9);
 }
@@ -32,7 +29,7 @@ export function renderRehearsal(run: Rehearsal, lines: readonly Line[], paint: P
         atMs: atMs - run.beganAtMs,
         text: [`${paint.dim(clock(atMs - run.beganAtMs))}  ${record.message}`],
       });
-  // What happens in one moment stands in the order of cause and effect: the scenario's lines come first.
+  // Simultaneous events are ordered by cause and effect, so the scenario's lines come first.
   const timeline = entries.sort((a, b) => a.atMs - b.atMs).flatMap(({ text }) => text);
   const ends = run.groups.map(({ id, ticket, mode }) => {
     const site = ticket.status === "held" ? `${ticket.site} is primary` : "no site is primary";
@@ -72,7 +69,7 @@ function outcomeOf(plan: Plan, paint: Paint): string {
 
 /** What many runs of one scenario have in common. */
 export function renderSweep(runs: readonly Omit<Rehearsal, "recording">[], paint: Paint): string[] {
-  const lines = ["", `${plural(runs.length, "run")}, each with other random losses and delays:`];
+  const lines = ["", `${plural(runs.length, "run")}, each with different random losses and delays:`];
   for (const [at, { text }] of (runs[0]?.verdicts ?? []).entries()) {
     const verdicts = runs.flatMap((run) => run.verdicts[at] ?? []);
     const held = verdicts.filter(({ ok }) => ok);

@@ -1,6 +1,6 @@
 /**
- * What is wrong according to a status report and how bad that is, in a few words each: for the summary of
- * `pointsman status`, and for `--check`, whose reader is a pager. What to do about it is said by warnings.ts. Pure.
+ * The problems in a status report and their severity, in a few words each: for the summary of `pointsman status`, and
+ * for `--check`, whose output goes to a pager. The remedies are in warnings.ts. Pure.
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
@@ -8,7 +8,7 @@ import type { SiteVerdict } from "../core/model/observation.js";
 import { hasProblem } from "../core/model/status-filter.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { listed, span } from "./format.js";
-import { obstacleWords } from "./readiness.js";
+import { formatObstacle } from "./readiness.js";
 import { clusterWarnings, UNRECOGNIZED_WARNING } from "./warnings.js";
 
 /** `critical`: a group does not serve, or would not fail over although it should. */
@@ -17,18 +17,18 @@ export interface Finding {
   readonly text: string;
 }
 
-/** A switch that runs for longer waits for something that does not come. Unit: ms. */
+/** A switch that runs longer than this is probably stuck. Unit: ms. */
 const SWITCH_LONG_MS = 300_000;
 
 /** A cluster without a leader for a shorter time is about to elect one. Unit: ms. */
 const ELECTION_MS = 10_000;
 
-/** All that is wrong, the worst first. */
+/** All problems, worst first. */
 export function findingsOf(status: StatusReport): Finding[] {
   if (status.raft.leader === null) {
     const { witness, leaderContactAgeMs } = status;
     const heard = leaderContactAgeMs === null ? "never" : `${span(leaderContactAgeMs)} ago`;
-    const text = `no witness leads, so nothing fails over (${witness} last heard from a leader: ${heard})`;
+    const text = `there is no leader, so nothing fails over (${witness} last heard from a leader: ${heard})`;
     const isElection = leaderContactAgeMs !== null && leaderContactAgeMs < ELECTION_MS;
     return [isElection ? warning(text) : critical(text)];
   }
@@ -48,7 +48,7 @@ export function findingsOf(status: StatusReport): Finding[] {
   ];
 }
 
-/** The cluster has no groups; a filter may let none pass although it has. */
+/** Whether the cluster has no groups, as opposed to a filter that matches none. */
 export function isEmpty({ selection, groups }: StatusReport): boolean {
   return (selection?.configured ?? groups.length) === 0;
 }
@@ -68,7 +68,7 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   else if (!isMoving && verdict === "down")
     found.push(critical(`${primary} is primary and down, and no site takes over [${standing.code}]`));
   if (plan?.status === "failed")
-    found.push(critical(`the ${plan.kind} to ${plan.to} failed: ${withoutSentence(plan.endReason)}`));
+    found.push(critical(`the ${plan.kind} to ${plan.to} failed: ${withoutMessage(plan.endReason)}`));
   if (!isMoving && primary !== null && routed !== null && routed.site !== primary)
     found.push(critical(`the names point to ${routed.site}, and ${primary} is primary`));
 
@@ -89,19 +89,19 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   if (standing.noteworthy && found.length === 0) found.push(warning(standing.message));
   const { state, obstacles: [stopper] = [], warnings: [fault] = [] } = report.readiness ?? {};
   if (state === "not_ready" && stopper !== undefined && (found.length === 0 || stopper.witnesses.length > 0))
-    found.push(warning(`not ready for a failover: ${obstacleWords(stopper)}`));
-  else if (fault !== undefined) found.push(warning(obstacleWords(fault)));
+    found.push(warning(`not ready for a failover: ${formatObstacle(stopper)}`));
+  else if (fault !== undefined) found.push(warning(formatObstacle(fault)));
   if (hasUnrecognized(report)) found.push(warning(UNRECOGNIZED_WARNING));
   return found;
 }
 
-/** The group has a problem, or a state that this release cannot judge. */
+/** Whether the group has a problem, or a state that this release does not recognise. */
 export function isTroubled(report: GroupReport): boolean {
   return hasProblem(report) || hasUnrecognized(report);
 }
 
 /** "route failed after 1 attempt [foreign_change]", without the long sentence after the code. */
-function withoutSentence(reason: string | null): string {
+function withoutMessage(reason: string | null): string {
   return reason?.replace(/(\[\w+\]): .*/, "$1") ?? "no reason was kept";
 }
 
@@ -110,7 +110,7 @@ export function primaryOf({ group: { ticket } }: GroupReport): string | null {
   return ticket.status === "held" ? ticket.site : null;
 }
 
-/** The site that would take over next, as far as a status tells; null: none, and what stands in the way of each. */
+/** The site that would take over next according to the status, or null and each site's obstacle. */
 export function successorOf(report: GroupReport): {
   readonly site: SiteVerdict | null;
   readonly obstacles: readonly string[];

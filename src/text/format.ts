@@ -5,7 +5,7 @@
  * because the engineer compares them with logs of machines in other time zones.
  */
 
-// biome-ignore lint/performance/noBarrelFile: all that the command formats is found here
+// biome-ignore lint/performance/noBarrelFile: one import for all formatting functions
 export { listed, plural, span } from "./words.js";
 
 /** "2026-07-02 03:04:05Z". */

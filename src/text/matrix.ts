@@ -1,7 +1,7 @@
 /**
- * The matrix witness × target of one group, with the evidence below each target that somebody does not see up.
+ * The witness × target matrix of one group, with the evidence below each target that some witness does not see as up.
  *
- * A cell shows what counts, not what was last said: the opinion of a stale or abstaining witness counts as
+ * A cell shows the effective opinion, not the last reported one: that of a stale or abstaining witness counts as
  * unknown, so the cell says `stale` or `abstains`.
  */
 import type { GroupReport } from "../core/model/admin.js";
@@ -11,7 +11,7 @@ import { span } from "./format.js";
 import { type Cell, columns, indent } from "./table.js";
 import type { Paint } from "./terminal.js";
 
-/** The lines of the matrix; `nowMs` is cluster time, or null when no witness leads: then all of it is from the past. */
+/** The lines of the matrix. `nowMs` is cluster time, or null if there is no leader and everything is stale. */
 export function renderMatrix(
   report: GroupReport,
   witnesses: readonly WitnessRecord[],
@@ -27,7 +27,7 @@ export function renderMatrix(
       }),
     ),
   ];
-  // Evidence lines stand between the rows of the table, under the row that they explain.
+  // Evidence lines go between the rows of the table, under the row that they explain.
   const below = new Map<number, string[]>();
   for (const site of report.sites) {
     rows.push([{ text: site.site, paint: paint.bold }, siteCell(site, site.site === primary, nowMs, paint)]);
@@ -60,7 +60,7 @@ function siteCell(site: SiteVerdict, isPrimary: boolean, nowMs: number | null, p
   return { ...cell, text: `${cell.text}${since}${role}` };
 }
 
-/** Without a leader nothing is said to be up: it was. */
+/** Without a leader, verdicts are shown in the past tense. */
 function verdictCell(verdict: string, nowMs: number | null, paint: Paint): Cell {
   const cell = opinionCell(verdict, true, paint);
   return nowMs === null ? { text: `was ${cell.text}`, paint: paint.yellow } : cell;
@@ -87,8 +87,8 @@ function witnessCell(record: WitnessRecord, target: string, paint: Paint): Cell 
 }
 
 /**
- * One line for each witness that calls the target down, or that asks and cannot tell: what it saw, of which sort, how
- * often, since when.
+ * One line for each witness that reports the target down, or probes it inconclusively: what it saw, the kind of
+ * failure, how often, and since when.
  */
 function evidenceBelow(witnesses: readonly WitnessRecord[], target: string, nowMs: number | null): string[] {
   const rows: string[][] = [];

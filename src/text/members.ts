@@ -1,6 +1,4 @@
-/**
- * `pointsman members`: which witnesses are members, how far each one is, and which change is running. Pure.
- */
+/** The output of `pointsman members`: the members, their replication progress, and any running change. Pure. */
 import type { MemberProgress, MemberReport, MembersReport } from "../core/model/admin.js";
 import type { Member } from "../core/model/members.js";
 import { isCaughtUp } from "../core/state-machine/judge-members.js";
@@ -17,14 +15,14 @@ export function renderMembers(report: MembersReport, paint: Paint): string {
   const counts = `${plural(voters, "voter")}${learners === 0 ? "" : `, ${plural(learners, "learner")}`}`;
   const lines = [`${leader}   ${counts}   answered by ${clean.witness}   log ${clean.lastIndex}`];
   const warnings = memberWarnings(clean.members, clean.clusterTimeMs);
-  if (clean.changeRunning) warnings.push("a change of the members is running; the next one has to wait");
+  if (clean.changeRunning) warnings.push("a membership change is running; the next one has to wait");
   if (clean.leader !== clean.witness && clean.members.length > 0)
     warnings.push(
       `only the leader knows how much of the log each witness has${clean.leader === null ? "" : `: ask ${clean.leader}`}`,
     );
   for (const warning of warnings) lines.push(paint.yellow(`! ${warning}`));
   if (clean.members.length === 0)
-    lines.push("no configuration is replicated yet: the first leader does that");
+    lines.push("no configuration is replicated yet: the first leader will replicate it");
   else lines.push("", ...columns(table(clean, paint)));
   return lines.join("\n");
 }
@@ -53,13 +51,13 @@ function logCell(
 ): Cell | string {
   if (member.node === report.leaderNode) return "leads";
   if (report.leader !== report.witness) return "?";
-  const text = progressWords(progress, report.lastIndex);
+  const text = formatProgress(progress, report.lastIndex);
   if (progress?.refused != null || progress?.recovering === true) return { text, paint: paint.red };
   return progress?.active === true ? text : { text, paint: paint.yellow };
 }
 
-/** How far a member is: "complete", "12 entries to go", "snapshot 25 % of 52.0 MB", "no contact". */
-export function progressWords(progress: MemberProgress | null, lastIndex: number): string {
+/** A member's progress: "complete", "12 entries to go", "snapshot 25 % of 52.0 MB", "no contact". */
+export function formatProgress(progress: MemberProgress | null, lastIndex: number): string {
   if (progress?.refused != null) return `REFUSED: ${progress.refused}`;
   if (progress === null || !progress.active) return "no contact";
   if (progress.snapshot !== null) {
@@ -68,7 +66,7 @@ export function progressWords(progress: MemberProgress | null, lastIndex: number
       ? `snapshot, ${megabytes(confirmedBytes)} so far`
       : `snapshot ${percent(confirmedBytes, totalBytes)} of ${megabytes(totalBytes)}`;
   }
-  if (progress.recovering) return "rebuilds its log";
+  if (progress.recovering) return "rebuilding its log";
   const missing = Math.max(0, lastIndex - progress.match);
   if (missing === 0) return "complete";
   return missing > MISSING_FEW
@@ -76,7 +74,7 @@ export function progressWords(progress: MemberProgress | null, lastIndex: number
     : `${plural(missing, "entry", "entries")} to go`;
 }
 
-/** Fewer entries than this are what is on its way at any moment; a share of the whole would say nothing. */
+/** Fewer entries than this may simply be in flight, so a percentage would be meaningless. */
 const MISSING_FEW = 1000;
 
 function megabytes(bytes: number): string {
@@ -123,7 +121,7 @@ export function memberWarnings(members: readonly MemberReport[], nowMs: number):
   return [...upgradeWarnings(members), ...ofEach];
 }
 
-/** Who still needs the log as an older release reads it. */
+/** Warns about members that still need the log format of an older release. */
 function upgradeWarnings(members: readonly MemberReport[]): string[] {
   const holding = (why: string): string =>
     members

@@ -1,16 +1,16 @@
 /**
- * Which of many groups a status shows: those that are not fine, the worst first, and of those that are in the same
- * state one for all, so that a dead site fits on a screen. Pure; it takes groups in brief as well as whole ones.
+ * Selects which of many groups a status shows: those with problems, worst first, with one example for groups in the
+ * same state, so that a dead site fits on a screen. Pure; it accepts both brief and full group reports.
  */
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { groupFindings, isTroubled, primaryOf } from "./findings.js";
 
-/** So many groups are shown one by one. */
+/** Up to this number of groups, each is shown individually. */
 export const FEW_GROUPS = 10;
-/** So many are shown in full where more than a few are not fine. */
+/** Maximum number of groups shown in full when more than a few have problems. */
 const EXAMPLES_MAX = 3;
 
-/** Groups that are not fine in the same way. */
+/** Groups with the same problem. */
 export interface Alike {
   /** The first of them in the configuration. */
   readonly example: GroupReport;
@@ -42,13 +42,13 @@ export function overviewOf({ groups, clusterTimeMs }: StatusReport): Overview {
   return { shown: all.slice(0, EXAMPLES_MAX), listed: all.slice(EXAMPLES_MAX) };
 }
 
-/** The worst has the lowest. */
+/** The worst group has the lowest rank. */
 function rankOf(report: GroupReport, nowMs: number): number {
   const findings = groupFindings(report, nowMs);
   return findings.some(({ level }) => level === "critical") ? 0 : findings.length > 0 ? 1 : 2;
 }
 
-/** Without times, epochs, sentences and the names of targets, in which groups differ that one cause has hit. */
+/** Omits times, epochs, messages and target names, which differ between groups hit by the same cause. */
 function stateKey(report: GroupReport): string {
   const { group, sites, standing } = report;
   const { plan } = group;

@@ -1,15 +1,14 @@
 /**
- * A plan in two to four lines: what, why, and each step with how long it took.
+ * A plan in two to four lines: what, why, and each step with its duration.
  *
- * The sentence of a failed step stands in its outcome, in the plan's end, in the reason of the rollback, and
- * in the hold that waits for a person. Here it is said once: what stands above, or in a line before, is
- * left out.
+ * The message of a failed step occurs in its outcome, the plan's end reason, the rollback's reason, and the resulting
+ * hold. It is printed only once: text that already appears higher on the screen is omitted.
  */
 import type { Plan, StepRecord } from "../core/model/state.js";
 import { span } from "./format.js";
 import type { Paint } from "./terminal.js";
 
-/** The lines of a plan; `nowMs` is cluster time, `shown` what stands above it on the same screen. */
+/** The lines of a plan; `nowMs` is cluster time, and `shown` is the text above it on the same screen. */
 export function renderPlan(plan: Plan, nowMs: number, paint: Paint, shown = ""): string[] {
   const sentences = plan.steps.flatMap((step) => (step.outcome === null ? [] : [step.outcome.message]));
   let above = shown;
@@ -32,7 +31,7 @@ export function renderPlan(plan: Plan, nowMs: number, paint: Paint, shown = ""):
   return lines;
 }
 
-/** Who asked, when that is a person whom the reason does not name already. */
+/** The requester, if that is a person whom the reason does not already name. */
 function askedBy(plan: Plan): string {
   return plan.by === "policy" || plan.reason.includes(plan.by) ? "" : ` (asked by ${plan.by})`;
 }
@@ -69,7 +68,7 @@ export function renderStep(step: StepRecord, nowMs: number, paint: Paint): strin
   }
 }
 
-/** What went wrong in a step that is not done, or null; of a sentence that is `shown` already only the place. */
+/** What went wrong in a step that is not done, or null. If the message is already `shown`, only the location. */
 export function stepTrouble(step: StepRecord, shown = ""): string | null {
   if (step.outcome === null || step.outcome.kind === "done") return null;
   const { message, code, detail } = step.outcome;

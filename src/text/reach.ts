@@ -1,6 +1,6 @@
 /**
- * Which witness reaches which site, and what that usually means. A refusal is an answer, so it shows that the site is
- * reached; a site is out of reach when none of its targets answers.
+ * Which witness reaches which site, and what that usually means. A refused connection shows that the site is reachable;
+ * a site is unreachable when none of its targets answers.
  */
 import type { SiteVerdict } from "../core/model/observation.js";
 import type { WitnessRecord } from "../core/model/state.js";
@@ -17,7 +17,7 @@ interface Row {
   readonly reach: ReadonlyMap<string, Reach>;
 }
 
-/** The table and its meaning; nothing while no witness is known to miss a site. */
+/** The table and its interpretation; empty unless some witness is known not to reach a site. */
 export function renderReach(
   sites: readonly SiteVerdict[],
   witnesses: readonly WitnessRecord[],
@@ -59,7 +59,7 @@ function meanings(sites: readonly SiteVerdict[], rows: readonly Row[]): string[]
     homes.length === 2 && missing.every((row) => missed(row) === homes.find((home) => home !== row.home));
   if (isLine) {
     const areWell = sites.every(({ site, verdict }) => !homes.includes(site) || verdict === "up");
-    return [`only the line between ${homes.join(" and ")} is cut${areWell ? "; both are well" : ""}`];
+    return [`only the link between ${homes.join(" and ")} is cut${areWell ? "; both are healthy" : ""}`];
   }
   if (second !== undefined) return [];
   const isBlind = [...first.reach].every(([site, is]) => is === "no" || site === first.home);
@@ -70,7 +70,7 @@ function meanings(sites: readonly SiteVerdict[], rows: readonly Row[]): string[]
       ];
 }
 
-/** What it means that no witness elsewhere reaches the site; null: one does, or none can tell. */
+/** The diagnosis if no witness elsewhere reaches the site; null if one does, or none can tell. */
 function ofSite(site: string, rows: readonly Row[]): string | null {
   const outside = rows.filter(({ home }) => home !== site).map(({ reach }) => reach.get(site));
   if (outside.includes("yes") || !outside.includes("no")) return null;

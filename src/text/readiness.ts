@@ -1,28 +1,28 @@
-/** A group's readiness in words. Pure. */
+/** A group's readiness as text. Pure. */
 
 import type { Obstacle, Outage, Readiness } from "../core/model/readiness.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { plural, span } from "./format.js";
 import type { Paint } from "./terminal.js";
 
-/** "ready: b in about 4 s", or the worst that stops it. */
-function readinessWords({ state, to, needsApproval, outage, obstacles: [worst] }: Readiness): string {
+/** "ready: b in about 4 s", or the worst obstacle. */
+function formatReadiness({ state, to, needsApproval, outage, obstacles: [worst] }: Readiness): string {
   if (worst !== undefined)
-    return `${state === "pending" ? "not ready yet" : "NOT READY"}: ${obstacleWords(worst)}`;
+    return `${state === "pending" ? "not ready yet" : "NOT READY"}: ${formatObstacle(worst)}`;
   if (hasUnrecognized(state)) return `readiness: ${state}`;
   if (needsApproval || outage === null) return `ready: ${to}, after your approval`;
   return `ready: ${to} in about ${roughly(outage.serviceMs)}`;
 }
 
-/** The same in a few words, which many groups have in common. */
+/** A short form, which many groups can share. */
 export function readinessInBrief(readiness: Readiness): string {
   const [worst] = readiness.obstacles;
-  if (worst === undefined) return readinessWords(readiness);
+  if (worst === undefined) return formatReadiness(readiness);
   return `${readiness.state === "pending" ? "not ready yet" : "NOT READY"} [${worst.code}]`;
 }
 
 /** The sentence, who found it, and the code. */
-export function obstacleWords({ code, message, witnesses }: Obstacle): string {
+export function formatObstacle({ code, message, witnesses }: Obstacle): string {
   return `${message}${witnesses.length === 0 ? "" : ` (found by ${witnesses.join(", ")})`} [${code}]`;
 }
 
@@ -33,13 +33,13 @@ export function renderReadiness(readiness: Readiness, paint: Paint): string[] {
       ? paint.yellow
       : (text: string): string => text;
   return [
-    colour(readinessWords(readiness)),
-    ...readiness.obstacles.slice(1).map((one) => colour(`  also: ${obstacleWords(one)}`)),
-    ...readiness.warnings.map((one) => paint.yellow(`  warning: ${obstacleWords(one)}`)),
+    colour(formatReadiness(readiness)),
+    ...readiness.obstacles.slice(1).map((one) => colour(`  also: ${formatObstacle(one)}`)),
+    ...readiness.warnings.map((one) => paint.yellow(`  warning: ${formatObstacle(one)}`)),
   ];
 }
 
-/** How the expected time without service comes about. */
+/** The breakdown of the expected time without service. */
 export function renderOutage({
   serviceMs,
   siteMs,

@@ -1,5 +1,5 @@
 /**
- * Audit records and watch messages as lines: time, place in the log, group, epoch, kind, sentence; details below.
+ * Audit records and watch messages as lines: time, log position, group, epoch, kind and message, with details below.
  */
 import type { AuditRecord } from "../core/model/state.js";
 import type { WatchMessage } from "../protocol/admin/wire.js";

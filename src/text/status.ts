@@ -19,7 +19,7 @@ import { type Paint, printable } from "./terminal.js";
 import { tlsLines } from "./tls.js";
 import { clusterWarnings, groupWarnings } from "./warnings.js";
 
-/** Lines for groups that are not fine and not shown in full. */
+/** Maximum number of lines for groups that have problems and are not shown in full. */
 const LISTED_MAX = 10;
 
 /** The whole screen, with each group in full. */
@@ -48,7 +48,7 @@ export function renderOverview(report: StatusReport, full: StatusReport, paint: 
         paint.yellow(`  ${plural(others.length, "more group")} in the same state: ${someNames(others)}`),
       );
   }
-  if (listed.length > 0) lines.push("", "also not fine:");
+  if (listed.length > 0) lines.push("", "other groups with problems:");
   for (const alike of listed.slice(0, LISTED_MAX)) lines.push(paint.yellow(`  ${alikeLine(alike, status)}`));
   const left = listed.slice(LISTED_MAX).reduce((sum, { others }) => sum + 1 + others.length, 0);
   if (left > 0) lines.push(paint.yellow(`  and ${plural(left, "more group")}`));
@@ -99,10 +99,10 @@ function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): s
   const nowMs = status.clusterTimeMs;
   const fields = [
     `GROUP ${paint.bold(group.id)}`,
-    primaryWords(report, paint),
+    formatPrimary(report, paint),
     `epoch ${group.ticket.epoch}`,
     group.mode === "hold" ? paint.yellow("HOLD") : group.mode,
-    fenceWords(report, paint),
+    formatFence(report, paint),
     ...(report.together === undefined
       ? []
       : [`with ${report.together.filter((id) => id !== group.id).join(", ")}`]),
@@ -113,7 +113,7 @@ function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): s
   const { standing } = report;
   const isLed = status.raft.leader !== null;
   const isWrong = standing.noteworthy || !isLed;
-  const reason = isLed ? `${standing.action}: ${standingWords(report)}` : LEADERLESS;
+  const reason = isLed ? `${standing.action}: ${formatPolicyStatus(report)}` : LEADERLESS;
   const why = `${isWrong ? "! " : ""}${reason}`;
   const code = isLed ? standing.code : "no_leader";
   lines.push(`  why   ${isWrong ? paint.yellow(why) : why} ${paint.dim(`[${code}]`)}`);
@@ -127,29 +127,29 @@ function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): s
   return lines;
 }
 
-/** Instead of why a group stays or moves: whatever was the reason is from the past. */
-export const LEADERLESS = "nothing moves: no witness leads, and what follows was seen when one did";
+/** Replaces the reason why a group stays or moves, which is stale without a leader. */
+export const LEADERLESS = "nothing moves: there is no leader, and what follows was seen when there was one";
 
 /** Why the group stays or moves. */
-export function standingWords(report: GroupReport): string {
+export function formatPolicyStatus(report: GroupReport): string {
   return withoutHold(report, report.standing.message);
 }
 
-/** A sentence without the reason of the hold, which a warning of its own tells. */
+/** A message without the hold's reason, which has its own warning. */
 export function withoutHold({ group }: GroupReport, sentence: string): string {
   return group.holdReason === null ? sentence : sentence.replace(` (${group.holdReason})`, "");
 }
 
 /** "primary lyon", or why there is none. */
-export function primaryWords(report: GroupReport, paint: Paint): string {
+export function formatPrimary(report: GroupReport, paint: Paint): string {
   const { ticket } = report.group;
   if (ticket.status === "held") return `primary ${paint.bold(ticket.site ?? "(nameless)")}`;
   if (hasUnrecognized(ticket.status)) return paint.red(`ticket ${ticket.status}`);
   return paint.red(ticket.status === "none" ? "NO PRIMARY YET" : "NO PRIMARY");
 }
 
-/** "unfenced" stands out: nothing stops the old primary from serving on. */
-export function fenceWords(report: GroupReport, paint: Paint): string {
+/** "unfenced" is highlighted, because nothing stops the old primary from continuing to serve. */
+export function formatFence(report: GroupReport, paint: Paint): string {
   if (hasUnrecognized(report.fence)) return paint.yellow(`fence ${report.fence}`);
   return report.fence === "none" ? paint.yellow("unfenced") : `fenced by ${report.fence}`;
 }

@@ -11,14 +11,14 @@ import { FEW_GROUPS } from "./overview.js";
 import { readinessInBrief } from "./readiness.js";
 import { type Paint, printable } from "./terminal.js";
 
-/** A witness of an older release tells no readiness, nor the times that it depends on: these are usual. */
+/** Typical values, for a witness of an older release, which reports neither readiness nor its timings. */
 const { stabilityMs: STABILITY_MS, holdDownMs: HOLD_DOWN_MS } = PROFILES.wan;
-/** More groups than these are counted. */
+/** Above this number, groups are counted instead of named. */
 const NAMED_MAX = 5;
-/** Of many groups, so many different things are said in one line. */
-const SAYINGS_MAX = 4;
+/** With many groups, the maximum number of distinct statements in one line. */
+const STATEMENTS_MAX = 4;
 
-/** Stands above everything else in `pointsman status`. */
+/** The first lines of `pointsman status`. */
 export function renderSummary(report: StatusReport, paint: Paint): string[] {
   const status = printable(report);
   const [worst, ...others] = findingsOf(status);
@@ -33,11 +33,11 @@ export function renderSummary(report: StatusReport, paint: Paint): string[] {
     lines.push(`groups    ${isLed ? "" : "when there was a leader: "}${counts}`);
   }
   if (status.groups.length > 0) {
-    const primary = byWords(status.groups, (one) => primaryOf(one) ?? "NONE");
+    const primary = groupByText(status.groups, (one) => primaryOf(one) ?? "NONE");
     lines.push(isLed ? `primary   ${primary}` : `primary   when there was a leader: ${primary}`);
     if (isLed)
       lines.push(
-        `failover  ${byWords(status.groups, (one) => failoverWords(one, status.clusterTimeMs, isMany))}`,
+        `failover  ${groupByText(status.groups, (one) => formatFailover(one, status.clusterTimeMs, isMany))}`,
       );
   }
   if (worst !== undefined) {
@@ -54,16 +54,16 @@ export interface CheckResult {
   readonly message: string;
 }
 
-/** The exit codes that monitoring systems give a meaning to. */
+/** The exit codes that monitoring systems understand. */
 const CHECK_EXIT = { ok: 0, warning: 1, critical: 2, unknown: 3 } as const;
 
-/** The worst that is wrong, or who is primary. */
+/** The worst finding, or else the primary sites. */
 export function checkStatus(report: StatusReport): CheckResult {
   const status = printable(report);
   const [worst, ...others] = findingsOf(status);
   if (worst === undefined && status.groups.length === 0) return checkResult("ok", "no group matches");
   if (worst === undefined)
-    return checkResult("ok", `primary ${byWords(status.groups, (one) => primaryOf(one) ?? "")}`);
+    return checkResult("ok", `primary ${groupByText(status.groups, (one) => primaryOf(one) ?? "")}`);
   return checkResult(worst.level, `${worst.text}${more(others.length)}`);
 }
 
@@ -76,8 +76,8 @@ function more(count: number): string {
   return count === 0 ? "" : ` (and ${count} more)`;
 }
 
-/** Whether the group would move by itself if its primary failed now. `isMany`: without times, which all differ. */
-function failoverWords(report: GroupReport, nowMs: number, isMany: boolean): string {
+/** Whether the group would move automatically if its primary failed now. `isMany` omits the times, which all differ. */
+function formatFailover(report: GroupReport, nowMs: number, isMany: boolean): string {
   const { group, fence } = report;
   if (group.plan?.status === "running") return `under way to ${group.plan.to}`;
   if (report.readiness !== undefined) return readinessInBrief(report.readiness);
@@ -99,8 +99,8 @@ function failoverWords(report: GroupReport, nowMs: number, isMany: boolean): str
   return `possible to ${site.site}${approval}${recent}`;
 }
 
-/** "shop, files: lyon; mail: paris": groups of which the same is said stand together. */
-function byWords(groups: readonly GroupReport[], words: (report: GroupReport) => string): string {
+/** "shop, files: lyon; mail: paris": groups with the same text are listed together. */
+function groupByText(groups: readonly GroupReport[], words: (report: GroupReport) => string): string {
   const together = new Map<string, string[]>();
   for (const report of groups) {
     const said = words(report);
@@ -111,7 +111,7 @@ function byWords(groups: readonly GroupReport[], words: (report: GroupReport) =>
   const sayings = [...together];
   const isMany = groups.length > FEW_GROUPS;
   if (isMany) sayings.sort(([, one], [, other]) => other.length - one.length);
-  const left = isMany ? sayings.splice(SAYINGS_MAX).flatMap(([, names]) => names) : [];
+  const left = isMany ? sayings.splice(STATEMENTS_MAX).flatMap(([, names]) => names) : [];
   const parts = sayings.map(([said, names]) =>
     isMany && names.length > NAMED_MAX ? `${names.length} groups: ${said}` : `${someNames(names)}: ${said}`,
   );

@@ -9,8 +9,8 @@ export interface Cell {
 }
 
 /**
- * One line a row, columns two spaces apart, no trailing spaces. The last cell of a row is neither padded nor
- * does it widen its column: a row with fewer cells may end in a long remark.
+ * One line per row, columns two spaces apart, no trailing spaces. The last cell of a row is not padded and does not
+ * widen its column, so a row with fewer cells may end in a long remark.
  */
 export function columns(rows: readonly (readonly (Cell | string)[])[]): string[] {
   const widths: number[] = [];
@@ -30,12 +30,12 @@ export function columns(rows: readonly (readonly (Cell | string)[])[]): string[]
   });
 }
 
-/** Each line with spaces before it. */
+/** Indents each line. */
 export function indent(lines: readonly string[], by: number): string[] {
   return lines.map((line) => (line === "" ? "" : " ".repeat(by) + line));
 }
 
-/** Text in lines of at most `width` characters, broken at spaces; a longer word stands alone. At least one line. */
+/** Wraps text at spaces into at least one line of up to `width` characters; a longer word gets its own line. */
 export function wrap(text: string, width: number): string[] {
   if (text.length <= width) return [text];
   const margin = /^ */.exec(text)?.[0] ?? "";

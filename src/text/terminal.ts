@@ -1,8 +1,8 @@
 /**
- * Where the command prints: stdout for the answer, stderr for everything about it, colours only where a person looks.
+ * The command's output: stdout for the result, stderr for remarks, and colours only on a terminal.
  *
- * Colours follow the stream's terminal and NO_COLOR (https://no-color.org). A reader that goes away
- * (`pointsman history | head`) ends the command quietly instead of with a stack trace.
+ * Colours depend on the stream's terminal and on NO_COLOR (https://no-color.org). If the reader exits (`pointsman
+ * history | head`), the command ends quietly instead of with a stack trace.
  */
 import { constants } from "node:os";
 import pc from "picocolors";
@@ -14,30 +14,30 @@ export type Paint = ReturnType<typeof pc.createColors>;
 /** No colours: for tests and files. */
 export const PLAIN: Paint = pc.createColors(false);
 
-/** The world as a verb sees it. */
+/** A verb's interface to the terminal. */
 export interface Cli {
-  /** A line or several of the answer. */
+  /** Prints one or more lines of the result. */
   out(text: string): void;
-  /** One JSON document on one line of the answer. */
+  /** Prints one JSON value on one line. */
   json(value: unknown): void;
-  /** A remark that is not part of the answer. */
+  /** Prints a remark that is not part of the result. */
   note(text: string): void;
-  /** How far a long work is, in one line that the next one replaces. Only where a person looks at stderr. */
+  /** Shows progress in one line that the next call replaces, and only if stderr is a terminal. */
   progress(text: string): void;
-  /** The verb has said all itself and ends with that exit code. */
+  /** Sets the exit code of a verb that has printed its own result. */
   finish(exit: number): void;
   /** The code given to `finish`, or 0. */
   readonly exit: number;
   /** Colours for stdout. */
   readonly paint: Paint;
-  /** Columns of the terminal at this moment; Infinity where nobody looks, so that no line is broken. */
+  /** The terminal's current width; Infinity without a terminal, so that no line is wrapped. */
   readonly width: number;
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Aborted by Ctrl-C or SIGTERM. */
   readonly interrupted: AbortSignal;
 }
 
-/** Back to the first column, and the line is empty: ECMA-48. */
+/** Returns to the first column and erases the line (ECMA-48). */
 const CLEAR_LINE = "\r\u001b[K";
 
 /** The real terminal of this process. */
@@ -47,10 +47,10 @@ export function terminal(): Cli {
   function write(text: string): void {
     if (!answering) {
       answering = true;
-      // Only once there is an answer: `run` prints none, and a witness must not end because a reader of its log did.
+      // Only on the first output: `run` prints none, and a witness must not exit because the reader of its log did.
       stdout.on("error", (error: NodeJS.ErrnoException) => {
         if (error.code !== "EPIPE") throw error;
-        // Nobody reads on, and what was not heard to the end is no success: as if SIGPIPE had ended it.
+        // The reader is gone, and truncated output is not a success: exit as if killed by SIGPIPE.
         process.exit(exit === 0 ? 128 + constants.signals.SIGPIPE : exit);
       });
     }
@@ -58,7 +58,7 @@ export function terminal(): Cli {
     stdout.write(text);
   }
   let progressing = false;
-  /** The line of progress makes room for whatever is printed next. */
+  /** Clears the progress line before anything else is printed. */
   function endProgress(): void {
     if (progressing) stderr.write(CLEAR_LINE);
     progressing = false;
@@ -90,7 +90,7 @@ export function terminal(): Cli {
     },
     env,
     get interrupted() {
-      // Only a verb that asks takes the signals over; the others end at once, as the shell expects.
+      // Only a verb that asks for it handles the signals; the others exit at once, as the shell expects.
       if (process.listenerCount("SIGINT") === 0) {
         for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, interrupt);
       }
@@ -99,10 +99,12 @@ export function terminal(): Cli {
   };
 }
 
-/** A signal that comes again so soon is the same one: a terminal sends it to all, and npm passes it on. Unit: ms. */
+/**
+ * A repeat within this time is the same signal: a terminal sends it to all processes, and npm forwards it. Unit: ms.
+ */
 const SAME_SIGNAL_MS = 1000;
 
-/** Ends the work on the first signal, and the process at once on one that somebody sends later. */
+/** Aborts the work on the first signal, and exits at once on a later one. */
 function interrupter(interrupted: AbortController): (signal: NodeJS.Signals) => void {
   let firstMs: number | null = null;
   return (signal) => {
@@ -120,8 +122,8 @@ export function wantsColour(isTerminal: boolean, env: Readonly<Record<string, st
 }
 
 /**
- * The same data with every string made safe for a terminal: hook output and probe errors hold bytes of
- * strangers, and an escape sequence among them could rewrite the screen. Line breaks become spaces.
+ * The same data with every string made safe for a terminal. Hook output and probe errors contain untrusted bytes, and
+ * an escape sequence among them could rewrite the screen. Line breaks become spaces.
  */
 export function printable<T>(data: T): T {
   return walk(data) as T;

@@ -6,14 +6,14 @@ import { type Paint, printable } from "./terminal.js";
 
 /** The result of `tls check`; also its JSON form. */
 export interface TlsCheck {
-  /** Nothing is wrong, and nobody who was seen lately would be refused in mode `require`. */
+  /** Nothing is wrong, and no recently seen client would be refused in mode `require`. */
   readonly ok: boolean;
   readonly witnesses: readonly {
     readonly witness: string;
-    /** Null: it did not say. */
+    /** Null if the witness did not report it. */
     readonly tls: TlsReport | null;
     readonly problems: readonly string[];
-    /** Callers without a login that have not been seen for a while. */
+    /** Unauthenticated clients that have not been seen for a while. */
     readonly remarks: readonly string[];
   }[];
 }
@@ -49,7 +49,7 @@ export function renderTlsCheck(check: TlsCheck, paint: Paint): string {
   const isRequired = witnesses.every(({ tls }) => tls?.mode === "require");
   return [
     ...lines,
-    isRequired ? "ok" : "ok: all who called in the last five minutes are ready for `mode: require`",
+    isRequired ? "ok" : "ok: all clients seen in the last five minutes are ready for `mode: require`",
   ].join("\n");
 }
 

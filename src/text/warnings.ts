@@ -8,14 +8,14 @@ import { instant, listed, span } from "./format.js";
 import { memberWarnings } from "./members.js";
 import { tlsWarnings } from "./tls.js";
 
-/** Contact with the leader older than this makes the whole report doubtful. Unit: ms. */
+/** If the last contact with the leader is older than this, the whole report may be stale. Unit: ms. */
 const CONTACT_OLD_MS = 5_000;
-/** Committed and not yet applied: a witness that is this far behind shows the past. */
+/** Number of committed but unapplied entries above which a witness's report is stale. */
 const APPLY_LAG = 100;
 
-/** A state that this release cannot judge never counts as fine. */
+/** A state that this release does not recognise never counts as healthy. */
 export const UNRECOGNIZED_WARNING =
-  "the witness reports a state that this command does not know: use the command of the witness's release";
+  "the witness reports a state that this command does not know: use the command from the witness's release";
 
 /** Warnings about the cluster and the answering witness. */
 export function clusterWarnings(status: StatusReport): string[] {
@@ -54,7 +54,7 @@ export function clusterWarnings(status: StatusReport): string[] {
   if (status.configRefusal !== null) {
     warnings.push(refusedConfigWarning(status.configRefusal));
   } else if (status.configVersion === null) {
-    warnings.push("no configuration is replicated yet: the first leader does that");
+    warnings.push("no configuration is replicated yet: the first leader will replicate it");
   } else if (status.configDiffers) {
     warnings.push(
       `the configuration file of ${witness} differs from version ${status.configVersion}, which the cluster uses. Copy the right file to all witnesses, with a higher "version" if it is new, and restart them one by one. After a change of members, list the witnesses in it as \`pointsman members\` shows them`,
@@ -74,7 +74,7 @@ export function clusterWarnings(status: StatusReport): string[] {
       );
     } else if (record.abstaining) {
       warnings.push(
-        `${record.witness} has abstained for ${age}: it stood still for a while, and what it saw before does not count`,
+        `${record.witness} has abstained for ${age}: it was paused, so its earlier observations do not count`,
       );
     }
   }
@@ -95,12 +95,12 @@ export function clusterWarnings(status: StatusReport): string[] {
   return [...warnings, ...tlsWarnings(status.tls)];
 }
 
-/** That the newer configuration file of the answering witness is not used. `refusal`: why, and what to do. */
+/** The warning that the answering witness's newer configuration file is not used. `refusal`: why, and what to do. */
 export function refusedConfigWarning(refusal: string): string {
   return `the new configuration file is not used yet: ${refusal}. The leader applies the file automatically once nothing blocks it`;
 }
 
-/** Warnings about one group, beside its standing, which has a line of its own. */
+/** Warnings about one group, apart from its policy status, which has its own line. */
 export function groupWarnings(report: GroupReport): string[] {
   const { group } = report;
   const warnings: string[] = [];

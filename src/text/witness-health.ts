@@ -1,7 +1,7 @@
 /** Why a witness is not ready, for /readyz and the dashboard. */
 import type { StatusReport } from "../core/model/admin.js";
 
-/** Why this witness cannot do its part now, one line each, a stable code first; empty when it can. */
+/** Why this witness is not ready, one line per reason, each starting with a stable code; empty if it is ready. */
 export function whyNotReady({ raft, configVersion }: StatusReport): string[] {
   const { noVoice, disk, leader, recovering } = raft;
   return [
@@ -11,7 +11,7 @@ export function whyNotReady({ raft, configVersion }: StatusReport): string[] {
       : null,
     disk.stalledMs === null
       ? null
-      : `disk_stalled: a write to its disk has not ended for ${disk.stalledMs} ms`,
+      : `disk_stalled: a write to its disk has been pending for ${disk.stalledMs} ms`,
     leader === null
       ? "no_leader: this witness knows of no leader; check that it can reach most of the others"
       : null,

@@ -1,4 +1,4 @@
-/** Durations and lists in messages for people. */
+/** Durations and lists in human-readable messages. */
 
 /** "450 ms", "1.4 s", "2 m 05 s", "3 h 20 m", "4 d 2 h". Negative spans count as 0. */
 export function span(ms: number): string {

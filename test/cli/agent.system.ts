@@ -93,7 +93,7 @@ test("after a restart of the host the gate can be laid shut before any agent run
     const laid = rules();
     const late = start("fence", "--lay");
     assert.equal(await late.exit, 0, late.output());
-    assert.match(late.output(), /there already/);
+    assert.match(late.output(), /already exists/);
     return rules() === laid;
   });
 });

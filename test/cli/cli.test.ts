@@ -112,7 +112,7 @@ describe("reads", () => {
     assert.equal((await run(["status", "--check", "-a", first, "-a", address])).exit, 1);
     const json = await run(["status", "--check", "--json", "-a", first]);
     assert.equal(json.exit, 2, json.stdout);
-    assert.match(json.stdout, /^{"state":"critical","exit":2,"message":"no witness leads/);
+    assert.match(json.stdout, /^{"state":"critical","exit":2,"message":"there is no leader/);
     const dead = `127.0.0.1:${await freePort()}`;
     for (const unknown of [["-a", dead], ["nope", "-a", address], ["--nonsense"]])
       assert.equal((await run(["status", "--check", ...unknown])).exit, 3, unknown.join(" "));

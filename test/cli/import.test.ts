@@ -86,13 +86,13 @@ for (const [saved, text] of [
 test("a file that cannot be imported says why, and nothing is written", async (t) => {
   const DAMAGED = [
     [CONF.replace("10.50.0.11 }", "10.50.0.11"), /keepalived\.conf:19: a \{ is not closed/],
-    [`${CONF}}`, /:35: a \} closes nothing/],
+    [`${CONF}}`, /:35: a \} has no matching \{/],
     ['notify "x', /:1: a quote is not closed/],
     ["a {".repeat(10_000), /nested too deeply/],
     ["cluster: main", /has no vrrp_instance/],
     [
       CONF.replace("10.50.0.11", "10.50.0.10"),
-      /gives no valid configuration: .*belongs to group vi-1 already/,
+      /does not yield a valid configuration: .*belongs to group vi-1 already/,
     ],
   ] as const;
   for (const [text, says] of DAMAGED) {

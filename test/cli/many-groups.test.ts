@@ -186,7 +186,10 @@ test("of groups in many different states each is shown, listed or counted", () =
   const whole = statusOf(some(40, (id) => fine(id, { failedSites: [id as typeof PARIS] })));
   const text = renderOverview(whole, whole, PLAIN);
   assert.equal(text.match(/^GROUP/gm)?.length, 3);
-  assert.match(text, /also not fine:\n( {2}g\d+: g\d+ failed to take over\n){10} {2}and 27 more groups/);
+  assert.match(
+    text,
+    /other groups with problems:\n( {2}g\d+: g\d+ failed to take over\n){10} {2}and 27 more groups/,
+  );
 });
 
 test("whatever --check finds is a problem, and it finds the same in a brief answer", () => {

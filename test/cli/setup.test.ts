@@ -27,7 +27,7 @@ test("what is missing or wrong is named, and nothing is written", async (t) => {
   assert.match(await run(`${INIT} --move 10.50.0.10`, 2), /with its prefix/);
   assert.match(
     await run(`${INIT} --move www.example.com --name-server ns --zone example.org`, 2),
-    /no valid configuration/,
+    /not yield a valid configuration/,
   );
   assert.match(await run("tls issue viewer ben", 2), /ca.key does not exist: give --dir/);
   assert.deepEqual(readdirSync(at("")), []);

@@ -54,8 +54,8 @@ test("the table has a row for each witness", () => {
 });
 
 for (const [views, ...meaning] of [
-  ["+- -+ ++", "only the line between a and b is cut; both are well"],
-  ["r- -+ r+", "only the line between a and b is cut"],
+  ["+- -+ ++", "only the link between a and b is cut; both are healthy"],
+  ["r- -+ r+", "only the link between a and b is cut"],
   ["stale -+ -+", "site a has failed or is cut off: nothing there answers, and nothing is heard from w1"],
   ["++ -+ -+", "site a answers only from inside, although w1 can be heard: check its firewall and routes"],
   ["-+ -+ -+", "no witness reaches the services of site a: check their hosts"],

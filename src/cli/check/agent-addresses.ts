@@ -1,4 +1,4 @@
-/** Can this host hold, ask for and announce the addresses of the agent's file? */
+/** Checks that this host can hold, probe and announce the addresses in the agent's file. */
 import { isIPv6 } from "node:net";
 import {
   type AddressFault,
@@ -16,7 +16,7 @@ import { hasNeighbours } from "../../agent/host/interface.js";
 import { isNear } from "../../agent/host/neighbours.js";
 import type { Tool } from "../../agent/host/tools.js";
 import type { VirtualAddress } from "../../config/host-config.js";
-import { findingOf, type HostFinding, warning, wordsOf } from "./finding.js";
+import { errorText, findingOf, type HostFinding, warning } from "./finding.js";
 
 export async function checkAddresses(addresses: readonly VirtualAddress[]): Promise<HostFinding[]> {
   if (addresses.length === 0) return [];
@@ -42,7 +42,7 @@ async function checkTool(tool: Tool): Promise<HostFinding> {
   try {
     return findingOf(what, (await missingToolFault(tool)) ?? (await wrongToolFault(tool)), isNeeded);
   } catch (thrown) {
-    return { what, problem: wordsOf(thrown), isNeeded };
+    return { what, problem: errorText(thrown), isNeeded };
   }
 }
 

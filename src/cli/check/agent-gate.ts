@@ -1,13 +1,13 @@
 /**
- * Can this host hold the gate that the agent's file asks for? Its own rules are tried, under another name, in a
- * transaction that removes them again. An agent that is running is not disturbed.
+ * Checks that this host can install the gate that the agent's file describes. The real rules are tried under another
+ * name, in a transaction that removes them again, so a running agent is not disturbed.
  */
 
 import { gateFeatures, tryRules } from "../../agent/host/gate-features.js";
 import { firstLine } from "../../agent/host/host-error.js";
 import { NftShell } from "../../agent/host/nft-shell.js";
 import type { GroupResources } from "../../config/host-config.js";
-import { type HostFinding, warning, wordsOf } from "./finding.js";
+import { errorText, type HostFinding, warning } from "./finding.js";
 
 const WHAT = "nftables";
 
@@ -15,7 +15,7 @@ export async function checkGate(groups: readonly GroupResources[]): Promise<Host
   const shell = new NftShell();
   try {
     const features = await gateFeatures(shell);
-    // An interface that is not there has no hook for announcements; that is told elsewhere.
+    // A missing interface has no hook for announcements; another check reports that.
     const plain = { ...features, egress: false };
     const refusal = await tryRules(shell, groups, plain);
     if (refusal !== "") {
@@ -44,7 +44,7 @@ export async function checkGate(groups: readonly GroupResources[]): Promise<Host
       ...flowtables(await shell.ask("list flowtables")),
     ];
   } catch (thrown) {
-    return [{ what: WHAT, problem: wordsOf(thrown), isNeeded: true }];
+    return [{ what: WHAT, problem: errorText(thrown), isNeeded: true }];
   } finally {
     shell.close();
   }

@@ -1,4 +1,4 @@
-/** What `pointsman agent check` finds out about the host: can it hold what the agent's file says? */
+/** The host checks of `pointsman agent check`: can it hold the resources in the agent's file? */
 import { constants } from "node:fs";
 import { access, readFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
@@ -6,7 +6,7 @@ import { directoryFault, hookFault } from "../../agent/host/checks.js";
 import type { AgentConfig } from "../../config/agent-file.js";
 import { ownAddresses } from "../../config/host-config.js";
 import { LEASE_DEFAULTS } from "../../core/model/lease.js";
-import { isThere } from "../path-exists.js";
+import { pathExists } from "../path-exists.js";
 import { checkAddresses } from "./agent-addresses.js";
 import { checkGate } from "./agent-gate.js";
 import { checkRoutes } from "./agent-routes.js";
@@ -72,8 +72,8 @@ async function canWrite(path: string, otherwise: string): Promise<void> {
   await access(path, constants.W_OK).catch(() => Promise.reject(new Error(otherwise)));
 }
 
-/** The directory, or the one in which it will be made. */
+/** Checks the directory, or the one in which it will be created. */
 async function checkDirectory(directory: string): Promise<HostFinding> {
-  const place = (await isThere(directory)) ? directory : dirname(directory);
+  const place = (await pathExists(directory)) ? directory : dirname(directory);
   return findingOf(`directory ${directory}`, await directoryFault(place));
 }

@@ -1,7 +1,7 @@
-/** Do the routing daemons take orders, and do their routes end without the agent? */
+/** Checks that the routing daemons accept commands, and that their routes are withdrawn if the agent dies. */
 import { birdProtocol, socketFault } from "../../agent/host/checks.js";
 import type { GroupResources } from "../../config/host-config.js";
-import { findingOf, type HostFinding, warning, wordsOf } from "./finding.js";
+import { errorText, findingOf, type HostFinding, warning } from "./finding.js";
 
 export async function checkRoutes({
   routes,
@@ -17,10 +17,10 @@ export async function checkRoutes({
   return findings.flat();
 }
 
-/** Only a protocol of kind `direct` loses its route with the address, when nobody is left to disable it. */
+/** Only a `direct` protocol withdraws its route along with the address when no agent is left to disable it. */
 async function checkProtocol(socket: string, protocol: string, hasAddress: boolean): Promise<HostFinding> {
   const what = `BIRD's protocol ${protocol}`;
-  const kind = await birdProtocol(socket, protocol).catch((thrown: unknown) => new Error(wordsOf(thrown)));
+  const kind = await birdProtocol(socket, protocol).catch((thrown: unknown) => new Error(errorText(thrown)));
   if (typeof kind !== "string") return { what, problem: kind.message, isNeeded: true };
   if (!hasAddress)
     return warning(

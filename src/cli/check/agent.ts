@@ -1,8 +1,9 @@
 /**
- * What `pointsman agent check` finds out: can this host hold what the file says, and do the witnesses accept the agent?
+ * The checks of `pointsman agent check`: can this host hold the file's resources, and do the witnesses accept the
+ * agent?
  *
- * Everything is checked, whatever failed before it, and nothing is changed: what has to be tried is tried in a
- * transaction that undoes itself. An agent that is running is not disturbed.
+ * Every check runs even if an earlier one failed, and nothing is changed: trials run in a transaction that undoes
+ * itself. A running agent is not disturbed.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeWatch, findProcess } from "../../agent/host/find-process.js";
@@ -30,12 +31,12 @@ export interface AgentCheck {
   readonly groups: readonly { readonly group: string; readonly holds: readonly string[] }[];
 }
 
-/** So long a witness has to answer. Unit: ms. */
+/** Maximum wait for a witness's answer. Unit: ms. */
 const ANSWER_MS = 3_000;
 
 const SILENT = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Checks everything. Never rejects for what it finds. */
+/** Runs all checks. Findings never cause a rejection. */
 export async function checkAgent(file: string): Promise<AgentCheck> {
   const loaded = await loadAgentConfig(file);
   if (loaded.kind === "refused") {
@@ -52,7 +53,7 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
   const host = [...found, ...(await Promise.all([...balancers, ...watches])), ...checkCertificate(tls)];
   const isFit = host.every(({ problem, isNeeded }) => problem === null || !isNeeded);
   return {
-    // Whom a majority does not hear is taken for lost.
+    // An agent that a majority cannot hear counts as lost.
     ok: isFit && 2 * witnesses.filter(({ isUp }) => isUp).length > witnesses.length,
     file,
     errors: [],

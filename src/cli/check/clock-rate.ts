@@ -1,43 +1,45 @@
 /**
- * How far a host lets its clock run fast or slow while it corrects the time.
+ * How much a host speeds up or slows down its clock while correcting the time.
  *
- * Leases end by clocks whose rate is right within `maxClockDrift` (docs/protocol.md). ntpd and the quartz itself stay
- * below 0.1 %. Two others correct an offset by making the clock faster or slower, and the kernel's timers follow:
- * - chrony, by up to 8.3 % unless `maxslewrate` says less (chrony.conf(5)).
- * - systemd-timesyncd leaves offsets below 0.4 s to the kernel's loop, which takes off a share of them in each second:
- *   the larger, the more often the time is asked for (its manager_adjust_clock; second_overflow in Linux's ntp.c).
+ * Lease expiry assumes a clock rate that is accurate to within `maxClockDrift` (docs/protocol.md). ntpd and the
+ * oscillator itself stay below 0.1 %. Two other daemons correct an offset by slewing the clock, which also affects
+ * kernel timers:
+ * - chrony slews by up to 8.3 % unless `maxslewrate` is lower (chrony.conf(5)).
+ * - systemd-timesyncd leaves offsets below 0.4 s to the kernel's loop, which removes a fraction each second. The
+ * shorter
+ *   the poll interval, the larger the fraction (its manager_adjust_clock; second_overflow in Linux's ntp.c).
  */
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 
-/** What chrony does when its file names no limit. Unit: parts per million. */
+/** chrony's default limit. Unit: parts per million. */
 const CHRONY_DEFAULT_PPM = 83_333;
-/** Of Debian and its children; of Red Hat, SUSE and Arch. */
+/** The paths on Debian and its derivatives, and on Red Hat, SUSE and Arch. */
 const CHRONY_FILES: readonly string[] = ["/etc/chrony/chrony.conf", "/etc/chrony.conf"];
 
-/** The limit by chrony's own files, in parts per million; null where chrony has none. */
+/** The limit according to chrony's configuration, in parts per million; null if chrony has no configuration. */
 export async function chronySlewPpm(files: readonly string[] = CHRONY_FILES): Promise<number | null> {
   for (const file of files) {
     const text = await readFile(file, "utf8").catch(() => null);
     if (text === null) continue;
     const found = [text, ...(await included(text))].flatMap((one) =>
-      words(one, "maxslewrate").map((value) => Number(value)),
+      argumentsOf(one, "maxslewrate").map((value) => Number(value)),
     );
-    // chrony does not start with any other.
+    // chrony refuses to start with any other value.
     return found.filter((value) => value >= 0 && value < Infinity).at(-1) ?? CHRONY_DEFAULT_PPM;
   }
   return null;
 }
 
 const TIMESYNCD_ROOT = "/etc/systemd/timesyncd.conf";
-/** Exists while it runs, or has run since the start of the machine. */
+/** Exists if timesyncd has run since boot. */
 const TIMESYNCD_RUNS = "/run/systemd/timesync";
-/** What it asks at least, where its files say nothing. Unit: s. */
+/** Its default minimum poll interval. Unit: s. */
 const TIMESYNCD_POLL_SECONDS = 32;
-/** Larger offsets it sets at once. Unit: millionths of a second. */
+/** It steps the clock for larger offsets. Unit: microseconds. */
 const TIMESYNCD_OFFSET_US = 400_000;
 
-/** The most that systemd-timesyncd lets the clock go wrong, in parts per million; null where it does not run. */
+/** The maximum slew rate of systemd-timesyncd, in parts per million; null if it is not running. */
 export async function timesyncdSlewPpm(
   file: string = TIMESYNCD_ROOT,
   runs: string = TIMESYNCD_RUNS,
@@ -61,15 +63,15 @@ async function partsOf(directory: string): Promise<string[]> {
   return Promise.all(files.map((name) => readFile(join(directory, name), "utf8").catch(() => "")));
 }
 
-/** The files of `include` and `confdir`, without what those include again. */
+/** The files named by `include` and `confdir`, without nested includes. */
 async function included(text: string): Promise<string[]> {
-  const parts = await Promise.all(words(text, "confdir").map(partsOf));
-  const others = words(text, "include").map((file) => readFile(file, "utf8").catch(() => ""));
+  const parts = await Promise.all(argumentsOf(text, "confdir").map(partsOf));
+  const others = argumentsOf(text, "include").map((file) => readFile(file, "utf8").catch(() => ""));
   return [...(await Promise.all(others)), ...parts.flat()];
 }
 
-/** What stands after a directive, for each line that has it. */
-function words(text: string, directive: string): string[] {
+/** The argument of a directive, for each line that has it. */
+function argumentsOf(text: string, directive: string): string[] {
   return text
     .split("\n")
     .map((line) => line.trim().split(/\s+/))

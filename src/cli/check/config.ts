@@ -1,7 +1,4 @@
-/**
- * What `pointsman config check` finds out: what is wrong with a configuration, what is unwise, and how long a failover
- * may take.
- */
+/** The checks of `pointsman config check`: a configuration's errors and warnings, and how long a failover may take. */
 
 import { adviseConfig, type MeasuredRtt } from "../../config/advise.js";
 import { adviseCommandsHere, commandsOfCluster } from "../../config/commands.js";
@@ -23,18 +20,18 @@ import { checkTlsFiles, type TlsFinding } from "./tls.js";
 export interface CheckOptions {
   /** The witness that runs on this machine: its keys and programs are tried, and round trips are measured from it. */
   readonly witness?: string;
-  /** The witness's user, where root runs the check. Left out: that of the systemd unit. */
+  /** The witness's user, if root runs the check. Default: the user of the systemd unit. */
   readonly user?: string;
   readonly probeRtt: boolean;
 }
 
-/** What the groups add up to; the cost is that of each witness. */
+/** Totals over all groups; the cost is per witness. */
 export interface Totals extends WitnessCost {
   readonly groups: number;
   /** From the loss of a site until the last group has moved: the highest bound. Unit: ms. */
   readonly allMovedMs: number;
   readonly allMovedWithElectionMs: number;
-  /** The servers of the routes, and in how many waves each takes its groups. */
+  /** The servers of the routes, and the number of waves in which each updates its groups. */
   readonly servers: readonly {
     readonly server: string;
     readonly groups: number;
@@ -70,7 +67,7 @@ export interface ConfigCheck {
   }[];
   /** Null when there are errors. */
   readonly totals: Totals | null;
-  /** Measured with --probe-rtt, one an address. */
+  /** Measured with --probe-rtt, one per address. */
   readonly roundTrips: readonly {
     readonly from: WitnessId;
     readonly to: WitnessId;
@@ -81,8 +78,8 @@ export interface ConfigCheck {
 }
 
 /**
- * Checks the file; with `witness` also whether its programs can be started here, and with `probeRtt` the timings
- * against the round trips from there to the others, and the name servers that take updates by what they say they are.
+ * Checks the file. With `witness`, also checks that its programs can be started here. With `probeRtt`, also validates
+ * the timings against the round trips to the other witnesses, and identifies the name servers that accept updates.
  */
 export async function checkConfig(file: string, options: CheckOptions): Promise<ConfigCheck> {
   const result = await loadConfig(file);
@@ -142,7 +139,7 @@ export async function checkConfig(file: string, options: CheckOptions): Promise<
     version: config.version,
     hash,
     errors: [],
-    // Judged again only when measuring may have changed what is said.
+    // Validate again only if the measurements may have changed the findings.
     warnings: [
       ...(measured.length === 0 ? result.warnings : adviseConfig(config, measured)),
       ...secrets,

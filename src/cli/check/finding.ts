@@ -5,17 +5,17 @@ export interface HostFinding {
   readonly what: string;
   /** What is wrong, and what to do; null: nothing. */
   readonly problem: string | null;
-  /** False: the agent works all the same, with less. */
+  /** False if the agent still works, with reduced function. */
   readonly isNeeded: boolean;
 }
 
-/** What the agent needs: it is there if `look` does not throw. */
+/** A requirement of the agent, which is met if `look` does not throw. */
 export async function finding(what: string, look: () => Promise<unknown>): Promise<HostFinding> {
   try {
     await look();
     return { what, problem: null, isNeeded: true };
   } catch (thrown) {
-    return { what, problem: wordsOf(thrown), isNeeded: true };
+    return { what, problem: errorText(thrown), isNeeded: true };
   }
 }
 
@@ -23,11 +23,11 @@ export function warning(what: string, problem: string | null): HostFinding {
   return { what, problem, isNeeded: false };
 }
 
-export function wordsOf(thrown: unknown): string {
+export function errorText(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
-/** What one of the agent's own preflight checks found. `isNeeded`: also a fault that blocks no switch fails here. */
+/** The result of one of the agent's preflight checks. With `isNeeded`, even a fault that blocks no switch fails. */
 export function findingOf(
   what: string,
   fault: HostFault | null,

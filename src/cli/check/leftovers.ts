@@ -1,13 +1,13 @@
 /**
- * Services that a hook started by itself. They belong to the agent's unit, so systemd ends them with it, at each
- * restart of the agent.
+ * Finds services that a hook started directly. They belong to the agent's unit, so systemd stops them whenever the
+ * agent restarts.
  */
 import { readFile } from "node:fs/promises";
 import { type HostFinding, warning } from "./finding.js";
 
 const UNIT = "/sys/fs/cgroup/system.slice/pointsman-agent.service/cgroup.procs";
 
-/** Empty also where the agent runs in another way, or not now. */
+/** Also empty if the agent is not running, or not under that unit. */
 export async function checkLeftovers(): Promise<HostFinding[]> {
   const pids = (await read(UNIT)).split("\n").filter((pid) => pid !== "");
   const processes = await Promise.all(

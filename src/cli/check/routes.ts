@@ -10,7 +10,7 @@ export interface RouteFinding {
   readonly path: Path;
   readonly message: string;
   readonly remedy: string;
-  /** A server refuses this witness. False: it is out of reach, or the step has another one. */
+  /** True if a server refuses this witness; false if it is unreachable, or the step can use another one. */
   readonly isError: boolean;
 }
 

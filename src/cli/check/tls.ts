@@ -1,4 +1,4 @@
-/** What `pointsman tls check` finds out from all witnesses, and `config check --witness` from this machine's files. */
+/** The checks of `pointsman tls check` on all witnesses, and of `config check --witness` on this machine's files. */
 
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
@@ -13,10 +13,10 @@ import { machinesOf } from "../render/agents.js";
 import { askRequest } from "../request/ask.js";
 import type { AskOptions } from "../request/options.js";
 
-/** A caller without a login that was seen longer ago may have been given one since. Unit: ms. */
-const LATELY_MS = 300_000;
+/** An unauthenticated client last seen longer ago than this may have credentials by now. Unit: ms. */
+const RECENT_MS = 300_000;
 
-/** Asks at the given addresses, and each other member at its own. Throws `CliError` if nobody answers. */
+/** Asks the given addresses, and every other member at its admin address. Throws `CliError` if nobody answers. */
 export async function checkTls(options: AskOptions, note: (text: string) => void): Promise<TlsCheck> {
   const ask = async (address: readonly string[]): Promise<StatusReport> =>
     (await askRequest({ ...options, address }, note, { kind: "status", linearizable: false }, "status"))
@@ -37,7 +37,7 @@ export async function checkTls(options: AskOptions, note: (text: string) => void
       const found =
         [first, ...given].find((one) => typeof one !== "string" && one.witness === witness) ??
         (await tryAt(admin));
-      return judge(
+      return evaluate(
         witness,
         typeof found === "string" || found.witness === witness
           ? found
@@ -48,7 +48,7 @@ export async function checkTls(options: AskOptions, note: (text: string) => void
   return { ok: witnesses.every(({ problems }) => problems.length === 0), witnesses };
 }
 
-function judge(witness: string, found: StatusReport | string): TlsCheck["witnesses"][number] {
+function evaluate(witness: string, found: StatusReport | string): TlsCheck["witnesses"][number] {
   if (typeof found === "string") return { witness, tls: null, problems: [found], remarks: [] };
   const { tls } = found;
   if (tls === undefined)
@@ -56,7 +56,7 @@ function judge(witness: string, found: StatusReport | string): TlsCheck["witness
   if (tls.mode === "off") return { witness, tls, problems: ["its configuration has no `tls`"], remarks: [] };
   const callers = (isLately: boolean): string[] =>
     tls.unproven
-      .filter(({ ageMs }) => ageMs < LATELY_MS === isLately)
+      .filter(({ ageMs }) => ageMs < RECENT_MS === isLately)
       .map(({ who, ageMs }) => `${who} has no certificate or token (last seen ${span(ageMs)} ago)`);
   const warnings = tls.warnings
     .filter(({ code }) => code !== "tls_prefer")

@@ -1,6 +1,4 @@
-/**
- * Codes of what a cluster, or the command itself, answers to a request.
- */
+/** The codes with which a cluster, or the command itself, answers a request. */
 import { status } from "@grpc/grpc-js";
 import { ADMIN_CLIENT_CODES } from "../../client/connection.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
@@ -29,8 +27,8 @@ const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
   no_plan: "nothing",
   too_late: "wait until it ends, then `pointsman switchover GROUP --to SITE`",
   invalid: "the message names field, value and remedy",
-  busy: "try again; a watch that was ended resumes at `pointsman-resume-index`",
-  member_exists: "`pointsman members` lists them; use `members replace` for a lost one",
+  busy: "try again; an interrupted watch resumes at `pointsman-resume-index`",
+  member_exists: "`pointsman members` lists them; use `members replace` for a lost witness",
   not_learner: "nothing",
   not_caught_up: "`pointsman members` shows its progress; was it started with an empty directory?",
   member_active: "stop it first; `--force` if it only seems alive",
@@ -41,7 +39,7 @@ const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
     "the message names the members: upgrade them, or remove one that is permanently lost (`pointsman members remove`)",
   recovering: "ask another witness; check this one's disk",
   stopping: "ask another witness",
-  session_expired: "`pointsman status` and `history`, then ask with a new session",
+  session_expired: "`pointsman status` and `history`, then retry with a new session",
   session_stale: "`pointsman history`",
   no_identity: "give `--identity` or `--token-file`; on a witness's machine `sudo pointsman` needs neither",
   not_allowed: "the message names the [role](security.md#roles) that is needed",
@@ -57,7 +55,7 @@ const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
 };
 
 const RECOVERY_REMEDIES: Readonly<Record<RecoveryCode, string>> = {
-  backup_exists: "another `--out`, or `--force`",
+  backup_exists: "choose another `--out`, or give `--force`",
   backup_unwritable: "the message includes the system error",
   backup_broken: "try again",
   backup_unreadable: "correct `--from`",
@@ -131,13 +129,13 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       [
         "drill_interrupted",
         `${EXIT.unknown} or ${EXIT.unfinished}`,
-        "`drill`: Ctrl-C; a switch that was running goes on (4), and nothing more is begun",
+        "`drill`: Ctrl-C; a switch that was running continues (4), and no further switch is started",
       ],
       ["no_maintenance", String(EXIT.refused), "`drain-site --back`: the site is not under maintenance"],
       [
         "import_failed",
         String(EXIT.config),
-        "`import`: the file cannot be read, or gives no valid configuration",
+        "`import`: the file cannot be read, or does not yield a valid configuration",
       ],
       ["called_off", String(EXIT.unfinished), "the change was cancelled"],
       ["internal", String(EXIT.internal), "a bug in the command; please report what was printed"],

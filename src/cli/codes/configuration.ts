@@ -1,6 +1,4 @@
-/**
- * Codes of what is wrong with a configuration, and of what is unwise in it.
- */
+/** The codes of configuration errors and warnings. */
 import { ADVICE_CODES } from "../../schema/advice-codes.js";
 import type { ProblemCode } from "../../schema/problem.js";
 import { type CodeTable, MEANING, rowsOf } from "../../text/codes/table.js";
@@ -24,7 +22,7 @@ const PROBLEMS: Readonly<Record<ProblemCode, string>> = {
 export const CONFIGURATION: readonly CodeTable[] = [
   {
     heading: "Errors of a configuration",
-    text: "`pointsman config check` names file, line, column and path, and ends with exit code 78.",
+    text: "`pointsman config check` names file, line, column and path, and exits with code 78.",
     columns: [MEANING],
     rows: rowsOf(PROBLEMS),
   },

@@ -1,6 +1,6 @@
 /**
- * Every stable code that this program gives, with its meaning and, where there is one, the remedy: the source of
- * docs/errors.md (`pointsman codes --markdown`) and of `pointsman codes CODE`.
+ * Every stable code of this program, with its meaning and any remedy. The source of docs/errors.md (`pointsman codes
+ * --markdown`) and of `pointsman codes CODE`.
  */
 
 import { STEPS } from "../../text/codes/steps.js";
@@ -54,7 +54,7 @@ export function codesPage(): string {
   return `${[OPENING, table(["exit", "name", MEANING], exits), AFTER_EXITS, ...parts].join("\n\n")}\n`;
 }
 
-/** What is said of a code: once for each table that has it, because the same word may stand at several places. */
+/** The entries for a code, one per table that has it, because the same code may occur in several tables. */
 export function explainCode(wanted: string): readonly {
   readonly heading: string;
   readonly facts: readonly (readonly [column: string, text: string])[];

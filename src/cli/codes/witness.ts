@@ -1,6 +1,4 @@
-/**
- * Codes of what a witness or an agent says of itself, its host and the other witnesses.
- */
+/** The codes that a witness or an agent reports about itself, its host and the other witnesses. */
 
 import { HOST_CODES, type HostCode } from "../../agent/host/host-error.js";
 import type { StorageCode } from "../../format/storage-error.js";
@@ -19,7 +17,7 @@ type Explained<Code extends string> = Readonly<Record<Code, readonly [meaning: s
 const ADMIN_REMEDIES: Readonly<Record<AdminServerCode, string>> = {
   admin_port_in_use: "`ss -ltnp` shows it; stop it or choose another `admin`",
   admin_address_not_here: "correct `admin`, or use `0.0.0.0:port`",
-  admin_permission: "a port above 1023, or `CAP_NET_BIND_SERVICE`",
+  admin_permission: "use a port above 1023, or grant `CAP_NET_BIND_SERVICE`",
   admin_listen: "the message includes the system error",
 };
 
@@ -70,12 +68,12 @@ const STORAGE: Explained<StorageCode> = {
     "the data is damaged beyond repair, or an older copy was restored",
     "the message says which part; remove the directory and replace the witness (`pointsman members replace`)",
   ],
-  STORAGE_IO: ["reading or writing failed for another reason", "the kernel log"],
+  STORAGE_IO: ["reading or writing failed for another reason", "check the kernel log"],
   STORAGE_CLOSED: ["a write came after the storage was closed", "a bug: please report it"],
 };
 
 const SECRETS: Explained<SecretErrorCode> = {
-  secret_missing: ["the environment variable or the file is not there", "set it where the witness runs"],
+  secret_missing: ["the environment variable or the file does not exist", "set it where the witness runs"],
   secret_unreadable: [
     "the file is unreadable, or readable only by root",
     "`chown` it to the user that runs the witness, and run `config check --witness` as that user",
@@ -97,7 +95,7 @@ const HOST_REMEDIES: Readonly<Record<HostCode, string>> = {
   hands_gate_refused: "the message includes nft's output; the gate shuts by itself when the lease expires",
   hands_gate_lost:
     "the next renewal opens it again; do not let a restart of the firewall flush all rules, and give each agent its own name",
-  hands_gate_weak: "the message says what may happen; a newer kernel has it",
+  hands_gate_weak: "the message says what may happen; a newer kernel prevents it",
   hands_address_failed: "check that the interface exists and is up",
   hands_address_in_use: "find the host by the hardware address in the message",
   hands_address_doubtful:
@@ -134,12 +132,12 @@ export const WITNESS: readonly CodeTable[] = [
       ...explained(TRANSPORT),
       [
         "dns_listen_in_use",
-        "another program has the address of the name server",
+        "another program is using the address of the name server",
         "on port 53 this is often systemd-resolved: listen on this host's own address",
       ],
       [
         "dns_listen_denied",
-        "ports below 1024 need a permission",
+        "ports below 1024 need a capability",
         "`AmbientCapabilities=CAP_NET_BIND_SERVICE`, or another port",
       ],
       ["dns_listen_address", "this host does not have the address of the name server", "correct `dns`"],
@@ -188,7 +186,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       [
         "stalled",
-        "the process did not run for a while; it abstains until it has fresh probe results; see [logs.md](logs.md#a-witness-was-paused)",
+        "the process was paused; it abstains until it has fresh probe results; see [logs.md](logs.md#a-witness-was-paused)",
       ],
       ["log_anomaly", "two logs contradict each other: a data directory was removed, restored or copied"],
       [

@@ -1,4 +1,4 @@
-/** The course of `config apply`: try, show, ask, apply, and wait until it has arrived everywhere. */
+/** The steps of `config apply`: run the trial, show it, confirm, apply, and wait until the change has propagated. */
 import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
@@ -12,7 +12,7 @@ import { CliError, EXIT } from "../exit-codes.js";
 import { renderTrial, renderVersion } from "../render/config-change.js";
 import { withClient } from "../request/ask.js";
 import type { WriteOptions } from "../request/options.js";
-import { readOrEnd } from "./read-text.js";
+import { readOrThrow } from "./read-text.js";
 
 export interface ApplyOptions extends WriteOptions {
   readonly dryRun: boolean;
@@ -25,21 +25,21 @@ export interface ApplyOptions extends WriteOptions {
   readonly reason?: string;
 }
 
-const LOOK_EVERY_MS = 100;
+const POLL_MS = 100;
 
 export async function applyFile(file: string, options: ApplyOptions, cli: Cli): Promise<void> {
   requireAnswer(options, file === "-");
-  const document = await readOrEnd(file);
+  const document = await readOrThrow(file);
   await withClient(options, cli.note, (client) => apply(client, document, file, options, cli));
 }
 
 export async function applyVersion(version: number, options: ApplyOptions, cli: Cli): Promise<void> {
   requireAnswer(options, false);
-  const { fetchDocument } = await import("./documents.js");
+  const { fetchConfigText } = await import("./documents.js");
   const reason =
     `back to version ${version}${options.reason === undefined ? "" : `: ${options.reason}`}`.slice(0, 500);
   await withClient(options, cli.note, async (client) => {
-    const { document } = await fetchDocument(client, version);
+    const { document } = await fetchConfigText(client, version);
     await apply(client, document, `version ${version}`, { ...options, reason }, cli);
   });
 }
@@ -73,7 +73,7 @@ async function apply(
   const { baseVersion, refusal } = trial;
   const inForce = (await client.getConfig()).versions.find(({ version }) => version === baseVersion);
   say(renderTrial(trial, inForce, cli.paint));
-  // Whether it would work is worth knowing before `config adopt` too.
+  // A dry run is useful even before `config adopt`.
   const isOnlyInFiles = refusal?.code === "config_in_files" && options.dryRun;
   if (refusal !== null && !isOnlyInFiles) throw refusalError(refusal, trial);
   if (trial.unchanged || options.dryRun) {
@@ -144,7 +144,7 @@ interface Behind {
   readonly recordsBehind: readonly { readonly group: string; readonly why: string }[];
 }
 
-/** Who and what does not have the version when all have it that answered in the trial, or when the time is over. */
+/** What still lacks the version once all witnesses that answered in the trial have it, or at the timeout. */
 async function waitForAll(
   client: AdminClient,
   version: number,
@@ -164,14 +164,14 @@ async function waitForAll(
         why: problem ?? "the leader is still writing them",
       }));
       behind = { witnessesBehind, recordsBehind };
-      const isThere =
+      const pathExists =
         report.version >= version && witnessesBehind.every((witness) => silent.includes(witness));
-      if (isThere && recordsBehind.length === 0) return behind;
+      if (pathExists && recordsBehind.length === 0) return behind;
     } catch (error) {
-      // The change is made. Whoever was asked may come back.
+      // The change is committed, and the witness that was asked may come back.
       if (!(error instanceof AdminError)) throw error;
     }
     if (deadline.leftMs === 0) return behind;
-    await sleep(LOOK_EVERY_MS);
+    await sleep(POLL_MS);
   }
 }

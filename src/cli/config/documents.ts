@@ -1,4 +1,4 @@
-/** Documents as the cluster keeps them, made ready to be edited, compared and applied again. */
+/** Prepares the configurations that the cluster stores for editing, comparing and applying again. */
 import { parseDocument } from "yaml";
 import type { AdminClient } from "../../client/admin-client.js";
 import { parseConfig } from "../../config/config.js";
@@ -10,16 +10,16 @@ import { oneLine } from "../../io/log/printable.js";
 import type { ConfigReport } from "../../protocol/admin/wire-config.js";
 import { formatProblem } from "../../schema/problem.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { readOrEnd } from "./read-text.js";
+import { readOrThrow } from "./read-text.js";
 
 /**
- * The document of that version (null: the one in force) with its own number, and with the witnesses of today: those
- * change by `pointsman members`, and no document can bring former ones back.
+ * The text of that version (null: the current one), with its version number and the current witnesses. Membership
+ * changes through `pointsman members`, and no configuration can bring former members back.
  *
  * Settings of a newer release prevent updating the witnesses. With `warn`, they then stay as written; without it, this
- * throws, because applying such a document could restore a witness's former addresses.
+ * throws, because applying such a configuration could restore a witness's former addresses.
  */
-export async function fetchDocument(
+export async function fetchConfigText(
   client: AdminClient,
   version: number | null,
   warn?: (text: string) => void,
@@ -71,7 +71,7 @@ function whyNotKept({ witness, version, versions }: ConfigReport, wanted: number
   return `the text of version ${wanted} is not kept; ${kept.length === 0 ? "no version is kept, because the cluster takes its configuration from files" : `these are: ${kept.join(", ")}`}`;
 }
 
-/** Each is a file or the number of a version. Without `to`: from the configuration in force to `from`. */
+/** Each argument is a file or a version number. Without `to`, compares the current configuration with `from`. */
 export async function compare(
   client: AdminClient,
   from: string,
@@ -79,14 +79,14 @@ export async function compare(
 ): Promise<Difference[]> {
   const read = async (name: string): Promise<ClusterConfig> =>
     /^\d{1,15}$/.test(name)
-      ? configOf((await fetchDocument(client, Number(name))).document, `version ${name}`)
-      : configOf(await readOrEnd(name), name);
+      ? configOf((await fetchConfigText(client, Number(name))).document, `version ${name}`)
+      : configOf(await readOrThrow(name), name);
   if (to !== undefined) return differencesOf(await read(from), await read(to));
   const next = await read(from);
   return differencesOf(settingsOf(await client.getConfig({ withDocument: true })), next);
 }
 
-/** The configuration in force. Throws `CliError` if the witness sent something else. */
+/** The current configuration. Throws `CliError` if the witness sent something else. */
 export function settingsOf({ witness, settings }: Pick<ConfigReport, "witness" | "settings">): ClusterConfig {
   let value: unknown;
   try {
@@ -100,7 +100,7 @@ export function settingsOf({ witness, settings }: Pick<ConfigReport, "witness" |
 }
 
 function unreadable(witness: string, flaw: string): CliError {
-  const message = `the configuration that ${witness} sent cannot be read (${flaw}): use the command of the same release as that witness`;
+  const message = `the configuration that ${witness} sent cannot be read (${flaw}): use the command from the same release as that witness`;
   return new CliError(EXIT.internal, "internal", oneLine(message, 500));
 }
 

@@ -1,8 +1,8 @@
 /**
  * What the demo runs: two sites with three services each and three witnesses, all real processes on loopback.
  *
- * Invariants: every process that was started is ended by `stop`, by its pid; nothing is left on disk.
- * Children also end by themselves when this process dies without a word, because their IPC channel closes.
+ * Invariants: `stop` ends every process that was started, by its pid, and nothing is left on disk. Children also exit
+ * if this process dies abruptly, because their IPC channel closes.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { createWriteStream } from "node:fs";
@@ -17,7 +17,7 @@ const SERVICES = ["web", "api", "db"] as const;
 const WITNESSES = ["w-a", "w-b", "w-c"] as const;
 export const GROUP = "shop";
 export const NAME = "www.shop.demo";
-/** What the name says for each site (addresses of RFC 5737, for documentation). */
+/** The address that the name resolves to for each site (documentation addresses, RFC 5737). */
 export const ADDRESS: Readonly<Record<string, string>> = { a: "192.0.2.10", b: "198.51.100.20" };
 
 export interface Witness {
@@ -61,7 +61,7 @@ export class Lab {
   readonly services: readonly Service[];
   readonly #children = new Map<string, ChildProcess>();
   #stopping = false;
-  /** Called when a child ended that nobody asked to end. */
+  /** Called when a child exits unexpectedly. */
   onExit: (id: string, code: number | null, signal: string | null) => void = () => undefined;
 
   private constructor(directory: string, witnesses: readonly Witness[], services: readonly Service[]) {

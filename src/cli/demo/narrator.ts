@@ -1,7 +1,6 @@
 /**
- * Prints audit records for a person who watches the demo, in fewer lines than there are records. Observations of one
- * log entry are one line, unless something is down: that is printed in full. A step is printed when it ends; that it
- * began, only when it takes long.
+ * Prints a condensed view of the audit records for the demo. The observations of one log entry share a line, unless
+ * something is down, which is printed in full. A step is printed when it ends; its start is printed only if it is slow.
  */
 import type { AuditRecord } from "../../core/model/state.js";
 import { wrap } from "../../text/table.js";
@@ -10,7 +9,7 @@ import { type Paint, printable } from "../../text/terminal.js";
 const FLUSH_MS = 100;
 /** A step that has not ended after this time is printed as begun. Unit: ms. */
 const SLOW_STEP_MS = 400;
-/** Width of "+12.3s  ": where a sentence begins, and goes on in the next line. */
+/** Width of "+12.3s  ": the column at which a message and its continuation lines begin. */
 const MARGIN = 9;
 
 export class Narrator {
@@ -22,7 +21,7 @@ export class Narrator {
   #timer: NodeJS.Timeout | null = null;
   #slowStep: NodeJS.Timeout | null = null;
 
-  /** `width`: columns of the terminal at this moment. */
+  /** `width` returns the current width of the terminal. */
   constructor(say: (line: string) => void, paint: Paint, startedAtMs: number, width: () => number) {
     this.#say = say;
     this.#paint = paint;
@@ -47,7 +46,7 @@ export class Narrator {
     this.#print(record);
   }
 
-  /** Prints what still waits. */
+  /** Prints the pending records. */
   flush(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
@@ -57,7 +56,7 @@ export class Narrator {
     this.#print(first, more.length === 0 ? "" : ` and ${more.length} more`);
   }
 
-  /** Prints what still waits, and nothing more by itself. */
+  /** Prints the pending records, and stops the timers. */
   end(): void {
     this.flush();
     if (this.#slowStep !== null) clearTimeout(this.#slowStep);
@@ -73,14 +72,14 @@ export class Narrator {
   }
 }
 
-/** A step's record names the whole plan; for who has just read which plan it is, the step is enough. */
+/** A step's record names the whole plan; the reader has just seen that, so the step is enough. */
 function sentence(record: AuditRecord): string {
   const text = printable(record.message);
   if (record.kind !== "step_begun" && record.kind !== "step_finished") return text;
   return `  ${text.slice(text.indexOf("): ") + 3)}`;
 }
 
-/** Observations that something is up, or not known, come many at a time. */
+/** Observations of up or unknown targets arrive in bursts. */
 function isQuiet(record: AuditRecord): boolean {
   return record.kind === "observation" && !record.message.includes(" seen down ");
 }

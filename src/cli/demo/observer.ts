@@ -7,7 +7,7 @@
 import { type AdminConnection, connectAdmin } from "../../client/connection.js";
 import type { AuditRecord } from "../../core/model/state.js";
 
-/** Maximum wait for one connection or reply. A killed witness refuses at once, so only a slow one uses it up. */
+/** Maximum wait for one connection or reply. A killed witness refuses at once, so only a slow one times out. */
 export const REPLY_MS = 10_000;
 const RETRY_MS = 500;
 
@@ -73,7 +73,7 @@ export class Observer {
         connection = await connectAdmin(address, REPLY_MS);
         await this.#watch(connection);
       } catch {
-        // The next witness is asked; that one of them is down is what the demo is about.
+        // Try the next witness: in this demo, one is expected to be down.
       } finally {
         connection?.close();
       }

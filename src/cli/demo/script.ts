@@ -1,10 +1,12 @@
 /**
- * `pointsman demo --script`: the demo runs by itself. Each part says what it does, does it to real processes, and waits
- * for what must follow; the first expectation that does not hold ends it with an error.
+ * `pointsman demo --script`: the unattended demo. Each part announces what it does, does it to real processes, and
+ * waits for the expected result; the first failed expectation ends the demo with an error.
  *
- * Phases of a switch are taken from the audit records' wall times, all stamped by leaders on this one machine: detect =
- * from the fault until the evidence for the decision was complete (last observation before it), agree = until the
- * decision was committed, route = until the route step was finished, verify = until every listed server agreed.
+ * The phases of a switch come from the audit records' wall times, all stamped by leaders on this one machine:
+ * - detect: from the fault to the last observation before the decision;
+ * - agree: until the decision was committed;
+ * - route: until the route step finished;
+ * - verify: until every listed server agreed.
  */
 
 import { connectAdmin } from "../../client/connection.js";
@@ -27,7 +29,7 @@ export interface Phases {
 
 /** Maximum wait for anything that the demo expects; long enough for a busy machine. */
 const PATIENCE_MS = 120_000;
-const LOOK_EVERY_MS = 500;
+const POLL_MS = 500;
 
 export type Say = (line: string) => void;
 
@@ -48,7 +50,7 @@ export async function runScript(lab: Lab, observer: Observer, say: Say): Promise
   await observer.expect("the failover to site b is done", PATIENCE_MS, mark, isDone);
   await expectName(lab, "b");
   phases.push(measure("failover", observer.records.slice(mark), killedAtMs));
-  say(`  ${NAME} now has the address of site b, ${ADDRESS["b"]}: ${inWords(phases.at(-1))}.`);
+  say(`  ${NAME} now has the address of site b, ${ADDRESS["b"]}: ${formatPhases(phases.at(-1))}.`);
 
   say("3 of 5: the service comes back; the group stays at site b, because failback is manual.");
   await lab.startService("a/api");
@@ -69,7 +71,7 @@ export async function runScript(lab: Lab, observer: Observer, say: Say): Promise
   if (epochs.size !== 1) throw new Error(`the switchover used ${epochs.size} epochs, expected 1`);
   phases.push(measure("switchover, leader killed in it", observer.records.slice(mark), askedAtMs, true));
   say(
-    `  ${done.leader} leads now and finished the same switch (epoch ${done.epoch}): ${inWords(phases.at(-1))}.`,
+    `  ${done.leader} leads now and finished the same switch (epoch ${done.epoch}): ${formatPhases(phases.at(-1))}.`,
   );
 
   say("5 of 5: the killed witness comes back and catches up.");
@@ -103,7 +105,7 @@ function isStep(record: AuditRecord, step: string, kind: "step_begun" | "step_fi
   return record.kind === kind && record.step === step;
 }
 
-/** Phases from the records of one switch. `asked`: a person decided, so there is nothing to detect. */
+/** The phases of one switch, from its records. `asked`: an operator requested it, so there is nothing to detect. */
 function measure(act: string, records: readonly AuditRecord[], startMs: number, asked = false): Phases {
   const at = (what: string, matches: (record: AuditRecord) => boolean): number => {
     const found = records.findLast(matches);
@@ -128,21 +130,21 @@ function measure(act: string, records: readonly AuditRecord[], startMs: number, 
   };
 }
 
-function inWords(phases: Phases | undefined): string {
+function formatPhases(phases: Phases | undefined): string {
   if (phases === undefined) return "";
   const { detect, agree, route, verify, total } = phases;
   return `${detect === null ? "" : `detect ${detect} ms, `}agree ${agree} ms, route ${route} ms, verify ${verify} ms, total ${total} ms`;
 }
 
-/** Asks until `look` gives something other than false; throws when it does not within `PATIENCE_MS`. */
+/** Polls until `look` returns something other than false; throws after `PATIENCE_MS`. */
 async function until<T>(what: string, look: () => Promise<T | false>): Promise<T> {
   const deadlineMs = Date.now() + PATIENCE_MS;
   for (;;) {
     const seen = await look().catch(() => false as const);
     if (seen !== false) return seen;
     if (Date.now() > deadlineMs) throw new Error(`not true within ${PATIENCE_MS / 1000} s: ${what}`);
-    // The processes of the demo keep us alive; once they are stopped, a wait for them must not.
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS).unref());
+    // The demo's processes keep this one alive; once they are stopped, this timer must not.
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS).unref());
   }
 }
 
@@ -163,7 +165,7 @@ async function expectPrimary(lab: Lab, site: string): Promise<void> {
   if (primary !== site) throw new Error(`site ${primary} is primary, expected ${site}`);
 }
 
-/** Both sites are seen up, so that what follows starts from a healthy world. */
+/** Waits until both sites are up, so that the next part starts from a healthy state. */
 async function expectBothUp(lab: Lab): Promise<void> {
   await until("both sites are seen up", async () => {
     const report = await status(lab);
@@ -175,7 +177,7 @@ function siteVerdict(report: StatusReport, site: string): string | undefined {
   return report.groups[0]?.sites.find((verdict) => verdict.site === site)?.verdict;
 }
 
-/** The status by `id`, or by whichever witness answers first in the list. */
+/** The status from witness `id`, or from the first in the list that answers. */
 async function status(lab: Lab, id?: string): Promise<StatusReport> {
   let last: unknown = new Error("no witness runs");
   for (const witness of lab.witnesses) {

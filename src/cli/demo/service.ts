@@ -21,5 +21,5 @@ server.on("error", (error) => {
 });
 server.listen(Number(port), host, () => process.send?.("ready"));
 process.on("disconnect", () => process.exit(0));
-// As process 1 of a container it would otherwise not notice these.
+// As PID 1 in a container, it would otherwise ignore these signals.
 for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => process.exit(0));

@@ -1,8 +1,8 @@
 /**
- * Empties a site, or fills it again: ordinary switchovers, one after the other.
+ * Drains a site, or moves its groups back, by ordinary switchovers in sequence.
  *
- * The cluster remembers that the site is under maintenance and which groups were there. So the command may be run
- * again after an interruption, also from another machine, and goes on with what is left.
+ * The cluster remembers that the site is under maintenance and which groups were there. After an interruption the
+ * command can therefore be run again, even from another machine, and continues with the remaining groups.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
@@ -28,7 +28,7 @@ export interface DrainOptions extends WriteOptions {
   readonly waitTimeout: number;
 }
 
-/** One switchover: of a group alone, or of groups that move together. The first one is asked for. */
+/** One switchover, of a single group or of groups that move together. The request names the first group. */
 interface Unit {
   readonly reports: readonly GroupReport[];
   readonly to: string | null;
@@ -36,7 +36,7 @@ interface Unit {
   readonly problem: string | null;
 }
 
-const LOOK_EVERY_MS = 500;
+const POLL_MS = 500;
 
 /** Throws `CliError` or `AdminError` only before anything is moved. */
 export async function drainSite(
@@ -89,7 +89,7 @@ export async function drainSite(
       say(`${at + 1}/${movable.length} ${group}: ${words}`);
     }
     groups.push(...rows);
-    // What made one move fail may cost every other group an outage too.
+    // The cause of one failed move could give every other group an outage too.
     hasStopped = rows.some(({ outcome }) => outcome === "unknown" || (outcome === "failed" && !partial));
   }
   // The report is printed even if no leader answers any more.
@@ -115,7 +115,7 @@ async function statusAtRest(
   options: DrainOptions,
   cli: Cli,
 ): Promise<StatusReport> {
-  for (const deadline = Deadline.in(options.waitTimeout); ; await sleep(LOOK_EVERY_MS)) {
+  for (const deadline = Deadline.in(options.waitTimeout); ; await sleep(POLL_MS)) {
     const status = await client.status({ linearizable: true });
     const plan = status.groups
       .map(({ group }) => runningPlan(group))
@@ -183,7 +183,7 @@ function isSettledAt({ group: { ticket, plan } }: GroupReport, site: string): bo
   return ticket.site === site && plan?.status === "done";
 }
 
-/** The first of `targets` that could take the groups now, else one that only has to be waited for. */
+/** The first of `targets` that could take the groups now, or else one that will be able to after a wait. */
 async function chooseTarget(
   client: AdminClient,
   reports: readonly GroupReport[],
@@ -237,7 +237,7 @@ async function move(
       const { refusal } = await client.plan({ group, to });
       if (refusal?.remedy !== "wait") break;
       cli.progress(printable(`${group} waits: ${refusal.message}`));
-      await sleep(LOOK_EVERY_MS);
+      await sleep(POLL_MS);
     }
     if (cli.interrupted.aborted) return rowsOf(unit, "planned", "it was interrupted");
     const reason = options.reason === undefined ? why : options.reason;
@@ -257,13 +257,9 @@ async function move(
   );
 }
 
-/** With the times of its move, which a partner's plan, or the witness that answers, may have a moment later. */
+/** Adds the times of the move. A partner's plan, or the answering witness, may only have them a moment later. */
 async function measured(client: AdminClient, row: DrainedGroup, epochBefore: number): Promise<DrainedGroup> {
-  for (
-    const deadline = Deadline.in(10 * LOOK_EVERY_MS);
-    deadline.leftMs > 0;
-    await sleep(LOOK_EVERY_MS / 5)
-  ) {
+  for (const deadline = Deadline.in(10 * POLL_MS); deadline.leftMs > 0; await sleep(POLL_MS / 5)) {
     const { moves = [], kept = true } = (await client.moves({ group: row.group }).catch(() => null)) ?? {};
     const last = moves.findLast(({ epoch, to }) => epoch > epochBefore && to === row.to);
     if (last !== undefined)
@@ -273,7 +269,7 @@ async function measured(client: AdminClient, row: DrainedGroup, epochBefore: num
   return row;
 }
 
-/** Groups that came to the site while it was emptied, or came back to it. */
+/** Groups that arrived at the site, or returned to it, while it was being drained. */
 async function latecomers(
   client: AdminClient,
   site: string,

@@ -1,8 +1,8 @@
 /**
- * Carries out a drill: two ordinary switchovers, the second as soon as the cluster allows it.
+ * Runs a drill: two ordinary switchovers, the second as soon as the cluster allows it.
  *
- * The cluster knows nothing of a drill but the reason of its moves. So a drill that ends early leaves the group where
- * it is, and says where that is. It never moves a group that somebody else has moved or put on hold meanwhile.
+ * The cluster sees only the reason given for the moves. A drill that ends early therefore leaves the group where it is,
+ * and reports where that is. It never moves a group that somebody else has moved or put on hold meanwhile.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
@@ -16,7 +16,13 @@ import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { span } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, cliErrorOf, EXIT, exitOfRefusal } from "../exit-codes.js";
-import { type DrillMove, type DrillResult, holdDownWords, movingTo, standingWords } from "../render/drill.js";
+import {
+  type DrillMove,
+  type DrillResult,
+  formatGroupState,
+  formatHoldDown,
+  movingTo,
+} from "../render/drill.js";
 import type { WriteOptions } from "../request/options.js";
 
 export interface DrillOptions extends WriteOptions {
@@ -29,8 +35,8 @@ export interface DrillOptions extends WriteOptions {
   readonly waitTimeout: number;
 }
 
-const LOOK_EVERY_MS = 500;
-/** Unless it only has to wait, each preview proves the right to write, which counts against a provider's rate limit. */
+const POLL_MS = 500;
+/** Except during a plain wait, each preview tests write access, which counts against a provider's rate limit. */
 const FRESH_CHECK_EVERY_MS = 5000;
 
 /** Throws `CliError` or `AdminError` unless the group went there and came back. */
@@ -47,7 +53,7 @@ export async function runDrill(
       throw error;
     });
     if (start !== null) return new Drill(client, start.before, start.home, options, cli).run();
-    await sleep(LOOK_EVERY_MS);
+    await sleep(POLL_MS);
   }
 }
 
@@ -88,7 +94,7 @@ function notBegun(exit: number, code: string, why: string): CliError {
   return new CliError(exit, code, printable(`the drill did not begin, and nothing was moved: ${why}`));
 }
 
-/** The group as a majority confirms it. */
+/** The group's state, confirmed by a majority. */
 async function reportOf(client: AdminClient, group: string): Promise<GroupReport> {
   const { groups } = await client.status({ linearizable: true, filter: { groups: [group] } });
   const report = groups.find((one) => one.group.id === group);
@@ -104,7 +110,7 @@ class Drill {
   readonly #options: DrillOptions;
   readonly #cli: Cli;
   readonly #interrupted: AbortSignal;
-  /** Those that have ended, well or not. */
+  /** The moves that have ended, successfully or not. */
   readonly #moves: DrillMove[] = [];
 
   constructor(client: AdminClient, before: GroupState, home: string, options: DrillOptions, cli: Cli) {
@@ -136,7 +142,7 @@ class Drill {
     }
   }
 
-  /** Both reasons are of one length, so that the second is not refused when the first was accepted. */
+  /** Both reasons have the same length, so the second cannot be refused as too long if the first was accepted. */
   #switchover(number: 1 | 2, to: string): Promise<AcceptedResponse> {
     const { by, reason } = this.#options;
     const why = `drill, move ${number} of 2${reason === undefined ? "" : `: ${reason}`}`;
@@ -221,7 +227,7 @@ class Drill {
       throw overtaken(`${this.#group} was put on hold meanwhile (${holdReason})`);
   }
 
-  /** Looks until there is something, also while no leader answers; null: the time is over. */
+  /** Polls until there is a result, even while no leader answers; null on timeout. */
   async #until<T>(deadline: Deadline, look: () => Promise<T | null>): Promise<T | null> {
     for (;;) {
       const found = await this.#unlessInterrupted(look()).catch((error: unknown) => {
@@ -229,7 +235,7 @@ class Drill {
         throw error;
       });
       if (found !== null || deadline.leftMs === 0) return found;
-      await this.#unlessInterrupted(sleep(Math.min(LOOK_EVERY_MS, deadline.leftMs)));
+      await this.#unlessInterrupted(sleep(Math.min(POLL_MS, deadline.leftMs)));
     }
   }
 
@@ -244,13 +250,13 @@ class Drill {
     });
   }
 
-  /** The error that ends a drill early, with where the group stands. */
+  /** The error that ends a drill early, including the group's current state. */
   async #ended(thrown: unknown): Promise<unknown> {
     const error = thrown instanceof AdminError ? cliErrorOf(thrown) : thrown;
     if (!(error instanceof CliError)) return error;
     const group = this.#group;
     const look = async (): Promise<GroupState> => (await reportOf(this.#client, group)).group;
-    // Where it stands is known when the rollback of a failed move, or the other switch, has ended.
+    // The state is only final once the rollback of a failed move, or the other switch, has ended.
     const atRest = async (): Promise<GroupState | null> =>
       look().then((now) => (movingTo(now) === null ? now : null));
     const waits = error.code === "plan_failed" || error.code === "drill_overtaken";
@@ -261,8 +267,8 @@ class Drill {
     const isAtRest = state !== null && movingTo(state) === null;
     const lines = [
       `the drill ended early: ${error.message}`,
-      ...standingWords(group, this.#home, state),
-      ...(isAtRest && state.lastSwitchAtMs !== this.#before.lastSwitchAtMs ? [holdDownWords(group)] : []),
+      ...formatGroupState(group, this.#home, state),
+      ...(isAtRest && state.lastSwitchAtMs !== this.#before.lastSwitchAtMs ? [formatHoldDown(group)] : []),
     ];
     const [there = null, back = null] = this.#moves;
     const primary = isAtRest && state.ticket.status === "held" ? state.ticket.site : null;

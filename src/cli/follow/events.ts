@@ -5,7 +5,7 @@ import type { Cli } from "../../text/terminal.js";
 import { withClient } from "../request/ask.js";
 import type { ClientOptions } from "../request/options.js";
 
-/** What is watched. `from`: the records after that place come first; null: only what happens from now on. */
+/** What to watch. `from`: start with the records after that position; null: only new events. */
 interface Watch {
   readonly group: string | null;
   readonly from: Place | null;

@@ -1,12 +1,12 @@
 /**
- * Waits for a change of the members to come to its end, and prints how far the new member is.
+ * Waits for a membership change to complete, and prints the new member's progress.
  *
- * It asks again and again, as follow/plan.ts does: each answer is complete, whoever leads by then.
+ * It polls, as follow/plan.ts does: each response is complete, whichever witness is the leader by then.
  */
 import type { MemberReport, MembersReport } from "../../core/model/admin.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { span } from "../../text/format.js";
-import { isReady, progressWords } from "../../text/members.js";
+import { formatProgress, isReady } from "../../text/members.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { printAccepted } from "../render/accepted.js";
@@ -19,12 +19,12 @@ export interface WaitOptions extends WriteOptions {
   readonly waitTimeout: number;
 }
 
-/** The changes that take long. */
+/** The changes that can take a long time. */
 export type WaitedChange = "add" | "promote" | "replace";
 
-const LOOK_EVERY_MS = 500;
+const POLL_MS = 500;
 
-/** Waits until the accepted change of `witness` is at its end; throws `CliError` when it does not get there. */
+/** Waits until the accepted change of `witness` completes; throws `CliError` if it does not. */
 export async function waitForMember(
   change: WaitedChange,
   witness: string,
@@ -44,32 +44,32 @@ export async function waitForMember(
   while (Date.now() < endAt) {
     const timeout = Math.min(options.timeout, endAt - Date.now());
     const members = await look({ ...options, timeout }, accepted.index, (message) => {
-      if (!isUnreachable) cli.note(`${message}. The change goes on meanwhile; asking again`);
+      if (!isUnreachable) cli.note(`${message}. The change continues; retrying`);
       isUnreachable = true;
     });
     if (members !== null) isUnreachable = false;
     if (members !== null && members.appliedIndex >= accepted.index) {
-      // The newest of that name when the change was first seen applied is the one that it is about.
+      // The change concerns the newest member of that name at the time it was first seen applied.
       node ??= members.members.findLast(({ member }) => member.witness === witness)?.member.node ?? null;
       const found = members.members.find(({ member }) => member.node === node);
-      if (found === undefined) throw calledOff(witness, accepted, members);
+      if (found === undefined) throw cancelledError(witness, accepted, members);
       if (isAtEnd(change, found, members)) {
         finish(change, found, accepted, options, cli);
         return;
       }
       report(progressOf(found, members));
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
   }
   throw new CliError(
     EXIT.unknown,
     "still_running",
-    `${witness} is not ready after ${span(options.waitTimeout)} (${lastReported || "nothing is known of it yet"}). The change goes on; to see how far it is: pointsman members`,
+    `${witness} is not ready after ${span(options.waitTimeout)} (${lastReported || "nothing is known of it yet"}). The change continues; to see its progress: pointsman members`,
     { index: accepted.index, node },
   );
 }
 
-/** Null when no witness could be reached; `onUnreachable` hears why. */
+/** Null if no witness could be reached; `onUnreachable` receives the reason. */
 async function look(
   options: WaitOptions,
   changedAt: number,
@@ -92,12 +92,12 @@ function isAtEnd(change: WaitedChange, found: MemberReport, report: MembersRepor
 function progressOf(found: MemberReport, report: MembersReport): string {
   const { member, progress } = found;
   const who = `${member.witness} (node ${member.node})`;
-  if (report.leader === null) return `${who}: no witness leads at present; waiting for a leader`;
+  if (report.leader === null) return `${who}: there is no leader at present; waiting for one`;
   if (report.leader !== report.witness)
-    return `${who}: the leader ${report.leader}, which knows how far it is, cannot be reached from here`;
+    return `${who}: the leader ${report.leader}, which knows its progress, cannot be reached from here`;
   if (member.role === "voter") return `${who} votes; the change is being completed`;
   if (isReady(found, report)) return `${who} has caught up and is about to vote`;
-  const far = progressWords(progress, report.lastIndex);
+  const far = formatProgress(progress, report.lastIndex);
   return progress?.active === true
     ? `${who}: ${far}`
     : `${who}: ${far}. Start it on its machine: pointsman run --config FILE --witness ${member.witness} --data EMPTY_DIRECTORY`;
@@ -124,7 +124,7 @@ function finish(
   }
 }
 
-function calledOff(witness: string, accepted: AcceptedResponse, report: MembersReport): CliError {
+function cancelledError(witness: string, accepted: AcceptedResponse, report: MembersReport): CliError {
   return new CliError(
     EXIT.unfinished,
     "called_off",

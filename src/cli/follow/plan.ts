@@ -1,6 +1,4 @@
-/**
- * Follows a plan to its end: prints each step, and ends the command by the plan's result.
- */
+/** Follows a plan to its end, prints each step, and sets the exit code from the result. */
 import { type Command, Option } from "commander";
 import type { SwitchResult } from "../../client/wait-for-switch.js";
 import type { Plan } from "../../core/model/state.js";
@@ -22,9 +20,16 @@ export interface PlanOptions extends WriteOptions {
 /** Adds `--wait` and `--wait-timeout`. */
 export function withWaiting(command: Command): Command {
   return command
-    .option("--wait", "wait until the switch ends, print each step, and exit by the result", false)
+    .option(
+      "--wait",
+      "wait until the switch ends, print each step, and set the exit code from the result",
+      false,
+    )
     .addOption(
-      new Option("--wait-timeout <duration>", "with --wait: stop waiting after this time; the switch goes on")
+      new Option(
+        "--wait-timeout <duration>",
+        "with --wait: stop waiting after this time; the switch continues",
+      )
         .argParser(parseDuration)
         .default(300_000, "5m"),
     );
@@ -46,7 +51,7 @@ export async function followPlan(
 ): Promise<void> {
   if (!options.wait) {
     printAccepted(accepted, options, cli);
-    cli.note(`The switch goes on by itself. To follow it: pointsman watch ${asked.group}`);
+    cli.note(`The switch continues in the background. To follow it: pointsman watch ${asked.group}`);
     return;
   }
   if (!options.json) printAccepted(accepted, options, cli);
@@ -67,7 +72,7 @@ async function waitForPlan(
     client.waitForSwitch(group, accepted, { timeoutMs: options.waitTimeout, onProgress }),
   ).catch((error: unknown) => {
     if (!(error instanceof CliError) || error.code !== "still_running") throw error;
-    const message = `the ${what} (epoch ${accepted.epoch}) has not ended after ${span(options.waitTimeout)}, and goes on. To follow it: pointsman watch ${group}`;
+    const message = `the ${what} (epoch ${accepted.epoch}) has not ended after ${span(options.waitTimeout)}, and is still running. To follow it: pointsman watch ${group}`;
     throw new CliError(error.exit, error.code, message, error.facts);
   });
   if (result.isHeld)

@@ -1,8 +1,8 @@
 /**
- * Puts a switchover to the cluster; with `--wait` also when it is refused for a reason that passes by itself: the site
- * is up, but not for long enough, or another switch of the group has not ended.
+ * Requests a switchover. With `--wait`, retries after a temporary refusal: the site is up but not for long enough, or
+ * another switch of the group is still running.
  *
- * Meanwhile only the preview is read: each refusal of the switchover itself would be an entry in the log.
+ * Meanwhile only the preview is polled, because each refusal of the switchover itself would add a log entry.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { WriteRequest } from "../../core/model/admin.js";
@@ -18,11 +18,11 @@ import type { PlanOptions } from "./plan.js";
 
 type Switchover = Extract<WriteRequest, { readonly kind: "switchover" }>;
 
-/** Refusals that may pass by themselves. */
+/** Refusals that may be temporary. */
 const WAITED_FOR: ReadonlySet<string> = new Set<RefusalCode>(["not_eligible", "plan_running"]);
-const LOOK_EVERY_MS = 500;
+const POLL_MS = 500;
 
-/** Asks until the switchover is accepted or `deadline` is over; throws `CliError` when it is refused for good. */
+/** Retries until the switchover is accepted or `deadline` passes; throws `CliError` on a permanent refusal. */
 export async function askWhenReady(
   request: Switchover,
   options: PlanOptions,
@@ -43,7 +43,7 @@ export async function askWhenReady(
     );
     if (!(refusal instanceof CliError)) return refusal;
     let obstacle = await look(request, options, deadline);
-    // What the leader alone lacks is in no preview of a follower: that it refuses again shows that it lasts.
+    // A follower's preview misses problems that only the leader has; a repeated refusal shows that they persist.
     if (obstacle === "lasting" || (obstacle === "none" && refusal.message === unexplained)) throw refusal;
     unexplained = obstacle === "none" ? refusal.message : "";
     if (obstacle === "passing" && !told.has(refusal.code)) {
@@ -51,18 +51,18 @@ export async function askWhenReady(
       told.add(refusal.code);
     }
     do {
-      await sleep(Math.min(LOOK_EVERY_MS, deadline.leftMs));
+      await sleep(Math.min(POLL_MS, deadline.leftMs));
       if (deadline.leftMs === 0) {
         const message = `${refusal.message}; that was still so after ${span(options.waitTimeout)} (--wait-timeout)`;
         throw new CliError(refusal.exit, refusal.code, message, refusal.facts);
       }
       obstacle = await look(request, options, deadline);
     } while (obstacle === "passing");
-    // There is none any more, or another one: the cluster says which.
+    // The obstacle is gone or has changed; the cluster's answer will tell.
   }
 }
 
-/** What stands against the switchover at this moment. */
+/** What currently blocks the switchover. */
 async function look(
   { group, to, despiteChecks }: Switchover,
   options: PlanOptions,

@@ -1,18 +1,18 @@
-/** Reads keepalived.conf into a tree of statements. It knows the syntax of keepalived.conf(5), and no keyword. */
+/** Parses keepalived.conf into a tree of statements. It knows the syntax of keepalived.conf(5), but no keywords. */
 
 export interface Statement {
   /** The keyword and its arguments, without quotes. */
   readonly words: readonly string[];
   readonly line: number;
-  /** What stands between its braces. */
+  /** The statements between its braces. */
   readonly block: Statement[];
 }
 
-/** Deeper blocks than Keepalived has. */
+/** Deeper than any valid Keepalived configuration. */
 const NESTING_MAX = 16;
 const TOKEN = /"[^"]*"|[{}]|[#!].*|[^\s{}"]+|"/g;
 
-/** The statements, or what is wrong and in which line. `$NAME=value` is filled in. */
+/** The statements, or an error with its line. `$NAME=value` definitions are expanded. */
 export function readKeepalivedConf(
   text: string,
 ): Statement[] | { readonly line: number; readonly problem: string } {
@@ -28,7 +28,7 @@ export function readKeepalivedConf(
     const fill = (part: string): string =>
       part.replaceAll(/\$\{(\w+)\}|\$(\w+)/g, (all, braced, bare) => variables.get(braced ?? bare) ?? all);
     if (name !== undefined) {
-      // Not filled in itself: definitions that double each other would have no end.
+      // The value itself is not expanded: definitions that double each other would grow without bound.
       variables.set(name, value.slice(0, 200));
       continue;
     }
@@ -39,10 +39,10 @@ export function readKeepalivedConf(
       if (/^[#!]/.test(token)) break;
       if (token === "{") {
         const head = block.at(-1);
-        if (head === undefined) return { line, problem: "a { follows no keyword" };
+        if (head === undefined) return { line, problem: "a { has no keyword before it" };
         if (open.push(head) > NESTING_MAX) return { line, problem: "blocks are nested too deeply" };
       } else if (token === "}") {
-        if (open.pop() === root) return { line, problem: "a } closes nothing" };
+        if (open.pop() === root) return { line, problem: "a } has no matching {" };
       } else {
         if (words === null) {
           words = [];

@@ -1,6 +1,7 @@
 /**
- * A first configuration from the keepalived.conf of one site. Each VRRP instance becomes a group, and stays
- * Keepalived's. What the file cannot know, such as the second site, gets an address from the ranges for documentation.
+ * An initial configuration from the keepalived.conf of one site. Each VRRP instance becomes a group, and remains
+ * managed by Keepalived. Whatever the file does not contain, such as the second site, gets an address from the
+ * documentation ranges.
  */
 import { isIP, isIPv6 } from "node:net";
 import { formatHostPort } from "../../io/net/host-port.js";
@@ -19,7 +20,7 @@ export interface Imported {
   readonly agents: readonly { readonly name: string; readonly text: string }[];
   /** What has to be added to keepalived.conf at every host. */
   readonly additions: string;
-  /** What a person has to fill in, or to know. */
+  /** What the operator has to fill in or know. */
   readonly notes: readonly string[];
 }
 
@@ -130,7 +131,7 @@ function instancesOf(conf: readonly Statement[], notes: string[]): Instance[] {
     }
     if (statementsOf(block, "use_vmac", "use_ipvlan").length > 0)
       notes.push(
-        `Instance ${name} has its addresses on an interface that Keepalived makes: keep the parent interface in the agents' files.`,
+        `Instance ${name} has its addresses on an interface that Keepalived creates: keep the parent interface in the agents' files.`,
       );
     const plain = name
       .toLowerCase()
@@ -173,13 +174,13 @@ function checksOf(
     );
   if (checks.length === 0) {
     notes.push(
-      `Instance ${name} has no check that witnesses could make, so group ${group} checks an example address (${EXAMPLES.hosts[0]}).`,
+      `Instance ${name} has no check that witnesses could run, so group ${group} checks an example address (${EXAMPLES.hosts[0]}).`,
     );
     return null;
   }
   if (checks.length > 1)
     notes.push(
-      `Group ${group} fails over when its first server does, and only watches the others: better check an address that any server of the site answers.`,
+      `Group ${group} fails over when its first server does, and only watches the others: it is better to check an address that any server of the site answers.`,
     );
   return Object.fromEntries(
     checks.map((check, at) => [`server-${at + 1}`, at === 0 ? check : { ...check, required: false }]),
@@ -201,7 +202,7 @@ function checkOf(
     ...statementsOf(details, "digest", "regex", "url").filter((one) => one !== url),
   ])
     notes.push(
-      `Line ${line} (${words[0]}) is not imported, so the check of ${server} asks for less than Keepalived's.`,
+      `Line ${line} (${words[0]}) is not imported, so the check of ${server} is less strict than Keepalived's.`,
     );
   const host = argumentOf(details, "connect_ip") ?? server;
   const port = Number(argumentOf(details, "connect_port") ?? serverPort);

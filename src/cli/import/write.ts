@@ -31,16 +31,16 @@ export async function writeImported(
   const configFile = join(out, "pointsman.yaml");
   const additions = join(out, "keepalived-additions.conf");
   const agents = imported.agents.map(({ name, text }) => [join(out, `agent-${name}.yaml`), text] as const);
-  const judged = [
+  const validated = [
     parseConfig(imported.configuration, configFile),
     ...agents.map(([path, text]) => parseAgentConfig(text, path)),
   ];
-  const [error] = judged.flatMap((one): readonly ConfigProblem[] =>
+  const [error] = validated.flatMap((one): readonly ConfigProblem[] =>
     one.kind === "refused" ? one.errors : [],
   );
   if (error !== undefined)
     throw refusal(
-      `${file} gives no valid configuration: ${error.path} ${error.message}${error.value === null ? "" : ` (${error.value})`}. ${error.remedy}`,
+      `${file} does not yield a valid configuration: ${error.path} ${error.message}${error.value === null ? "" : ` (${error.value})`}. ${error.remedy}`,
     );
   const texts = new Map([[configFile, imported.configuration], ...agents, [additions, imported.additions]]);
   for (const path of texts.keys()) await refuseToReplace(path, "give another folder with --out");

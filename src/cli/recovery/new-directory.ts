@@ -17,7 +17,7 @@ import { recoveryError } from "./recovery-codes.js";
 /** The option of both verbs, with its text and default. */
 export const LEAVE_OUT_EPOCHS = {
   flags: "--leave-out-epochs <n>",
-  text: "skip this many epochs of each group: more than the old cluster can have used since",
+  text: "skip this many epochs of each group: more than the old cluster can have used in the meantime",
   parse(text: string): number {
     const value = Number(text);
     if (!/^\d+$/.test(text) || value < 1 || value > 1_000_000_000)
@@ -55,7 +55,7 @@ export function requireNewer(file: string, config: ClusterConfig, state: State, 
   );
 }
 
-/** Makes the data directory of one member of the new cluster. The directory must be empty or absent. */
+/** Creates the data directory of one member of the new cluster. The directory must be empty or absent. */
 export async function makeDirectory(
   directory: string,
   position: number,
@@ -89,7 +89,7 @@ export async function makeDirectory(
   });
 }
 
-/** Runs `body`; a `StorageError` of it ends the command with the code of the storage. */
+/** Runs `body`, and converts a `StorageError` to a `CliError` with the same code. */
 export async function storageErrors<T>(body: () => Promise<T>): Promise<T> {
   const { StorageError } = await import("../../format/storage-error.js");
   try {

@@ -4,17 +4,17 @@
  */
 import { CliError, EXIT, type ExitName } from "../exit-codes.js";
 
-/** Each code with its exit and what it means. */
+/** Each code with its exit code and meaning. */
 export const RECOVERY_CODES = {
   backup_exists: ["refused", "the file exists already"],
   backup_unwritable: ["refused", "the file cannot be written"],
-  backup_broken: ["unreachable", "the backup did not arrive whole; no file was written"],
+  backup_broken: ["unreachable", "the backup arrived incomplete; no file was written"],
   backup_unreadable: ["refused", "the backup cannot be read"],
   backup_damaged: ["refused", "the backup is incomplete or damaged"],
   backup_newer: ["refused", "a newer release wrote the backup"],
   restore_cluster: ["config", "the configuration has the same cluster name as the backup"],
   restore_version: ["config", "the configuration's version is not higher than the saved one"],
-  restore_directory: ["storage", "the new directory cannot be made"],
+  restore_directory: ["storage", "the new directory cannot be created"],
   restore_not_empty: ["storage", "the new directory is not empty"],
   recover_not_accepted: ["usage", "`--i-accept-data-loss` is missing; nothing was changed"],
   recover_cluster: ["config", "`--cluster` is not the name in the configuration"],
@@ -28,7 +28,7 @@ export const RECOVERY_CODES = {
 
 export type RecoveryCode = keyof typeof RECOVERY_CODES;
 
-/** The end of the command with that code. */
+/** The `CliError` for that code. */
 export function recoveryError(
   code: RecoveryCode,
   message: string,

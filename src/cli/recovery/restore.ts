@@ -1,6 +1,6 @@
 /**
- * A new data directory from a backup, for one witness of a cluster that is started anew. Offline; to be made for every
- * witness of the configuration from the same backup.
+ * Creates a data directory from a backup, for one witness of a new cluster. Offline; run it for every witness of the
+ * configuration, with the same backup.
  */
 import { mkdir, readdir } from "node:fs/promises";
 import type { Backup } from "../../client/backup-file.js";
@@ -18,7 +18,7 @@ export interface RestoreOptions {
   readonly leaveOutEpochs: number;
 }
 
-/** Makes the directory; throws `CliError` when the backup, the configuration or the place does not fit. */
+/** Creates the directory; throws `CliError` if the backup, the configuration or the location is unsuitable. */
 export async function restore({ state, header }: Backup, options: RestoreOptions): Promise<void> {
   const { config, position } = await loadNewConfig(options.config, options.witness);
   if (config.cluster === header.cluster) {

@@ -1,13 +1,12 @@
 /**
- * Turns the data directory of one surviving witness into a cluster of its own, when a majority is lost for good.
+ * Turns the data directory of one surviving witness into a single-witness cluster, when a majority is permanently lost.
  *
- * Nothing can be proven any more: what the lost ones agreed on without this one is lost, and what stands at the end of
- * this log may have been decided or not. All of it is kept unless `committedOnly` says otherwise, since something that
- * was acknowledged to a person may be there; and what was never decided is harmless in a state whose groups are all on
- * hold and whose epochs have moved on.
+ * No guarantees remain: whatever the lost witnesses committed without this one is gone, and the tail of this log may or
+ * may not have been committed. The tail is kept unless `committedOnly` is set, since it may hold an acknowledged write.
+ * Uncommitted entries are harmless, because all groups are put on hold and their epochs are advanced.
  *
- * Order, so that a crash loses nothing: the lock is taken; a copy is read, never the directory itself; the new
- * directory is complete beside it before the old one gets another name and the new one gets the old name.
+ * The order ensures that a crash loses nothing: take the lock; read a copy, never the directory itself; complete the
+ * new directory beside it; rename the old one; give the new one the old name.
  */
 import { cp, lstat, rename, rm } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
@@ -18,7 +17,7 @@ import { indexAfterRestore } from "../../core/state-machine/restore.js";
 import { replayLog } from "../../core/witness/replay-log.js";
 import type { StartupState } from "../../format/startup-state.js";
 import { plural } from "../../text/format.js";
-import { isThere } from "../path-exists.js";
+import { pathExists } from "../path-exists.js";
 import { loadNewConfig, makeDirectory, requireNewer, storageErrors } from "./new-directory.js";
 import { recoveryError } from "./recovery-codes.js";
 
@@ -59,10 +58,10 @@ interface Recovered {
   readonly node: number;
 }
 
-/** The node ids that the lost members may have given away without this one. */
-const NODES_LEFT_OUT = 100;
+/** Number of node ids to skip, as the lost members may have assigned some without this one. */
+const SKIPPED_NODE_IDS = 100;
 
-/** `onFound` hears what is there before anything is changed. Throws `CliError` where that is refused. */
+/** Calls `onFound` with the directory's contents before anything is changed. Throws `CliError` on a refusal. */
 export async function recover(
   options: RecoverOptions,
   onFound: (survivor: Survivor) => void,
@@ -77,7 +76,7 @@ export async function recover(
   const lock = await storageErrors(() => lockDirectory(join(data, "lock")));
   try {
     const saved = await readCopy(data, options);
-    const survivor = judgeSaved(saved, options);
+    const survivor = inspectSaved(saved, options);
     const { state, summary } = survivor;
     requireNewer(options.config, config, state, data);
     onFound(survivor);
@@ -93,7 +92,7 @@ export async function recover(
     await makeDirectory(fresh, position, state, {
       config,
       nodes: [node],
-      nextNode: nodeId(Math.max(state.nextNode, node + 1) + NODES_LEFT_OUT),
+      nextNode: nodeId(Math.max(state.nextNode, node + 1) + SKIPPED_NODE_IDS),
       index: indexAfterRestore(state),
       term: term(summary.term + 1),
       by: witnessId(options.witness),
@@ -130,8 +129,8 @@ function requireSurvivorAlone(
 }
 
 async function requireData(data: string, kept: string): Promise<void> {
-  const keptIsThere = await isThere(kept);
-  if (!(await isThere(join(data, "identity.json")))) {
+  const keptIsThere = await pathExists(kept);
+  if (!(await pathExists(join(data, "identity.json")))) {
     const hint = keptIsThere
       ? `. An earlier recovery was interrupted: rename ${kept} to ${data}, and run this again`
       : "";
@@ -144,7 +143,7 @@ async function requireData(data: string, kept: string): Promise<void> {
     throw recoveryError("recover_kept", `${kept} is still there from an earlier recovery: move it elsewhere`);
 }
 
-/** What the directory holds, read from a copy: opening a storage may repair it, and the evidence shall stay. */
+/** The directory's contents, read from a copy: opening the storage may repair it, which would destroy evidence. */
 async function readCopy(data: string, { cluster, witness }: RecoverOptions): Promise<StartupState> {
   const { openStorage } = await import("../../witness/storage/storage.js");
   const copy = `${data}.recover-copy`;
@@ -166,7 +165,7 @@ async function readCopy(data: string, { cluster, witness }: RecoverOptions): Pro
   }
 }
 
-function judgeSaved(saved: StartupState, { committedOnly }: RecoverOptions): Survivor {
+function inspectSaved(saved: StartupState, { committedOnly }: RecoverOptions): Survivor {
   const { hardState, entries, snapshot, base, recovering } = saved;
   const start = snapshot?.data;
   const last = entries.at(-1) ?? base;

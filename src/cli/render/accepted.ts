@@ -1,6 +1,4 @@
-/**
- * The answer to a write: what was decided, and where it stands in the log.
- */
+/** The response to a write: what was decided, and its log index. */
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { type Cli, printable } from "../../text/terminal.js";
 

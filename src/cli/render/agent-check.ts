@@ -1,4 +1,4 @@
-/** `pointsman agent check` in words: a line for each thing that was checked, with the remedy where one is needed. */
+/** The output of `pointsman agent check`: one line per check, with a remedy where needed. */
 import { formatProblem } from "../../schema/problem.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";

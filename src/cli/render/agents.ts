@@ -1,12 +1,12 @@
 /**
- * `pointsman agents` in words. What an agent holds is what it reported to the answering witness; who hears it is what
- * all witnesses said, as replicated. Pure.
+ * The output of `pointsman agents`. What an agent holds comes from its report to the answering witness; who hears it
+ * comes from the replicated observations of all witnesses. Pure.
  */
 import type { AgentHeard, GroupReport, StatusReport } from "../../core/model/admin.js";
 import type { TargetVerdict } from "../../core/model/observation.js";
 import { listed, span } from "../../text/format.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
-import { primaryWords } from "../../text/status.js";
+import { formatPrimary } from "../../text/status.js";
 import { type Cell, columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 
@@ -32,7 +32,7 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
   const since = `for ${span(status.clusterTimeMs - ticket.grantedAtMs)}`;
   const head = [
     `GROUP ${paint.bold(id)}`,
-    primaryWords(report, paint),
+    formatPrimary(report, paint),
     `epoch ${ticket.epoch}${ticket.status === "held" ? ` ${since}` : ""}`,
     ...(lease === undefined ? [] : [`lease ${span(lease.leaseMs)}`]),
     paint.dim(`answered by ${status.witness}`),
@@ -49,7 +49,7 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
         agent,
         site.site,
         gateCell(heard, id, status.witness, paint),
-        hearers(target, status, paint),
+        heardByCell(target, status, paint),
       ]);
       for (const line of complaints(target, status)) below.push(`${agent}: ${line}`);
     }
@@ -83,10 +83,10 @@ function gateCell(heard: AgentHeard | undefined, group: string, witness: string,
   return { text: `open, epoch ${gate.serving}${age}`, paint: age === "" ? paint.green : paint.yellow };
 }
 
-/** What an agent said so long ago may not hold any more. Unit: ms. */
+/** An agent's report older than this may be out of date. Unit: ms. */
 const OLD_MS = 2_000;
 
-function hearers({ up, down, unknown }: TargetVerdict, status: StatusReport, paint: Paint): Cell {
+function heardByCell({ up, down, unknown }: TargetVerdict, status: StatusReport, paint: Paint): Cell {
   if (up.length === status.witnesses.length) return { text: "all witnesses" };
   const parts = [
     up.length === 0 ? "nobody" : listed(up),

@@ -7,7 +7,7 @@ import { listed } from "../../text/words.js";
 
 type Version = ConfigReport["versions"][number];
 
-/** So many lines of each list are shown before a change; `--json` has all. */
+/** Maximum number of lines shown of each list before a change; `--json` has all. */
 const SHOWN = { differences: 40, failed: 10, passed: 5 };
 
 export function renderDifferences(
@@ -20,7 +20,7 @@ export function renderDifferences(
     .join("\n");
 }
 
-/** All that a person has to know before saying yes. `inForce`: undefined where it is not known who made it. */
+/** Everything the operator needs before confirming. `inForce` is undefined if that version's author is unknown. */
 export function renderTrial(raw: ConfigTrial, inForce: Version | undefined, paint: Paint): string {
   const { baseVersion, differences, unchanged, warnings, items, silent, needsRestart } = printable(raw);
   const lines = [
@@ -69,7 +69,7 @@ export function renderVersion(raw: Version, paint: Paint): string {
   return [paint.bold(headline(version)), ...version.summary.map((line) => `  ${line}`)].join("\n");
 }
 
-/** Oldest first, and then where the cluster stands. */
+/** Oldest first, followed by the cluster's current version. */
 export function renderVersions({ version, source, versions, witnesses }: ConfigReport, paint: Paint): string {
   const behind = printable(witnesses).filter((one) => one.version !== version);
   const who = behind.map(

@@ -1,7 +1,7 @@
 /**
- * `pointsman config check` in words: errors with `file:line:column: path: …` as compilers write it, then
- * warnings; then what the timings promise for each group, and what all of them add up to. What many groups have
- * in common is said once; the JSON has everything.
+ * The output of `pointsman config check`: errors in compiler style (`file:line:column: path: …`), then warnings, then
+ * each group's failover bound, and the totals. What many groups have in common is printed once; the JSON has
+ * everything.
  */
 import type { FailoverBound } from "../../config/failover-bound.js";
 import { alike, sumUpWarnings } from "../../schema/merge-warnings.js";
@@ -10,7 +10,7 @@ import { plural, span } from "../../text/format.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import type { ConfigCheck, Totals } from "../check/config.js";
 
-/** So many bounds, and servers at which groups wait, are shown: the slowest. */
+/** Maximum number of bounds shown, and of servers at which groups queue; the slowest are chosen. */
 const SHOWN_MAX = 10;
 
 /** The lines of a check. */

@@ -4,15 +4,15 @@ import { plural, span } from "../../text/format.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 
-/** What became of one group. `planned`: it could move, and its turn did not come. */
+/** The outcome for one group. `planned`: it could move, but its turn did not come. */
 export interface DrainedGroup {
   readonly group: string;
   readonly from: string | null;
   readonly to: string | null;
   readonly outcome: "cannot_move" | "failed" | "unknown" | "planned" | "moved";
-  /** Why it is not moved; null: it is, or nothing is wrong. */
+  /** Why it was not moved; null if it was, or if nothing is wrong. */
   readonly problem: string | null;
-  /** Null: it is not moved, or the witnesses keep no times. */
+  /** Null if it was not moved, or the witnesses do not record times. */
   readonly tookMs: number | null;
   /** How long its clients were without service (`outageOf` in core/model/move.ts). */
   readonly outageMs: number | null;
@@ -83,6 +83,6 @@ function conclusion({
     return [`${count} No group fails over to it until you run: pointsman drain-site ${site} --back`];
   return [
     `${count} ${isBack ? "It is still under maintenance." : "It is under maintenance, but NOT empty."}`,
-    `To go on: ${command}. To end the maintenance as things are: pointsman drain-site ${site} --end`,
+    `To continue: ${command}. To end the maintenance as things are: pointsman drain-site ${site} --end`,
   ];
 }

@@ -1,4 +1,4 @@
-/** A drill in words: both moves side by side, or where the group stands when it ended early. Pure. */
+/** The output of a drill: both moves side by side, or the group's state if it ended early. Pure. */
 import { rollbackOwed, runningPlan } from "../../core/model/group.js";
 import type { Move } from "../../core/model/move.js";
 import type { Readiness } from "../../core/model/readiness.js";
@@ -13,11 +13,11 @@ import { type Paint, printable } from "../../text/terminal.js";
 export interface DrillMove extends Move {
   /** From the decision to the end of the move. Unit: ms. */
   readonly tookMs: number;
-  /** For how long clients were without service, DNS caches aside; null: the move failed. Unit: ms. */
+  /** How long clients were without service, not counting DNS caches; null if the move failed. Unit: ms. */
   readonly outageMs: number | null;
 }
 
-/** A drill that came back; also its JSON form. */
+/** A completed drill; also its JSON form. */
 export interface DrillResult {
   readonly group: string;
   /** Where the group was, and is again. */
@@ -27,11 +27,11 @@ export interface DrillResult {
   readonly back: DrillMove;
   /** From the end of the first move to the beginning of the second. Unit: ms. */
   readonly stayedMs: number;
-  /** After the drill; null: no witness said. */
+  /** After the drill; null if no witness reported it. */
   readonly readiness: Readiness | null;
 }
 
-export function holdDownWords(group: string): string {
+export function formatHoldDown(group: string): string {
   return `The hold-down has started: until \`holdDown\` has passed, ${group} does not fail over by itself. A switchover by hand stays possible`;
 }
 
@@ -43,7 +43,7 @@ export function renderDrill(result: DrillResult, paint: Paint): string {
   );
   const table = columns([
     ["", `${from} → ${to}`, `${to} → ${from}`],
-    ...steps.map((step) => [step, ...moves.map((move) => stepWords(move, step))]),
+    ...steps.map((step) => [step, ...moves.map((move) => formatStep(move, step))]),
     ["whole move", ...moves.map(({ tookMs }) => span(tookMs))],
     ["without service", ...moves.map(({ outageMs }) => ({ text: span(outageMs ?? 0), paint: paint.bold }))],
   ]);
@@ -54,7 +54,7 @@ export function renderDrill(result: DrillResult, paint: Paint): string {
     "",
     ...(cacheMs === 0 ? [] : [`DNS caches may have kept the old answer for up to ${span(cacheMs)} longer.`]),
     `${paint.green("The drill succeeded")}: ${group} is primary at ${from} again, after ${span(stayedMs)} at ${to}.`,
-    ...(readiness?.state === "ready" ? [] : [`${holdDownWords(group)}.`]),
+    ...(readiness?.state === "ready" ? [] : [`${formatHoldDown(group)}.`]),
     ...(readiness === null
       ? []
       : ["If the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),
@@ -62,7 +62,7 @@ export function renderDrill(result: DrillResult, paint: Paint): string {
 }
 
 /** From the end of the step before, so that earlier attempts count too. */
-function stepWords({ steps, startedAtMs }: Move, name: StepName): string {
+function formatStep({ steps, startedAtMs }: Move, name: StepName): string {
   const at = steps.findIndex(({ step }) => step === name);
   const record = steps[at];
   if (record === undefined) return "-";
@@ -77,13 +77,13 @@ function stepWords({ steps, startedAtMs }: Move, name: StepName): string {
   return remarks.length === 0 ? took : `${took} (${remarks.join(", ")})`;
 }
 
-/** The site that a switch is on its way to, or is about to be; null: the group is at rest. */
+/** The target site of a running or imminent switch; null if the group is idle. */
 export function movingTo(state: GroupState): string | null {
   return runningPlan(state)?.to ?? rollbackOwed(state);
 }
 
-/** Where the group stands and what to type, a sentence each. `home`: its site before the drill. Null: unknown. */
-export function standingWords(group: string, home: string, state: GroupState | null): string[] {
+/** The group's state and the commands to run, one sentence each. `home`: its site before the drill. Null: unknown. */
+export function formatGroupState(group: string, home: string, state: GroupState | null): string[] {
   const back = `pointsman switchover ${group} --to ${home} --wait`;
   if (state === null)
     return [
@@ -93,7 +93,7 @@ export function standingWords(group: string, home: string, state: GroupState | n
   const moving = movingTo(state);
   if (moving !== null)
     return [
-      `A switch of ${group} to ${moving} is under way, and goes on by itself. To follow it: pointsman watch ${group}`,
+      `A switch of ${group} to ${moving} is under way, and continues in the background. To follow it: pointsman watch ${group}`,
       ...(moving === home ? [] : [`To move it back afterwards: ${back}`]),
     ];
   const { status, site } = state.ticket;

@@ -1,10 +1,9 @@
 /**
- * `pointsman explain GROUP`: why the group stays or moves, in sentences.
+ * The output of `pointsman explain GROUP`: why the group stays or moves.
  *
- * Four parts: what is decided at this moment and why; what each witness sees, target by target; what would
- * have to change; the latest records. Nothing is said twice: the standing's own evidence is what the
- * witnesses see. The status of the same witness, when it could be had, adds the evidence behind each opinion
- * and tells silence (stale) from distrust (abstaining).
+ * It has four parts: the current decision and its reason; what each witness sees, by target; what would have to change;
+ * and the latest records. The decision's evidence is not repeated, as it is what the witnesses see. The same witness's
+ * status, if available, adds the evidence behind each opinion and distinguishes stale from abstaining witnesses.
  */
 import type { Explanation, StatusReport } from "../../core/model/admin.js";
 import type { SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
@@ -15,7 +14,13 @@ import { renderPlan } from "../../text/plan.js";
 import { renderReach } from "../../text/reach.js";
 import { renderOutage, renderReadiness } from "../../text/readiness.js";
 import { renderRecords } from "../../text/record.js";
-import { fenceWords, LEADERLESS, primaryWords, standingWords, withoutHold } from "../../text/status.js";
+import {
+  formatFence,
+  formatPolicyStatus,
+  formatPrimary,
+  LEADERLESS,
+  withoutHold,
+} from "../../text/status.js";
 import { indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { groupWarnings, refusedConfigWarning } from "../../text/warnings.js";
@@ -38,12 +43,12 @@ export function renderExplanation(
   if (configRefusal !== null) warnings.push(refusedConfigWarning(configRefusal));
 
   const lines = [
-    `${title(`Group ${group.id}`)}   ${primaryWords(report, paint)}   epoch ${group.ticket.epoch}   ${group.mode}   ${fenceWords(report, paint)}   ${paint.dim(`as of log ${explanation.asOfIndex}`)}`,
+    `${title(`Group ${group.id}`)}   ${formatPrimary(report, paint)}   epoch ${group.ticket.epoch}   ${group.mode}   ${formatFence(report, paint)}   ${paint.dim(`as of log ${explanation.asOfIndex}`)}`,
     ...warnings.map((warning) => paint.yellow(`! ${warning}`)),
     "",
     title(isLed ? (HEADING[standing.action] ?? `Why: ${standing.action}`) : "Why nothing moves"),
     isLed
-      ? `  ${standingWords(report)} ${paint.dim(`[${standing.code}]`)}`
+      ? `  ${formatPolicyStatus(report)} ${paint.dim(`[${standing.code}]`)}`
       : `  ${LEADERLESS} ${paint.dim("[no_leader]")}`,
   ];
   const { readiness } = report;
@@ -64,10 +69,10 @@ export function renderExplanation(
   lines.push("", title(isLed ? "What the witnesses see" : "What the witnesses saw"));
   for (const site of report.sites) {
     lines.push(
-      `  ${siteWords(site, site.site === group.ticket.site && group.ticket.status === "held", isLed ? nowMs : null, isLed)}`,
+      `  ${formatSite(site, site.site === group.ticket.site && group.ticket.status === "held", isLed ? nowMs : null, isLed)}`,
     );
     for (const target of site.targets) {
-      lines.push(...indent(targetWords(target, status?.witnesses ?? null, paint), 4));
+      lines.push(...indent(formatTarget(target, status?.witnesses ?? null, paint), 4));
     }
   }
   const reach = isLed
@@ -93,7 +98,7 @@ export function renderExplanation(
   return lines.join("\n");
 }
 
-/** So many records: what happened just now; the rest is for `history`. */
+/** Number of recent records shown; `history` has the rest. */
 const RECENT = 10;
 
 const HEADING = {
@@ -102,12 +107,12 @@ const HEADING = {
   plan: "Why it waits for its plan",
 } as const;
 
-function siteWords(site: SiteVerdict, isPrimary: boolean, nowMs: number | null, isLed: boolean): string {
+function formatSite(site: SiteVerdict, isPrimary: boolean, nowMs: number | null, isLed: boolean): string {
   const since = site.sinceMs === null || nowMs === null ? "" : ` for ${span(nowMs - site.sinceMs)}`;
   return `${site.site}${isPrimary ? " (primary)" : ""} ${isLed ? "is" : "was"} ${site.verdict}${since}`;
 }
 
-function targetWords(
+function formatTarget(
   target: TargetVerdict,
   witnesses: readonly WitnessRecord[] | null,
   paint: Paint,
@@ -119,7 +124,7 @@ function targetWords(
       : target.forPromotion
         ? ", for promotion"
         : `, not required${target.weight === undefined ? "" : `, weight ${target.weight}`}`;
-  const lines = [`${shortTarget(target.target)}${optional}: ${verdictWords(target, witnesses)}`];
+  const lines = [`${shortTarget(target.target)}${optional}: ${formatVerdict(target, witnesses)}`];
   for (const reason of target.reasons) {
     const record = witnesses?.find((candidate) => candidate.witness === reason.witness);
     const seen = record?.observations[target.target];
@@ -130,7 +135,7 @@ function targetWords(
 }
 
 /** "up, say w1 and w2; nothing was heard from w3". */
-function verdictWords(target: TargetVerdict, witnesses: readonly WitnessRecord[] | null): string {
+function formatVerdict(target: TargetVerdict, witnesses: readonly WitnessRecord[] | null): string {
   const say = (who: readonly string[]) => `${who.length === 1 ? "says" : "say"} ${listed(who)}`;
   const parts: string[] = [];
   if (target.up.length > 0) parts.push(`up, ${say(target.up)}`);

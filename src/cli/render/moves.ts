@@ -1,6 +1,4 @@
-/**
- * `pointsman history GROUP --moves` in words: for each move when and what, why, and its steps.
- */
+/** The output of `pointsman history GROUP --moves`: each move's time, kind, reason and steps. */
 import type { Move, MoveStep } from "../../core/model/move.js";
 import { instant, span } from "../../text/format.js";
 import { columns, indent } from "../../text/table.js";
@@ -13,7 +11,7 @@ export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
     const what = `${kind} ${from ?? "(none)"} → ${to}, epoch ${epoch}, by ${by}`;
     return [
       ...(at === 0 ? [] : [""]),
-      `${paint.dim(instant(move.startedWallMs))}  ${what}: ${resultWords(move, paint)}`,
+      `${paint.dim(instant(move.startedWallMs))}  ${what}: ${formatResult(move, paint)}`,
       `  because ${reason}`,
       ...(endReason === null ? [] : [paint.red(`  ${endReason}`)]),
       ...indent(columns(steps.map((step) => stepCells(step, move.startedAtMs))), 2),
@@ -21,7 +19,7 @@ export function renderMoves(moves: readonly Move[], paint: Paint): string[] {
   });
 }
 
-function resultWords({ status, startedAtMs, endedAtMs }: Move, paint: Paint): string {
+function formatResult({ status, startedAtMs, endedAtMs }: Move, paint: Paint): string {
   const took = span(endedAtMs - startedAtMs);
   if (status === "done") return `${paint.green("done")} in ${took}`;
   return `${paint.red(status === "rolled_back" ? "rolled back" : status)} after ${took}`;

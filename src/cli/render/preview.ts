@@ -1,6 +1,4 @@
-/**
- * `pointsman plan` in words: the steps as a table, their sum below, and last whether the switchover would start.
- */
+/** The output of `pointsman plan`: a table of the steps, their total, and whether the switchover would start. */
 import type { PlanPreview, SharePreview } from "../../core/model/admin.js";
 import { span } from "../../text/format.js";
 import { renderReadiness } from "../../text/readiness.js";
@@ -79,7 +77,7 @@ function togetherLines(shares: readonly SharePreview[], to: string, paint: Paint
   ];
 }
 
-/** Null when one of them is not known, or has no end. */
+/** Null if any of them is unknown or unbounded. */
 function sum(steps: readonly Step[], ms: (step: Step) => number | null): number | null {
   return steps.reduce<number | null>((total, step) => {
     const one = ms(step);

@@ -1,12 +1,12 @@
 /**
- * What `pointsman unsafe-recover` says before it changes anything: where the survivor's log ends, what is known of each
- * group, and what may be lost.
+ * What `pointsman unsafe-recover` prints before it changes anything: where the survivor's log ends, what is known about
+ * each group, and what may be lost.
  */
 import type { GroupState } from "../../core/model/state.js";
 import { plural } from "../../text/format.js";
 import type { RecoverOptions, Survivor } from "../recovery/unsafe-recover.js";
 
-/** The lines of it. */
+/** The lines of the report. */
 export function renderSurvivor(
   { state, summary, recovering }: Survivor,
   { cluster, witness, committedOnly, leaveOutEpochs }: RecoverOptions,
@@ -41,7 +41,7 @@ function groupLine(
     plan === null
       ? "no switch yet"
       : `last switch: ${plan.kind} to ${plan.to} (epoch ${plan.epoch}), ${plan.status}`,
-    `its epochs will go on after ${lastEpoch + leaveOutEpochs}`,
+    `its epochs will continue after ${lastEpoch + leaveOutEpochs}`,
     ...(mode === "hold" ? [`on hold: ${holdReason ?? "no reason was kept"}`] : []),
   ];
   return `Group ${id}: ${parts.join("; ")}`;

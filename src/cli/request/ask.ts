@@ -1,4 +1,4 @@
-/** The command's way to the client library: its options become a client, and the client's errors end the command. */
+/** Connects the command to the client library: builds a client from the options, and maps its errors to exit codes. */
 import { AdminClient } from "../../client/admin-client.js";
 import type { Answered, AnswerOf } from "../../client/ask.js";
 import type { AdminConnection } from "../../client/connection.js";
@@ -9,10 +9,10 @@ import type { Deadline } from "../../io/net/deadline.js";
 import { CliError, cliErrorOf, EXIT } from "../exit-codes.js";
 import { type AskOptions, isDefault } from "./options.js";
 
-// biome-ignore lint/performance/noBarrelFile: the verbs need these with every question
+// biome-ignore lint/performance/noBarrelFile: the verbs need these for every request
 export { type Answered, type AnswerOf, cutOff, expectKind } from "../../client/ask.js";
 
-/** Gives `use` a client with the command's options. Throws `CliError` for each `AdminError`. */
+/** Calls `use` with a client built from the command's options. Throws `CliError` for each `AdminError`. */
 export async function withClient<T>(
   { address, identity, tokenFile, caFile, timeout, patience }: AskOptions & { readonly patience?: number },
   note: (text: string) => void,
@@ -45,7 +45,7 @@ export async function withClient<T>(
   }
 }
 
-/** `work` on the first witness that can answer; `note` is told of each one that was passed over. */
+/** Runs `work` on the first witness that can answer; `note` is called for each one that was skipped. */
 export function ask<T extends object>(
   options: AskOptions,
   note: (text: string) => void,
@@ -54,7 +54,7 @@ export function ask<T extends object>(
   return withClient(options, note, (client) => client.withWitness(work));
 }
 
-/** One request; gives the answer of the kind that belongs to it. */
+/** Sends one request, and returns the response of the matching kind. */
 export function askRequest<K extends AdminResponse["kind"]>(
   options: AskOptions,
   note: (text: string) => void,

@@ -1,8 +1,8 @@
 /**
- * Asks who the members are, at the leader if it can be reached.
+ * Fetches the member list, from the leader if it is reachable.
  *
- * Any witness knows who the members are; only the leader knows how far each one is. So the first answer says where the
- * leader is, and that one is asked too; if it cannot be reached from here, the first answer stands.
+ * Any witness knows the members, but only the leader knows their replication progress. The first response identifies
+ * the leader, which is then asked too; if it is unreachable from here, the first response is used.
  */
 import type { AdminResponse, MembersReport } from "../../core/model/admin.js";
 import { Deadline } from "../../io/net/deadline.js";
@@ -10,13 +10,13 @@ import { CliError } from "../exit-codes.js";
 import { ask, cutOff, expectKind } from "./ask.js";
 import type { AskOptions } from "./options.js";
 
-/** The longest that the leader is waited for when another witness has answered already. */
+/** Maximum wait for the leader once another witness has answered. */
 const LEADER_TIMEOUT_MS = 2_000;
 
 /**
- * Who takes part: from the leader if it is in reach, else from the first witness that answers. Passed over is one that
- * has no leader and does not know what was accepted at `changedAt`, and, while others answer, one that knows of nobody:
- * its disk is empty.
+ * The members, from the leader if it is reachable, otherwise from the first witness that answers. Skips a witness that
+ * has no leader and has not seen the change accepted at `changedAt`. As long as others answer, it also skips one that
+ * knows no members, because its disk is empty.
  */
 export async function askMembers(
   options: AskOptions,

@@ -16,14 +16,14 @@ import { readDuration } from "../../core/base/duration.js";
 import { splitHostPort } from "../../io/net/host-port.js";
 import { NAME_MAX, NAME_PATTERN, type Place, TEXT_MAX } from "../../protocol/admin/requests.js";
 
-/** Paths of files; absent or empty: not given. */
+/** File paths; absent or empty if not given. */
 export interface LoginOptions {
   readonly identity?: string;
   readonly tokenFile?: string;
   readonly caFile?: string;
 }
 
-/** Whom to ask, as whom, and for how long. */
+/** Which witnesses to ask, with which credentials, and for how long. */
 export interface AskOptions extends LoginOptions {
   /** `host:port` or `unix:PATH` of witnesses, tried in order. At least one. */
   readonly address: readonly string[];
@@ -35,10 +35,10 @@ export interface ClientOptions extends AskOptions {
   readonly json: boolean;
 }
 
-/** Compared by identity: the value that stands for "none given". */
+/** The value that means "none given"; compared by identity. */
 const DEFAULT_ADDRESSES: readonly string[] = [DEFAULT_ADDRESS];
 
-/** True when nobody named an address. */
+/** Whether the user gave no address. */
 export function isDefault(address: readonly string[]): boolean {
   return address === DEFAULT_ADDRESSES;
 }
@@ -47,7 +47,7 @@ export function isDefault(address: readonly string[]): boolean {
 export function withClientOptions(command: Command): Command {
   command.hook("preAction", () => {
     const { address, identity, tokenFile } = command.opts<ClientOptions>();
-    // What is typed counts more than what is in the environment.
+    // The command line takes precedence over the environment.
     if (
       command.getOptionValueSource("identity") === "cli" &&
       command.getOptionValueSource("tokenFile") === "env"
@@ -61,7 +61,7 @@ export function withClientOptions(command: Command): Command {
     .addOption(
       new Option(
         "-a, --address <host:port>",
-        "admin address of a witness, or the path of its admin.sock; repeat it to try several in this order",
+        "admin address of a witness, or the path of its admin.sock; repeat to try several in order",
       )
         .argParser(collectAddresses)
         .env("POINTSMAN_ADDRESS")
@@ -70,7 +70,7 @@ export function withClientOptions(command: Command): Command {
     .addOption(
       new Option(
         "--identity <file>",
-        "your key and certificate, or `none`; otherwise ~/.config/pointsman/identity.pem if it exists",
+        "your key and certificate, or `none`; default: ~/.config/pointsman/identity.pem if it exists",
       ).env("POINTSMAN_IDENTITY"),
     )
     .addOption(
@@ -86,37 +86,37 @@ export function withClientOptions(command: Command): Command {
         .argParser(parseDuration)
         .default(TIMEOUT_MS, "10s"),
     )
-    .option("--json", "print JSON for programs", false);
+    .option("--json", "print machine-readable JSON", false);
 }
 
 /** Adds --by: the history names whoever asked for a change. */
 export function withBy(command: Command, defaultBy: string): Command {
   return command.addOption(
-    new Option("--by <who>", "who asks for this; kept in the history")
+    new Option("--by <who>", "who requests the change; recorded in the history")
       .argParser(parseText)
       .default(defaultBy),
   );
 }
 
-/** The argument of all verbs that are about one group. */
+/** The argument of all verbs that act on one group. */
 export function groupArgument(): Argument {
   return new Argument("<group>", "name of the group").argParser(parseName);
 }
 
-/** Why somebody asks for a change. */
-export function reasonOption(description = "why; kept in the history"): Option {
+/** The reason for a change. */
+export function reasonOption(description = "reason for the change; recorded in the history"): Option {
   return new Option("--reason <why>", description).argParser(parseText);
 }
 
 /** Options of the verbs that change something. */
 export interface WriteOptions extends ClientOptions {
-  /** For so long a write is asked again by itself; 0: it is asked once. Unit: ms. */
+  /** How long a write is retried automatically; 0 means a single attempt. Unit: ms. */
   readonly patience: number;
 }
 
 /** Adds --patience to the options that all verbs have. */
 export function withWriteOptions(command: Command): Command {
-  // Whoever says when to give up means the whole command.
+  // An explicit --timeout applies to the whole command.
   command.hook("preAction", () => {
     const { timeout, patience } = command.opts<WriteOptions>();
     if (command.getOptionValueSource("timeout") !== "cli") return;
@@ -158,13 +158,13 @@ export function parseName(text: string): string {
   return text;
 }
 
-/** The number of a version of the configuration. */
+/** A configuration version number. */
 export function parseVersion(text: string): number {
   if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError("Give the number of a version; `pointsman config history` lists them.");
+  throw new InvalidArgumentError("Give a version number; `pointsman config history` lists them.");
 }
 
-/** --days: for how long a certificate or a token is valid. */
+/** --days: the validity period of a certificate or token. */
 export function daysOption(description: string): Option {
   return new Option("--days <number>", description).argParser((text) => {
     if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= 3650) return Number(text);
@@ -180,15 +180,12 @@ export function parseText(text: string): string {
   return text;
 }
 
-/**
- * A place in the history as it is printed: "4711" (after all records of that index) or "4711.2" (after that one
- * record).
- */
+/** A position in the history, as printed: "4711" (after all records of that index) or "4711.2" (after that record). */
 export function parsePlace(text: string): Place {
   const match = /^#?(\d{1,16})(?:\.(\d{1,9}))?$/.exec(text);
   const index = Number(match?.[1] ?? Number.NaN);
   if (!Number.isSafeInteger(index)) {
-    throw new InvalidArgumentError("Give a log index such as 4711, or the place of a record such as 4711.2.");
+    throw new InvalidArgumentError("Give a log index such as 4711, or a record position such as 4711.2.");
   }
   return { index, seq: match?.[2] === undefined ? null : Number(match[2]) };
 }

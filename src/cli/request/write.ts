@@ -1,13 +1,11 @@
-/**
- * Puts a write to the cluster: a switch, a hold, a change of the members.
- */
+/** Sends a write to the cluster: a switch, a hold or a membership change. */
 import type { WriteRequest } from "../../core/model/admin.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import type { Cli } from "../../text/terminal.js";
 import { withClient } from "./ask.js";
 import type { WriteOptions } from "./options.js";
 
-/** Asks for as long as the patience lasts; throws `CliError` unless the write was accepted. */
+/** Retries until `--patience` runs out; throws `CliError` unless the write was accepted. */
 export async function askWrite(
   request: WriteRequest,
   options: WriteOptions,

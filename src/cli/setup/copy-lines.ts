@@ -1,14 +1,14 @@
-/** The shell commands that bring certificates to where they are used. Pure. */
+/** The shell commands that copy certificates to the machines that use them. Pure. */
 import { formatDate, isMachine } from "../../io/tls/verify.js";
 import { isLoopback } from "../../io/tls/warnings.js";
 import type { Issued } from "./tls-folder.js";
 
-/** As one word for a shell. */
+/** Quotes the text as one shell word. */
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** Where ssh reaches the machine; a word to replace if its host is not known. */
+/** The ssh destination of the machine, or a word for the user to replace if its host is unknown. */
 export function sshTarget({ name, hosts }: Issued): string {
   return `root@${hosts.find((host) => !isLoopback(host)) ?? `HOST-OF-${name}`}`;
 }
@@ -39,7 +39,7 @@ export function copyLines(issued: readonly Issued[], directory: string): string[
   });
 }
 
-/** What is said once of a new folder. */
+/** The notice printed once for a new folder. */
 export function keepSafe(folder: string): string {
-  return `Keep ${folder} in your secret store, where two people can reach it, and not on a witness: its ca.key can make any identity.`;
+  return `Keep ${folder} in your secret store, where two people can reach it, and not on a witness: its ca.key can issue any identity.`;
 }

@@ -1,4 +1,4 @@
-/** The first configuration, and the files of its agents, from the answers to `pointsman init`. Pure. */
+/** The initial configuration and agent files, from the answers to `pointsman init`. Pure. */
 import { isIP, isIPv6 } from "node:net";
 import { Document, isScalar, visit } from "yaml";
 import { formatHostPort } from "../../io/net/host-port.js";
@@ -10,7 +10,7 @@ export interface FirstFiles {
   readonly configuration: string;
   /** An agent has the name of its site. */
   readonly agents: readonly { readonly name: string; readonly host: string; readonly text: string }[];
-  /** The lines by which the parent zone delegates the name to the witnesses; none unless they answer for it. */
+  /** The records that delegate the name to the witnesses in the parent zone; empty unless they serve the name. */
   readonly delegation: readonly string[];
 }
 
@@ -96,7 +96,7 @@ function typeOf(address: string): string {
   return isIPv6(address) ? "AAAA" : "A";
 }
 
-/** With what has only single values on one line, as in the examples. */
+/** Collections that hold only scalars go on one line, as in the examples. */
 export function toYaml(comment: string, value: object): string {
   const document = new Document(value);
   document.commentBefore = ` ${comment}`;

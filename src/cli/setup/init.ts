@@ -1,4 +1,4 @@
-/** Writes all that a first deployment needs into one folder, and says how it gets to the machines. */
+/** Writes everything for an initial deployment into one folder, with the commands that copy it to the machines. */
 import { join } from "node:path";
 import { parseAgentConfig } from "../../config/agent-file.js";
 import { parseConfig } from "../../config/config.js";
@@ -18,7 +18,7 @@ export interface Deployment {
   readonly issued: readonly Issued[];
   /** Lines for a shell, which copy the files and start the processes. */
   readonly commands: readonly string[];
-  /** What is left for a person to do or to know. */
+  /** What the operator still has to do or know. */
   readonly notes: readonly string[];
 }
 
@@ -55,7 +55,7 @@ export async function writeDeployment(answers: Answers, out: string, admin: stri
       `ssh ${sshTarget(at)} 'umask 022 && cat > /etc/pointsman/${to} && ${start}' < ${shellWord(from)}`,
     ];
   };
-  // Agents first: they tell the witnesses which host has the address already.
+  // Agents first: they tell the witnesses which host already has the address.
   const inOrder = [
     ...issued.filter(({ kind }) => kind === "agent"),
     ...issued.filter(({ kind }) => kind !== "agent"),
@@ -91,6 +91,6 @@ function refusal(errors: readonly ConfigProblem[]): CliError {
   return new CliError(
     EXIT.usage,
     "usage",
-    ["these answers give no valid configuration, and nothing was written:", ...lines].join("\n"),
+    ["these answers do not yield a valid configuration, and nothing was written:", ...lines].join("\n"),
   );
 }

@@ -8,7 +8,7 @@ import { parseName } from "../request/options.js";
 /** The usual name of the folder with the certificate authority. */
 export const TLS_FOLDER = "pointsman-tls";
 
-/** --admin: whoever runs the command, if that is a name that a certificate can have. */
+/** --admin: defaults to the current user, if that name is valid in a certificate. */
 export function adminOption(user: string): Option {
   const name = user.length <= NAME_MAX && NAME_PATTERN.test(user) ? user : "admin";
   return new Option("--admin <name>", "the person who gets the first certificate, with the role admin")

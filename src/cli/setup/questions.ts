@@ -1,4 +1,4 @@
-/** What `pointsman init` has to know. Each is a flag, and is asked for if the flag is missing. */
+/** The inputs of `pointsman init`. Each is a flag, and is prompted for if the flag is missing. */
 import { isIP } from "node:net";
 import { createInterface } from "node:readline";
 import { InvalidArgumentError } from "commander";
@@ -10,7 +10,7 @@ import { parseHost } from "./options.js";
 /** For the primary site, then for the standby. */
 type Pair<T> = readonly [T, T];
 
-/** A check of the service, and the host that it asks. */
+/** A check of the service, and the host that it probes. */
 export interface Service {
   readonly kind: "http" | "tcp";
   readonly target: string;
@@ -35,7 +35,7 @@ interface Question<T> {
   readonly text: string;
   /** Throws `InvalidArgumentError`. */
   readonly parse: (text: string) => T;
-  /** The answer to an empty line; undefined: there is none. */
+  /** The default for an empty line; undefined if there is none. */
   readonly usual?: (before: Answers) => string | undefined;
   /** Absent: always. */
   readonly isNeeded?: (before: Answers) => boolean;
@@ -61,7 +61,7 @@ export const QUESTIONS: { readonly [Key in keyof Answers]-?: Question<Answers[Ke
   witnesses: {
     flag: "--witnesses <a,b,c>",
     text: "hosts of the three witnesses: one at each site, then one elsewhere",
-    parse: (text) => wordsOf(text, 3).map(parseHost),
+    parse: (text) => splitValues(text, 3).map(parseHost),
   },
   services: {
     flag: "--services <a,b>",
@@ -82,7 +82,7 @@ export const QUESTIONS: { readonly [Key in keyof Answers]-?: Question<Answers[Ke
   },
   addresses: {
     flag: "--addresses <a,b>",
-    text: "IP address that the name gets at each site",
+    text: "IP address that the name points to for each site",
     parse: (text) => pair(text, (one) => (isIP(one) === 0 ? refuse(`${one} is not an IP address.`) : one)),
     usual: ({ services: [a, b] }) =>
       isIP(a.host) !== 0 && isIP(b.host) !== 0 && a.host !== b.host ? `${a.host},${b.host}` : undefined,
@@ -106,8 +106,8 @@ export const QUESTIONS: { readonly [Key in keyof Answers]-?: Question<Answers[Ke
 };
 
 /**
- * Completes the flags: by the usual answers if those are enough, otherwise by asking on the standard input. Throws
- * `CliError` when that ends first.
+ * Fills in missing flags from the defaults if those suffice, otherwise by prompting on standard input. Throws
+ * `CliError` if the input ends first.
  */
 export async function completeAnswers(given: Partial<Answers>): Promise<Answers> {
   // A question only looks at the answers before it.
@@ -168,7 +168,7 @@ function refuse(remedy: string): never {
   throw new InvalidArgumentError(remedy);
 }
 
-function wordsOf(text: string, count: number): string[] {
+function splitValues(text: string, count: number): string[] {
   const words = text.split(/[\s,]+/).filter((word) => word !== "");
   if (words.length !== count || new Set(words).size !== count)
     refuse(`Give ${count} different values, separated by commas.`);
@@ -176,7 +176,7 @@ function wordsOf(text: string, count: number): string[] {
 }
 
 function pair<T>(text: string, parse: (one: string) => T): Pair<T> {
-  const [first = "", second = ""] = wordsOf(text, 2);
+  const [first = "", second = ""] = splitValues(text, 2);
   return [parse(first), parse(second)];
 }
 

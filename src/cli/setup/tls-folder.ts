@@ -13,16 +13,16 @@ import { type Authority, contentsOf, createAuthority, hostsIn, sign } from "../.
 import { DAY_MS, formatDate, isMachine } from "../../io/tls/verify.js";
 import { hostsOf } from "../../io/tls/warnings.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { isThere } from "../path-exists.js";
+import { pathExists } from "../path-exists.js";
 
-/** For how long certificates are valid unless `--days` is given. */
+/** How long certificates are valid unless `--days` is given. */
 const DAYS = { authority: 3653, machine: 731, person: 365 } as const;
 
 /** Whom a certificate is for. */
 export interface Subject {
   readonly kind: IdentityKind;
   readonly name: string;
-  /** Of a witness. */
+  /** Only for a witness. */
   readonly hosts: readonly string[];
 }
 
@@ -33,7 +33,7 @@ export interface Issued extends Subject {
   readonly expiresWallMs: number;
 }
 
-/** Makes the folder, with certificates for all witnesses and agents of the configuration and for one admin. */
+/** Creates the folder, with certificates for all witnesses and agents of the configuration and for one admin. */
 export async function createFolder(folder: string, config: ClusterConfig, admin: string): Promise<Issued[]> {
   for (const name of ["ca.key", "ca.crt"])
     await refuseToReplace(
@@ -67,7 +67,7 @@ export async function renew(folder: string, named: readonly Subject[], days?: nu
   const subjects: Subject[] = [];
   for (const subject of named.length > 0 ? named : await machinesIn(folder)) {
     const path = certificatePath(folder, subject);
-    if (!(await isThere(path)))
+    if (!(await pathExists(path)))
       throw new TlsFileError(
         `${path} does not exist: correct the name, or run \`pointsman tls issue ${subject.kind} ${subject.name}\``,
       );
@@ -79,11 +79,11 @@ export async function renew(folder: string, named: readonly Subject[], days?: nu
 
 /** Throws `CliError` if something is at that path. */
 export async function refuseToReplace(path: string, remedy: string): Promise<void> {
-  if (await isThere(path))
+  if (await pathExists(path))
     throw new CliError(EXIT.refused, "file_exists", `${path} exists, and nothing was written: ${remedy}`);
 }
 
-/** Writes a file as a whole, with its folder. Throws `CliError`. */
+/** Writes a whole file, creating its folder. Throws `CliError`. */
 export async function save(path: string, text: string, mode: number): Promise<void> {
   const draft = `${path}.${process.pid}.new`;
   try {
@@ -94,7 +94,7 @@ export async function save(path: string, text: string, mode: number): Promise<vo
     throw new CliError(
       EXIT.usage,
       "unwritable",
-      `${path} cannot be written (${(error as NodeJS.ErrnoException).code}): choose a folder in which you may write`,
+      `${path} cannot be written (${(error as NodeJS.ErrnoException).code}): choose a writable folder`,
     );
   }
 }
@@ -139,7 +139,7 @@ async function machinesIn(folder: string): Promise<Subject[]> {
   const found: Subject[] = [];
   for (const entry of (await readdir(folder)).sort())
     for (const kind of ["witness", "agent"] as const)
-      if (await isThere(pathsIn(join(folder, entry), kind).cert))
+      if (await pathExists(pathsIn(join(folder, entry), kind).cert))
         found.push({ kind, name: kind === "agent" ? entry.replace(/^agent-/, "") : entry, hosts: [] });
   return found;
 }
@@ -147,7 +147,7 @@ async function machinesIn(folder: string): Promise<Subject[]> {
 async function readAuthority(folder: string): Promise<Authority> {
   const [keyPath, certPath] = [join(folder, "ca.key"), join(folder, "ca.crt")];
   const remedy = "give --dir the folder that `pointsman init` or `pointsman tls init` wrote";
-  if (!(await isThere(keyPath))) throw new TlsFileError(`${keyPath} does not exist: ${remedy}`);
+  if (!(await pathExists(keyPath))) throw new TlsFileError(`${keyPath} does not exist: ${remedy}`);
   const key = await readTlsFile(keyPath);
   const [certificate] = certificatesIn(await readTlsFile(certPath), certPath);
   const domain = /^URI:spiffe:\/\/([a-z0-9-]+)$/.exec(certificate.subjectAltName ?? "")?.[1];

@@ -41,10 +41,10 @@ export function registerAccess(program: Command, cli: Cli, user: string): void {
 function registerGrant(access: Command, cli: Cli, user: string): void {
   const command = access
     .command("grant")
-    .description("make a token for a program, and print it once")
-    .addArgument(new Argument("<name>", "what the history calls it").argParser(parseName))
-    .addOption(new Option("--role <role>", "what it may do").choices(TOKEN_ROLES).default("viewer"))
-    .addOption(daysOption("for how long it is valid").default(365));
+    .description("create a token for a program, and print it once")
+    .addArgument(new Argument("<name>", "name of the token, as shown in the history").argParser(parseName))
+    .addOption(new Option("--role <role>", "role of the token").choices(TOKEN_ROLES).default("viewer"))
+    .addOption(daysOption("validity period").default(365));
   withWriteOptions(withBy(command, user)).action(
     async (name: string, options: WriteOptions & { by: string; role: Token["role"]; days: number }) => {
       const { by, role, days } = options;
@@ -68,10 +68,17 @@ function registerGrant(access: Command, cli: Cli, user: string): void {
 function registerRevoke(access: Command, cli: Cli, user: string): void {
   const command = access
     .command("revoke")
-    .description("refuse a token, or all certificates of a name issued so far")
+    .description("revoke a token, or all certificates of a name issued so far")
     .argument("<name>", "the name of a token, or KIND/NAME such as operator/anna")
-    .option("--older-than <file>", "only certificates that are older than this one, which is in use already")
-    .option("--force", "also the certificate that a witness or an agent of the cluster is using", false);
+    .option(
+      "--older-than <file>",
+      "revoke only certificates older than this one, which must already be in use",
+    )
+    .option(
+      "--force",
+      "also revoke the certificate that a witness or an agent of the cluster is using",
+      false,
+    );
   withWriteOptions(withBy(command, user)).action(
     async (name: string, options: WriteOptions & { by: string; olderThan?: string; force: boolean }) => {
       const { by, olderThan } = options;
@@ -87,10 +94,10 @@ function registerRevoke(access: Command, cli: Cli, user: string): void {
       cli.note(`Certificates issued after ${instant(untilWallMs)} still work.`);
       cli.note(
         name.startsWith("witness/")
-          ? "Agents and commands do not learn of this: if the key was stolen, replace the CA too (docs/security.md)."
+          ? "Agents and commands are not notified of the revocation: if the key was stolen, replace the CA too (docs/security.md)."
           : "Witnesses do not know which certificates exist, so check the kind and the spelling of the name.",
       );
-      // Certificates count whole seconds: one that the next command issues must lie in a later one.
+      // Certificate times are in whole seconds, so one issued by the next command must fall in a later second.
       await sleep(Math.max(0, Math.min(1000, untilWallMs + 1000 - Date.now())));
     },
   );
@@ -112,7 +119,7 @@ async function checkMachine(
   const remedy =
     kept === null
       ? `Run \`pointsman tls renew ${name}\`, copy the files, and revoke with --older-than`
-      : "It has not been seen with that one yet: copy the files and wait 15 seconds";
+      : "It has not been seen with the new certificate yet: copy the files and wait 15 seconds";
   const effect = name.startsWith("agent/") ? "its site could not serve" : "it could not vote";
   throw new CliError(
     EXIT.usage,

@@ -1,8 +1,9 @@
 /**
- * `pointsman agent`: holds what belongs to the tickets of this host's site, in the foreground, until SIGINT or SIGTERM.
+ * `pointsman agent`: holds the resources of this site's tickets, in the foreground, until SIGINT or SIGTERM.
  *
- * Below it stand `agent check`, which looks at a host before it is relied on, and `agent fence`, the shut gate without
- * an agent: for the time from boot to the agent's start, when the services of the host may answer already.
+ * Its subcommands are `agent check`, which checks a host before it is relied on, and `agent fence`, which shuts the
+ * gate without an agent. That covers the time from boot to the agent's start, when the host's services may already
+ * answer.
  */
 import type { Command } from "commander";
 import type { AgentConfig } from "../../config/agent-file.js";
@@ -16,7 +17,7 @@ interface AgentOptions extends LogOptions {
 
 const DEFAULT_FILE = "/etc/pointsman/agent.yaml";
 
-/** Adds the verb with those that stand below it. */
+/** Adds the verb and its subcommands. */
 export function registerAgent(program: Command, cli: Cli): void {
   const agent = withLogOptions(
     program
@@ -24,7 +25,7 @@ export function registerAgent(program: Command, cli: Cli): void {
       .description(
         "run the agent of this host: it holds addresses, ports and routes while its site is primary",
       )
-      .option("--config <file>", "the agent's file", DEFAULT_FILE),
+      .option("--config <file>", "the agent's configuration file", DEFAULT_FILE),
   ).action(async ({ config, logLevel, logFormat }: AgentOptions) => {
     const { runAgent } = await import("../../agent/main.js");
     cli.finish(await runAgent({ configFile: config, logLevel, logFormat }));
@@ -37,8 +38,8 @@ export function registerAgent(program: Command, cli: Cli): void {
 function registerCheck(agent: Command, file: () => string, cli: Cli): void {
   agent
     .command("check")
-    .description("check whether this host can do what the agent's file says, and which witnesses answer")
-    .option("--json", "print one JSON document", false)
+    .description("check whether this host meets the needs of the agent's file, and which witnesses answer")
+    .option("--json", "print machine-readable JSON", false)
     .action(async ({ json }: { readonly json: boolean }) => {
       const { checkAgent } = await import("../check/agent.js");
       const { renderAgentCheck } = await import("../render/agent-check.js");
@@ -54,25 +55,25 @@ function registerFence(agent: Command, file: () => string, cli: Cli): void {
     .command("fence")
     .description("show or install the firewall rules that block traffic while this site is not primary")
     .option("--check", "show the rules; changes nothing", false)
-    .option("--lay", "install them if there are none yet; for boot, before the services start", false)
+    .option("--lay", "install them if there are none yet; run this at boot, before the services start", false)
     .action(async ({ check, lay }: { readonly check: boolean; readonly lay: boolean }) => {
       if (check === lay) {
         const message =
-          "give --check to see the rules, or --lay to install them at boot. A running agent does that by itself. To take a site out of service: pointsman switchover";
+          "give --check to see the rules, or --lay to install them at boot. A running agent does that automatically. To take a site out of service: pointsman switchover";
         throw new CliError(EXIT.usage, "usage", message);
       }
       const config = await loadFile(file(), cli);
-      cli.out(await (check ? shutRules : installRules)(config));
+      cli.out(await (check ? blockingRules : installRules)(config));
     });
 }
 
-/** The rules as they are while nothing may be served, for `nft -f`. */
-async function shutRules({ cluster, agent, groups }: AgentConfig): Promise<string> {
+/** The rules of a shut gate, for `nft -f`. */
+async function blockingRules({ cluster, agent, groups }: AgentConfig): Promise<string> {
   const { GateRules, tableName } = await import("../../agent/host/gate-rules.js");
   return new GateRules(tableName(cluster, agent), groups, { egress: true, time: true }).build(1);
 }
 
-/** Installs them where there are none, and says what it did. */
+/** Installs the rules if there are none, and returns a description of what it did. */
 async function installRules(config: AgentConfig): Promise<string> {
   const { installShutGate } = await import("../../agent/host/gate.js");
   const { tableName } = await import("../../agent/host/gate-rules.js");
@@ -81,14 +82,14 @@ async function installRules(config: AgentConfig): Promise<string> {
   try {
     return (await installShutGate(config))
       ? `table inet ${table} is installed and blocks the traffic; an agent opens it`
-      : `table inet ${table} is there already, and was not changed`;
+      : `table inet ${table} already exists and was not changed`;
   } catch (error) {
     if (error instanceof HostError) throw new CliError(EXIT.unavailable, error.code, error.message);
     throw error;
   }
 }
 
-/** Goes on with what only `agent check` refuses. */
+/** Only warns about problems that `agent check` treats as errors. */
 async function loadFile(path: string, cli: Cli): Promise<AgentConfig> {
   const { loadAgentConfig } = await import("../../config/agent-file.js");
   const { formatProblem } = await import("../../schema/problem.js");

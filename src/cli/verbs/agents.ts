@@ -11,7 +11,7 @@ import { type ClientOptions, withClientOptions } from "../request/options.js";
 export function registerAgents(program: Command, cli: Cli): void {
   const command = program
     .command("agents")
-    .description("show which agent lets traffic in, and which witnesses hear it");
+    .description("show which agent lets traffic in, and which witnesses are in contact with it");
   withClientOptions(command).action(async (options: ClientOptions) => {
     const { status } = await askRequest(options, cli.note, { kind: "status", linearizable: false }, "status");
     const { witness, clusterTimeMs, groups, agents } = status;

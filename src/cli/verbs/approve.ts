@@ -18,7 +18,7 @@ interface ApproveOptions extends PlanOptions {
 export function registerApprove(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("approve")
-    .description("carry out the proposed switch; it is checked once more first")
+    .description("carry out the proposed switch; it is checked again first")
     .addArgument(groupArgument())
     .addOption(new Option("--to <site>", "approve only if this site is proposed").argParser(parseName))
     .addOption(reasonOption());

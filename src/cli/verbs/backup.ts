@@ -18,7 +18,7 @@ export function registerBackup(program: Command, cli: Cli): void {
   const command = program
     .command("backup")
     .description("save the replicated state (tickets, epochs, holds, history) to a file")
-    .addOption(new Option("-o, --out <file>", "where to write it").makeOptionMandatory())
+    .addOption(new Option("-o, --out <file>", "output file").makeOptionMandatory())
     .option("--force", "replace the file if it exists", false);
   withClientOptions(command).action(async (options: BackupOptions) => {
     const answer = await withClient(options, cli.note, (client) =>
@@ -32,7 +32,7 @@ export function registerBackup(program: Command, cli: Cli): void {
   });
 }
 
-/** How much has arrived, where a person looks and not too often; nothing elsewhere. */
+/** Reports the bytes received, at a limited rate and only on a terminal. */
 function progressOn(cli: Cli, { json, out }: BackupOptions): (bytes: number) => void {
   let reportedAtMs = Date.now();
   return (bytes) => {

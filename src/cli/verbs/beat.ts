@@ -8,7 +8,7 @@ import { type ClientOptions, parseName, withClientOptions } from "../request/opt
 export function registerBeat(program: Command, cli: Cli): void {
   const command = program
     .command("beat")
-    .description("send one beat of a heartbeat check, to all given addresses at once")
+    .description("send one heartbeat to all given addresses at once")
     .addArgument(
       new Argument("<name>", "the name of the heartbeat in the configuration").argParser(parseName),
     );

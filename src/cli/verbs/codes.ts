@@ -10,11 +10,11 @@ import { CliError, EXIT } from "../exit-codes.js";
 export function registerCodes(program: Command, cli: Cli): void {
   program
     .command("codes")
-    .description("say what a code in an error, a log or a status means, and what to do about it")
-    .addArgument(new Argument("[code]", "such as dns_refused; without one, all are listed"))
+    .description("explain a code from an error, log or status, and what to do about it")
+    .addArgument(new Argument("[code]", "such as dns_refused; omit it to list all codes"))
     .option("--markdown", "print docs/errors.md")
     .action(async (code: string | undefined, { markdown }: { readonly markdown?: true }) => {
-      // Loaded when used: it knows every part of the program.
+      // Loaded lazily, because it imports every part of the program.
       const { CODE_TABLES, codesPage, explainCode } = await import("../codes/page.js");
       const width = Math.min(cli.width, 100) - 2;
       if (markdown) return cli.out(codesPage().trimEnd());

@@ -20,7 +20,7 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
   const apply = config
     .command("apply")
     .description(
-      "change the configuration: show what differs, try it from every witness, ask, and put it in force",
+      "change the configuration: show the differences, try it from every witness, confirm, and apply",
     )
     .addArgument(
       new Argument("<file>", "the new configuration, or - for standard input; its `version` is ignored"),
@@ -32,7 +32,7 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
 
   const rollback = config
     .command("rollback")
-    .description("apply an earlier version again, as a new one")
+    .description("apply an earlier version again, as a new version")
     .addArgument(new Argument("<version>", "a number from `config history`").argParser(parseVersion));
   withApplyOptions(rollback, user).action(async (version: number, options: ApplyOptions) => {
     const { applyVersion } = await import("../config/apply.js");
@@ -42,7 +42,7 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
   const adopt = config
     .command("adopt")
     .description(
-      "let the cluster keep the configuration in force: from then on `config apply` changes it, and no file",
+      "store the current configuration in the cluster: from then on, change it with `config apply` instead of files",
     )
     .option("--back", "take the configuration from the witnesses' files again", false)
     .addOption(reasonOption());
@@ -57,7 +57,7 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
       );
       if (back)
         cli.note(
-          "Now put the output of `pointsman config show` at every witness, and start each with --config again.",
+          "Now put the output of `pointsman config show` on every witness, and start each with --config again.",
         );
     },
   );
@@ -65,11 +65,13 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
 
 function withApplyOptions(command: Command, user: string): Command {
   command
-    .option("--dry-run", "show and try, but change nothing", false)
-    .option("-y, --yes", "do not ask", false)
-    .option("--despite-trial", "apply it although something fails in the trial", false)
+    .option("--dry-run", "show the differences and run the trial, but change nothing", false)
+    .option("-y, --yes", "do not ask for confirmation", false)
+    .option("--despite-trial", "apply it even if the trial fails", false)
     .addOption(
-      new Option("--if-version <number>", "only if this version is in force").argParser(parseVersion),
+      new Option("--if-version <number>", "apply only if this is the current version").argParser(
+        parseVersion,
+      ),
     )
     .addOption(
       new Option("--wait <duration>", "how long to wait until every witness and name server has it")

@@ -1,8 +1,9 @@
 /**
- * `pointsman config check FILE`: what is wrong with a configuration, what is unwise, and how long a failover may take.
+ * `pointsman config check FILE`: a configuration's errors and warnings, and how long a failover may take.
  *
- * Asks no witness. With `--probe-rtt` it connects to the peer addresses of the other witnesses, so that the timings are
- * judged against the real round trips from where it runs, and asks the name servers that take updates what they are.
+ * Sends no request to a witness. With `--probe-rtt` it connects to the peer addresses of the other witnesses, to
+ * validate the timings against the real round trips from this machine, and identifies the name servers that accept
+ * updates.
  */
 import { Argument, type Command, Option } from "commander";
 import type { Cli } from "../../text/terminal.js";
@@ -20,20 +21,20 @@ export function registerConfigCheck(config: Command, cli: Cli): void {
     .addOption(new Option("--witness <id>", "the witness that runs on this machine").argParser(parseName))
     .option(
       "--user <name>",
-      "run as root with --witness: the user who must be able to read the keys (default: pointsman)",
+      "when run as root with --witness: the user who must be able to read the keys (default: pointsman)",
     )
     .option(
       "--probe-rtt",
-      "measure the round trips to the other witnesses, and ask name servers what they are (needs --witness)",
+      "measure the round trips to the other witnesses, and identify the name servers' software (needs --witness)",
       false,
     )
-    .option("--json", "print one JSON document", false)
+    .option("--json", "print machine-readable JSON", false)
     .action(async (file: string, options: CheckOptions & { readonly json: boolean }) => {
       if (options.probeRtt && options.witness === undefined)
         throw new CliError(
           EXIT.usage,
           "usage",
-          "--probe-rtt measures from one witness to the others: add --witness with the one on this machine",
+          "--probe-rtt measures from one witness to the others: add --witness with the name of the witness on this machine",
         );
       const { checkConfig } = await import("../check/config.js");
       const check = await checkConfig(file, options);

@@ -7,7 +7,7 @@ export function registerConfigSchema(config: Command, cli: Cli): void {
   config
     .command("schema")
     .description("print the JSON Schema of the configuration, for completion in editors")
-    .option("--agent", "that of an agent's file instead", false)
+    .option("--agent", "print the schema of an agent's file instead", false)
     .action(async (options: { readonly agent: boolean }) => {
       const { agentJsonSchema, configJsonSchema } = await import("../../config/json-schema.js");
       cli.out(JSON.stringify(options.agent ? agentJsonSchema() : configJsonSchema(), null, 2));

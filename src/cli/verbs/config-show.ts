@@ -12,12 +12,12 @@ import { type ClientOptions, parseVersion, withClientOptions } from "../request/
 export function registerConfigShow(config: Command, cli: Cli): void {
   const show = config
     .command("show")
-    .description("print the configuration in force, as it was written")
-    .addArgument(new Argument("[version]", "an earlier version instead").argParser(parseVersion));
+    .description("print the current configuration, as it was written")
+    .addArgument(new Argument("[version]", "print this earlier version instead").argParser(parseVersion));
   withClientOptions(show).action(async (version: number | undefined, options: ClientOptions) => {
-    const { fetchDocument } = await import("../config/documents.js");
+    const { fetchConfigText } = await import("../config/documents.js");
     const { document, report } = await withClient(options, cli.note, (client) =>
-      fetchDocument(client, version ?? null, cli.note),
+      fetchConfigText(client, version ?? null, cli.note),
     );
     if (options.json) cli.json({ version: version ?? report.version, source: report.source, document });
     else cli.out(document.replace(/\n$/, ""));
@@ -25,15 +25,17 @@ export function registerConfigShow(config: Command, cli: Cli): void {
 
   const diff = config
     .command("diff")
-    .description("show what a file would change, or what differs between two versions; tries nothing")
+    .description("show what a file would change, or what differs between two versions; runs no trial")
     .addArgument(
       new Argument(
         "<from>",
-        "alone: a file (- for standard input) or version to compare with the one in force",
+        "a file (- for standard input) or version; on its own, it is compared with the current configuration",
       ),
     )
-    .addArgument(new Argument("[to]", "with both: the differences from the first to the second"))
-    .option("--exit-code", "end with 1 if there are differences", false);
+    .addArgument(
+      new Argument("[to]", "a second file or version: show the differences from the first to this one"),
+    )
+    .option("--exit-code", "exit with 1 if there are differences", false);
   withClientOptions(diff).action(
     async (from: string, to: string | undefined, options: ClientOptions & { exitCode: boolean }) => {
       const { compare } = await import("../config/documents.js");
@@ -47,7 +49,7 @@ export function registerConfigShow(config: Command, cli: Cli): void {
 
   const history = config
     .command("history")
-    .description("list the last versions: who changed what, when and why");
+    .description("list recent versions: who changed what, when and why");
   withClientOptions(history).action(async (options: ClientOptions) => {
     const report = await withClient(options, cli.note, (client) => client.getConfig());
     const { document: _, settings: __, ...listed } = report;

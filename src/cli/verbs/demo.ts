@@ -1,9 +1,9 @@
 /**
- * `pointsman demo`: a failover on one machine, with real processes, in one command. Without a flag it stays up, says
- * what to look at and what to kill, and prints what happens; with `--script` it does all that by itself and ends with
- * one line of JSON.
+ * `pointsman demo`: a failover on one machine, with real processes, in one command. Without a flag it keeps running,
+ * suggests what to look at and what to kill, and prints what happens; with `--script` it does all that automatically
+ * and ends with one line of JSON.
  *
- * What a user kills is started again after a while, as a supervisor would do it, so that one demo shows both ways.
+ * A process that the user kills is restarted after a delay, as by a supervisor, so one demo shows failure and recovery.
  */
 import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";
@@ -22,7 +22,7 @@ export function registerDemo(program: Command, cli: Cli): void {
     .description("run three witnesses, two sites and a name server on this machine, and try a failover")
     .option(
       "--script",
-      "show a failover, and a switchover whose leader is killed; exits with 0 only if both go as they should",
+      "show a failover, and a switchover whose leader is killed; exits with 0 only if both succeed",
     )
     .option("--keep", "keep the directory with the data and logs of the witnesses")
     .action(async (options: { script?: boolean; keep?: boolean }) => {
@@ -66,12 +66,12 @@ async function script(lab: Lab, observer: Observer, narrator: Narrator, cli: Cli
       runScript(lab, observer, (line) => cli.out(cli.paint.bold(line))),
       stopped,
     ]);
-    await fallSilent(observer, narrator);
+    await stopOutput(observer, narrator);
     cli.json({ ok: true, tookMs: Date.now() - startedAtMs, switches });
   } catch (thrown) {
     if (thrown instanceof CliError) throw thrown;
     const message = thrown instanceof Error ? thrown.message : String(thrown);
-    await fallSilent(observer, narrator);
+    await stopOutput(observer, narrator);
     for (const { id } of lab.witnesses) cli.note(await lab.lastLog(id));
     cli.json({ ok: false, tookMs: Date.now() - startedAtMs, failed: message });
     throw new CliError(EXIT.unfinished, "expectation_failed", `the demo failed: ${message}`);
@@ -79,7 +79,7 @@ async function script(lab: Lab, observer: Observer, narrator: Narrator, cli: Cli
 }
 
 /** The JSON is the last line: nothing is printed after it. */
-async function fallSilent(observer: Observer, narrator: Narrator): Promise<void> {
+async function stopOutput(observer: Observer, narrator: Narrator): Promise<void> {
   await observer.stop();
   narrator.end();
 }
@@ -97,13 +97,13 @@ async function interactive(lab: Lab, observer: Observer, cli: Cli, interrupted: 
     const isService = id.includes("/");
     const delayMs = isService ? REVIVE_SERVICE_MS : REVIVE_WITNESS_MS;
     const what = isService ? `service ${id}` : `witness ${id}`;
-    cli.out(cli.paint.yellow(`${what} was killed; it is started again in ${delayMs / 1000} s`));
+    cli.out(cli.paint.yellow(`${what} was killed; it will be restarted in ${delayMs / 1000} s`));
     const timer = setTimeout(() => {
       timers.delete(timer);
       const start = isService ? lab.startService(id) : lab.startWitness(id);
       start.then(
-        () => cli.out(cli.paint.yellow(`${what} runs again, with PID ${lab.pid(id)}`)),
-        (error: unknown) => cli.note(`${what} could not be started again: ${String(error)}`),
+        () => cli.out(cli.paint.yellow(`${what} is running again, with PID ${lab.pid(id)}`)),
+        (error: unknown) => cli.note(`${what} could not be restarted: ${String(error)}`),
       );
     }, delayMs);
     timers.add(timer);
@@ -149,7 +149,7 @@ function instructions(lab: Lab, cli: Cli): string {
     `    npx pointsman hold ${GROUP} --reason "maintenance"${address}`,
     `    npx pointsman resume ${GROUP}${address}`,
     "",
-    dim(`The configuration is in ${lab.configFile}. Ctrl-C ends everything.`),
+    dim(`The configuration is in ${lab.configFile}. Ctrl-C stops everything.`),
     "",
   ].join("\n");
 }

@@ -15,7 +15,7 @@ export function registerDrainSite(program: Command, cli: Cli, user: string): voi
     .description("move all groups away from a site for maintenance, one after the other, and back later")
     .addArgument(new Argument("<site>", "name of the site").argParser(parseName))
     .addOption(
-      new Option("--to <site>", "where the groups go; default: the first site that can take each")
+      new Option("--to <site>", "destination site; default: the first site that can take each")
         .argParser(parseName)
         .conflicts(["back", "end"]),
     )
@@ -27,7 +27,7 @@ export function registerDrainSite(program: Command, cli: Cli, user: string): voi
     .option("--dry-run", "show what would move and what cannot; change nothing", false)
     .addOption(reasonOption())
     .addOption(
-      new Option("--wait-timeout <duration>", "wait this long for each move")
+      new Option("--wait-timeout <duration>", "maximum wait for each move")
         .argParser(parseDuration)
         .default(300_000, "5m"),
     );

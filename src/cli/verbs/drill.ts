@@ -19,9 +19,9 @@ import {
 export function registerDrill(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("drill")
-    .description("move a group to another site and back, and measure it; interrupts the service twice")
+    .description("move a group to another site and back, and time both moves; interrupts the service twice")
     .addArgument(groupArgument())
-    .addOption(new Option("--to <site>", "site to try out").argParser(parseName).makeOptionMandatory())
+    .addOption(new Option("--to <site>", "site to test").argParser(parseName).makeOptionMandatory())
     .addOption(reasonOption())
     .addOption(
       new Option("--stay <duration>", "stay at that site for at least this long")
@@ -31,13 +31,13 @@ export function registerDrill(program: Command, cli: Cli, user: string): void {
     .addOption(
       new Option(
         "--wait-timeout <duration>",
-        "wait this long for each move, and for the way back to be allowed",
+        "maximum wait for each move, and for the move back to be allowed",
       )
         .argParser(parseDuration)
         .default(300_000, "5m"),
     );
   withWriteOptions(withBy(command, user)).action(async (group: string, options: DrillOptions) => {
-    // A drill asks several times a second, and would repeat each note about a witness that is away.
+    // A drill polls several times a second, and would repeat each note about an unreachable witness.
     const noted = new Set<string>();
     const note = (text: string): void => {
       if (!noted.has(text)) cli.note(text);

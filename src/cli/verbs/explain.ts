@@ -19,20 +19,20 @@ interface Answer {
 export function registerExplain(program: Command, cli: Cli): void {
   const command = program
     .command("explain")
-    .description("say why a group stays or moves, and what would change that")
+    .description("explain why a group stays or moves, and what would change that")
     .addArgument(groupArgument());
   withClientOptions(command).action(async (group: string, options: ClientOptions) => {
     const { answer } = await ask(options, cli.note, async ({ request }, deadline) => {
       const response = await request({ kind: "explain", group }, deadline.leftMs);
       if (response.kind === "refused") return response;
       const { explanation } = expectKind(response, "explain");
-      // The same witness's status has the evidence behind each opinion; the answer stands without it, too.
+      // The same witness's status adds the evidence behind each opinion; the explanation is valid without it.
       const status = options.json ? null : await statusOf(request, group, deadline.leftMs);
       return { explanation, status } satisfies Answer;
     });
     const { explanation, status } = answer;
     if (options.json) return cli.json(explanation);
-    // Without a leader all that follows is from the past, and nothing of it will happen.
+    // Without a leader, everything that follows is stale and none of it will happen.
     if (status?.raft.leader === null) cli.out(cli.paint.red(printable(clusterWarnings(status)[0] ?? "")));
     cli.out(renderExplanation(explanation, status, cli.paint));
   });

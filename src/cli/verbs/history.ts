@@ -1,6 +1,6 @@
 /**
- * `pointsman history [GROUP]`: what happened, the newest records or page by page from a place in the log; with
- * `--moves` the last moves of the group, which outlast the records.
+ * `pointsman history [GROUP]`: the newest audit records, or a page of them from a position in the log. With `--moves`,
+ * the group's last moves, which are kept longer than the records.
  */
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { MOVES_MAX } from "../../core/model/move.js";
@@ -24,15 +24,17 @@ interface HistoryOptions extends ClientOptions {
 export function registerHistory(program: Command, cli: Cli): void {
   const command = program
     .command("history")
-    .description("show what happened, oldest first (--json: one record a line)")
+    .description("show what happened, oldest first (--json: one record per line)")
     .addArgument(new Argument("[group]", "only this group").argParser(parseName))
     .addOption(
       new Option(
         "--since <index>",
-        "records after this log index, or after this record (such as 4711.2)",
+        "only records after this log index, or after this record (such as 4711.2)",
       ).argParser(parsePlace),
     )
-    .addOption(new Option("-n, --limit <count>", "show at most this many").argParser(parseLimit).default(100))
+    .addOption(
+      new Option("-n, --limit <count>", "maximum number of records").argParser(parseLimit).default(100),
+    )
     .option("-d, --details", "also show the evidence and the output of hooks", false)
     .addOption(
       new Option(
@@ -48,7 +50,7 @@ export function registerHistory(program: Command, cli: Cli): void {
     const { answer: page } = await ask(options, cli.note, async (connection, deadline) => {
       const found = await connection.history({ group: group ?? null, since, limit }, deadline.leftMs);
       if (group === undefined || !("records" in found) || found.records.length > 0) return found;
-      // "Nothing happened" and "there is no such group" are two answers.
+      // Distinguish "nothing happened" from "there is no such group".
       const known = await connection.request({ kind: "explain", group }, deadline.leftMs);
       return known.kind === "refused" ? known : found;
     });
@@ -84,7 +86,7 @@ function moreRemark(areNewest: boolean, shown: readonly AuditRecord[]): string {
   const last = shown.at(-1);
   return last === undefined
     ? "there are more"
-    : `there are more: go on with --since ${last.index}.${last.seq}`;
+    : `there are more: continue with --since ${last.index}.${last.seq}`;
 }
 
 function parseLimit(text: string): number {

@@ -19,7 +19,7 @@ export function registerHold(program: Command, cli: Cli, user: string): void {
     .command("hold")
     .description("stop automatic switches of a group; `switchover` still works")
     .addArgument(groupArgument())
-    .addOption(reasonOption("why; shown to whoever finds the group on hold").makeOptionMandatory());
+    .addOption(reasonOption("reason for the hold; shown in the group's status").makeOptionMandatory());
   withWriteOptions(withBy(command, user)).action(
     async (group: string, options: WriteOptions & { by: string; reason: string }) => {
       const { by, reason } = options;

@@ -1,4 +1,4 @@
-/** `pointsman import keepalived.conf`: a first configuration, and the files of its agents, from what Keepalived has. */
+/** `pointsman import keepalived.conf`: an initial configuration and agent files, converted from Keepalived's. */
 import { type Command, Option } from "commander";
 import { listed } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
@@ -11,13 +11,13 @@ export function registerImport(program: Command, cli: Cli): void {
     new Option(flag, text).argParser<unknown>(parse);
   program
     .command("import")
-    .description("write a first configuration from the keepalived.conf of one site")
+    .description("write an initial configuration from the keepalived.conf of one site")
     .argument("<file>", "keepalived.conf, or - for standard input")
     .addOption(option(QUESTIONS.cluster).default("main"))
     .addOption(option(QUESTIONS.sites).default(["a", "b"], "a,b"))
     .addOption(option(QUESTIONS.witnesses))
-    .option("--out <folder>", "where the files are written", ".")
-    .option("--json", "print JSON for programs", false)
+    .option("--out <folder>", "output folder", ".")
+    .option("--json", "print machine-readable JSON", false)
     .action(async (file: string, options: ImportOptions & { out: string; json: boolean }) => {
       const { writeImported } = await import("../import/write.js");
       const result = await writeImported(file, options, options.out);

@@ -1,4 +1,4 @@
-/** `pointsman init`: a first configuration with TLS, its certificates, and the commands that deploy them. */
+/** `pointsman init`: an initial configuration with TLS, its certificates, and the commands that deploy them. */
 import { type Command, Option } from "commander";
 import { listed } from "../../text/format.js";
 import type { Cli } from "../../text/terminal.js";
@@ -9,13 +9,13 @@ import { type Answers, completeAnswers, QUESTIONS } from "../setup/questions.js"
 export function registerInit(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("init")
-    .description("write a first configuration and its certificates; asks for what the flags do not say");
+    .description("write an initial configuration and its certificates; prompts for missing options");
   for (const { flag, text, parse } of Object.values(QUESTIONS))
     command.addOption(new Option(flag, text).argParser<unknown>(parse));
   command
     .addOption(adminOption(user))
-    .option("--out <folder>", "where the files are written", ".")
-    .option("--json", "print JSON for programs", false)
+    .option("--out <folder>", "output folder", ".")
+    .option("--json", "print machine-readable JSON", false)
     .action(async (options: Partial<Answers> & { admin: string; out: string; json: boolean }) => {
       const answers = await completeAnswers(options);
       const { writeDeployment } = await import("../setup/init.js");

@@ -1,7 +1,7 @@
 /**
- * `pointsman members`: which witnesses are members of the cluster, and how to add, promote, remove and replace one.
+ * `pointsman members`: lists the cluster's witnesses, and adds, promotes, removes or replaces one.
  *
- * The answer to a change comes when it is decided. A new member then needs time to receive the log; `--wait` follows it
+ * A change returns once it is committed. A new member then needs time to receive the log; `--wait` follows its progress
  * (follow/member.ts).
  */
 import { Argument, type Command, Option } from "commander";
@@ -28,7 +28,7 @@ import {
 } from "../request/options.js";
 import { askWrite } from "../request/write.js";
 
-/** Where a new member is reached, as far as it was said. */
+/** The addresses of a new member, as far as they were given. */
 interface AddressOptions {
   readonly site?: string;
   readonly peers?: readonly string[];
@@ -36,13 +36,13 @@ interface AddressOptions {
   readonly dns?: string;
 }
 
-/** Port of the admin API where none is said: that of the examples. */
+/** Default port of the admin API, as in the examples. */
 const ADMIN_PORT = 7401;
 
 const UPDATE_CONFIGURATION =
   'Then list the witnesses in the configuration as `pointsman members` shows them, raise its "version", and copy it to all witnesses.';
 
-/** Adds the verb with all that stand below it. */
+/** Adds the verb and its subcommands. */
 export function registerMembers(program: Command, cli: Cli, user: string): void {
   const members = program
     .command("members")
@@ -81,7 +81,7 @@ function registerAdd(members: Command, cli: Cli, user: string): void {
         witness: witnessId(witness),
         site: site === undefined ? null : siteId(site),
         peers,
-        admin: admin ?? adminBeside(peers),
+        admin: admin ?? defaultAdminAddress(peers),
         dns: dns ?? null,
         by,
       };
@@ -121,7 +121,7 @@ function registerRemove(members: Command, cli: Cli, user: string): void {
     .command("remove")
     .description("remove a witness; if it is being replaced, this cancels the replacement")
     .addArgument(witnessArgument("name of the witness"))
-    .option("--force", "remove it even if too few running witnesses are left to decide anything", false);
+    .option("--force", "remove it even if the remaining running witnesses are not a majority", false);
   withWriteOptions(withBy(command, user)).action(
     async (witness: string, options: WriteOptions & { by: string; force: boolean }) => {
       const { by, force } = options;
@@ -135,12 +135,12 @@ function registerRemove(members: Command, cli: Cli, user: string): void {
 function registerReplace(members: Command, cli: Cli, user: string): void {
   const command = members
     .command("replace")
-    .description("replace a lost witness by a new machine or disk, which votes as soon as it has caught up")
+    .description("replace a lost witness with a new machine or disk, which votes as soon as it has caught up")
     .addArgument(witnessArgument("name of the lost witness"))
     .addOption(
       new Option(
         "--successor <witness>",
-        "name of the new witness, if it has another one; the old one may then still be running",
+        "name of the new witness, if it differs; the old one may then still be running",
       ).argParser(parseName),
     )
     .option(
@@ -175,14 +175,14 @@ function registerReplace(members: Command, cli: Cli, user: string): void {
       if (options.wait) return waitForMember("replace", name, accepted, options, cli);
       printAccepted(accepted, options, cli);
       cli.note(startHint(name));
-      cli.note("It votes as soon as it has caught up. To see how far it is: pointsman members");
+      cli.note("It votes as soon as it has caught up. To see its progress: pointsman members");
     },
   );
 }
 
 /**
- * Whoever was cut off while it waited may ask again: the replacement that is under way, if `error` speaks of one and it
- * is the one that is asked for. Null: another change is running.
+ * Lets a user who was disconnected while waiting repeat the command. Returns the replacement in progress if `error`
+ * reports one and it is the requested one; null if another change is running.
  */
 async function runningReplacement(
   { witness, successor, peers }: Extract<WriteRequest, { kind: "member_replace" }>,
@@ -205,13 +205,13 @@ function witnessArgument(description: string): Argument {
   return new Argument("<witness>", description).argParser(parseName);
 }
 
-/** Adds the addresses of a new member; for `add` the peers must be said. */
+/** Adds the address options of a new member; `add` requires the peer addresses. */
 function withAddresses(command: Command, required: boolean): Command {
   return command
     .addOption(
       new Option(
         "--peers <host:port>",
-        "where the other witnesses reach it; separate several (one for each carrier) by commas",
+        "where the other witnesses reach it; separate several (one per carrier) with commas",
       )
         .argParser(parseAddresses)
         .makeOptionMandatory(required),
@@ -225,22 +225,25 @@ function withAddresses(command: Command, required: boolean): Command {
 
 function withWait(command: Command): Command {
   return command
-    .option("--wait", "show how far it is, until it has caught up (add) or votes (promote, replace)", false)
+    .option("--wait", "show progress until it has caught up (add) or votes (promote, replace)", false)
     .addOption(
-      new Option("--wait-timeout <duration>", "with --wait: stop waiting after this time; the change goes on")
+      new Option(
+        "--wait-timeout <duration>",
+        "with --wait: stop waiting after this time; the change continues",
+      )
         .argParser(parseDuration)
         .default(1_800_000, "30m"),
     );
 }
 
-function adminBeside(peers: readonly string[]): string {
+function defaultAdminAddress(peers: readonly string[]): string {
   const [first = ""] = peers;
   const peer = splitHostPort(first);
   // The cluster refuses a malformed peer address and names it.
   return typeof peer === "string" ? first : formatHostPort({ ...peer, port: ADMIN_PORT });
 }
 
-/** Nothing is revoked by itself, because the new machine may use the same files. */
+/** Nothing is revoked automatically, because the new machine may use the same files. */
 function stolenHint(witness: string): string {
   return `If the old machine may have been stolen with its TLS key: pointsman access revoke witness/${witness} --force, then replace the CA (docs/security.md)`;
 }

@@ -20,7 +20,11 @@ export function registerNotify(program: Command, cli: Cli, user: string): void {
       ...before,
       parseName(text),
     ])
-    .option("--every-witness", "send from each witness, as any of them may have to", false);
+    .option(
+      "--every-witness",
+      "send from each witness, since any of them may have to send notifications",
+      false,
+    );
   withClientOptions(withBy(command, user)).action(async (receivers: string[], options: Options) => {
     const test = (address: readonly string[]): Promise<NotifyTestReport> =>
       withClient({ ...options, address }, cli.note, (client) =>
@@ -43,7 +47,7 @@ export function registerNotify(program: Command, cli: Cli, user: string): void {
   });
 }
 
-/** A witness that cannot be asked is one failed result, for the receiver `*`. */
+/** An unreachable witness yields one failed result, for the receiver `*`. */
 async function testAll(
   options: Options,
   cli: Cli,

@@ -1,5 +1,5 @@
 /**
- * `pointsman plan GROUP --to SITE`: what a switchover would do, how long it may take, and what would refuse it now.
+ * `pointsman plan GROUP --to SITE`: what a switchover would do, how long it may take, and whether it would be refused.
  */
 import { type Command, Option } from "commander";
 import { siteId } from "../../core/base/ids.js";
@@ -10,7 +10,7 @@ import { renderPreview } from "../render/preview.js";
 import { askRequest } from "../request/ask.js";
 import { type ClientOptions, groupArgument, parseName, withClientOptions } from "../request/options.js";
 
-/** Where there is nothing to move there are no steps to show. */
+/** With nothing to move, there are no steps to show. */
 const NOTHING_TO_MOVE: ReadonlySet<string> = new Set<RefusalCode>(["unknown_site", "already_primary"]);
 
 /** Adds the verb. */

@@ -17,9 +17,9 @@ import { askWrite } from "../request/write.js";
 export function registerReject(program: Command, cli: Cli, user: string): void {
   const command = program
     .command("reject")
-    .description("turn down the proposed switch; it is not proposed again while its cause lasts")
+    .description("reject the proposed switch; it is not proposed again while its cause lasts")
     .addArgument(groupArgument())
-    .addOption(reasonOption("why; shown to whoever looks at the group next").makeOptionMandatory());
+    .addOption(reasonOption("reason for the rejection; shown in the group's status").makeOptionMandatory());
   withWriteOptions(withBy(command, user)).action(
     async (group: string, options: WriteOptions & { by: string; reason: string }) => {
       const { by, reason } = options;

@@ -13,7 +13,7 @@ import { type RestoreOptions, restore } from "../recovery/restore.js";
 export function registerRestore(program: Command, cli: Cli): void {
   program
     .command("restore")
-    .description("make a data directory from a backup, to start a new cluster (offline)")
+    .description("create a data directory from a backup, to start a new cluster (offline)")
     .requiredOption("--from <file>", "the backup; use the same one for every witness")
     .requiredOption(
       "--config <file>",
@@ -22,7 +22,7 @@ export function registerRestore(program: Command, cli: Cli): void {
     .requiredOption("--witness <id>", "which witness of the configuration the directory is for")
     .requiredOption("--data <directory>", "the new directory; it must be empty or absent")
     .option(LEAVE_OUT_EPOCHS.flags, LEAVE_OUT_EPOCHS.text, LEAVE_OUT_EPOCHS.parse, LEAVE_OUT_EPOCHS.standard)
-    .option("--json", "print JSON for programs", false)
+    .option("--json", "print machine-readable JSON", false)
     .action(async (options: RestoreOptions & { readonly from: string; readonly json: boolean }) => {
       const backup = await readBackup(options.from);
       await restore(backup, options);

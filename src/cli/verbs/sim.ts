@@ -1,7 +1,7 @@
 /**
- * `pointsman sim`: what an operator's own configuration does in a disaster of their choice, in virtual time.
+ * `pointsman sim`: how an operator's own configuration behaves in a disaster of their choice, in virtual time.
  *
- * Asks no witness and touches nothing but the files that it is told to write. The simulator is loaded when it is used.
+ * Contacts no witness and writes only the requested files. The simulator is loaded lazily.
  */
 import { mkdir, writeFile } from "node:fs/promises";
 import { dirname, join, parse } from "node:path";
@@ -36,18 +36,18 @@ export function registerSim(program: Command, cli: Cli): void {
     .description("rehearse a disaster with your configuration, in virtual time; touches nothing")
     .argument("[more...]", "further scenarios, as in --scenario disasters/*.txt")
     .option("--config <file>", "your configuration")
-    .option("--scenario <file>", "what happens, one event a line; --verbs lists the events")
-    .option("--replay <file>", "instead of these two: replay a fault plan of the developers' simulator")
-    .option("--seed <n>", "another number gives other random losses and delays", wholeNumber, 1)
+    .option("--scenario <file>", "the scenario, one event per line; --verbs lists the events")
+    .option("--replay <file>", "replay a fault plan of the developers' simulator instead of a scenario")
+    .option("--seed <n>", "seed for the random packet losses and delays", wholeNumber, 1)
     .option(
       "--seeds <n>",
-      "run it this many times, each with other random losses and delays, and count the successes",
+      "run it this many times, each with different random losses and delays, and count the successes",
       wholeNumber,
     )
     .option("--html <file>", "also write the run as a web page; FOLDER/ gets one for each scenario")
     .option("--junit <file>", "also write a report for CI systems (JUnit XML)")
     .option("--verbs", "list the events that a scenario can have")
-    .option("--json", "print one JSON document for each scenario", false)
+    .option("--json", "print one line of JSON per scenario", false)
     .action(async (more: readonly string[], options: SimOptions & { readonly verbs?: true }) => {
       if (more.length > 0 && options.scenario === undefined)
         throw new CliError(
@@ -76,8 +76,8 @@ async function printVerbs(cli: Cli): Promise<void> {
   for (const { form, help } of VERBS) cli.out(`  ${form.padEnd(width)}  ${help}`);
 }
 
-/** The library's errors end the command. */
-async function orEnd<T>(work: Promise<T>): Promise<T> {
+/** Converts the library's errors to `CliError`. */
+async function withCliErrors<T>(work: Promise<T>): Promise<T> {
   const { RehearsalError } = await import("../../rehearse/rehearse.js");
   return work.catch((error: unknown) => {
     if (!(error instanceof RehearsalError)) throw error;
@@ -102,7 +102,7 @@ async function play(
   try {
     for (const [at, scenario] of scenarios.entries()) {
       const signal = cli.interrupted;
-      const result = await orEnd(rehearse({ config, scenario, seed, seeds, signal, onRun })).catch(
+      const result = await withCliErrors(rehearse({ config, scenario, seed, seeds, signal, onRun })).catch(
         (error: Error) => {
           // Otherwise the report would say that all went well.
           results.push({ name: scenario, error });
@@ -154,13 +154,13 @@ async function replay(file: string, options: SimOptions, cli: Cli): Promise<void
   const { runSimulation } = await import("../../../sim/run.js");
   const { Recorder } = await import("../../../sim/rehearsal/recorder.js");
   const { readText } = await import("../../rehearse/rehearse.js");
-  const text = await orEnd(readText(file));
+  const text = await withCliErrors(readText(file));
   const plan = (() => {
     try {
       return parsePlan(text);
     } catch (thrown) {
       const why = thrown instanceof Error ? thrown.message : String(thrown);
-      // The parser of JSON quotes the text, which may be a key that was given by mistake.
+      // The JSON parser quotes its input, which may be a key file that was passed by mistake.
       const shown = why.replace(/, (\.{3})?".* is not valid JSON$/s, ": not valid JSON");
       throw new CliError(EXIT.config, "invalid_plan", `${file}: ${printable(shown)}`);
     }

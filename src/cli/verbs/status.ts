@@ -1,7 +1,7 @@
 /**
- * `pointsman status`: the picture from one witness; with `--check` the worst of it, for monitoring.
+ * `pointsman status`: one witness's view of the cluster; with `--check` only the worst finding, for monitoring.
  *
- * Of many groups the witness is asked for all in brief, and then in full for the few that are shown.
+ * With many groups, it first requests all of them in brief, then the few that are shown in full.
  */
 import type { Command } from "commander";
 import type { AdminConnection } from "../../client/connection.js";
@@ -36,10 +36,10 @@ export function registerStatus(program: Command, cli: Cli): void {
   const command = program
     .command("status")
     .description("show the leader, the primary site of each group, and what each witness sees")
-    .argument("[group]", "only this group, or those that fit a pattern such as 'shop-*'")
-    .option("--problems", "only groups that are not fine", false)
+    .argument("[group]", "only this group, or those that match a pattern such as 'shop-*'")
+    .option("--problems", "only groups with problems", false)
     .option("--site <site>", "only groups that are primary at this site, or moving from or to it", parseName)
-    .option("--all", `show each group in full, also when there are more than ${FEW_GROUPS}`, false)
+    .option("--all", `show each group in full, even if there are more than ${FEW_GROUPS}`, false)
     .option("--linearizable", "have a majority confirm that the answer is current", false)
     .option(
       "--check",
@@ -62,13 +62,13 @@ export function registerStatus(program: Command, cli: Cli): void {
     const filter = { ...chosen, ...(problems ? { problems } : {}), ...brevity };
     const { answer } = await ask(options, cli.note, async (connection, deadline) => {
       const statusOf = asker(connection, deadline, options);
-      // Scripts may rely on `status GROUP --json` to have what is seen of the other groups, too.
+      // Scripts may rely on `status GROUP --json` to include the observations of the other groups.
       const isScript = options.json && !problems && site === undefined && /^[^*?]+$/.test(group ?? "");
       const whole = isScript ? await statusOf({}) : null;
       if (whole !== null && isRefusal(whole)) return whole;
       const status = await statusOf(filter);
       if (isRefusal(status)) return status;
-      const mistake = await mistakeIn(filter, status, statusOf);
+      const mistake = await checkFilter(filter, status, statusOf);
       if (mistake !== null) return mistake;
       if (whole !== null) return { status: { ...whole, groups: status.groups }, details: status };
       const groups = status.selection?.brief
@@ -86,13 +86,13 @@ export function registerStatus(program: Command, cli: Cli): void {
 
 type Asker = (filter: StatusFilter) => Promise<StatusReport | Refusal>;
 
-/** Asks one witness. One of an older release tells all whatever the filter, so it is asked only once. */
+/** Asks one witness. An older release ignores the filter and returns everything, so it is asked only once. */
 function asker(connection: AdminConnection, deadline: Deadline, { linearizable }: StatusOptions): Asker {
   let whole: StatusReport | null = null;
   return async (filter) => {
     if (whole !== null) return ensureFiltered(whole, filter);
     const isFiltered = Object.keys(filter).length > 0;
-    // A witness would refuse a malformed name, which for the user is one more unknown group.
+    // A witness would refuse a malformed name; to the user it is just an unknown group.
     const isSent = isFiltered && (filter.groups ?? []).every(isGlob);
     const request = { kind: "status", linearizable, ...(isSent ? { filter } : {}) } as const;
     const response = await connection.request(request, deadline.leftMs);
@@ -104,7 +104,7 @@ function asker(connection: AdminConnection, deadline: Deadline, { linearizable }
 }
 
 /** A misspelt name must not pass for "nothing is there", or "nothing is wrong". */
-async function mistakeIn(
+async function checkFilter(
   { groups, site }: StatusFilter,
   { selection }: StatusReport,
   statusOf: Asker,
@@ -120,7 +120,7 @@ async function mistakeIn(
     : refuse("unknown_group", unknownGroupText(name, known));
 }
 
-/** What is worst. One witness that is cut off knows no leader: it is believed only when no other one answers. */
+/** The worst finding. A partitioned witness knows no leader, so its report is used only if no other one answers. */
 async function check(filter: StatusFilter, options: StatusOptions): Promise<CheckResult> {
   let leaderless: StatusReport | null = null;
   try {
@@ -131,7 +131,7 @@ async function check(filter: StatusFilter, options: StatusOptions): Promise<Chec
         const statusOf = asker(connection, deadline, options);
         const status = await statusOf({ ...filter, briefAbove: 0 });
         if (isRefusal(status)) return status;
-        if (status.raft.leader !== null) return (await mistakeIn(filter, status, statusOf)) ?? status;
+        if (status.raft.leader !== null) return (await checkFilter(filter, status, statusOf)) ?? status;
         leaderless ??= status;
         return cutOff(status.witness);
       },

@@ -29,11 +29,11 @@ export function registerSwitchover(program: Command, cli: Cli, user: string): vo
     .addOption(reasonOption())
     .option(
       "--primary-down",
-      "force a failover: skips the drain, so writes that are not replicated yet may be lost. Refused unless the primary is down for this group or one that moves with it",
+      "force a failover: skips the drain, so writes not yet replicated may be lost. Refused unless the primary is down for this group or one that moves with it",
     )
     .option(
       "--despite-checks",
-      "move even if the site fails its checks for promotion or a preflight check; also skips the drain if the old site is down. You accept the risk of losing data",
+      "move even if the site fails a promotion check or a preflight check; also skips the drain if the old site is down. You accept the risk of losing data",
     );
   withWriteOptions(withBy(withWaiting(command), user)).action(
     async (group: string, options: SwitchoverOptions) => {

@@ -1,4 +1,4 @@
-/** `pointsman tls`: makes and renews certificates, and checks how the witnesses use them. */
+/** `pointsman tls`: creates and renews certificates, and checks how the witnesses use them. */
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 import { ID_PATTERN } from "../../core/base/ids.js";
 import { IDENTITY_KINDS, type IdentityKind } from "../../core/model/access.js";
@@ -28,12 +28,14 @@ const folder = () => import("../setup/tls-folder.js");
 
 /** Adds the verb and its subcommands. */
 export function registerTls(program: Command, cli: Cli, user: string): void {
-  const tls = program.command("tls").description("make, renew and check certificates");
+  const tls = program.command("tls").description("create, renew and check certificates");
   const print = (issued: readonly Issued[], { json }: FolderOptions, directory = TLS_DIRECTORY): void =>
     json ? cli.json({ issued }) : cli.out(copyLines(issued, directory).join("\n"));
 
   withFolder(tls.command("init"))
-    .description("make a certificate authority, and certificates for all witnesses and agents and one admin")
+    .description(
+      "create a certificate authority, and certificates for all witnesses and agents and one admin",
+    )
     .argument("<file>", "the configuration file")
     .addOption(adminOption(user))
     .action(async (file: string, options: FolderOptions & { admin: string }) => {
@@ -51,9 +53,13 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
     });
 
   withIssue(tls.command("issue"))
-    .description("make the certificate of a new person, witness or agent")
-    .addArgument(new Argument("<kind>", "for a person, the role").choices(IDENTITY_KINDS))
-    .addArgument(new Argument("<name>", "of the person, or as in the configuration").argParser(parseName))
+    .description("issue a certificate for a new person, witness or agent")
+    .addArgument(new Argument("<kind>", "witness, agent, or a person's role").choices(IDENTITY_KINDS))
+    .addArgument(
+      new Argument("<name>", "name of the person, or of the witness or agent in the configuration").argParser(
+        parseName,
+      ),
+    )
     .action(async (kind: IdentityKind, name: string, options: IssueOptions) => {
       if (isMachine(kind) && !ID_PATTERN.test(name))
         throw new CliError(
@@ -66,11 +72,11 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
     });
 
   withIssue(tls.command("renew"))
-    .description("make new keys and certificates; running processes use them without a restart")
+    .description("issue new keys and certificates; running processes use them without a restart")
     .addArgument(
       new Argument(
         "[names...]",
-        "KIND/NAME, such as operator/anna; otherwise all witnesses and agents",
+        "KIND/NAME, such as operator/anna; default: all witnesses and agents",
       ).argParser(collectSubject),
     )
     .action(async (named: readonly Omit<Subject, "hosts">[], options: IssueOptions) => {
@@ -87,7 +93,9 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
 
   const check = tls
     .command("check")
-    .description("ask every witness about its certificates, and who still calls without a login");
+    .description(
+      "ask every witness about its certificates, and about clients that still connect without credentials",
+    );
   withClientOptions(check).action(async (options: ClientOptions) => {
     const { checkTls } = await import("../check/tls.js");
     const result = await checkTls(options, cli.note);
@@ -100,16 +108,16 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
 function withFolder(command: Command): Command {
   return command
     .option("--dir <folder>", "the folder with the certificate authority", TLS_FOLDER)
-    .option("--json", "print JSON for programs", false);
+    .option("--json", "print machine-readable JSON", false);
 }
 
 function withIssue(command: Command): Command {
   return withFolder(command)
-    .addOption(daysOption("for how long it is valid (default: two years for a machine, one for a person)"))
+    .addOption(daysOption("validity period (default: two years for a machine, one for a person)"))
     .addOption(
       new Option(
         "--host <host>",
-        "of a witness: where curl, grpcurl and Prometheus reach it; repeat it for several",
+        "host name or address at which curl, grpcurl and Prometheus reach the witness; repeatable",
       ).argParser((text, before: readonly string[] = []) => [...before, parseHost(text)]),
     );
 }

@@ -15,10 +15,10 @@ export function registerTransfer(program: Command, cli: Cli): void {
     .summary("make another witness the leader; moves no group")
     .description(
       "Make another witness the leader. This moves no group.\n\n" +
-        "A preferred witness takes the lead back after 10 s. Preferred are those under `leaders` in the " +
+        "A preferred witness takes the lead back after 10 s. The preferred witnesses are those under `leaders` in the " +
         "configuration, or else those away from the primary's site. To keep a witness from leading for longer, stop it.",
     )
-    .addArgument(new Argument("<witness>", "name of the witness that is to lead").argParser(parseName));
+    .addArgument(new Argument("<witness>", "name of the new leader").argParser(parseName));
   withWriteOptions(command).action(async (witness: string, options: WriteOptions) => {
     printAccepted(await askWrite({ kind: "transfer", to: witnessId(witness) }, options, cli), options, cli);
   });

@@ -1,6 +1,6 @@
 /**
- * `pointsman unsafe-recover`: the last resort when a majority is lost for good. Makes one surviving witness a cluster
- * of its own. Offline.
+ * `pointsman unsafe-recover`: the last resort when a majority is permanently lost. Turns one surviving witness into a
+ * single-witness cluster. Offline.
  */
 import type { Command } from "commander";
 import { type Cli, printable } from "../../text/terminal.js";
@@ -13,7 +13,7 @@ export function registerUnsafeRecover(program: Command, cli: Cli): void {
   program
     .command("unsafe-recover")
     .description(
-      "last resort when a majority is lost for good: make one survivor a cluster of its own (offline, loses data)",
+      "last resort when a majority is permanently lost: turn one survivor into a single-witness cluster (offline, loses data)",
     )
     .requiredOption(
       "--data <directory>",
@@ -25,10 +25,10 @@ export function registerUnsafeRecover(program: Command, cli: Cli): void {
       "configuration with a higher `version`, in which the survivor is the only witness",
     )
     .requiredOption("--cluster <name>", "name of the cluster, to make sure that it is the right one")
-    .option("--committed-only", "drop the entries that the survivor does not know to be decided", false)
+    .option("--committed-only", "drop the entries that the survivor does not know to be committed", false)
     .option(LEAVE_OUT_EPOCHS.flags, LEAVE_OUT_EPOCHS.text, LEAVE_OUT_EPOCHS.parse, LEAVE_OUT_EPOCHS.standard)
-    .option("--i-accept-data-loss", "do it; without this, only show what would be done", false)
-    .option("--json", "print JSON for programs", false)
+    .option("--i-accept-data-loss", "perform the recovery; without this, only show what would be done", false)
+    .option("--json", "print machine-readable JSON", false)
     .action(async (options: RecoverOptions & { readonly json: boolean }) => {
       const { recover } = await import("../recovery/unsafe-recover.js");
       const recovered = await recover(options, (survivor) => {

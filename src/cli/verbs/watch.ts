@@ -18,7 +18,7 @@ interface WatchOptions extends ClientOptions {
 export function registerWatch(program: Command, cli: Cli): void {
   const command = program
     .command("watch")
-    .description("print events as they happen, until Ctrl-C (--json: one event a line)")
+    .description("print events as they happen, until Ctrl-C (--json: one event per line)")
     .addArgument(new Argument("[group]", "only this group").argParser(parseName))
     .addOption(
       new Option(

@@ -1,6 +1,6 @@
 /**
- * The dashboard's page: where it begins, and what stands around each view. It draws what one witness sends
- * (dashboard/server/view.ts); components are plain functions of the one state in live.ts.
+ * The dashboard page's entry point, and the frame around each view. It renders what one witness sends
+ * (dashboard/server/view.ts); components are plain functions of the single state in live.ts.
  */
 import { Fragment, h, render, type VNode } from "preact";
 import { span } from "../../text/words.js";
@@ -25,7 +25,7 @@ function App(): VNode {
   return (
     <>
       <header>
-        {data !== null && <Doubts data={data} />}
+        {data !== null && <WarningBar data={data} />}
         <Bar data={data} />
       </header>
       <main class={oldMs === null ? "wrap" : "wrap old"}>
@@ -81,7 +81,7 @@ function NoData(): VNode {
 }
 
 /** The yellow bar. Only its first words are announced: the age changes every second. */
-function Doubts({ data: { cluster, now } }: { readonly data: Data }): VNode | null {
+function WarningBar({ data: { cluster, now } }: { readonly data: Data }): VNode | null {
   if (page.oldMs === null && cluster.doubts.length === 0) return null;
   return (
     <div class="cut">
@@ -171,7 +171,7 @@ function Footer({ data: { cluster, viewer, now } }: { readonly data: Data }): VN
   );
 }
 
-/** Puts a setting into force, and keeps it where the browser allows that. Without a value: the one that is kept. */
+/** Applies a setting, and stores it if the browser allows. Without a value, applies the stored one. */
 function choose(setting: "time" | "theme", wanted?: string): void {
   let value = wanted ?? null;
   try {

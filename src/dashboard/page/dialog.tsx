@@ -1,8 +1,8 @@
 /**
- * Actions: their buttons, and the dialog that shows the facts before each.
+ * The action buttons, and the dialog that shows the facts before each action.
  *
- * A request carries the epoch and the target that were shown, so it does nothing once they are out of date. It has a
- * name, so it can be sent again when its answer is lost, and is carried out once.
+ * A request carries the epoch and target that were shown, so it has no effect once they are out of date. It also has a
+ * session id, so it can be retried if its response is lost and is still executed only once.
  */
 import { type ComponentChildren, h, type VNode } from "preact";
 import type { PlanPreview } from "../../core/model/admin.js";
@@ -10,9 +10,9 @@ import { span } from "../../text/words.js";
 import type { Act, GroupView } from "../server/view.js";
 import { ask, connect, type Data, type Dialog, isRefused, isWall, page, update } from "./live.js";
 
-/** For so long a request is sent again. Unit: ms. */
+/** How long a request is retried. Unit: ms. */
 const PATIENCE_MS = 15_000;
-const AGAIN_MS = 500;
+const RETRY_MS = 500;
 const PLAN_EVERY_MS = 2000;
 
 /** Counts the dialogs that were opened, so that a late answer does not reach the next one. */
@@ -46,7 +46,7 @@ function change(part: Partial<Dialog>): void {
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** Closed by the browser, it gives the focus back. */
+/** Lets the browser close the dialog, which restores the focus. */
 function close(): void {
   document.querySelector("dialog")?.close();
 }
@@ -82,8 +82,8 @@ async function act(request: Omit<Act, "session">): Promise<void> {
     const isLost = answer === null || answer.code === "unknown_outcome";
     isInDoubt ||= isLost;
     if ((isLost || answer.isPassing) && performance.now() < untilMs) {
-      await pause(AGAIN_MS);
-      // Whoever has closed the dialog no longer expects it to happen.
+      await pause(RETRY_MS);
+      // A user who has closed the dialog no longer expects the action to happen.
       if (number !== opened || page.dialog === null) return;
       continue;
     }
@@ -221,7 +221,7 @@ function switchoverQuestion(
     `${despiteChecks ? risk : isClear ? "All checks pass." : ""} ${actions.moveEffect}`,
     ...health,
   ];
-  if (plan?.obstacle !== undefined) facts.push(`If this witness led, it could not do it: ${plan.obstacle}`);
+  if (plan?.obstacle !== undefined) facts.push(`This witness could not do it as leader: ${plan.obstacle}`);
   if (drainsDownSite) {
     const drain = skipsDrain ? "The drain will be skipped." : "The drain may fail and stop the move.";
     facts.push(`The primary is down, so writes that were not replicated may be lost. ${drain}`);

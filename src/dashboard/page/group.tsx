@@ -243,7 +243,7 @@ function Tracks({ group: { entry, sites } }: { readonly group: GroupView }): VNo
   );
 }
 
-/** The steps on one axis of time. */
+/** The steps on one time axis. */
 function Steps({ move }: { readonly move: MoveView }): VNode {
   const endMs = Math.max(1, move.lengthMs, ...move.bars.map(({ fromMs, lengthMs }) => fromMs + lengthMs));
   return (

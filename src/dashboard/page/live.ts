@@ -1,21 +1,21 @@
 /**
- * The page's one state, and how it is kept fresh: by server-sent events, or by polling while those do not arrive.
+ * The page's single state, kept current by server-sent events, or by polling while those do not arrive.
  *
- * All data come from one witness. Their age is measured with this browser's monotonic clock, so a phone whose clock is
- * wrong shows the right times.
+ * All data come from one witness. Their age is measured with the browser's monotonic clock, so a phone with a wrong
+ * clock still shows the right times.
  */
 import type { PlanPreview } from "../../core/model/admin.js";
 import type { Act, Frame, RecordView, Refused, Row } from "../server/view.js";
 
-/** Older data look old, and nothing can be done from them. Unit: ms, as all below. */
+/** Older data are greyed out, and actions are disabled. Unit: ms, as for all below. */
 const OLD_MS = 6000;
-/** Polling begins when the stream has brought nothing new for so long. */
+/** Polling begins when the stream has been silent this long. */
 const SILENT_MS = 4000;
 const POLL_MS = 2000;
-/** The witness has refused the stream, because it has many viewers. */
+/** Used when the witness has refused the stream because it has too many viewers. */
 const SLOW_POLL_MS = 4500;
 const REOPEN_MS = 10_000;
-/** A browser opens only six connections to a host, so a hidden tab gives its own up. */
+/** A browser opens only six connections per host, so a hidden tab releases its connection after this time. */
 const HIDDEN_MS = 30_000;
 const REQUEST_MS = 12_000;
 
@@ -25,7 +25,7 @@ export type Data = Required<Pick<Frame, "now" | "viewer" | "cluster" | "overview
 export interface Dialog {
   readonly kind: Act["kind"] | "login";
   readonly to: string | null;
-  /** Of the group, as it was shown. */
+  /** The group's epoch, as it was shown. */
   readonly epoch: number;
   readonly plan: PlanPreview | null;
   /** The reason, or the token. */
@@ -43,11 +43,11 @@ export interface Page {
   readonly path: readonly string[];
   readonly query: URLSearchParams;
   readonly data: Data | null;
-  /** Why the witness shows nothing without a login; null: it does. */
+  /** Why the witness requires a login; null if it does not. */
   readonly denied: string | null;
   /** How old the data are once they count as old; else null. */
   readonly oldMs: number | null;
-  /** Of the page of events. */
+  /** The records on the events page. */
   readonly records: readonly RecordView[] | null;
   readonly dialog: Dialog | null;
   readonly isLocalTime: boolean;
@@ -80,7 +80,7 @@ export function setFilter(name: string, value: string): void {
   location.replace(`#/${page.path.map(encodeURIComponent).join("/")}${query.size === 0 ? "" : `?${query}`}`);
 }
 
-/** The answer, or the refusal; null: none came, so a change may have been made or not. */
+/** The response or refusal; null if none arrived, in which case a change may or may not have been made. */
 export async function ask<T>(
   path: string,
   change?: { readonly method: string; readonly body: object },
@@ -111,9 +111,11 @@ const link = {
   streamHeardMs: 0,
   polledMs: 0,
   polls: 0,
-  /** This browser's monotonic time minus the witness's wall time, at best. What comes later was held up on its way. */
+  /** The lowest seen difference of the browser's monotonic time and the witness's wall time. Any excess is delay. */
   offsetMs: Number.POSITIVE_INFINITY,
-  /** When the data were current, by the monotonic clock; and by the wall clock, which goes on while a phone sleeps. */
+  /**
+   * When the data were current, by the monotonic clock and by the wall clock, which keeps running while a phone sleeps.
+   */
   freshMs: 0,
   freshWallMs: 0,
   hiddenSinceMs: null as number | null,
@@ -141,7 +143,7 @@ export function start(render: () => void): void {
   connect();
 }
 
-/** Asks for everything anew. */
+/** Reconnects and fetches the full state. */
 export function connect(): void {
   link.number++;
   link.stream?.close();
@@ -199,7 +201,7 @@ function listen(): void {
   let known: Frame | null = null;
   const onEvent = ({ type, data }: MessageEvent<string>): void => {
     known = { ...(type === "change" ? known : null), ...(JSON.parse(data) as Frame) };
-    // A proxy that buffers delivers the past.
+    // A buffering proxy delivers stale data.
     if (known.now.wallMs < (page.data?.now.wallMs ?? 0)) return;
     link.streamHeardMs = performance.now();
     show(known);
@@ -247,7 +249,7 @@ function watch(): void {
     nowMs - link.streamHeardMs < SILENT_MS &&
     ageMs() < SILENT_MS;
   const isRefusedStream = link.stream?.readyState === EventSource.CLOSED && page.oldMs === null;
-  // A hidden tab goes on polling: its title and icon are all that somebody sees of it.
+  // A hidden tab keeps polling, because its title and icon are still visible.
   const everyMs = isResting || isRefusedStream ? SLOW_POLL_MS : POLL_MS;
   if (isStreaming || page.denied !== null || link.polls > 2 || nowMs - link.polledMs < everyMs) return;
   if (isResting) link.streamHeardMs = nowMs;

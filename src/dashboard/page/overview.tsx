@@ -5,7 +5,7 @@ import type { Attention, ClusterView, GroupCondition, Row, Tone } from "../serve
 import { type Data, isWall, page, setFilter } from "./live.js";
 import { Download, groupLink, Headline, Icon, OtherWitnesses, Panel, Points, Records } from "./parts.js";
 
-/** Beyond so many rows, groups without problems are folded. */
+/** Above this number of rows, groups without problems are collapsed. */
 const ROWS_MAX = 50;
 
 /** The most urgent first. */
@@ -125,7 +125,7 @@ function tileOf({ state, withoutService, justMoved }: Row): keyof typeof TILES {
   return state === "hold" ? "hold" : justMoved ? "came" : "served";
 }
 
-/** The table below says the same, so the keyboard and screen readers pass the tiles over. */
+/** The table below has the same information, so the keyboard and screen readers skip the tiles. */
 function Places({ data, rows }: { readonly data: Data; readonly rows: readonly Row[] }): VNode {
   return (
     <section class="panel" aria-label="Where the groups are served">
@@ -265,7 +265,7 @@ function groupRow(row: Row, nowMs: number): VNode {
   );
 }
 
-/** Without seconds: a calm page does not flicker. */
+/** Omits seconds, so that an idle page does not flicker. */
 function ago(ms: number): string {
   return ms < 60_000 ? "just now" : `${span(ms).replace(/ \d+ s$/, "")} ago`.replace(/ m ago$/, " min ago");
 }
@@ -367,7 +367,7 @@ export function WitnessesPage({ data: { cluster, overview } }: { readonly data: 
   const isFine = warnings.length === 0 && witnesses.every(({ tone }) => tone === "fine");
   const answer = {
     tone: isFine ? "fine" : "care",
-    headline: `${leader} is the leader${isFine ? ", and all witnesses are well" : ", but the witnesses need attention"}.`,
+    headline: `${leader} is the leader${isFine ? ", and all witnesses are healthy" : ", but the witnesses need attention"}.`,
     text: `As ${cluster.witness} sees it: ${responding(cluster)}.`,
   } as const;
   const lost = witnesses.find(({ responds }) => !responds)?.id ?? "WITNESS";
@@ -388,7 +388,7 @@ export function WitnessesPage({ data: { cluster, overview } }: { readonly data: 
           head={["Witness", "Site", "State", "Log"]}
           rows={witnesses.map(({ id, site, tone, text, log }) => ({
             tone,
-            cells: [id, site ?? "none", text, log || "the leader knows"],
+            cells: [id, site ?? "none", text, log || "known only to the leader"],
           }))}
         />
       </Panel>
@@ -410,7 +410,7 @@ export function WitnessesPage({ data: { cluster, overview } }: { readonly data: 
             ["Replace a witness whose disk is lost", `pointsman members replace ${lost}`],
             ["Let another witness lead", "pointsman transfer WITNESS"],
             ["Take a backup", "pointsman backup --help"],
-            ["Recover when the majority is lost for good", "pointsman unsafe-recover --help"],
+            ["Recover when the majority is permanently lost", "pointsman unsafe-recover --help"],
           ].map(([what, command]) => (
             <li>
               {what}

@@ -1,4 +1,4 @@
-/** What the pages are made of: shapes, times, panels and lists. Each state has a colour, a shape and a word. */
+/** Shared components: icons, times, panels and lists. Each state has a colour, a shape and a label. */
 import { type ComponentChildren, Fragment, h, type VNode } from "preact";
 import type { Answer, Point, RecordView, Tone, WitnessView } from "../server/view.js";
 import { page } from "./live.js";
@@ -38,7 +38,7 @@ function formatted(wallMs: number, options: Intl.DateTimeFormatOptions, locale =
   return format.format(wallMs);
 }
 
-/** "UTC", or such as "CET". */
+/** "UTC", or a zone such as "CET". */
 export function zone(wallMs: number): string {
   return formatted(wallMs, { timeZoneName: "short" }).split(", ").at(-1) ?? "";
 }
@@ -59,7 +59,7 @@ export function fullTime(wallMs: number): string {
   return `${date(wallMs)} ${formatted(wallMs, { timeStyle: "medium" })} ${zone(wallMs)}`;
 }
 
-/** The first line of every page. Data that are old say so before anything else. */
+/** The first line of every page. Stale data are marked as such before anything else. */
 export function Headline({
   answer,
   children,

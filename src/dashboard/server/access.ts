@@ -1,11 +1,11 @@
 /**
- * Who looks at the dashboard, and whether a request may change anything.
+ * Authenticates dashboard requests, and decides whether they may change anything.
  *
- * Reading needs what `pointsman status` needs: the role viewer where TLS is required. Acting always needs a login,
- * although the admin API of a cluster without TLS does not: any web page can make a browser send a request.
+ * Reading needs the same as `pointsman status`: the viewer role if TLS is required. Acting always needs a login, unlike
+ * the admin API of a cluster without TLS, because any web page can make a browser send a request.
  *
- * The cookie holds the token itself, so there is no table of sessions: it works at every witness, after a restart and
- * without a leader, and revoking the token ends it.
+ * The cookie holds the token itself, so there is no session table. It works on every witness, after a restart and
+ * without a leader, and revoking the token ends the login.
  */
 import type { IncomingMessage } from "node:http";
 import { assert } from "../../core/base/assert.js";
@@ -20,7 +20,7 @@ const COOKIE = "__Secure-pointsman";
 const TOKEN = /^pm_[\w-]{1,200}$/;
 /** How long the cookie of an operator lasts; a viewer's lasts as long as its token. Unit: s. */
 const OPERATOR_SECONDS = 12 * 3600;
-/** No path: the browser then keeps it to `api`, under whatever path a proxy serves the page. */
+/** No path, so the browser scopes the cookie to `api` under whatever path a proxy serves the page. */
 const ATTRIBUTES = "Secure; HttpOnly; SameSite=Strict";
 
 const LOOPBACK_ADDRESS = /^(::1|(::ffff:)?127\.\d+\.\d+\.\d+)$/;
@@ -68,7 +68,7 @@ export class Access {
     return refuse("no_identity", `the dashboard is read-only without a login: ${remedy}`);
   }
 
-  /** The value of `set-cookie` for a token that counts. */
+  /** The value of `set-cookie` for a valid token. */
   async logIn(request: IncomingMessage, token: unknown): Promise<string | Refusal> {
     if (typeof token !== "string" || !TOKEN.test(token))
       return refuse(
@@ -107,7 +107,7 @@ function tokenOf({ headers: { cookie = "" } }: IncomingMessage): string | null {
   return value !== undefined && TOKEN.test(value) ? value : null;
 }
 
-/** A proxy on this machine connects from it too, and may call itself 127.0.0.1; the origin is the browser's word. */
+/** A local proxy also connects from loopback and may send 127.0.0.1 as the host; only the browser sets the origin. */
 function isLocal({ socket, headers, method }: IncomingMessage): boolean {
   const { host = "", origin } = headers;
   return (

@@ -1,6 +1,6 @@
 /**
- * What the dashboard's page asks under `api/`: the state, its changes as server-sent events, plans, records, actions
- * and logins. Requests that the admin API also has are read by its rules, and go the same way.
+ * The API under `api/`: the state, its changes as server-sent events, plans, records, actions and logins. Requests that
+ * the admin API also has are parsed and handled the same way.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { type AdminRequest, type Refusal, refuse } from "../../core/model/admin.js";
@@ -237,7 +237,7 @@ function topicOf(query: URLSearchParams): Topic | null {
   };
 }
 
-/** Also resolves when the client is gone. A pipelined response is not told of that, but its request is. */
+/** Also resolves when the client disconnects. A pipelined response gets no event for that, but its request does. */
 function drained(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     const go = (): void => {
@@ -248,7 +248,7 @@ function drained(response: ServerResponse): Promise<void> {
   });
 }
 
-/** A text: what is wrong with it. */
+/** Resolves with the body, or with a string that says what is wrong with it. */
 function bodyOf(request: IncomingMessage): Promise<WireObject | string> {
   return new Promise((resolve) => {
     const body = new BoundedBytes(DASHBOARD_BODY_BYTES);

@@ -4,7 +4,7 @@ import type { MemberReport, StatusReport } from "../../core/model/admin.js";
 import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
 import type { PeerFigures } from "../../protocol/transport/statistics.js";
 import { span } from "../../text/format.js";
-import { progressWords } from "../../text/members.js";
+import { formatProgress } from "../../text/members.js";
 import { clusterWarnings } from "../../text/warnings.js";
 import { whyNotReady } from "../../text/witness-health.js";
 import type { ClusterView, WitnessView } from "./view.js";
@@ -12,14 +12,14 @@ import { sentence } from "./words.js";
 
 /** Without contact with the leader for longer, this witness may have missed something. Unit: ms. */
 const BEHIND_MS = 2000;
-/** A witness that was heard within this time, or within two of its intervals for views, responds. Unit: ms. */
+/** A witness counts as responding if it was heard within this time, or within two view intervals. Unit: ms. */
 const RESPONDS_MS = 3000;
 
 export interface ClusterInput {
   readonly status: StatusReport;
   /** The replicated configuration, or this witness's file while there is none. */
   readonly config: Pick<ClusterConfig, "witnesses" | "timings">;
-  /** Without a leader the replicated state does not say who is silent, so this witness's own connections are asked. */
+  /** Without a leader the replicated state does not show who is silent, so this witness's own connections are used. */
   readonly peers: readonly Pick<PeerFigures, "peer" | "lastHeardAgeMs">[];
   readonly version: string;
 }
@@ -39,7 +39,7 @@ export function clusterView(input: ClusterInput): ClusterView {
       ...(isBehind
         ? [`${witness} may be behind: it last heard from the leader ${span(leaderContactAgeMs ?? 0)} ago.`]
         : []),
-      // The headline tells of a missing leader.
+      // The headline already reports a missing leader.
       ...whyNotReady(status)
         .filter((reason) => !reason.startsWith("no_leader"))
         .map((reason) => `${witness} is not ready. ${sentence(reason.replace(/^\w+: /, ""))}`),
@@ -87,12 +87,12 @@ function witnessView(
     responds,
     tone: !responds ? "down" : trouble === "" ? "fine" : "care",
     text: responds ? role + trouble : `no contact${heardMs === null ? "" : ` for ${span(heardMs)}`}`,
-    log: raft.role === "leader" ? progressWords(progress, raft.lastIndex) : "",
+    log: raft.role === "leader" ? formatProgress(progress, raft.lastIndex) : "",
     dashboard: reachable(one),
   };
 }
 
-/** An address that stands for all of a machine's leads nowhere; the host of the admin API does. */
+/** A wildcard address is useless in a link, so the host of the admin API replaces it. */
 function reachable({ dashboard, admin }: WitnessConfig): string | null {
   return dashboard?.replace(/^(0\.0\.0\.0|\[::\])(?=:)/, () => admin.replace(/:\d+$/, "")) ?? null;
 }

@@ -1,4 +1,4 @@
-/** The data of all viewers, computed once a second for all of them together, and not at all while nobody looks. */
+/** The data for all viewers, computed once a second for all of them together, and only while there are viewers. */
 import { assert } from "../../core/base/assert.js";
 import { lookup } from "../../core/model/group.js";
 import type { AuditRecord } from "../../core/model/state.js";
@@ -6,7 +6,7 @@ import { type FrameBytes, type Reading, Renderer, type Topic } from "./renderer.
 
 /** Unit: ms. */
 const ROUND_MS = 1000;
-/** The pause after a round is so many times its cost, but the page must hear of us before it calls its data old. */
+/** The pause after a round is this multiple of its cost, capped so that the page never marks its data as stale. */
 const PAUSE_FACTOR = 9;
 const PAUSE_MAX_MS = 2000;
 
@@ -40,11 +40,11 @@ export class Feed {
     return this.#next;
   }
 
-  /** The view of a group as JSON, made once a round. Call `round` first. */
+  /** The view of a group as JSON, computed once per round. Call `round` first. */
   detail(topic: Topic): string {
     const key = `${topic.epoch} ${topic.group}`;
     const known = this.#details.get(key) ?? this.#renderer.detail(topic);
-    // Topics that do not exist cost little, and there is no end to them.
+    // Nonexistent topics are cheap to compute, and unbounded in number.
     if (lookup(this.#current().state.groups, topic.group) !== undefined) this.#details.set(key, known);
     return known;
   }

@@ -16,7 +16,7 @@ const ENTRY = fileURLToPath(new URL("../page/app.js", import.meta.url));
 const STYLE = fileURLToPath(new URL("../../../../src/dashboard/page/style.css", import.meta.url));
 const IMPORT = /^((?:import|export) [^;\n]* from )"([^"]+)";$/gm;
 
-/** By tone: the colour and the shape of the tab's icon. */
+/** The colour and shape of the tab's icon, by tone. */
 const ICONS = {
   fine: ["#0c5f5c", "M6 12.5l4 4 8-8.5"],
   down: ["#b5331a", "M7 7l10 10M17 7L7 17"],

@@ -11,11 +11,11 @@ import { groupFindings, primaryOf } from "../../text/findings.js";
 import { listed, plural, span } from "../../text/format.js";
 import { shortTarget } from "../../text/matrix.js";
 import { roughly } from "../../text/readiness.js";
-import { standingWords } from "../../text/status.js";
+import { formatPolicyStatus } from "../../text/status.js";
 import type { AgentView, GroupCondition, Progress, Row } from "./view.js";
 import { brief, lastLines, remedyOf, sentence, stopped } from "./words.js";
 
-/** A move is news for so long. Unit: ms. */
+/** How long a move counts as recent. Unit: ms. */
 const JUST_MOVED_MS = 600_000;
 
 /** From the first of these steps on, the old site no longer serves. */
@@ -23,7 +23,7 @@ export const INTERRUPTING: ReadonlySet<StepName> = new Set<StepName>(["drain", "
 
 export interface GroupFacts extends Wording {
   readonly row: Row;
-  /** Groups with the same are summed up in one line. */
+  /** Groups with the same cause are summarised in one line. */
   readonly cause: string;
   readonly sites: readonly Pick<SiteVerdict, "site" | "verdict" | "sinceMs">[];
   /** The site that it is leaving or has just left, or else its own. */
@@ -39,7 +39,7 @@ interface Wording {
   readonly headline: string;
   readonly detail: string;
   readonly advice: string | null;
-  /** What a step that failed has printed. */
+  /** The output of a failed step. */
   readonly output: readonly string[];
   readonly progress: Progress | null;
 }
@@ -99,7 +99,7 @@ function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan
       : plan.from === null
         ? `${id} is being started at ${plan.to}`
         : `${id} is being moved ${plan.kind === "rollback" ? "back " : ""}from ${plan.from} to ${plan.to}`;
-  // A new attempt wipes out the outcome of the one before; its record is still there.
+  // A new attempt overwrites the previous outcome, but its audit record remains.
   const isOfStep = (record: AuditRecord): boolean =>
     record.kind === "step_finished" &&
     record.group === id &&
@@ -122,9 +122,9 @@ function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan
   return {
     state: "moving",
     status: `${status}, attempt ${step.attempt}`,
-    headline: `${headline}, but ${name} does not succeed`,
+    headline: `${headline}, but ${name} keeps failing`,
     detail: `After ${plural(Math.max(1, failed), "attempt")}: ${stopped(failure.message.slice(failure.message.indexOf("): ") + 3))}`,
-    advice: `Correct what makes ${name} fail. It is tried again by itself.`,
+    advice: `Correct what makes ${name} fail. It is retried automatically.`,
     output: lastLines(failure.detail),
     progress,
   };
@@ -133,7 +133,7 @@ function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan
 function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean, nowMs: number): Wording {
   const { group, standing } = report;
   const { id, plan, proposal, ticket } = group;
-  const why = sentence(standingWords(report));
+  const why = sentence(formatPolicyStatus(report));
   if (standing.action === "switch")
     return {
       ...PLAIN,
@@ -230,7 +230,7 @@ function failedPlan(report: GroupReport, plan: Plan): Wording {
     state: "down",
     status: `${what} to ${plan.to} ${how}${step === null ? "" : ` at ${step.step}`}`,
     headline: `The ${what} of ${group.id} to ${plan.to} ${how}, and needs you`,
-    detail: `${sentence(plan.endReason ?? "no reason was kept")} ${isHeld ? "Nothing more is tried by itself." : sentence(brief(report.standing.message))}`,
+    detail: `${sentence(plan.endReason ?? "no reason was kept")} ${isHeld ? "Nothing more is tried automatically." : sentence(brief(report.standing.message))}`,
     advice: repair + sentence(`${repair === "" ? "" : "then "}${resume}move it to a site that is up`),
     output: lastLines(outcome === null || outcome.detail === "" ? [] : outcome.detail.split("\n")),
     progress: null,

@@ -14,7 +14,7 @@ import { primaryOf } from "../../text/findings.js";
 import { listed, span } from "../../text/format.js";
 import { shortTarget } from "../../text/matrix.js";
 import { renderOutage } from "../../text/readiness.js";
-import { standingWords, withoutHold } from "../../text/status.js";
+import { formatPolicyStatus, withoutHold } from "../../text/status.js";
 import { groupFacts, INTERRUPTING } from "./group-facts.js";
 import { healthHistory } from "./health-history.js";
 import { lanesOf } from "./lanes.js";
@@ -36,7 +36,7 @@ export interface GroupInput {
   readonly epoch: number | null;
 }
 
-/** A text: why there is no such view. */
+/** Returns a string with the reason if there is no such view. */
 export function groupView({ state, explanation, nowMs, nowWallMs, epoch }: GroupInput): GroupView | string {
   const { group: id, report } = explanation;
   const cluster = state.config;
@@ -179,7 +179,7 @@ function whyOf({ report, missing }: Explanation, nowMs: number): GroupView["why"
     };
   const now: Point = {
     tone: standing.noteworthy ? "care" : "fine",
-    text: sentence(standingWords(report)),
+    text: sentence(formatPolicyStatus(report)),
     notes: troubles.length > 0 || !standing.noteworthy ? [] : standing.evidence.slice(0, 6),
   };
   const needed: Point[] =
@@ -287,7 +287,7 @@ function actionsOf(
     hold:
       mode === "hold"
         ? null
-        : `${plan === null ? "" : `The move to ${plan.to} goes on. `}From now on ${id} is not moved by itself, even if ${plan?.to ?? ticket.site ?? "its site"} fails, until somebody resumes it.`,
+        : `${plan === null ? "" : `The move to ${plan.to} goes on. `}From now on ${id} is not moved automatically, even if ${plan?.to ?? ticket.site ?? "its site"} fails, until somebody resumes it.`,
     resume:
       then === undefined
         ? null
@@ -327,7 +327,7 @@ function moveEffect(config: GroupConfig, state: GroupState, { readiness }: Group
     first < 0
       ? "No step interrupts the service."
       : Number.isNaN(ms)
-        ? `Clients may be without service from ${steps[first]?.step} on; no earlier move tells for how long.`
+        ? `Clients may be without service from ${steps[first]?.step} on; there is no earlier move to estimate for how long.`
         : `Expect about ${span(ms)} without service.`;
   const ttls = config.route.map((route) => ("ttlSeconds" in route ? route.ttlSeconds * 1000 : 0));
   const cacheMs = readiness?.outage?.cacheMs ?? Math.max(0, ...ttls);

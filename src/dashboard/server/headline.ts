@@ -1,8 +1,8 @@
 /**
  * The first line of the dashboard: is anything wrong, and is anything being done about it? Pure.
  *
- * The order: no leader; groups without service; approval needed; moves under way; groups that could not fail over;
- * nothing wrong. That its data are old, only the page can know.
+ * In order of priority: no leader; groups without service; approval needed; moves under way; groups that could not fail
+ * over; nothing wrong. Only the page can know that its data are stale.
  */
 import { listed, plural } from "../../text/format.js";
 import type { GroupFacts } from "./group-facts.js";

@@ -1,8 +1,8 @@
 /**
- * What the witnesses saw of a group over time, and what the majority made of it, from the audit records. Pure.
+ * The witnesses' observations of a group over time, and the majority's verdicts, from the audit records. Pure.
  *
- * Records of observations have no fields for site, target and opinion, so their sentence is read. That sentence is part
- * of the replicated state, and so it changes only with the log version; a test reads what the state machine writes.
+ * Observation records have no fields for site, target and opinion, so their message is parsed. The message is
+ * replicated state and changes only with the log version; a test parses what the state machine writes.
  */
 import { logIndex, siteId } from "../../core/base/ids.js";
 import { judgeGroup } from "../../core/health/verdict.js";
@@ -31,7 +31,7 @@ export interface HealthHistory {
   readonly sightings: readonly Sighting[];
   /** By site: its verdict from each moment on, oldest first. */
   readonly verdicts: ReadonlyMap<string, readonly VerdictChange[]>;
-  /** What came before this record is not known; null: all is. */
+  /** Nothing is known before this record; null if the history is complete. */
   readonly since: AuditRecord | null;
 }
 
@@ -57,19 +57,19 @@ export function healthHistory(state: State, config: ClusterConfig, group: GroupC
   const changes = records.flatMap((record) => changeOf(record) ?? []);
   const witnesses = before(state, group, changes, since !== null);
   const verdicts = new Map<string, VerdictChange[]>(group.sites.map(({ site }) => [site, []]));
-  const judge = ({ atMs, wallMs }: AuditRecord): void => {
+  const evaluate = ({ atMs, wallMs }: AuditRecord): void => {
     for (const { site, verdict } of judgeGroup(config, group, witnesses)) {
       const known = verdicts.get(site);
       if (known?.at(-1)?.verdict !== verdict) known?.push({ atMs, wallMs, verdict });
     }
   };
-  if (since !== null) judge(since);
+  if (since !== null) evaluate(since);
   for (const change of changes) {
     const known = witnesses[change.witness];
     if (known === undefined) continue;
     if ("counts" in change) known.stale = !change.counts;
     else known.observations[keyOf(group, change.sighting)] = opinionOnly(change.sighting.opinion);
-    judge(change.record);
+    evaluate(change.record);
   }
   return {
     sightings: changes.flatMap((change) => ("sighting" in change ? [change.sighting] : [])),
@@ -97,8 +97,8 @@ type Replayed = Omit<WitnessRecord, "stale" | "observations"> & {
 };
 
 /**
- * The witnesses before the first change. What never changed is as it is now. What did change was unknown if the history
- * is whole, and else the opposite of what it became.
+ * The witnesses' state before the first change. Values that never changed are as they are now. A value that did change
+ * was unknown if the history is complete, and otherwise the opposite of what it became.
  */
 function before(
   state: State,
@@ -154,7 +154,7 @@ export function firstFailure(
     if (one.site === site && one.atMs <= atMs && !optional.includes(one.target))
       latest.set(`${one.witness} ${one.target}`, one);
   }
-  // A witness with a bad line may have called a target down long before it was.
+  // A witness with a bad link may have reported a target down long before it was.
   const downMs = verdicts.get(site)?.findLast((change) => change.atMs <= atMs)?.atMs ?? atMs;
   const times = [...latest.values()].filter(
     (one) => one.opinion === "down" && one.atMs >= downMs - LONE_OPINION_MS,
@@ -162,5 +162,5 @@ export function firstFailure(
   return times.length === 0 ? null : Math.min(...times.map((one) => one.atMs));
 }
 
-/** An opinion that the majority did not share for so long was about something else. Unit: ms. */
+/** An opinion that the majority did not share for this long had a different cause. Unit: ms. */
 const LONE_OPINION_MS = 60_000;

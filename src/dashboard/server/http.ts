@@ -24,7 +24,7 @@ const HEADERS = {
   "cache-control": "no-store, no-transform",
 };
 
-/** A connection that neither sends nor reads for so long is closed; a stream gets something every second. Unit: ms. */
+/** A connection that is idle this long is closed; a stream gets data every second. Unit: ms. */
 const IDLE_MS = 30_000;
 
 /** The witness is starting or stopping. */

@@ -6,7 +6,7 @@ import type { Lane } from "./view.js";
 
 type Change = Lane["changes"][number];
 
-/** `history`: the records of all groups, each of which says who led. */
+/** `history`: the records of all groups, each of which names the leader at the time. */
 export function lanesOf(past: GroupPast, history: readonly AuditRecord[]): Lane[] {
   const sites = [...past.health.verdicts].map(([site, changes]) => ({
     name: site,
@@ -33,7 +33,7 @@ export function lanesOf(past: GroupPast, history: readonly AuditRecord[]): Lane[
 
 const wallOf = (move: AnyMove, atMs: number): number => move.startedWallMs + atMs - move.startedAtMs;
 
-/** The ticket is taken at the decision, a leased one at the fence, and given before the first step that needs it. */
+/** The ticket is revoked at the decision (if leased, at the fence), and granted before the first step that needs it. */
 function primaryChanges({ config }: GroupPast, move: AnyMove): Change[] {
   const fence = move.steps.find(({ step }) => step === "fence");
   const takenMs = config.fence.kind === "agent" ? (fence?.begunAtMs ?? null) : move.startedAtMs;

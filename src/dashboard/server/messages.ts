@@ -11,7 +11,7 @@ export interface Settings {
   readonly host: string;
   readonly port: number;
   readonly version: string;
-  /** Under which name a browser on this machine may act without a login; null: it may not. */
+  /** The name under which a local browser may act without a login; null if it may not. */
   readonly localName: string | null;
   readonly hasTls: boolean;
 }

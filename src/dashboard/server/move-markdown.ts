@@ -1,4 +1,4 @@
-/** A move as Markdown, for a post-mortem. Whatever hooks, servers and people wrote stays text in it. Pure. */
+/** A move as Markdown, for a post-mortem. Text from hooks, servers and people is escaped. Pure. */
 import { span } from "../../text/format.js";
 import type { MoveView } from "./view.js";
 

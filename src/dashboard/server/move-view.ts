@@ -1,7 +1,4 @@
-/**
- * One move for somebody who was not there: what was seen by whom, what was done, and for how long clients were without
- * service. Pure.
- */
+/** The account of one move: who saw what, what was done, and how long clients were without service. Pure. */
 
 import type { GroupConfig } from "../../core/model/config.js";
 import { type Move, movesOf, outageOf, readMove } from "../../core/model/move.js";
@@ -15,7 +12,7 @@ import { recordView } from "./words.js";
 
 const RECORDS_MAX = 100;
 
-/** A move that has ended, or the one that runs: that one ends now. */
+/** A finished move, or the running one, which is treated as ending now. */
 export type AnyMove = Omit<Move, "status"> & Pick<Plan, "status">;
 
 export interface GroupPast {
@@ -102,7 +99,7 @@ export function moveView(past: GroupPast, move: AnyMove): MoveView {
     ...moveLine(move),
     group: config.id,
     isRunning,
-    outage: outageWords(past, move),
+    outage: formatOutage(past, move),
     timing: `${span(lengthMs)} ${isRunning ? "since" : "from"} the ${failedAtMs === null ? "decision" : "first failure"}${isRunning ? estimate : " to the end"}`,
     by: move.by,
     reason: plan?.reason ?? move.reason,
@@ -184,7 +181,7 @@ export function firstBegun(
 }
 
 /** An outage begins with the first of several moves that did not succeed, and ends with the one that did. */
-function outageWords(past: GroupPast, move: AnyMove): string {
+function formatOutage(past: GroupPast, move: AnyMove): string {
   const { moves } = past;
   if (move.kind === "initial") return "This was the group's first start: no clients were moved.";
   const at = moves.indexOf(move);

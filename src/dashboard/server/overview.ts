@@ -1,4 +1,4 @@
-/** The first page: the answer, what needs attention, and the sites. Pure. */
+/** The overview page: the headline, what needs attention, and the sites. Pure. */
 
 import type { AuditRecord } from "../../core/model/state.js";
 import { listed, plural, span } from "../../text/format.js";
@@ -15,7 +15,7 @@ import {
 } from "./view.js";
 import { brief, named, recordView, stopped } from "./words.js";
 
-/** More groups than these with one cause share a line; those with warnings always do. */
+/** Above this number, groups with the same cause share a line; groups with warnings always do. */
 const ALIKE_MAX = 3;
 const ATTENTION_MAX = 12;
 const LATEST = 5;
@@ -150,7 +150,7 @@ function siteLine(
   };
 }
 
-/** Each agent once, with the worst that a group says of it. */
+/** Each agent once, with its worst state in any group. */
 function agentsOf(groups: readonly GroupFacts[]): AgentView[] {
   const byName = new Map<string, AgentView>();
   for (const agent of groups.flatMap(({ agents }) => agents)) {

@@ -1,22 +1,22 @@
 /**
- * The facts of all groups, round after round. Judging a group is most of the dashboard's work, so a group at rest is
- * judged again only when something that it depends on has changed, and now and then for what time alone changes.
+ * The facts of all groups, round after round. Evaluating groups is most of the dashboard's work, so an idle group is
+ * re-evaluated only when one of its inputs has changed, and periodically for changes caused by time alone.
  */
 import type { GroupReport } from "../../core/model/admin.js";
 import type { State } from "../../core/model/state.js";
 import { type GroupFacts, groupFacts } from "./group-facts.js";
 import { areSame } from "./thread-copy.js";
 
-/** Every group is judged at least once in this time, so that "just moved" ends, for example. Unit: ms. */
+/** Every group is evaluated at least this often, so that "just moved" expires, for example. Unit: ms. */
 export const REFRESH_MS = 10_000;
-/** The words of these obstacles count down. */
+/** The messages of these obstacles contain a countdown. */
 const COUNTDOWNS: readonly string[] = ["hold_down", "budget_spent"];
 
-interface Judged {
+interface Evaluated {
   readonly facts: GroupFacts;
   /** The keys of its targets. */
   readonly targets: readonly string[];
-  /** What it was judged from; null: it is not at rest. */
+  /** The inputs of its evaluation; null if it is not idle. */
   readonly inputs: readonly unknown[] | null;
 }
 
@@ -27,29 +27,29 @@ export interface GroupSource {
 
 export class Rows {
   readonly #source: GroupSource;
-  #judged = new Map<string, Judged>();
+  #evaluated = new Map<string, Evaluated>();
 
   constructor(source: GroupSource) {
     this.#source = source;
   }
 
-  /** A group that was not judged again has the same object as before. `nowMs`: cluster time. */
+  /** A group that was not re-evaluated keeps the same object. `nowMs`: cluster time. */
   all(nowMs: number): GroupFacts[] {
-    const judged = new Map<string, Judged>();
+    const evaluated = new Map<string, Evaluated>();
     const ids = Object.keys(this.#source.state().groups);
     for (const [at, id] of ids.entries()) {
-      // Each group has periods of its own, so that they do not all end in the same round.
+      // The groups' periods are staggered, so that they do not all end in the same round.
       const period = Math.floor(nowMs / REFRESH_MS + at / ids.length);
-      const one = this.#judge(id, period, nowMs);
-      if (one !== null) judged.set(id, one);
+      const one = this.#evaluate(id, period, nowMs);
+      if (one !== null) evaluated.set(id, one);
     }
-    this.#judged = judged;
-    return Array.from(judged.values(), ({ facts }) => facts);
+    this.#evaluated = evaluated;
+    return Array.from(evaluated.values(), ({ facts }) => facts);
   }
 
-  #judge(id: string, period: number, nowMs: number): Judged | null {
+  #evaluate(id: string, period: number, nowMs: number): Evaluated | null {
     const state = this.#source.state();
-    const known = this.#judged.get(id);
+    const known = this.#evaluated.get(id);
     if (known?.inputs != null && areSame(known.inputs, inputsOf(state, id, known.targets, period)))
       return known;
     const report = this.#source.report(id);

@@ -8,7 +8,7 @@ import type { Credentials } from "../../io/tls/credentials.js";
 import type { Settings, ToMain, ToWorker } from "./messages.js";
 import { WitnessCalls, type WitnessParts } from "./witness-calls.js";
 
-/** V8 would let the space for young objects grow to 48 MB. */
+/** By default, V8 lets the young generation grow to 48 MB. */
 const YOUNG_MB = 12;
 /** A renewed certificate reaches the thread within this time. Unit: ms. */
 const CREDENTIALS_MS = 1000;
@@ -64,7 +64,7 @@ class DashboardThread {
     this.#worker = new Worker(new URL("./worker.js", import.meta.url), {
       workerData: { host, port, version, localName, hasTls: files !== undefined } satisfies Settings,
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB },
-      // What the operator has Node load for a witness is not for this thread, and neither is the witness's log.
+      // The thread must not inherit the modules that the operator preloads for the witness, or the witness's log.
       execArgv: [],
       env: {},
       stdout: true,

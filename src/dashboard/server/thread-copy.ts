@@ -5,7 +5,7 @@
 import { memoize } from "../../core/base/memoize.js";
 import { lookup } from "../../core/model/group.js";
 
-/** A change carries at most so many members. */
+/** Maximum number of members in one change. */
 export const MEMBERS_MAX = 16;
 
 /** The members that are too large to send whole, and the same for their members. `*` stands for every member. */
@@ -41,7 +41,7 @@ export function* changesOf(
   else if (!isRecord(before) || !areSame(keysOf(before), keys)) yield { path, keys };
   const [items, record] = [listOf(before), isRecord(before) ? before : {}];
   let members: [Key, unknown][] = [];
-  // By index, because an iterator would leave garbage in Raft's thread for every member that has not changed.
+  // Loop by index: an iterator would create garbage in Raft's thread for every unchanged member.
   for (let at = 0; at < length; at++) {
     const key = keys?.[at] ?? at;
     const value = (after as Container)[key];
@@ -60,7 +60,7 @@ export function* changesOf(
 
 export class Copy<T> {
   readonly #holder: Container = {};
-  /** Made since the last `finish`: nobody else has them, so they may be changed in place. */
+  /** Containers created since the last `finish`. They are not shared yet, so they may be changed in place. */
   readonly #unshared = new Set<unknown>();
 
   apply(change: Change): void {

@@ -1,4 +1,4 @@
-/** For how long this thread has run on a core: without the time in which others had it. */
+/** The CPU time of this thread, which excludes time spent waiting for a core. */
 import { openSync, readSync } from "node:fs";
 
 const buffer = Buffer.alloc(64);
@@ -12,10 +12,10 @@ function open(): number | null {
   }
 }
 
-/** Null where the system does not tell: only Linux does. Unit: ms. */
+/** Null except on Linux, the only system that reports it. Unit: ms. */
 export function threadTimeMs(): number | null {
   if (file === null) return null;
-  // Makes the kernel bring the figure up to date; else it is that of the scheduler's last tick.
+  // Makes the kernel update the figure, which otherwise dates from the scheduler's last tick.
   process.cpuUsage();
   const length = readSync(file, buffer, 0, buffer.length, 0);
   return Number.parseInt(buffer.toString("latin1", 0, length), 10) / 1e6;

@@ -1,8 +1,8 @@
 /**
- * What the witness sends to the dashboard's page, as JSON. The witness judges and words it; the page draws.
+ * What the witness sends to the dashboard's page, as JSON. The witness evaluates and words it; the page only renders.
  *
  * Times that end in `WallMs` count from 1970, and the page shows them in the viewer's zone. The others are cluster time
- * or durations. All of this may change between releases: programs use the admin API.
+ * or durations. All of this may change between releases, so programs should use the admin API.
  */
 import type { Role } from "../../core/model/access.js";
 import type { Opinion } from "../../core/model/observation.js";
@@ -15,7 +15,7 @@ export interface Frame {
   readonly viewer?: Viewer;
   readonly cluster?: ClusterView;
   readonly overview?: Overview;
-  /** Of the group that was asked for; a text: why there is none. */
+  /** The requested group, or a string that says why there is none. */
   readonly detail?: GroupView | string;
   readonly [row: `row/${string}`]: Row | null;
 }
@@ -56,10 +56,10 @@ export interface ClusterView {
   readonly version: string;
   readonly configVersion: number | null;
   readonly leader: string | null;
-  /** Why what this witness shows may be old, or why it cannot do its part. */
+  /** Why this witness's view may be stale, or why it is not ready. */
   readonly doubts: readonly string[];
   readonly witnesses: readonly WitnessView[];
-  /** How many are a majority. */
+  /** The size of a majority. */
   readonly needed: number;
   /** As `pointsman status` words them. */
   readonly warnings: readonly string[];
@@ -116,7 +116,7 @@ export interface Attention extends Point {
   /** What a person has to do; null: nothing. */
   readonly advice: string | null;
   readonly progress: Progress | null;
-  /** The address that tells more, after the `#`, and the word on its button. */
+  /** The link to the details (the part after `#`), and the label of its button. */
   readonly link: string;
   readonly label: string;
 }
@@ -151,11 +151,11 @@ export interface RecordView
 
 export interface GroupView {
   readonly id: string;
-  /** Goes back with every action. */
+  /** Sent back with every action. */
   readonly epoch: number;
   readonly answer: Answer;
   readonly advice: string | null;
-  /** What a step that failed has printed. */
+  /** The output of a failed step. */
   readonly output: readonly string[];
   /** What clients ask for, and where it leads. */
   readonly entry: { readonly names: readonly string[]; readonly text: string };
@@ -166,7 +166,7 @@ export interface GroupView {
   readonly witnesses: readonly string[];
   /** The newest first. */
   readonly moves: readonly MoveLine[];
-  /** The longest that the steps of a move can take, in words. */
+  /** The maximum duration of a move's steps, as text. */
   readonly longest: string | null;
   /** The move that was asked for; else the one that runs or has failed. */
   readonly move: MoveView | null;
@@ -182,7 +182,7 @@ export interface SiteView {
   readonly track: "held" | "move" | "down" | "off";
   readonly badge: string;
   readonly text: string;
-  /** For each target a word from each witness, in the order of `GroupView.witnesses`. */
+  /** For each target, each witness's opinion, in the order of `GroupView.witnesses`. */
   readonly targets: readonly {
     readonly name: string;
     readonly opinions: readonly (Opinion | "no contact" | "abstains")[];
@@ -218,7 +218,7 @@ export interface MoveLine {
 export interface MoveView extends MoveLine {
   readonly group: string;
   readonly isRunning: boolean;
-  /** For how long clients were without service, as a sentence. */
+  /** How long clients were without service, as a sentence. */
   readonly outage: string;
   /** How long it took, and how long it usually takes. */
   readonly timing: string;
@@ -244,7 +244,7 @@ export interface Bar {
   readonly state: "seen" | "done" | "running" | "failed" | "waits" | "skipped";
   readonly fromMs: number;
   readonly lengthMs: number;
-  /** Of its last attempt, as in `pointsman history --moves`; empty: it was not begun. */
+  /** The duration of its last attempt, as in `pointsman history --moves`; empty if it never began. */
   readonly took: string;
   readonly usual: string;
   readonly text: string;
@@ -283,7 +283,7 @@ export interface Act {
   readonly session: SessionKey;
 }
 
-/** What every request gets that is refused. */
+/** The response to a refused request. */
 export interface Refused {
   readonly kind: "refused";
   readonly code: string;

@@ -33,14 +33,14 @@ const SPLIT: Split = {
   present: { heard: { "*": { unheard: {}, looks: {} } } },
 };
 
-/** The page asks again after this time, with the same session. Unit: ms. */
+/** After this time the page retries, with the same session. Unit: ms. */
 const ANSWER_MS = 10_000;
 
 /** The witness behind the dashboard. */
 export interface WitnessParts {
   readonly version: string;
   readonly source: {
-    /** Its own file. */
+    /** The witness's own configuration file. */
     readonly config: ClusterConfig;
     readonly state: () => State;
     readonly present: () => Present;

@@ -10,7 +10,7 @@ const NAMED_MAX = 4;
 const DETAIL_LINES_MAX = 12;
 const LINE_MAX = 400;
 
-/** With a capital letter and a full stop. Not for a text that begins with a name. */
+/** Capitalises the text and adds a full stop. Not for text that begins with a name. */
 export function sentence(text: string): string {
   return stopped(text.charAt(0).toUpperCase() + text.slice(1));
 }
@@ -20,7 +20,7 @@ export function stopped(text: string): string {
   return /[.?!]$/.test(text) ? text : `${text}.`;
 }
 
-/** Without what stands in brackets, which the group's page has in full. */
+/** Removes the parts in brackets; the group's page shows them in full. */
 export function brief(text: string): string {
   return text.replace(/ \([^()]*\)/g, "");
 }

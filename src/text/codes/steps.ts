@@ -1,6 +1,4 @@
-/**
- * Codes of the steps of a plan: what name servers, providers, balancers and hooks did, or did not do.
- */
+/** The codes of plan steps: the results from name servers, providers, balancers and hooks. */
 
 import type { DnsErrorCode } from "../../io/dns/error.js";
 import { BALANCER_CODES } from "../../kinds/balancers/contract.js";
@@ -69,7 +67,7 @@ export const STEPS: readonly CodeTable[] = [
       ],
       [
         ["target_down", "target_unknown"],
-        "precheck: the majority does not see the new site up",
+        "precheck: the majority does not see the new site as up",
         "`pointsman explain GROUP`",
       ],
       [
@@ -194,7 +192,7 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
       [
         "address_not_serving",
         "(verify)",
-        "the new site does not answer `verify.probe` through its new address: check firewall, certificate and virtual host",
+        "the new site does not answer `verify.probe` at its new address: check firewall, certificate and virtual host",
       ],
     ],
   },

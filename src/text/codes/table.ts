@@ -1,15 +1,13 @@
-/**
- * What each part of the list of codes consists of (page.ts has the whole).
- */
+/** The structure of one table of codes (cli/codes/page.ts lists all tables). */
 
-/** One code, or several that mean the same, and what the columns say of it. */
+/** One code, or several with the same meaning, and the cells of its row. */
 export type CodeRow = readonly [codes: string | readonly string[], ...cells: string[]];
 
 export interface CodeTable {
   readonly heading: string;
-  /** It belongs to the part before it. */
+  /** It is a subsection of the preceding table. */
   readonly isSub?: true;
-  /** What stands above the table, in Markdown; a sentence a line. */
+  /** The Markdown above the table, one sentence per line. */
   readonly text?: string;
   /** Headings of the cells after the code. */
   readonly columns: readonly string[];
@@ -18,10 +16,10 @@ export interface CodeTable {
 
 export const MEANING = "meaning";
 export const REMEDY = "what to do";
-/** Of a change that was sent. */
+/** Whether a change that was sent may have taken effect. */
 export const MAYBE = "may it have happened?";
 
-/** A row for each code of a list in the source, with what to do about it where that is said apart. */
+/** A row for each code of a list in the source, with its remedy if that is defined separately. */
 export function rowsOf<Code extends string>(
   meanings: Readonly<Record<Code, string>>,
   remedies?: Readonly<Record<Code, string>>,

@@ -186,10 +186,10 @@ GROUP shop   primary lyon   epoch 5   automatic   unfenced
     const leaderless = { ...STATUS, leaderContactAgeMs: 60_000, raft: { ...STATUS.raft, leader: null } };
     for (const text of [renderStatus(leaderless, PLAIN), renderExplanation(EXPLANATION, leaderless, PLAIN)]) {
       assert.doesNotMatch(text, /stay|is primary and up|is up|lyon +up/);
-      assert.match(text, /nothing moves: no witness leads.* \[no_leader\]/);
+      assert.match(text, /nothing moves: there is no leader.* \[no_leader\]/);
       assert.match(text, /lyon.* was up/);
     }
-    assert.match(renderStatus(leaderless, PLAIN), /^primary .*\ncritical {2}no witness leads/);
+    assert.match(renderStatus(leaderless, PLAIN), /^primary .*\ncritical {2}there is no leader/);
   });
 
   it("survives a cluster without configuration, leader or groups", () => {
@@ -494,7 +494,7 @@ w3       4     learner for node 3  -     not seen yet  snapshot 25 % of 52.0 MB 
     const [first] = MEMBERS_REPORT.members;
     assert.ok(first !== undefined && first.progress !== null);
     const lost = { ...first, progress: { ...first.progress, recovering: true } };
-    assert.match(renderMembers({ ...MEMBERS_REPORT, members: [lost] }, PLAIN), /w1 .* rebuilds its log /);
+    assert.match(renderMembers({ ...MEMBERS_REPORT, members: [lost] }, PLAIN), /w1 .* rebuilding its log /);
     const warnings = clusterWarnings({ ...STATUS, members: [lost] }).join("\n");
     assert.match(
       warnings,

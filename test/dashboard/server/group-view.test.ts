@@ -140,7 +140,7 @@ test("a step that is tried again keeps showing why it failed", () => {
   log.must({ kind: "finish", key, outcome: { ...FAILED, detail: "disk full" }, next: false });
   log.must({ kind: "begin", key: { ...key, attempt: 2 }, leader: log.leader });
   const { answer, output, advice } = viewOf(log);
-  assert.equal(answer.headline, "shop is being moved from a to b, but precheck does not succeed");
+  assert.equal(answer.headline, "shop is being moved from a to b, but precheck keeps failing");
   assert.match(answer.text, /After 1 attempt: precheck failed \[exit_1\]: broke\.$/);
   assert.deepEqual(output, ["disk full"]);
   assert.notEqual(advice, null);

@@ -1,6 +1,6 @@
 /**
- * What the name servers of `rfc2136` routes need to be told, so that their secondaries follow a move at once. Which
- * product it is decides, and each says so itself when it is asked for `version.bind`.
+ * Advice on the name servers of `rfc2136` routes, so that their secondaries follow a move at once. The advice depends
+ * on the server software, which is identified by a `version.bind` query.
  */
 import type { ClusterConfig } from "../../../core/model/config.js";
 import { DnsError } from "../../../io/dns/error.js";
@@ -36,7 +36,7 @@ async function adviseWriters({ groups }: ClusterConfig): Promise<Advice[]> {
   return (await Promise.all(found)).flat();
 }
 
-/** One warning for each server that tells its secondaries late by its usual settings; its own cannot be seen here. */
+/** One warning per server that notifies its secondaries late by default; its actual settings are not visible here. */
 async function adviseSecondaries({ groups }: ClusterConfig): Promise<Advice[]> {
   const movers = new Map<string, number>();
   const places = new Map<string, { zone: string; server: string; path: Advice["path"] }>();
@@ -53,7 +53,7 @@ async function adviseSecondaries({ groups }: ClusterConfig): Promise<Advice[]> {
   const found = await Promise.all(
     [...places.values()].map(async ({ zone, server, path }): Promise<Advice[]> => {
       const [names, version] = await Promise.all([ask(server, zone, "NS", CLASS.IN), versionOf(server)]);
-      // With one name server there is no secondary that anybody asks.
+      // With a single name server, no secondary is ever queried.
       if ((names?.answers.length ?? 0) < 2) return [];
       const lateness = latenessOf(version, zone, (movers.get(zone) ?? 0) > 1);
       return lateness === null ? [] : [{ code: "secondaries_late", path, ...lateness }];
@@ -86,7 +86,7 @@ async function versionOf(server: string): Promise<string> {
   return (await ask(server, "version.bind", "TXT", CLASS.CH))?.answers[0]?.value ?? "";
 }
 
-/** Null: no answer, and nothing to say of that server. */
+/** Null if the server does not answer; it then gets no advice. */
 async function ask(
   server: string,
   name: string,
