@@ -13,13 +13,13 @@ import {
 } from "../io/tls/warnings.js";
 import type { Runtime } from "./runtime.js";
 
-/** As often as the files of TLS are read. Unit: ms. */
+/** The same interval at which the TLS files are reread. Unit: ms. */
 const CHECK_MS = 10_000;
-/** A warning is repeated when fewer than so many days are left. */
+/** A warning is repeated when the days left drop below each of these. */
 const CERTIFICATE_STAGES = [EXPIRY_DAYS.warning, EXPIRY_DAYS.error, 1, 0];
 const TOKEN_STAGES = [TOKEN_EXPIRY_DAYS, 1];
 
-/** Starts watching; the returned function ends it. `report`: this witness's present state of TLS. */
+/** Starts watching; the returned function stops it. `report` returns this witness's current TLS state. */
 export function watchCredentials(
   witness: string,
   runtime: Runtime,
@@ -49,13 +49,13 @@ export function watchCredentials(
   };
 }
 
-/** Of the witness's own files, and of its own certificate and those of the machines that are connected to it. */
+/** Warnings about the witness's own files and certificate, and the certificates of the machines connected to it. */
 export function machineWarnings(witness: string, { certificates, warnings }: TlsReport): CredentialWarning[] {
   const day = Math.floor(Date.now() / DAY_MS);
   const files = warnings.flatMap(({ code, message }) => {
     if (code !== "tls_files") return [];
     const hash = createHash("sha256").update(message).digest("hex").slice(0, 8);
-    // The day is in the key, so a problem that lasts is told once a day.
+    // The day is in the key, so a persistent problem is reported once a day.
     return [
       {
         key: `files ${witness} ${hash} ${day}`,

@@ -1,28 +1,28 @@
-/**
- * What a witness publishes, as lines of its log, and how loud each is: many hear of warnings and errors only.
- */
+/** Logs the events that a witness publishes. The level matters, because many operators see only warnings and errors. */
 import type { AuditRecord } from "../core/model/state.js";
 import type { PublishedEvent } from "../core/witness/contract.js";
 import type { Log } from "../io/log/log.js";
 
 type Level = "info" | "warn" | "error";
 
-/** Warnings that say that something may be lost already, or that a person has to do something. */
-const GRAVE: ReadonlySet<string> = new Set(["log_anomaly", "other_disk", "no_member", "disk_stalled"]);
+/** Warnings that mean something may already be lost, or that a person has to act. */
+const SEVERE: ReadonlySet<string> = new Set(["log_anomaly", "other_disk", "no_member", "disk_stalled"]);
 
 /**
- * Detail as it stands in the log. Unit: characters. A state that is installed brings up to two thousand records at
- * once, each with the output of a hook perhaps: written whole, that would stop a witness for seconds.
+ * Maximum length of a logged record's detail. Unit: characters. Installing a snapshot publishes up to two thousand
+ * records at once, each possibly with hook output; logging them in full would block a witness for seconds.
  */
 const LOGGED_DETAIL_MAX = 2000;
 
-/** `error`: something is lost, or undone until a person acts; `warn`: something is wrong, or waits for a person. */
+/**
+ * `error`: something is lost, or stays undone until a person acts; `warn`: something is wrong, or waits for a person.
+ */
 function levelOf(event: PublishedEvent): Level {
   switch (event.kind) {
     case "audit":
       return event.failed === true ? "warn" : levelOfRecord(event.record);
     case "warning":
-      return GRAVE.has(event.code) ? "error" : "warn";
+      return SEVERE.has(event.code) ? "error" : "warn";
     case "role":
     case "routed":
       return "info";
@@ -34,14 +34,14 @@ function levelOfRecord({ kind, group, epoch }: AuditRecord): Level {
     case "plan_failed":
       return "error";
     case "hold":
-      // One with an epoch follows from a switch that failed, any other is a person's wish.
+      // A hold with an epoch results from a failed switch; any other was requested by a person.
       return epoch === null ? "warn" : "error";
     // The group is back where it was.
     case "plan_rolled_back":
     case "proposal":
       return "warn";
     case "note":
-      // Of a group: something is wrong and nothing is done about it, or that is over.
+      // A note about a group means that an unhandled problem has begun or ended.
       return group === null ? "info" : "warn";
     default:
       return "info";
@@ -78,7 +78,8 @@ function cut(detail: readonly string[]): readonly string[] {
   const lines: string[] = [];
   let left = LOGGED_DETAIL_MAX;
   for (const line of detail) {
-    if (line.length > left) return [...lines, `${line.slice(0, left)}… (whole: pointsman history --details)`];
+    if (line.length > left)
+      return [...lines, `${line.slice(0, left)}… (full text: pointsman history --details)`];
     lines.push(line);
     left -= line.length;
   }

@@ -1,16 +1,16 @@
-/** Who leads when a switch has failed or was undone tells those who want to know (`failures` of an announcement). */
+/** When a switch fails or is rolled back, the leader runs the announcements that have `failures` set. */
 import type { AuditKind } from "../core/model/state.js";
 import type { Runtime } from "./runtime.js";
 import type { Actuator } from "./steps/actuator.js";
 
 const FAILED: ReadonlySet<AuditKind> = new Set(["plan_failed", "plan_rolled_back"]);
 
-/** Begins with that, for as long as the witness lives. */
+/** Starts announcing, for the lifetime of the witness. */
 export function announceFailures(runtime: Runtime, actuator: Actuator): void {
-  let leads = false;
+  let isLeader = false;
   runtime.subscribe((event) => {
-    if (event.kind === "role") leads = event.role === "leader";
-    if (event.kind !== "audit" || !leads || !FAILED.has(event.record.kind)) return;
+    if (event.kind === "role") isLeader = event.role === "leader";
+    if (event.kind !== "audit" || !isLeader || !FAILED.has(event.record.kind)) return;
     const group = runtime.state().groups[event.record.group ?? ""];
     if (group?.plan?.epoch === event.record.epoch) void actuator.announceFailure(group);
   });

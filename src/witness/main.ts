@@ -1,8 +1,8 @@
 /**
- * Builds one witness process out of the core and its drivers, and takes it down in order.
+ * Assembles one witness process from the core and its drivers, and shuts it down in order.
  *
- * Order of start: the configuration, the disk, the network, and only then the witness, so that whatever cannot work is
- * said before anything is promised. Order of stop: the witness hands over, the servers close, the disk last.
+ * Startup order: the configuration, the disk, the network, and only then the witness, so that failures are reported
+ * before anything is promised. Shutdown order: the witness hands over, the servers close, and the disk closes last.
  */
 import { randomInt } from "node:crypto";
 import type { AgentConfig } from "../config/agent-file.js";
@@ -35,8 +35,8 @@ import { sumUpWarnings } from "../schema/merge-warnings.js";
 import { formatPath, formatProblem } from "../schema/problem.js";
 import { defaultLocalFile, LocalFile, LocalRules } from "./config/local.js";
 import { listeningOf } from "./config/own-settings.js";
-import { keptConfig } from "./config/stored.js";
-import { takeConfigChanges } from "./config/wiring.js";
+import { storedConfig } from "./config/stored.js";
+import { acceptConfigChanges } from "./config/wiring.js";
 import { watchCredentials } from "./credential-warnings.js";
 import { logEvent } from "./event-log.js";
 import { announceFailures } from "./failure-announcer.js";
@@ -67,7 +67,7 @@ export interface RunOptions {
   readonly logFormat?: LogFormat;
 }
 
-/** What the files say. */
+/** The contents of the files. */
 interface Loaded {
   readonly identity: { readonly cluster: string; readonly witness: string };
   readonly localFile: LocalFile;
@@ -78,11 +78,11 @@ interface Loaded {
   readonly agent: AgentConfig | null;
 }
 
-/** What a witness starts by. */
+/** The settings that a witness starts with. */
 interface Settings {
   readonly config: ClusterConfig;
   readonly hash: string;
-  /** With the addresses at which it listens. */
+  /** Includes the addresses that it listens on. */
   readonly self: WitnessConfig;
   readonly applied: Served["applied"];
   /** Absent: the configuration has no `tls`. */
@@ -93,7 +93,7 @@ const monoMs = boottimeClock();
 
 /** Runs one witness until it is stopped; resolves with the exit code. Never rejects. */
 export async function runWitness(options: RunOptions): Promise<number> {
-  // The term stands in each line of the log.
+  // Every log line includes the term.
   let term = 0;
   const { configFile = "", localFile: named } = options;
   const localFile = new LocalFile(named ?? defaultLocalFile(configFile), named === undefined);
@@ -124,7 +124,7 @@ export async function runWitness(options: RunOptions): Promise<number> {
   }
 }
 
-/** Null, and the log says why, when a file has errors. */
+/** Returns null, and logs why, if a file has errors. */
 async function load(
   options: RunOptions,
   localFile: LocalFile,
@@ -185,13 +185,16 @@ async function loadOwn(configFile: string, witness: string, log: Log): Promise<L
   return { config: cluster.config, hash: cluster.hash, text };
 }
 
-/** By the data directory where the cluster keeps the configuration, otherwise by the file; null as with `load`. */
+/**
+ * Reads the settings from the data directory if the cluster stores the configuration, otherwise from the file; null as
+ * with `load`.
+ */
 async function settingsAtStart(
   { identity, own, local }: Loaded,
   restored: StartupState,
   log: Log,
 ): Promise<Settings | null> {
-  const kept = keptConfig(restored, identity.witness, own?.config ?? null);
+  const kept = storedConfig(restored, identity.witness, own?.config ?? null);
   if (kept === null && own === null)
     log.error(
       { code: "local_file" },
@@ -201,7 +204,7 @@ async function settingsAtStart(
   if (own !== null && own.hash !== kept.hash)
     log.info(
       {},
-      `the cluster keeps the configuration: version ${kept.config.version} is used, and not the file`,
+      `the cluster keeps the configuration: version ${kept.config.version} is used instead of the file`,
     );
   const settings = await settingsOf(kept, identity.witness, local, log);
   if (settings === null) return null;
@@ -215,7 +218,7 @@ async function settingsAtStart(
   return { ...settings, applied: servers.filter((key) => local.listen?.[key] === undefined) };
 }
 
-/** Null, and the log says why, when the certificates cannot be used. */
+/** Returns null, and logs why, if the certificates cannot be used. */
 async function settingsOf(
   { config, hash }: Pick<Settings, "config" | "hash">,
   witness: string,
@@ -223,7 +226,7 @@ async function settingsOf(
   log: Log,
 ): Promise<Settings | null> {
   const listed = config.witnesses.find(({ id }) => id === witness);
-  assert(listed !== undefined, "a witness starts by a configuration that has it");
+  assert(listed !== undefined, "a witness starts with a configuration that lists it");
   const self = listeningOf(listed, listen);
   const directory = tls?.directory ?? config.tls?.directory ?? "";
   const files =
@@ -233,8 +236,8 @@ async function settingsOf(
 }
 
 /**
- * Why this Node should not serve a port that strangers reach, or null: a few bytes of nonsense may crash its HTTP/2
- * library, and the whole process with it (CVE-2026-27135; fixed in nghttp2 1.68.1).
+ * Why this Node should not serve a port that untrusted clients can reach, or null. A few malformed bytes can crash its
+ * HTTP/2 library, and the whole process with it (CVE-2026-27135; fixed in nghttp2 1.68.1).
  */
 export function http2Weakness({
   nghttp2 = "",
@@ -247,10 +250,10 @@ export function http2Weakness({
   const isFixed = major > 1 || (major === 1 && (minor > 68 || (minor === 68 && patch >= 1)));
   return isFixed
     ? null
-    : `Node ${node} has a fault by which anyone who reaches a port of this witness can crash it (CVE-2026-27135): use a newer one, such as the latest Node 24, or let only the other witnesses, agents and operators through the firewall`;
+    : `Node ${node} has a vulnerability that lets anyone who can reach a port of this witness crash it (CVE-2026-27135): use a newer one, such as the latest Node 24, or let only the other witnesses, agents and operators through the firewall`;
 }
 
-/** Starts everything, and waits for the end; resolves with the exit code. `closers` end what was opened. */
+/** Starts everything, and waits for the end; resolves with the exit code. `closers` close what was opened. */
 async function run(
   { dataDir, localActions = false }: RunOptions,
   loaded: Loaded,
@@ -268,7 +271,7 @@ async function run(
   if (settings === null) return EXIT_CONFIG;
   const { config, hash, self, applied, files } = settings;
   const open = modeWarning(config);
-  // Scripts that set up clusters go on working, but nobody should begin without TLS unawares.
+  // Not fatal, so that setup scripts keep working, but nobody should start a cluster without TLS by accident.
   if (open?.code === "no_tls" && restored.hardState.term === 0)
     log.error({ code: open.code }, `this witness is new, and ${open.message}. ${open.remedy}`);
 
@@ -312,7 +315,7 @@ async function run(
         return isRestored ? onConfigMessage(from, message) : undefined;
       const post = (): void => runtime.postSoon({ kind: "message", from, disk, logVersion, message });
       if (message.kind !== "forward" || message.write.kind !== "switchover") return post();
-      // If the check itself fails, the steps will tell.
+      // If the check itself fails, the steps will report any problem.
       void refuseForwarded(message, preflight).then((refusal) => {
         if (refusal === null) post();
         else transport.send(from, refusal, { urgent: true });
@@ -358,7 +361,7 @@ async function run(
     () => (isRestored ? witness.state : null),
     log,
   );
-  const { onMessage: onConfigMessage, changes } = takeConfigChanges(
+  const { onMessage: onConfigMessage, changes } = acceptConfigChanges(
     { self: self.id, own, started: { config, self }, rules, runtime, drivers },
     closers,
   );
@@ -401,10 +404,10 @@ async function run(
   );
 
   const stopAgent = agent && keepAgent?.(agent, log.child({ agent: agent.agent }));
-  // Also when the witness ends by itself: what the agent holds is given up in good order.
+  // Also runs when the witness stops by itself, so that the agent releases what it holds cleanly.
   closers.push(async () => stopAgent?.());
   const stop = async (): Promise<void> => {
-    // The agent lets go first, while there are witnesses to hear of it.
+    // Stop the agent first, while there are still witnesses to report to.
     await stopAgent?.();
     runtime.post({ kind: "stop" });
   };

@@ -1,4 +1,4 @@
-/** A witness's notifications in the world: it sends what its core asks for, and tests receivers for a person. */
+/** Sends the notifications that the core requests, and test messages for operators. */
 import { setMaxListeners } from "node:events";
 import { type Refusal, refuse } from "../core/model/admin.js";
 import type { ClusterConfig } from "../core/model/config.js";
@@ -16,7 +16,7 @@ export class Notifications {
   constructor(witness: string, log: Log) {
     this.#witness = witness;
     this.#log = log;
-    // One listener for each attempt that runs.
+    // One listener for each running attempt.
     setMaxListeners(0, this.#closed.signal);
   }
 
@@ -38,7 +38,7 @@ export class Notifications {
     return { ...key, error: accepted === "no" ? text : null };
   }
 
-  /** Sends a test message to the named receivers, or to all, side by side. `by`: who asks. */
+  /** Sends a test message to the named receivers, or to all, concurrently. `by`: who requested it. */
   async test(
     config: ClusterConfig | null,
     names: readonly string[],
@@ -69,7 +69,7 @@ export class Notifications {
     return { witness, results: await Promise.all(chosen.map(test)) };
   }
 
-  /** Ends the attempts that run. */
+  /** Aborts the running attempts. */
   close(): void {
     this.#closed.abort();
   }

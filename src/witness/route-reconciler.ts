@@ -1,6 +1,6 @@
 /**
- * While a witness leads, it looks now and then at the routes that can forget a switch, such as a balancer that was
- * restarted, and repeats the switch there.
+ * The leader periodically checks the routes that can forget a switch, such as a restarted balancer, and reapplies the
+ * switch there.
  */
 import { canForget } from "../core/model/route.js";
 import { NO_GROUPS } from "../core/model/status-filter.js";
@@ -10,17 +10,17 @@ import type { Actuator } from "./steps/actuator.js";
 
 const EVERY_MS = 5000;
 
-/** Begins with that; the returned function ends it. */
+/** Starts reconciling; the returned function stops it. */
 export function reconcileRoutes(runtime: Runtime, actuator: Actuator): Closer {
   const stopped = new AbortController();
-  let leads = false;
+  let isLeader = false;
   runtime.subscribe((event) => {
-    if (event.kind === "role") leads = event.role === "leader";
+    if (event.kind === "role") isLeader = event.role === "leader";
   });
-  const look = async (): Promise<void> => {
+  const reconcile = async (): Promise<void> => {
     const groups = runtime.state().config?.groups ?? [];
-    if (!leads || !groups.some(({ route }) => route.some(canForget))) return;
-    // Linearizable: a majority has just confirmed that this witness leads.
+    if (!isLeader || !groups.some(({ route }) => route.some(canForget))) return;
+    // Linearizable: a majority has just confirmed that this witness is the leader.
     const answer = await runtime.request(
       { kind: "status", linearizable: true, filter: NO_GROUPS },
       stopped.signal,
@@ -31,13 +31,13 @@ export function reconcileRoutes(runtime: Runtime, actuator: Actuator): Closer {
     await actuator.reconcile(Object.values(before.groups), ({ id, lastEpoch }) => {
       const now = runtime.state();
       return (
-        leads && now.config?.version === before.config?.version && now.groups[id]?.lastEpoch === lastEpoch
+        isLeader && now.config?.version === before.config?.version && now.groups[id]?.lastEpoch === lastEpoch
       );
     });
   };
   let timer: NodeJS.Timeout | null = null;
   const next = (): void => {
-    timer = stopped.signal.aborted ? null : setTimeout(() => void look().then(next, next), EVERY_MS);
+    timer = stopped.signal.aborted ? null : setTimeout(() => void reconcile().then(next, next), EVERY_MS);
   };
   next();
   return () => {

@@ -1,6 +1,7 @@
 /**
- * The one loop between the core and the world: it hands inputs to the witness one at a time and performs the effects in
- * order. There is no policy in it, and it is the only part that the simulator does not run, so it is kept this short.
+ * The only loop between the core and the outside world: it passes inputs to the witness one at a time and performs the
+ * effects in order. It contains no policy, and is kept short because it is the only part that the simulator does not
+ * run.
  *
  * Invariants: the witness is never entered twice at once (what arrives meanwhile waits); a message in a
  * write's `release` leaves after that write is durable and never before; a failed write ends the process, and
@@ -31,7 +32,7 @@ import { EXIT_SOFTWARE, EXIT_STORAGE } from "../runtime/failure.js";
 /** What the effects need of the world. */
 export interface World {
   persist(effect: Extract<Effect, { kind: "persist" }>): Promise<void>;
-  /** In order with `persist`: what is handed in later waits for it. */
+  /** In order with `persist`: later writes wait for it. */
   adopt(effect: Extract<Effect, { kind: "adopt" }>): Promise<void>;
   /** Resolves with the index up to which the log is gone. */
   compact(effect: Extract<Effect, { kind: "compact" }>): Promise<LogIndex>;
@@ -45,14 +46,14 @@ export interface World {
   actuate(effect: Extract<Effect, { kind: "actuate" | "update_records" }>): Promise<StepOutcome>;
   cancel(effect: Extract<Effect, { kind: "cancel" }>): void;
   notify(effect: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult>;
-  /** Ends the process in good order; called once. `thrown` is what broke, if something did. */
+  /** Shuts the process down cleanly; called once. `thrown` is the error that caused it, if any. */
   halt(code: number, reason: string, thrown: unknown): void;
 }
 
 /** A listener for what the witness publishes. */
 export type Listener = (event: PublishedEvent) => void;
 
-/** Inputs that are handed over together at most, so that a flood of them does not hold up the effects of the first. */
+/** Maximum number of inputs in one step, so that a flood does not delay the effects of the first. */
 const BATCH_MAX = 512;
 
 const LATE_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
@@ -71,15 +72,15 @@ const STOPPED_IN_WRITE: AdminResponse = {
   leader: null,
 };
 
-/** Who waits for an answer. */
+/** A caller that is waiting for a response. */
 interface Client {
-  /** A write: it may have been decided although nobody heard so. */
+  /** True for a write, which may have been committed even if no response arrived. */
   readonly mayBeDecided: boolean;
   readonly resolve: (response: AdminResponse) => void;
 }
 
 export class Runtime {
-  /** By how much the clock's timer came late: how long this process stood still or was busy. Unit: seconds. */
+  /** How late the clock's timer fired, which is how long this process was paused or busy. Unit: seconds. */
   readonly lateness = new Histogram(LATE_SECONDS);
   private readonly witness: Witness;
   private readonly world: World;
@@ -91,10 +92,10 @@ export class Runtime {
   private requestCount = 0;
   private clock: { readonly tickMs: number; readonly monoMs: () => number; tickedAtMonoMs: number } | null =
     null;
-  /** At the last tick: for how long this thread had had nothing to do, all in all. */
+  /** This thread's total idle time, as of the last tick. */
   private waited = { atMs: 0, idleMs: 0 };
   private isStepping = false;
-  /** What waits is taken at the end of this turn of the event loop. */
+  /** The queued inputs will be processed at the end of this turn of the event loop. */
   private isRunDue = false;
   private isHalted = false;
 
@@ -106,8 +107,8 @@ export class Runtime {
   }
 
   /**
-   * Begins to tick, after `restored` was posted; the returned function ends it. `monoMs`: this process's
-   * monotonic clock, which goes on while the machine sleeps.
+   * Starts ticking; call it after posting `restored`. The returned function stops it. `monoMs`: this process's
+   * monotonic clock, which keeps running while the machine is suspended.
    */
   startClock(tickMs: number, monoMs: () => number): () => void {
     this.clock = { tickMs, monoMs, tickedAtMonoMs: Number.NEGATIVE_INFINITY };
@@ -126,16 +127,16 @@ export class Runtime {
     };
   }
 
-  /** Hands in an input; it is taken at once unless the witness is busy with another one. */
+  /** Submits an input, which is processed immediately unless the witness is busy with another one. */
   post(input: Input): void {
     this.waiting.push(input);
     this.run();
   }
 
   /**
-   * Hands in an input that may come in numbers, such as a message or a request: it is taken when this turn of the event
-   * loop has read all its sockets, together with whatever else came in it, or before the next input that is posted. So
-   * the writes of one turn share a log entry.
+   * Submits a high-volume input, such as a message or a request. It is processed with the others from this turn of the
+   * event loop once all sockets have been read, or before the next posted input. The writes of one turn therefore share
+   * a log entry.
    */
   postSoon(input: Input): void {
     this.waiting.push(input);
@@ -170,7 +171,7 @@ export class Runtime {
 
   /** Asks the witness; resolves with its answer. An aborted signal means that nobody wants the answer any more. */
   request(request: AdminRequest | ExerciseRequest, signal: AbortSignal): Promise<AdminResponse> {
-    // The listeners close a moment after the witness; what comes in between was never handed to it.
+    // The listeners close a moment after the witness; a request in between never reaches it.
     if (this.isHalted) return Promise.resolve(STOPPING);
     const id = `${this.requestPrefix}-${++this.requestCount}`;
     return new Promise((resolve) => {
@@ -210,7 +211,7 @@ export class Runtime {
     return () => void this.listeners.delete(listener);
   }
 
-  /** Calls `listener` with every word to an agent until the returned function is called. */
+  /** Calls `listener` with every reply to an agent until the returned function is called. */
   onAgentReply(listener: (reply: AgentReply) => void): () => void {
     this.agentListeners.add(listener);
     return () => void this.agentListeners.delete(listener);
@@ -229,7 +230,7 @@ export class Runtime {
   }
 
   /**
-   * After a stop of this process sockets may be read before the timer fires; the witness has to know the time
+   * After this process was paused, sockets may be read before the timer fires, but the witness must learn the time
    * first.
    */
   private lateTick(): Input | null {

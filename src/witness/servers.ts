@@ -1,7 +1,4 @@
-/**
- * What a witness serves to people and programs: the admin API, and where they are configured the name server, the
- * metrics and the dashboard.
- */
+/** A witness's servers: the admin API and, if configured, the name server, the metrics and the dashboard. */
 
 import { resolve } from "node:path";
 import type { AdminResponse } from "../core/model/admin.js";
@@ -26,12 +23,15 @@ import type { Runtime } from "./runtime.js";
 import { answerAfterPreflight, type SwitchoverPreflight } from "./switchover-preflight.js";
 import type { Drivers } from "./world.js";
 
-/** What the servers show and ask. */
+/** The servers' dependencies. */
 export interface Served {
   /** What this witness was started with. */
   readonly config: ClusterConfig;
   readonly self: WitnessConfig;
-  /** Whose addresses come from an applied document. A wrong one must not keep the witness from starting. */
+  /**
+   * The servers whose addresses come from an applied configuration. A wrong one must not stop the witness from
+   * starting.
+   */
   readonly applied: readonly ("metrics" | "dashboard")[];
   readonly dataDir: string;
   /** As in `RunOptions`. */
@@ -45,18 +45,20 @@ export interface Served {
   readonly monoMs: () => number;
 }
 
-/** Starts them all; `closers` end them. Rejects when a port cannot be had. */
+/** Starts all servers; `closers` stop them. Rejects if a port cannot be bound. */
 export async function startServers(served: Served, closers: Closer[]): Promise<void> {
   const backend = await startAdmin(served, closers);
   const dns = await startNameServer(served, closers);
-  await startMetrics(served, dns, closers).catch(goOnWithout("metrics", served.applied, served.drivers.log));
+  await startMetrics(served, dns, closers).catch(
+    continueWithout("metrics", served.applied, served.drivers.log),
+  );
   await startDashboard(served, backend, closers).catch(
-    goOnWithout("dashboard", served.applied, served.drivers.log),
+    continueWithout("dashboard", served.applied, served.drivers.log),
   );
 }
 
-/** Logs that a server cannot listen at an applied address; throws every other error again. */
-export function goOnWithout(
+/** Logs that a server cannot listen on an applied address; rethrows any other error. */
+export function continueWithout(
   server: Served["applied"][number],
   applied: Served["applied"],
   log: Pick<Log, "error">,
@@ -118,7 +120,7 @@ function withTls(response: AdminResponse, { config, logins, drivers }: Served): 
   };
 }
 
-/** How far the transport is with the snapshots that it sends: the core orders them and does not know. */
+/** Adds the progress of outgoing snapshots, which only the transport knows. */
 function withSnapshots(response: AdminResponse, sent: ReturnType<Transport["snapshots"]>): AdminResponse {
   if (response.kind !== "members" || sent.length === 0) return response;
   const members = response.report.members.map(({ member, progress }) => {
@@ -188,7 +190,7 @@ async function startDashboard(served: Served, backend: AdminBackend, closers: Cl
       state: () => runtime.state(),
       present: () => witness.present(),
       peers: () => drivers.transport.stats(),
-      // Not through the backend, which counts what people ask.
+      // Bypasses the backend, which counts admin requests.
       status: (filter) => withTls(runtime.status(filter), served),
     },
     request: backend.request,

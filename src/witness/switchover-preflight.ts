@@ -1,7 +1,8 @@
 /**
- * A switchover takes the ticket from the old site before its first step begins. So the leader first makes a fresh
- * preflight check. If it could not carry out all steps, it hands the lead to a witness that may be able to, and has the
- * client ask again; when all have had their turn, it refuses. `plan` tells the same of whichever witness is asked.
+ * A switchover takes the ticket from the old site before its first step begins, so the leader first runs a fresh
+ * preflight check. If it could not carry out every step, it transfers leadership to a witness that may be able to, and
+ * tells the client to retry; once every witness has had a turn, it refuses. `plan` reports the same findings for
+ * whichever witness is asked.
  */
 
 import type { WitnessId } from "../core/base/ids.js";
@@ -34,13 +35,13 @@ export function switchoverPreflightOf(
   runtime: Runtime,
   actuator: SwitchoverPreflight["actuator"],
 ): SwitchoverPreflight {
-  let leads = false;
+  let isLeader = false;
   runtime.subscribe((event) => {
-    if (event.kind === "role") leads = event.role === "leader";
+    if (event.kind === "role") isLeader = event.role === "leader";
   });
   return {
     witness,
-    isLeader: () => leads,
+    isLeader: () => isLeader,
     actuator,
     ask: (request) => runtime.request(request, new AbortController().signal),
     state: () => runtime.state(),
@@ -50,7 +51,7 @@ export function switchoverPreflightOf(
       const at = ids.indexOf(witness);
       return [...ids.slice(at + 1), ...ids.slice(0, Math.max(0, at))];
     },
-    gaveAway: new Map(),
+    transferredAt: new Map(),
     forwarded: new Map(),
   };
 }
@@ -62,25 +63,27 @@ export interface SwitchoverPreflight {
   readonly isLeader: () => boolean;
   readonly actuator: Pick<Actuator, "lookAhead" | "admit">;
   readonly state: () => Pick<State, "config" | "groups" | "witnesses">;
-  /** Tells the core of a fresh check, so that `status` shows it at once. */
+  /** Reports a fresh check to the core, so that `status` shows it immediately. */
   readonly report: (result: PreflightResult) => void;
-  /** Puts a request to the core. */
+  /** Submits a request to the core. */
   readonly ask: (request: AdminRequest | ExerciseRequest) => Promise<AdminResponse>;
-  /** The other witnesses: the one after this in the document first. */
+  /** The other witnesses in configuration order, starting after this one. */
   readonly others: () => readonly WitnessId[];
-  /** When this witness last gave the lead away for want of means, by group. Unit: ms, monotonic. */
-  readonly gaveAway: Map<string, number>;
-  /** What became of the last requests that followers forwarded, by id: without an answer they send them again. */
+  /** When this witness last transferred leadership because it could not switch, by group. Unit: ms, monotonic. */
+  readonly transferredAt: Map<string, number>;
+  /** The outcomes of the latest requests that followers forwarded, by id. Followers resend unanswered requests. */
   readonly forwarded: Map<string, Promise<PeerMessage | null>>;
 }
 
-/** So many of them are kept. */
+/** Maximum number of forwarded requests that are remembered. */
 const FORWARDED_MAX = 100;
 
-/** Within this time everybody has had a turn, and a person may have corrected nothing yet. Unit: ms. */
+/** Long enough for every witness to have had a turn, but probably not for a person to have fixed anything. Unit: ms. */
 const ROUND_MS = 30_000;
 
-/** A silent server has had its 3 s by then, and a witness that forwarded the request still waits. Unit: ms. */
+/**
+ * Long enough for a silent server's 3 s timeout, and short enough that a forwarding witness is still waiting. Unit: ms.
+ */
 const FRESH: Urgency = { maxAgeMs: 0, waitMs: 3500 };
 /** While a site is not yet stable, `switchover --wait` asks for the plan twice a second. */
 const POLLED: Urgency = { ...FRESH, maxAgeMs: 5000 };
@@ -94,14 +97,14 @@ const NOTHING_TO_CHECK: ReadonlySet<string> = new Set<RefusalCode>([
   "plan_running",
 ]);
 
-/** The answer to the request; what a switchover needs is looked at first. */
+/** Answers the request, after checking a switchover's prerequisites. */
 export async function answerAfterPreflight(
   request: AdminRequest | ExerciseRequest,
   preflight: SwitchoverPreflight,
 ): Promise<AdminResponse> {
   const { witness, isLeader, ask } = preflight;
   if (request.kind !== "plan" && request.kind !== "switchover") return ask(request);
-  // A follower forwards it, and the leader looks.
+  // A follower forwards it, and the leader runs the check.
   if (request.kind === "switchover" && !isLeader()) return ask(request);
   const { group, to } = request;
   const planned = await ask({ kind: "plan", group, to });
@@ -117,18 +120,18 @@ export async function answerAfterPreflight(
     const isForLeaderToo = isLeader() || obstacles.some(({ stops }) => stops === "any_witness");
     // The core's own refusal goes first, unless --despite-checks would overcome only that one.
     const refusal = remedy === "despite_checks" && obstacles.some(isMissingFile) ? null : preview.refusal;
-    const told =
+    const outcome =
       isForLeaderToo && refusal === null
         ? { refusal: refusalFor(obstacles, witness) }
         : { obstacle: `${witness}: ${describeObstacles(obstacles)}` };
-    // The readiness is from before this check, and out of date if it does not know what was found.
+    // The readiness predates this check, and is out of date if it lacks these findings.
     const { readiness, ...rest } = preview;
     const named = [...(readiness?.obstacles ?? []), ...(readiness?.warnings ?? [])].map(({ code }) => code);
     const isCurrent = obstacles.every(({ code }) => named.includes(code));
-    return { kind: "plan", preview: { ...(isCurrent ? preview : rest), ...told } };
+    return { kind: "plan", preview: { ...(isCurrent ? preview : rest), ...outcome } };
   }
   const isDespite = request.despiteChecks === true;
-  // Whatever else speaks against it is for the core to say; it also knows a write that is repeated.
+  // Any other refusal is up to the core, which also recognises a repeated write.
   if (remedy !== null && !(remedy === "despite_checks" && isDespite)) return ask(request);
   const skipsDrain =
     (isDespite || request.primaryDown === true) &&
@@ -145,7 +148,7 @@ export async function answerAfterPreflight(
   // If another switch began meanwhile, the findings are out of date.
   if (obstacles.length === 0 || !isLeader() || subjectIn(preflight, group)?.epoch !== subject.epoch)
     return ask(request);
-  const next = await giveAway(group, obstacles, preflight);
+  const next = await transferLeadership(group, obstacles, preflight);
   if (next !== null) {
     const message = `${witness} was the leader and cannot carry out the switch (${describeObstacles(obstacles)}), so ${next} leads now; nothing was done, try again`;
     return { kind: "refused", code: "not_ready", message, leader: next };
@@ -160,7 +163,7 @@ function subjectIn(preflight: SwitchoverPreflight, id: string): Subject | null {
   return state.config === null || group === undefined ? null : subjectOf(state.config, group, state);
 }
 
-/** Checks the group, reports the result to the core, and gives what would make this switchover fail. */
+/** Checks the group, reports the result to the core, and returns what would make this switchover fail. */
 async function findObstacles(
   subject: Subject,
   { from, to, steps }: PlanPreview,
@@ -197,22 +200,22 @@ function refusalFor(obstacles: readonly Fault[], witness: string): Required<Plan
 }
 
 /**
- * A switchover that a client brought to a follower: the answer for that one if this witness leads and cannot carry it
- * out; null: the core answers.
+ * Handles a switchover forwarded by a follower. Returns the refusal if this witness is the leader and cannot carry it
+ * out, or null if the core should answer.
  */
 export function refuseForwarded(
   forward: Forward,
   preflight: SwitchoverPreflight,
 ): Promise<PeerMessage | null> {
   const { forwarded } = preflight;
-  const answer = forwarded.get(forward.request) ?? judgeForwarded(forward, preflight);
+  const answer = forwarded.get(forward.request) ?? checkForwarded(forward, preflight);
   forwarded.set(forward.request, answer);
   const [oldest] = forwarded.keys();
   if (forwarded.size > FORWARDED_MAX && oldest !== undefined) forwarded.delete(oldest);
   return answer;
 }
 
-async function judgeForwarded(
+async function checkForwarded(
   { request, write }: Forward,
   preflight: SwitchoverPreflight,
 ): Promise<PeerMessage | null> {
@@ -230,18 +233,18 @@ async function judgeForwarded(
 }
 
 /**
- * Lets a witness lead that has not reported one of these faults itself, and gives its name. Null: this one has tried
- * that for the group already, or none can.
+ * Transfers leadership to a witness that has not itself reported one of these faults, and returns its name. Null if
+ * this witness has already tried that for the group, or no witness qualifies.
  */
-async function giveAway(
+async function transferLeadership(
   group: string,
   obstacles: readonly Fault[],
-  { gaveAway, others, ask, state }: SwitchoverPreflight,
+  { transferredAt, others, ask, state }: SwitchoverPreflight,
 ): Promise<WitnessId | null> {
   const now = performance.now();
   if (obstacles.some(({ stops }) => stops === "any_witness")) return null;
-  if (now - (gaveAway.get(group) ?? -ROUND_MS) < ROUND_MS) return null;
-  gaveAway.set(group, now);
+  if (now - (transferredAt.get(group) ?? -ROUND_MS) < ROUND_MS) return null;
+  transferredAt.set(group, now);
   const hasSameFault = (id: WitnessId): boolean => {
     const { faults = [] } = lookup(lookup(state().witnesses, id)?.preflights ?? {}, group) ?? {};
     return faults.some(({ message }) => obstacles.some((one) => cutFaultText(one.message) === message));

@@ -1,33 +1,33 @@
-/** The settings of V8 for a witness. */
+/** V8 settings for a witness. */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { WitnessCost } from "../config/cost.js";
 
-/** With more, the probes under way no longer fit into the smallest space for young objects. */
+/** Above this rate, the probes in flight no longer fit in the smallest young generation. */
 const MANY_PROBES_A_SECOND = 200;
-/** The same for checks, however rare: all of them run at once after a start or a change. */
+/** The same threshold for checks, however infrequent: all of them run at once after a start or a change. */
 const MANY_TARGETS = 1000;
-/** Buffers are collected when they have grown by so much. Unit: bytes. */
+/** Buffers are collected when they have grown by this much. Unit: bytes. */
 const BUFFER_GROWTH_MAX = 2 * 1024 * 1024;
 /** How often that is checked. Unit: ms. */
 const BUFFER_CHECK_MS = 100;
-/** By how much the old objects grow between two collections. */
+/** How much the old generation grows between two collections. */
 const GROWTH_PERCENT = { usual: 40, duringChange: 300 };
-/** So long after the start of its trial a configuration is expected to be in force. Unit: ms. */
+/** A configuration is expected to be in force this long after its trial starts. Unit: ms. */
 const CHANGE_MS = 10_000;
 /** How much of a function runs before it is compiled; `usual` is V8's default. Unit: bytes of bytecode. */
 const COMPILE_BUDGET = { early: 20_000, usual: 135_168 };
 
 /**
- * Makes V8 suit a process that does little, but runs for years.
+ * Tunes V8 for a process that does little but runs for years.
  *
- * The space for young objects stays at the size that it has now: it would grow to three times 16 MB under any steady
- * trickle of garbage, and never shrink. The other objects are collected when there are two fifths more of them than the
- * last time; V8 would wait for up to four times as many.
+ * The young generation keeps its current size: under any steady trickle of garbage it would grow to three times 16 MB,
+ * and never shrink. The old generation is collected when it has grown by two fifths since the last collection; by
+ * default, V8 lets it grow up to fourfold.
  *
- * Functions are compiled after a third of the usual work, as what runs ten times a second would else be interpreted for
- * many minutes. That costs half as much processor time again in the first minute, and saves a quarter from the third
- * one on.
+ * Functions are compiled after a third of the usual work, because code that runs ten times a second would otherwise be
+ * interpreted for many minutes. That costs 50% more CPU time in the first minute, and saves a quarter from the third
+ * minute on.
  */
 export function tuneEngine(): void {
   setFlagsFromString("--semi-space-growth-factor=1");
@@ -47,7 +47,7 @@ function compileAfter(budget: number): void {
 
 /**
  * Each read from a socket leaves a buffer of up to 64 KB, which V8 counts as a small object. Under a flood, 20 MB of
- * them would pile up before the next collection of young objects.
+ * them would pile up before the next minor collection.
  */
 function collectBuffersEarly(): void {
   setFlagsFromString("--expose-gc");
@@ -63,7 +63,7 @@ function collectBuffersEarly(): void {
 }
 
 /**
- * With many probes the space for young objects may grow again: each would else be copied into the old one.
+ * With many probes, the young generation may grow again; otherwise each probe would be promoted to the old one.
  * Functions are no longer compiled early: they soon run often enough, and compiling so many at once delays a change.
  */
 export function tuneEngineForProbes({ probesPerSecond, targets }: WitnessCost): void {

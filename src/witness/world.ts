@@ -1,5 +1,5 @@
 /**
- * The world of one witness: each effect that its core asks for is carried out by the driver that can do it.
+ * A witness's interface to the outside world: routes each effect that the core requests to the driver that performs it.
  */
 import type { Effect } from "../core/witness/contract.js";
 import type { Log } from "../io/log/log.js";
@@ -27,7 +27,7 @@ export interface Drivers {
 export class WitnessWorld implements World {
   readonly #drivers: Drivers;
   #end: (exit: number) => void = () => undefined;
-  /** Resolves with the exit code when the witness has ended, or was ended. */
+  /** Resolves with the exit code when the witness has stopped or was stopped. */
   readonly ended = new Promise<number>((resolve) => {
     this.#end = resolve;
   });
@@ -36,7 +36,7 @@ export class WitnessWorld implements World {
     this.#drivers = drivers;
   }
 
-  /** Without waiting for the witness. */
+  /** Exits without waiting for the witness to stop. */
   endAtOnce(exit: number): void {
     this.#end(exit);
   }

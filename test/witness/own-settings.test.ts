@@ -8,9 +8,9 @@ import type { ClusterConfig } from "../../src/core/model/config.js";
 import { EMPTY_STATE } from "../../src/core/model/state.js";
 import type { StartupState } from "../../src/format/startup-state.js";
 import { itemsOf, refusalOfItems, runningRefusal } from "../../src/witness/config/judge.js";
-import { keptConfig } from "../../src/witness/config/stored.js";
+import { storedConfig } from "../../src/witness/config/stored.js";
 import { tryHere } from "../../src/witness/config/try-here.js";
-import { goOnWithout } from "../../src/witness/servers.js";
+import { continueWithout } from "../../src/witness/servers.js";
 import { ANY_ROUTE, configure } from "./steps/fixture.js";
 
 /** With that entry for w-a. */
@@ -91,10 +91,10 @@ test("only an applied address that cannot be had lets the start go on", () => {
   const logged: unknown[] = [];
   const log = { error: (fields: unknown) => void logged.push(fields) };
   const error = Object.assign(new Error("cannot listen"), { code: "dashboard_listen" });
-  goOnWithout("dashboard", ["dashboard"], log)(error);
+  continueWithout("dashboard", ["dashboard"], log)(error);
   assert.deepEqual(logged, [{ code: "dashboard_listen" }]);
-  assert.throws(() => goOnWithout("dashboard", ["metrics"], log)(error), error);
-  assert.throws(() => goOnWithout("dashboard", ["dashboard"], log)(new Error("a bug")), /a bug/);
+  assert.throws(() => continueWithout("dashboard", ["metrics"], log)(error), error);
+  assert.throws(() => continueWithout("dashboard", ["dashboard"], log)(new Error("a bug")), /a bug/);
 });
 
 /** The entry of w-a by which it starts on that disk. The last document was applied at 100 ms. */
@@ -107,7 +107,7 @@ function keptEntry(members: readonly object[], diskId: string, file: ClusterConf
     members,
   };
   const restored = { snapshot: { data }, entries: [], hardState: { commit: 0 }, diskId };
-  return keptConfig(restored as unknown as StartupState, "w-a", file)?.config.witnesses.find(
+  return storedConfig(restored as unknown as StartupState, "w-a", file)?.config.witnesses.find(
     ({ id }) => id === "w-a",
   );
 }

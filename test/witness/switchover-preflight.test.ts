@@ -29,7 +29,7 @@ async function ask(
   leads: boolean,
   refusal: PlanPreview["refusal"] = null,
   others: readonly string[] = [],
-  gaveAway = new Map<string, number>(),
+  transferredAt = new Map<string, number>(),
   {
     findings = [OBSTACLE],
     despiteChecks = false,
@@ -66,7 +66,7 @@ async function ask(
           : { kind: "refused", code: "busy", message: "the core's own answer", leader: null };
       },
       others: () => others.map(witnessId),
-      gaveAway,
+      transferredAt,
       forwarded: new Map(),
     },
   );
@@ -74,13 +74,13 @@ async function ask(
 }
 
 test("a leader that cannot carry out a switchover lets the next one lead, once", async () => {
-  const gaveAway = new Map<string, number>();
+  const transferredAt = new Map<string, number>();
   const others = ["w-b", "w-c"];
-  const first = await ask("switchover", true, null, others, gaveAway);
+  const first = await ask("switchover", true, null, others, transferredAt);
   assert.ok(first.answer.kind === "refused" && first.answer.code === "not_ready", "the client asks again");
   assert.match(first.answer.message, /promote: \/x does not exist.*w-c leads now/);
   assert.equal(first.asked, "plan transfer transfer", "w-b does not take over");
-  const again = await ask("switchover", true, null, others, gaveAway);
+  const again = await ask("switchover", true, null, others, transferredAt);
   assert.ok(
     again.answer.kind === "refused" && again.answer.code === "not_eligible",
     "it was everybody's turn",
@@ -133,7 +133,7 @@ test("a switchover that a follower forwards is looked at as well", async () => {
         return { kind: "plan", preview };
       },
       others: () => [],
-      gaveAway: new Map(),
+      transferredAt: new Map(),
       forwarded,
     });
   const forwarded: SwitchoverPreflight["forwarded"] = new Map();

@@ -1,6 +1,6 @@
 /**
- * Serves the calls about the configuration. The witness that is asked reads the document in a child process, has every
- * witness try it, and only then puts the change to the core.
+ * Serves the configuration RPCs. The witness that receives a change parses it in a child process, has every witness try
+ * it, and only then submits it to the core.
  */
 
 import type { ConfigResult } from "../../config/config.js";
@@ -47,7 +47,7 @@ export interface ChangesOptions {
 
 type Configured = State & { readonly config: ClusterConfig };
 
-/** A document that was read as the successor of one version. */
+/** A configuration that was parsed as the successor of `baseVersion`. */
 interface Prepared {
   readonly document: string;
   readonly baseVersion: number;
@@ -56,9 +56,9 @@ interface Prepared {
   results: TrialResults | null;
 }
 
-/** For so long after its trial a document is applied without another one. Unit: ms. */
+/** How long after its trial a configuration can be applied without another one. Unit: ms. */
 const PREPARED_MS = 60_000;
-/** Room for what stands around the document in its entry of the log. Unit: bytes. */
+/** Space reserved for the rest of the configuration's log entry. Unit: bytes. */
 const ENVELOPE_BYTES = 64 * 1024;
 
 export class ConfigChanges implements ConfigBackend {
@@ -98,8 +98,8 @@ export class ConfigChanges implements ConfigBackend {
     if (isRefusal(state)) return state;
     // What was wrong may have been repaired since.
     if (this.#prepared !== null) this.#prepared.results = null;
-    const judged = await this.#judge(state, proposal);
-    return isRefusal(judged) ? judged : judged.trial;
+    const evaluated = await this.#evaluate(state, proposal);
+    return isRefusal(evaluated) ? evaluated : evaluated.trial;
   }
 
   async apply(proposal: ConfigProposal, signal: AbortSignal): Promise<AdminResponse> {
@@ -109,9 +109,9 @@ export class ConfigChanges implements ConfigBackend {
     const early =
       this.#answerOf(session) ?? changeRefusal(state, proposal.baseVersion ?? state.config.version);
     if (early !== null) return early;
-    const judged = await this.#judge(state, proposal);
-    if (isRefusal(judged)) return judged;
-    const { trial, read } = judged;
+    const evaluated = await this.#evaluate(state, proposal);
+    if (isRefusal(evaluated)) return evaluated;
+    const { trial, read } = evaluated;
     if (trial.refusal !== null || read.kind === "refused")
       return (
         this.#answerOf(session) ?? refuse(trial.refusal?.code ?? "invalid", trial.refusal?.message ?? "")
@@ -165,7 +165,7 @@ export class ConfigChanges implements ConfigBackend {
       : { ...state, config };
   }
 
-  /** What became of an earlier copy of the write; null: there was none. */
+  /** The outcome of an earlier copy of the write; null if there was none. */
   #answerOf(session: SessionKey | undefined): AdminResponse | null {
     const known = session === undefined ? null : recall(this.#options.runtime.state().sessions, session);
     return known === null ? null : responseOf(known);
@@ -175,7 +175,7 @@ export class ConfigChanges implements ConfigBackend {
     return this.#ask(session === undefined ? write : { ...write, session }, signal);
   }
 
-  /** The runtime gives no answer to whoever has stopped waiting. */
+  /** The runtime never answers an aborted request, so this supplies the refusal. */
   #ask(request: Parameters<Runtime["request"]>[0], signal: AbortSignal): Promise<AdminResponse> {
     const late = refuse(
       request.kind === "status" ? "no_leader" : "unknown_outcome",
@@ -188,7 +188,7 @@ export class ConfigChanges implements ConfigBackend {
     });
   }
 
-  /** As it was applied, or this witness's own file if that is the version in force. */
+  /** The text as it was applied, or this witness's own file if that matches the version in force. */
   #documentOf({ config, configVersions }: Configured, version: number): string | null {
     const kept = unpackText(configVersions?.find((one) => one.version === version)?.text ?? null);
     const { own } = this.#options;
@@ -196,7 +196,7 @@ export class ConfigChanges implements ConfigBackend {
     return differencesOf(own.config, config).length === 0 ? own.text : null;
   }
 
-  async #judge(
+  async #evaluate(
     state: Configured,
     proposal: ConfigProposal,
   ): Promise<{ readonly trial: ConfigTrial; readonly read: ConfigResult } | Refusal> {

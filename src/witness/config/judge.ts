@@ -1,4 +1,4 @@
-/** What speaks against a new configuration beyond what the core refuses: the trial, and what needs a restart. */
+/** Reasons to refuse a new configuration, beyond the core's own: trial findings, and settings that need a restart. */
 
 import { isSame } from "../../config/difference.js";
 import { allTargets, type ClusterConfig, majority } from "../../core/model/config.js";
@@ -17,8 +17,9 @@ export function checkSubject(key: string): string {
 }
 
 /**
- * The findings by subject, what blocks first. A check blocks as it would count later: when it fails, no majority sees
- * it pass, and its site needs it. Everything else blocks when it fails at one witness, since any of them may lead.
+ * The findings by subject, blocking ones first. A check blocks by the rules that would apply to it later: it fails, no
+ * majority sees it pass, and its site needs it. Anything else blocks if it fails at even one witness, since any of them
+ * may become leader.
  */
 export function itemsOf(state: State, config: ClusterConfig, results: TrialResults): readonly TrialItem[] {
   const bySubject = new Map<string, TrialItem["results"][number][]>();
@@ -26,7 +27,7 @@ export function itemsOf(state: State, config: ClusterConfig, results: TrialResul
     for (const { subject, outcome, text } of findings ?? [])
       bySubject.set(subject, [...(bySubject.get(subject) ?? []), { witness, outcome, text }]);
   const checks = new Map(allTargets(config).map((check) => [checkSubject(check.key), check]));
-  // Who reports nothing of a check has seen it pass, unless it has tried nothing.
+  // A witness that reports nothing about a check has seen it pass, unless it ran no trial at all.
   const tried = [...results.values()].filter((all) =>
     all?.every(({ outcome }) => outcome !== "forbidden"),
   ).length;
@@ -74,21 +75,21 @@ export function restartSettings(before: ClusterConfig, after: ClusterConfig): re
   ];
 }
 
-/** Why witnesses that have not been restarted yet could not work by `after`; null: they could. */
+/** Why witnesses that have not been restarted yet could not run with `after`; null if they could. */
 export function runningRefusal(before: ClusterConfig, after: ClusterConfig): string | null {
   for (const { id, peers } of before.witnesses) {
     const next = after.witnesses.find((witness) => witness.id === id);
     if (next !== undefined && !next.peers.some((address) => peers.includes(address)))
-      return `nobody could reach ${id} at its new peer address before it restarts: add the new address beside the old one first, or use \`pointsman members replace\``;
+      return `${id} would be unreachable at its new peer address until it restarts: add the new address beside the old one first, or use \`pointsman members replace\``;
   }
   return isTooShort(after, before)
-    ? "the new viewTimeout is too short for witnesses that still send their views at the old pace: lower timings.viewInterval first, and restart them"
+    ? "the new viewTimeout is too short for witnesses that still send their views at the old interval: lower timings.viewInterval first, and restart them"
     : null;
 }
 
 /**
- * Why this witness, which still runs with the settings of its start, could not work by `after`; null: it could. What
- * `after` leaves as it is `inForce` is not held against it.
+ * Why this witness, which still has its startup settings, could not run with `after`; null if it could. Settings that
+ * `after` leaves unchanged from `inForce` are ignored.
  */
 export function startedRefusal(
   { config, self }: Started,

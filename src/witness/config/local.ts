@@ -12,7 +12,7 @@ import { type Use, usesIn } from "../../io/allow/uses.js";
 import type { Log } from "../../io/log/log.js";
 import { formatProblem } from "../../schema/problem.js";
 
-/** Where it is looked for without `--local`: beside the configuration, so that lists can be added without a restart. */
+/** The path used without `--local`: next to the configuration, so that allow lists can be added without a restart. */
 export function defaultLocalFile(configFile: string): string {
   return join(dirname(resolve(configFile)), "pointsman-local.yaml");
 }
@@ -27,7 +27,7 @@ export class LocalFile {
     this.#isOptional = isOptional;
   }
 
-  /** What it says now; the same object for as long as its text is the same. Never rejects. */
+  /** The current contents; the same object while the text is unchanged. Never rejects. */
   async read(): Promise<LocalConfigResult> {
     if (this.#isOptional && (await isMissing(this.path))) return ABSENT;
     const text = await readConfigText(this.path);
@@ -49,7 +49,7 @@ export class LocalRules implements Guard {
   #allowance: Allowance;
   /** What is wrong with the file, as it was last logged; empty: nothing. */
   #problem = "";
-  /** Where each secret of the configurations that were seen is sent. */
+  /** The destination of each secret in the configurations seen so far. */
   readonly #secrets = new WeakMap<object, Use>();
 
   /** `own`: this witness's configuration file, or null. `state`: null until the disk is read. */
@@ -74,18 +74,18 @@ export class LocalRules implements Guard {
     return this.#local;
   }
 
-  /** Takes up the lists as the file has them now. If it has errors, the old lists stay. Never rejects. */
+  /** Reloads the allow lists from the file. If it has errors, the old lists stay in use. Never rejects. */
   async refresh(): Promise<void> {
     const read = await this.#file.read();
     const problem = read.kind === "refused" ? read.errors.map(formatProblem).join(" ") : "";
     if (problem !== "" && problem !== this.#problem)
-      this.#log.error({ code: "local_file" }, `the lists that were read before stay in use: ${problem}`);
+      this.#log.error({ code: "local_file" }, `the previous allow lists stay in use: ${problem}`);
     this.#problem = problem;
     if (read.kind === "accepted") this.#local = read.config;
     if (read.kind === "refused" || read.config.allow === this.#lists) return;
     this.#lists = read.config.allow;
     this.#allowance = new Allowance(this.#lists, this.#own, this.#file.path);
-    this.#log.info({ file: this.#file.path }, "the lists of the local file have changed");
+    this.#log.info({ file: this.#file.path }, "the allow lists in the local file have changed");
     this.warnOfForbidden();
   }
 
@@ -101,7 +101,7 @@ export class LocalRules implements Guard {
     return [...refusals];
   }
 
-  /** Logs what the configuration in force wants and this witness will not do. */
+  /** Logs the parts of the current configuration that this witness forbids. */
   warnOfForbidden(): void {
     const config = this.#state()?.config ?? null;
     if (config === null || !this.#isEnforced) return;
@@ -122,7 +122,9 @@ export class LocalRules implements Guard {
       : this.#allowance.refusalOf(use);
   }
 
-  /** A cluster that only ever ran by files, without lists, runs whatever the leader's file says. */
+  /**
+   * A cluster that has only ever been configured by files, without allow lists, runs whatever the leader's file says.
+   */
   get #isEnforced(): boolean {
     const state = this.#state();
     if (this.#lists !== null || state === null) return this.#lists !== null;

@@ -11,11 +11,11 @@ import { codeOf, messageOf } from "../../runtime/failure.js";
 /** What this process was started with. */
 export interface Started {
   readonly config: ClusterConfig;
-  /** With the addresses at which it listens. */
+  /** Includes the addresses that it listens on. */
   readonly self: WitnessConfig;
 }
 
-/** The witness with the addresses at which it listens. */
+/** The witness's configuration with the addresses that it actually listens on. */
 export function listeningOf(listed: WitnessConfig, listen: LocalConfig["listen"] = {}): WitnessConfig {
   const {
     peer: peers = listed.peers,
@@ -62,7 +62,7 @@ async function tryAddress(address: string, self: WitnessConfig): Promise<TrialFi
   } catch (error) {
     const isOwnPort = addressesOf(self).some((own) => parseAddress(own, "address", true).port === port);
     return codeOf(error) === "EADDRINUSE" && isOwnPort
-      ? { subject, outcome: "passed", text: "the witness itself has that port now" }
+      ? { subject, outcome: "passed", text: "the witness itself is using that port" }
       : {
           subject,
           outcome: "failed",

@@ -1,4 +1,4 @@
-/** The configuration on a witness's own disk, by which it starts when the cluster keeps the configuration. */
+/** The configuration on a witness's own disk, which it starts with when the cluster stores the configuration. */
 import type { ClusterConfig } from "../../core/model/config.js";
 import { configSourceOf } from "../../core/model/config-change.js";
 import { witnessConfigOf } from "../../core/model/members.js";
@@ -7,10 +7,10 @@ import { replayLog } from "../../core/witness/replay-log.js";
 import type { StartupState } from "../../format/startup-state.js";
 
 /**
- * What was committed last, with `witness` among the witnesses. Null: there is none, it does not know the witness, or
- * the witness has a `file` and the cluster runs by files.
+ * The last committed configuration, with `witness` among its witnesses. Null if there is none, if it does not know the
+ * witness, or if the witness has a `file` and the cluster is configured by files.
  */
-export function keptConfig(
+export function storedConfig(
   { snapshot, entries, hardState, diskId }: StartupState,
   witness: string,
   file: ClusterConfig | null,
@@ -20,7 +20,7 @@ export function keptConfig(
   const committed = entries.filter(({ index }) => index <= hardState.commit);
   const adopts = ({ data }: (typeof entries)[number]): boolean =>
     Buffer.from(data.buffer, data.byteOffset, data.length).includes('"config_adopt"');
-  // Replaying the log a second time is spared where it cannot matter.
+  // Avoid replaying the log a second time when it cannot matter.
   if (hasFile && configSourceOf(first) === "files" && !committed.some(adopts)) return null;
   const state = replayLog(first, committed);
   if ("error" in state || state.config === null || (hasFile && configSourceOf(state) === "files"))
@@ -34,14 +34,15 @@ export function keptConfig(
   // One that was replaced at the same addresses counts as `inDocument` at once.
   const isNew = !member.inDocument || member.sinceMs > (applied?.atMs ?? Number.POSITIVE_INFINITY);
   if (member.role === "voter" && !isNew) return { config, hash };
-  // `members add` and `replace` do not carry these two addresses, so the file's count until a document has the witness.
+  // `members add` and `replace` do not carry these two addresses, so the file's values apply until a configuration
+  // lists the witness.
   const { metrics, dashboard } = file?.witnesses.find(({ id }) => id === witness) ?? {};
   const served = { ...(metrics && { metrics }), ...(dashboard && { dashboard }) };
   if (member.role === "voter") {
     const witnesses = config.witnesses.map((one) => (one.id === witness ? { ...served, ...one } : one));
     return { config: { ...config, witnesses }, hash };
   }
-  // A learner is in no configuration yet, or stands there with the addresses of the voter that it replaces.
+  // A learner is in no configuration yet, or is listed with the addresses of the voter that it replaces.
   const others = config.witnesses.filter(({ id }) => id !== witness);
   return { config: { ...config, witnesses: [...others, { ...served, ...witnessConfigOf(member) }] }, hash };
 }

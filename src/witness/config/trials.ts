@@ -1,6 +1,6 @@
 /**
- * Has every witness try a configuration, and tries those of the others. The question travels between the witnesses,
- * because a person may be able to reach only the local socket.
+ * Runs a configuration trial on every witness, and serves the trial requests of the others. Requests travel between
+ * witnesses, because an operator may only be able to reach the local socket.
  */
 import { randomUUID } from "node:crypto";
 import type { WitnessId } from "../../core/base/ids.js";
@@ -22,18 +22,18 @@ export interface TrialsOptions {
   readonly tryHere: (config: ClusterConfig) => Promise<readonly TrialFinding[]>;
 }
 
-/** How often a question is repeated. Unit: ms. */
-const AGAIN_MS = 500;
-/** After so many repetitions without a word a witness counts as silent; sooner if the leader misses it too. */
+/** Interval at which a request is repeated. Unit: ms. */
+const RETRY_MS = 500;
+/** Unanswered retries before a witness counts as silent; fewer if the leader also considers it stale. */
 const UNANSWERED_MAX = { heard: 6, stale: 1 };
-/** So many trials that have ended are remembered, for an answer that was lost. */
+/** Number of finished trials that are remembered, in case an answer was lost. */
 const ENDED_MAX = 8;
 
 export class Trials {
   readonly #options: TrialsOptions;
   /** By `witness id`. */
   readonly #waiting = new Map<string, (answer: TrialAnswer) => void>();
-  /** What the others asked for, the oldest first; null: it still runs. */
+  /** Trials requested by other witnesses, oldest first; null while one is still running. */
   readonly #asked = new Map<string, readonly TrialFinding[] | null>();
 
   constructor(options: TrialsOptions) {
@@ -73,25 +73,27 @@ export class Trials {
 
   #ask(witness: WitnessId, id: string, config: ClusterConfig): Promise<readonly TrialFinding[] | null> {
     const { send, state } = this.#options;
-    // An older release cannot read the question.
+    // An older release cannot parse the request.
     if (logVersionOf(state()) < 5) return Promise.resolve(null);
     const key = `${witness} ${id}`;
     return new Promise((resolve) => {
-      let [isAtWork, unanswered, rounds] = [false, 0, 0];
+      let [isRunning, unanswered, rounds] = [false, 0, 0];
       const end = (findings: readonly TrialFinding[] | null): void => {
         clearInterval(timer);
         this.#waiting.delete(key);
         resolve(findings);
       };
-      const ask = (): void => send(witness, { kind: "trial", id, config: isAtWork ? null : config });
+      const ask = (): void => send(witness, { kind: "trial", id, config: isRunning ? null : config });
       const timer = setInterval(() => {
         const most =
-          UNANSWERED_MAX[lookup(state().witnesses, witness)?.stale === false || isAtWork ? "heard" : "stale"];
-        if (unanswered++ >= most || rounds++ > TRIAL_MS_MAX / AGAIN_MS + UNANSWERED_MAX.heard) end(null);
+          UNANSWERED_MAX[
+            lookup(state().witnesses, witness)?.stale === false || isRunning ? "heard" : "stale"
+          ];
+        if (unanswered++ >= most || rounds++ > TRIAL_MS_MAX / RETRY_MS + UNANSWERED_MAX.heard) end(null);
         else ask();
-      }, AGAIN_MS).unref();
+      }, RETRY_MS).unref();
       this.#waiting.set(key, ({ findings }) => {
-        [isAtWork, unanswered] = [true, 0];
+        [isRunning, unanswered] = [true, 0];
         if (findings !== null) end(findings);
       });
       ask();

@@ -1,6 +1,6 @@
 /**
- * One witness tries what is new in a configuration, and changes nothing: it runs each new check, and the preflight
- * check of each group whose way of switching differs. What its local file does not allow is not tried.
+ * Tries the new parts of a configuration at one witness, without changing anything. It runs each new check, and the
+ * preflight check of each group whose switch procedure differs. Anything that the local file forbids is not tried.
  */
 
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
@@ -38,19 +38,21 @@ export interface TrialTools {
   readonly prober: Pick<Prober, "run">;
 }
 
-/** The witness has its own work to do meanwhile. */
-const AT_ONCE = 16;
+/** Maximum number of concurrent jobs; the witness still has its own work to do. */
+const CONCURRENCY = 16;
 /** A probe without an answer is repeated: one lost packet, or a pause of this witness, must not refuse a change. */
 const PROBE_TRIES = 3;
 /** A group that moved during its check is checked again, after a pause and without remembered results. */
 const GROUP_TRIES = 4;
 const SETTLE_MS = 500;
 const FRESH = { maxAgeMs: 0, waitMs: 10_000 };
-/** Of what passed so much is reported. */
+/** Maximum number of passed findings that are reported. */
 const PASSED_MAX = 50;
 const TEXT_MAX = 500;
 
-/** What is forbidden first, then what failed, then some of what passed. Never rejects for what the world does. */
+/**
+ * Returns forbidden findings first, then failed ones, then some passed ones. External failures never cause a rejection.
+ */
 export async function tryHere(
   state: () => State,
   config: ClusterConfig,
@@ -65,7 +67,7 @@ export async function tryHere(
   const before = state().config ?? { ...config, groups: [] };
   const conflict = startedRefusal(tools.started, before, config);
   if (conflict !== null) return [finding(RUNNING_SUBJECT, "forbidden", conflict)];
-  // Its own, so that nothing is remembered from before, or afterwards.
+  // A separate instance, so that no cached results are used or left behind.
   const preflights = new Preflights({ witness: tools.witness });
   const changed = config.groups.filter((group) => {
     const old = findGroup(before, group.id);
@@ -76,10 +78,10 @@ export async function tryHere(
       const { subject, outcome, text } = await run();
       return finding(subject, outcome, text);
     }),
-    ...ofChecks(before, { ...config, groups: changed }, tools),
-    ...ofGroups(before, config, changed, state, preflights),
-    ...ofOthers(before, config),
-    ...ofReceivers(before, config),
+    ...checkJobs(before, { ...config, groups: changed }, tools),
+    ...groupJobs(before, config, changed, state, preflights),
+    ...programJobs(before, config),
+    ...receiverJobs(before, config),
   ];
   const findings: TrialFinding[] = [];
   let [begun, ended] = [0, 0];
@@ -93,7 +95,7 @@ export async function tryHere(
     }
   };
   await Promise.race([
-    Promise.all(Array.from({ length: AT_ONCE }, work)),
+    Promise.all(Array.from({ length: CONCURRENCY }, work)),
     new Promise((resolve) => {
       timer = setTimeout(resolve, TRIAL_MS_MAX);
     }),
@@ -107,7 +109,7 @@ export async function tryHere(
     ...failed.slice(0, room),
     ...(open === 0
       ? []
-      : [finding("the rest", "failed", `${open} more things failed, or were not tried in time`)]),
+      : [finding("the rest", "failed", `${open} more items failed, or were not tried in time`)]),
     ...findings.filter(({ outcome }) => outcome === "passed").slice(0, PASSED_MAX),
   ];
 }
@@ -118,8 +120,8 @@ function finding(subject: string, outcome: TrialFinding["outcome"], text: string
   return { subject, outcome, text: oneLine(text, TEXT_MAX) };
 }
 
-/** Checks that ask something else, have less time for it, or count for something else. */
-function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: TrialTools): Job[] {
+/** Jobs for the checks whose probe or meaning changed, or whose timeout is shorter. */
+function checkJobs(before: ClusterConfig, config: ClusterConfig, { prober }: TrialTools): Job[] {
   const meaning = ({ probe, required, forPromotion, passesAt, weight }: TargetConfig) => [
     probe,
     required,
@@ -128,7 +130,7 @@ function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: Tria
     weight,
   ];
   const known = new Map(allTargets(before).map(({ key, target }) => [key, target]));
-  // Many groups often ask the same. A program is told for which check it runs, so it may answer differently.
+  // Groups often share a probe. A program is told which check it runs for, so its result cannot be shared.
   const results = new Map<string, Promise<ProbeResult>>();
   const ask = async ({ probe, timeoutMs }: TargetConfig, key: string): Promise<ProbeResult> => {
     for (let tries = 1; ; tries++) {
@@ -137,7 +139,7 @@ function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: Tria
     }
   };
   return allTargets(config).flatMap(({ key, target }) => {
-    // Its beats are taken only once the configuration is in force. Until one comes, it is a new check.
+    // Heartbeats are accepted only once the configuration is in force. Until one arrives, the check counts as new.
     if (target.probe.kind === "heartbeat") return [];
     const old = known.get(key);
     if (old !== undefined && old.timeoutMs <= target.timeoutMs && isSame(meaning(old), meaning(target)))
@@ -155,8 +157,8 @@ function ofChecks(before: ClusterConfig, config: ClusterConfig, { prober }: Tria
   });
 }
 
-/** The group without what only says when it switches. */
-function meansOf(group: GroupConfig): object {
+/** The group's configuration without the settings that only decide when it switches. */
+function switchProcedureOf(group: GroupConfig): object {
   const when = {
     mode: 0,
     approveWithinMs: 0,
@@ -166,11 +168,11 @@ function meansOf(group: GroupConfig): object {
     budget: 0,
     failback: 0,
   };
-  const means = Object.entries(group).filter(([key]) => !Object.hasOwn(when, key) && key !== "sites");
-  return [means, group.sites.map((at) => ({ ...at, targets: [] }))];
+  const settings = Object.entries(group).filter(([key]) => !Object.hasOwn(when, key) && key !== "sites");
+  return [settings, group.sites.map((at) => ({ ...at, targets: [] }))];
 }
 
-function ofGroups(
+function groupJobs(
   before: ClusterConfig,
   config: ClusterConfig,
   changed: readonly GroupConfig[],
@@ -185,9 +187,10 @@ function ofGroups(
     const asked = { ...subjectOf(config, group, now), formerRecords };
     const found = await (tries === 1 ? preflights.routine(asked) : preflights.fresh(asked, FRESH));
     const subject = `a switch of ${group.id}`;
-    if (found === null) return finding(subject, "passed", "not checked, to spare the provider's rate limit");
+    if (found === null)
+      return finding(subject, "passed", "not checked, to stay within the provider's rate limit");
     const isFailed = found.some(({ stops }) => stops !== "nobody");
-    // Names that change while they are read look like a stranger's, or like a server that does not follow.
+    // Names that change while they are read look like a third party's change, or like a lagging server.
     if (isFailed && tries < GROUP_TRIES && current !== undefined) {
       await sleep(SETTLE_MS);
       const later = lookup(state().groups, group.id);
@@ -199,12 +202,14 @@ function ofGroups(
   };
   return changed.flatMap((group) => {
     const old = findGroup(before, group.id);
-    return old !== undefined && isSame(meansOf(old), meansOf(group)) ? [] : [() => check(group, 1)];
+    return old !== undefined && isSame(switchProcedureOf(old), switchProcedureOf(group))
+      ? []
+      : [() => check(group, 1)];
   });
 }
 
-/** New programs outside of the groups, such as those of notifications: whether they could be started. */
-function ofOthers(before: ClusterConfig, config: ClusterConfig): Job[] {
+/** Checks that new programs outside the groups, such as notifiers, can be started. */
+function programJobs(before: ClusterConfig, config: ClusterConfig): Job[] {
   const programs = (of: ClusterConfig): Set<string> =>
     new Set(
       usesIn({ ...of, groups: [] }).flatMap((use) => (use.kind === "program" ? use.command.slice(0, 1) : [])),
@@ -220,8 +225,8 @@ function ofOthers(before: ClusterConfig, config: ClusterConfig): Job[] {
     });
 }
 
-/** Whether the secrets of new receivers can be read. No message is sent: people would be called. */
-function ofReceivers(before: ClusterConfig, config: ClusterConfig): Job[] {
+/** Checks that the secrets of new receivers can be read. No message is sent, because it would page people. */
+function receiverJobs(before: ClusterConfig, config: ClusterConfig): Job[] {
   return (config.notify ?? []).flatMap((receiver) => {
     const place = secretOfChannel(receiver.channel);
     if (place === null || before.notify?.some(({ channel }) => isSame(channel, receiver.channel))) return [];

@@ -5,9 +5,9 @@ import { lookup } from "../../core/model/group.js";
 import { logVersionOf } from "../../core/model/log-version.js";
 import type { State } from "../../core/model/state.js";
 
-/** So long an answer is waited for; a later one counts for the next question. Unit: ms. */
+/** How long to wait for an answer; a later one counts towards the next query. Unit: ms. */
 const ANSWER_MS = 500;
-/** Answers are also waited for until so long after a change: applying a large one takes up to a second. Unit: ms. */
+/** Also wait until this long after a change, because applying a large one takes up to a second. Unit: ms. */
 const AFTER_CHANGE_MS = 1500;
 
 export class Versions {
@@ -24,34 +24,37 @@ export class Versions {
     this.#send = send;
   }
 
-  /** What each voter said last; null: nothing. Only those are asked that were not heard with this one's version. */
+  /**
+   * The version that each voter last reported, or null. Only those known to be behind this witness, or not yet heard
+   * from, are asked.
+   */
   async ofAll(): Promise<readonly { readonly witness: WitnessId; readonly version: number | null }[]> {
     const state = this.#state();
     const { witnesses = [], version = 0 } = state.config ?? {};
     this.#heard.set(this.#self, version);
     const isBehind = (witness: WitnessId): boolean => (this.#heard.get(witness) ?? 0) < version;
-    // An older release cannot read the question.
+    // An older release cannot parse the query.
     const asked = logVersionOf(state) < 5 ? [] : witnesses.map(({ id }) => id).filter(isBehind);
     for (const to of asked) this.#send(to, { kind: "config_version", version, isQuestion: true });
     const awaited = asked.filter((witness) => lookup(state.witnesses, witness)?.stale === false);
     await new Promise<void>((resolve) => {
       const end = (): void => {
         clearTimeout(timer);
-        this.#waiting.delete(look);
+        this.#waiting.delete(recheck);
         resolve();
       };
-      const look = (): void => (awaited.some(isBehind) ? undefined : end());
+      const recheck = (): void => (awaited.some(isBehind) ? undefined : end());
       const timer = setTimeout(
         end,
         Math.max(ANSWER_MS, this.#changedAtMs + AFTER_CHANGE_MS - performance.now()),
       );
-      this.#waiting.add(look);
-      look();
+      this.#waiting.add(recheck);
+      recheck();
     });
     return witnesses.map(({ id }) => ({ witness: id, version: this.#heard.get(id) ?? null }));
   }
 
-  /** Tells the others of a version that was just applied: a question would wait behind the views that follow it. */
+  /** Announces a version that was just applied, because a query would queue behind the views that follow it. */
   announce(): void {
     this.#changedAtMs = performance.now();
     const state = this.#state();
@@ -65,7 +68,7 @@ export class Versions {
     const { members, config } = this.#state();
     if (!members.some(({ witness }) => witness === from)) return;
     this.#heard.set(from, version);
-    for (const look of this.#waiting) look();
+    for (const recheck of this.#waiting) recheck();
     if (isQuestion)
       this.#send(from, { kind: "config_version", version: config?.version ?? 0, isQuestion: false });
   }

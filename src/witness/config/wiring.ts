@@ -1,4 +1,4 @@
-/** Joins the parts that let a running witness take changes of the configuration. */
+/** Wires up the parts that let a running witness accept configuration changes. */
 
 import { witnessCost } from "../../config/cost.js";
 import type { WitnessId } from "../../core/base/ids.js";
@@ -16,13 +16,13 @@ import { Trials } from "./trials.js";
 import { tryHere } from "./try-here.js";
 import { Versions } from "./versions.js";
 
-/** How often the local file is read again, besides before each trial. Unit: ms. */
+/** How often the local file is reread; it is also reread before each trial. Unit: ms. */
 const READ_EVERY_MS = 10_000;
-/** A witness has just stood still to apply a large configuration: what can wait is done this much later. Unit: ms. */
-const LOOK_AFTER_MS = 1000;
+/** Applying a large configuration pauses the witness, so non-urgent work is deferred by this long. Unit: ms. */
+const DEFER_MS = 1000;
 
-/** `onMessage` has to be given what other witnesses send; `changes` serves the admin API. */
-export function takeConfigChanges(
+/** Pass messages from other witnesses to `onMessage`; `changes` serves the admin API. */
+export function acceptConfigChanges(
   parts: {
     readonly self: WitnessId;
     readonly own: ChangesOptions["own"];
@@ -38,7 +38,7 @@ export function takeConfigChanges(
 } {
   const { self, started, rules, runtime, drivers } = parts;
   const { transport, log } = drivers;
-  // It stays for as long as the process lives: steps may still run while it stops.
+  // Never uninstalled, because steps may still be running during shutdown.
   installGuard(rules);
   const timer = setInterval(() => void rules.refresh(), READ_EVERY_MS).unref();
   closers.push(() => clearInterval(timer));

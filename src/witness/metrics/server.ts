@@ -1,9 +1,9 @@
 /**
- * /metrics, /healthz and /readyz over HTTP, for machines that watch a witness; and /beat/NAME for heartbeats.
+ * /metrics, /healthz and /readyz over HTTP, for monitoring systems; and /beat/NAME for heartbeats.
  *
- * healthz says that the process lives and answers: who restarts it for more than that makes an outage longer. readyz
- * says whether this witness can do its part now, and if not, why, one line a reason. Both are text that a person can
- * read with curl. They need no login, and /metrics needs that of a viewer where the cluster has TLS.
+ * healthz only says that the process is alive and responding: restarting it for any other reason prolongs an outage.
+ * readyz says whether this witness can do its job now, and if not, gives one reason per line. Both are plain text that
+ * is readable with curl. They need no login; /metrics needs the viewer role if the cluster has TLS.
  */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
@@ -40,16 +40,16 @@ export const METRICS_CODES = {
   metrics_listen: "the witness cannot listen on its metrics address",
 } as const satisfies Record<string, string>;
 
-/** What happens in a witness and leaves no trace in its status is counted here. */
+/** Counts the events that leave no trace in a witness's status. */
 export class Tallies {
   readonly probes = new Tally();
   readonly outcomes = new Tally();
   readonly requests = new Tally();
   readonly warnings = new Tally();
   readonly roles = new Tally();
-  /** For how long work for the dashboard held the event loop, each time. Unit: seconds. */
+  /** How long each slice of dashboard work blocked the event loop. Unit: seconds. */
   readonly dashboardSlices = new Histogram([0.001, 0.002, 0.003, 0.004, 0.005, 0.01, 0.025, 0.05, 0.1, 1]);
-  /** The same without the time in which the thread did not run. */
+  /** The same, excluding time in which the thread was not scheduled. */
   readonly dashboardSliceCpu = new Histogram(this.dashboardSlices.bounds);
 
   onProbed(target: string, { kind }: ProbeResult): void {
@@ -78,17 +78,17 @@ export interface MetricsOptions {
   readonly status: (filter?: StatusFilter) => Promise<AdminResponse>;
   readonly peers: () => readonly PeerFigures[];
   readonly disk: () => DiskFigures;
-  /** Of the embedded name server; null: there is none. */
+  /** Statistics of the embedded name server; null if there is none. */
   readonly dns: () => DnsServerStats | null;
   readonly lateness: Histogram;
   readonly tallies: Tallies;
-  /** Tells of connections that were refused; absent: nobody hears of them. */
+  /** Logs refused connections; if absent, they are not logged. */
   readonly log?: FrontLog;
   /** Absent: there is no TLS. */
   readonly logins?: Logins;
   /** True: /metrics needs no login, although there is TLS. */
   readonly isOpen?: boolean;
-  /** Absent: no beats are taken. */
+  /** Absent: heartbeats are not accepted. */
   readonly beat?: TakeBeat;
 }
 
@@ -98,8 +98,8 @@ export interface MetricsServer {
   close(): Promise<void>;
 }
 
-/** A witness that cannot tell its status for so long is not ready, and says so. */
-const PATIENCE_MS = 2000;
+/** A witness that cannot produce its status within this time reports that it is not ready. */
+const STATUS_TIMEOUT_MS = 2000;
 
 const PLAIN_TEXT = "text/plain; charset=utf-8";
 const BEAT_PATH = "/beat/";
@@ -122,7 +122,7 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
       needed,
     );
   };
-  const ask: Questions = {
+  const handlers: Handlers = {
     refusalOf: (request) => {
       const found = options.logins === undefined || isOpen ? null : callerOf(request, "viewer");
       return found?.kind === "refused" ? found : null;
@@ -147,7 +147,7 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
   const front = httpFront(
     { port: "metrics", connectionsMax: METRICS_CONNECTIONS_MAX, log, tlsFiles: logins.endpoint?.files },
     (request, response) =>
-      void answer(ask, request, response).catch((error: unknown) =>
+      void answer(handlers, request, response).catch((error: unknown) =>
         end(response, 500, `internal: ${String(error)}\n`),
       ),
   );
@@ -162,23 +162,23 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
   }
 }
 
-/** What can be asked here, at a pace that the witness can afford. */
-interface Questions {
-  /** Why the request may not have the metrics; null: it may. */
+/** The endpoints' handlers, throttled to a rate that the witness can afford. */
+interface Handlers {
+  /** Why the request is denied access to the metrics; null if it is allowed. */
   readonly refusalOf: (request: IncomingMessage) => Refusal | null;
-  /** Takes a beat; gives why it was not taken, or null. */
+  /** Records a heartbeat; returns why it was refused, or null. */
   readonly beat: (request: IncomingMessage, name: string) => Refusal | null;
-  /** The status, or in one line why there is none. */
+  /** The status, or a one-line reason why it is unavailable. */
   readonly status: () => Promise<StatusReport | string>;
   readonly metrics: () => Promise<{ readonly code: number; readonly text: string }>;
 }
 
-async function answer(ask: Questions, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function answer(handlers: Handlers, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const path = request.url?.split("?")[0];
   if (path?.startsWith(BEAT_PATH)) {
     // A link that somebody opens, or a program that follows links, must not keep a dead job alive.
     if (request.method !== "POST") return end(response, 405, "use POST\n");
-    const refusal = ask.beat(request, path.slice(BEAT_PATH.length));
+    const refusal = handlers.beat(request, path.slice(BEAT_PATH.length));
     if (refusal !== null) return endRefused(response, refusal);
     // The connection stays open: a job that pipes its output into the beat must not see an error.
     return void response.setHeader("content-type", PLAIN_TEXT).end("ok\n");
@@ -188,13 +188,13 @@ async function answer(ask: Questions, request: IncomingMessage, response: Server
   if (path !== "/metrics" && path !== "/readyz")
     return end(response, 404, "not found: try /metrics, /healthz or /readyz\n");
   if (path === "/readyz") {
-    const status = await ask.status();
+    const status = await handlers.status();
     const reasons = typeof status === "string" ? [status] : whyNotReady(status);
     return end(response, reasons.length === 0 ? 200 : 503, `${reasons.join("\n") || "ok"}\n`);
   }
-  const refusal = ask.refusalOf(request);
+  const refusal = handlers.refusalOf(request);
   if (refusal !== null) return endRefused(response, refusal);
-  const { code, text } = await ask.metrics();
+  const { code, text } = await handlers.metrics();
   if (code === 200) response.setHeader("content-type", "text/plain; version=0.0.4; charset=utf-8");
   end(response, code, text);
 }
@@ -212,18 +212,18 @@ function end(response: ServerResponse, code: number, text: string): void {
   response.end(text);
 }
 
-/** The status, or in one line why there is none. */
+/** The status, or a one-line reason why it is unavailable. */
 async function statusOf({ status }: MetricsOptions, filter?: StatusFilter): Promise<StatusReport | string> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<null>((resolve) => {
-    timer = setTimeout(() => resolve(null), PATIENCE_MS);
+    timer = setTimeout(() => resolve(null), STATUS_TIMEOUT_MS);
   });
   const response = await Promise.race([status(filter), late]);
   clearTimeout(timer);
   if (response?.kind === "status") return response.status;
   return response?.kind === "refused"
     ? `${response.code}: ${response.message}`
-    : `not_ready: the witness did not answer within ${PATIENCE_MS} ms`;
+    : `not_ready: the witness did not answer within ${STATUS_TIMEOUT_MS} ms`;
 }
 
 function figuresOf(

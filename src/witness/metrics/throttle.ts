@@ -1,14 +1,15 @@
 /**
- * An answer that costs the witness something, for any number of askers.
+ * Shares an expensive result between any number of callers.
  *
- * Whoever asks while it is made gets the same one; the next is made after a pause of nine times what the last one cost.
- * So questions take a tenth of the witness's time, however many there are, and a single asker never waits.
+ * Callers that arrive while it is being computed share the result. The next computation starts after a pause of nine
+ * times the last one's duration. Requests therefore take at most a tenth of the witness's time, and a lone caller never
+ * waits.
  */
 
-/** The longest pause: a scraper gives up after some seconds. Unit: ms. */
+/** The longest pause: a scraper gives up after a few seconds. Unit: ms. */
 const PAUSE_MAX_MS = 1000;
 
-/** `make`, called no more often than it can be afforded. */
+/** Wraps `make` so that it is called no more often than the witness can afford. */
 export function throttled<T>(make: () => Promise<T>): () => Promise<T> {
   let next: Promise<T> | null = null;
   let freeAtMs = 0;

@@ -1,9 +1,9 @@
 /**
- * What a witness tells Prometheus: its status, its lines, its disk and what it counted, as metric families.
+ * A witness's Prometheus metric families: its status, peer links, disk and counters.
  *
- * Pure: figures in, families out. Durations are in seconds and shares from 0 to 1, as Prometheus wants them. What only
- * the leader knows is told by the leader alone; an alert takes the highest of all witnesses. docs/monitoring.md has the
- * table and the alerts that an operator should have.
+ * Pure: figures in, families out. Durations are in seconds and ratios from 0 to 1, by Prometheus convention. What only
+ * the leader knows is exported by the leader alone, so alerts take the maximum across witnesses.
+ * docs/reference/metrics.md is generated from the help texts here, and docs/monitoring.md lists the recommended alerts.
  */
 
 import type { Histogram } from "../../core/base/histogram.js";
@@ -14,9 +14,9 @@ import { type Family, oneOf, type Sample, type Tally } from "../../io/metrics-te
 import type { PeerFigures } from "../../protocol/transport/statistics.js";
 import type { DnsServerStats } from "../name-server/server.js";
 
-/** What is known of the disk. */
+/** Disk statistics. */
 export interface DiskFigures {
-  /** Of the writes, syncs included. Unit: seconds. */
+  /** Write durations, including syncs. Unit: seconds. */
   readonly writeSeconds: Histogram;
   /** Entries written. */
   readonly entries: number;
@@ -24,15 +24,15 @@ export interface DiskFigures {
   readonly logEntries: number;
 }
 
-/** All that metrics are made of. */
+/** The inputs of all metrics. */
 export interface Figures {
   readonly version: string;
   readonly status: StatusReport;
   readonly peers: readonly PeerFigures[];
   readonly disk: DiskFigures;
-  /** Of the embedded name server; null: there is none. */
+  /** Statistics of the embedded name server; null if there is none. */
   readonly dns: DnsServerStats | null;
-  /** By how much the ticks of this process came late. Unit: seconds. */
+  /** How late this process's ticks fired. Unit: seconds. */
   readonly lateness: Histogram;
   readonly tallies: Readonly<Record<"probes" | "outcomes" | "requests" | "warnings" | "roles", Tally>> & {
     readonly dashboardSlices?: Histogram;
@@ -44,7 +44,7 @@ export interface Figures {
     readonly cpuSeconds: number;
     readonly residentBytes: number;
     readonly heapBytes: number;
-    /** Since 1970. */
+    /** Unix time. */
     readonly startSeconds: number;
   };
 }
@@ -52,7 +52,7 @@ export interface Figures {
 const ROLES = ["leader", "follower", "candidate", "pre-candidate"];
 const OPINIONS = ["up", "down", "unknown"];
 
-/** All families, in the order in which a person would ask. */
+/** All families, ordered for human readers. */
 export function witnessFamilies(figures: Figures): Family[] {
   return [
     ...raftFamilies(figures),
@@ -87,27 +87,27 @@ function raftFamilies({ status, disk, tallies }: Figures): Family[] {
   const contact = leaderContactAgeMs === null ? [] : [{ value: leaderContactAgeMs / 1000 }];
   const leader = raft.leader === null ? [] : [{ labels: { leader: raft.leader }, value: 1 }];
   return [
-    gauge("raft_term", "Raft's term as this witness knows it.", raft.term),
-    gauge("raft_role", "1 for the role that this witness has.", oneOf(ROLES, raft.role, "role")),
-    gauge("raft_leader_info", "Which witness leads; absent: this one knows of none.", leader),
+    gauge("raft_term", "Current Raft term, as seen by this witness.", raft.term),
+    gauge(
+      "raft_role",
+      "1 for this witness's current Raft role: leader, follower, candidate or pre-candidate.",
+      oneOf(ROLES, raft.role, "role"),
+    ),
+    gauge("raft_leader_info", "The current leader; absent if this witness knows of none.", leader),
     gauge(
       "raft_leader_contact_age_seconds",
-      "Since this witness last heard of a leader; 0 on the leader.",
+      "Time since this witness last heard from a leader; 0 on the leader.",
       contact,
     ),
     counter(
       "raft_role_changes_total",
-      "How often this witness took on a role; candidate: it stood for election.",
+      "Times this witness entered each role; candidate counts the elections it started.",
       tallies.roles.samples,
     ),
-    gauge("raft_commit_index", "Last log index that is known to be decided.", raft.commit),
-    gauge("raft_applied_index", "Last log index that the state holds.", raft.applied),
-    gauge("raft_last_index", "Last log index that this witness has.", raft.lastIndex),
-    gauge(
-      "raft_log_entries",
-      "Entries that the log holds; a snapshot stands for those before.",
-      disk.logEntries,
-    ),
+    gauge("raft_commit_index", "Highest log index known to be committed.", raft.commit),
+    gauge("raft_applied_index", "Highest log index applied to the state.", raft.applied),
+    gauge("raft_last_index", "Highest index in this witness's log.", raft.lastIndex),
+    gauge("raft_log_entries", "Entries in the log; a snapshot covers the earlier ones.", disk.logEntries),
     gauge(
       "raft_recovering",
       "1 while this witness recovers a log that its disk lost: it neither votes nor acknowledges.",
@@ -115,13 +115,13 @@ function raftFamilies({ status, disk, tallies }: Figures): Family[] {
     ),
     gauge(
       "raft_has_voice",
-      "0 while its disk may neither vote nor lead; /readyz says why.",
+      "0 while this witness's disk is not allowed to vote or lead; /readyz says why.",
       raft.noVoice === null,
     ),
   ];
 }
 
-/** Slow and silent are told apart: the one answers and writes nothing, the other is not heard of. */
+/** A slow peer responds but writes nothing; a silent peer does not respond. */
 function peerFamilies({ status, peers }: Figures): Family[] {
   const each = (value: (peer: PeerFigures) => number | null): Sample[] =>
     peers.flatMap((peer) => {
@@ -139,37 +139,37 @@ function peerFamilies({ status, peers }: Figures): Family[] {
   return [
     gauge(
       "peer_condition",
-      "Leader only. Slow: the peer answers but writes none of the entries it lacks; silent: nothing is heard from it.",
+      "1 for the peer's condition (leader only): well, slow (it responds but writes none of its missing entries) or silent (it does not respond).",
       conditions,
     ),
     gauge(
       "peer_connections",
-      "Connections to the peer that work.",
+      "Working connections to the peer.",
       each(({ connectionsUp }) => connectionsUp),
     ),
     gauge(
       "peer_round_trip_seconds",
-      "Smoothed, of the best path.",
+      "Smoothed round-trip time of the best path to the peer.",
       each(({ rttMs }) => seconds(rttMs)),
     ),
     gauge(
       "peer_loss_ratio",
-      "Estimated share of packets lost each way, 0 to 1.",
+      "Estimated fraction of packets lost in each direction, 0 to 1.",
       each(({ lossEstimate }) => lossEstimate),
     ),
     gauge(
       "peer_last_heard_age_seconds",
-      "Since anything came from the peer.",
+      "Time since anything was received from the peer.",
       each(({ lastHeardAgeMs }) => seconds(lastHeardAgeMs)),
     ),
     counter(
       "peer_messages_sent_total",
-      "Messages that a connection took.",
+      "Messages written to a connection to the peer.",
       each(({ sent }) => sent),
     ),
     counter(
       "peer_messages_received_total",
-      "Messages that were handed on; copies count once.",
+      "Messages received from the peer; duplicates count once.",
       each(({ received }) => received),
     ),
     counter(
@@ -185,14 +185,14 @@ function diskFamilies({ status, disk }: Figures): Family[] {
   return [
     {
       name: "pointsman_disk_write_seconds",
-      help: "How long writes of the log took until they were durable.",
+      help: "Time for a log write to become durable.",
       type: "histogram",
       histogram: disk.writeSeconds,
     },
     counter("disk_entries_written_total", "Log entries that became durable.", [{ value: disk.entries }]),
     gauge(
       "disk_stalled_seconds",
-      "How long the oldest write has been pending, once that is longer than an election timeout; else 0.",
+      "How long the oldest write has been pending, if longer than an election timeout; otherwise 0.",
       (stalledMs ?? 0) / 1000,
     ),
   ];
@@ -233,7 +233,7 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
     ),
     gauge(
       "group_epoch",
-      "Epoch of the group's ticket: grows with each grant.",
+      "Epoch of the group's ticket; increases with each grant.",
       each(({ group }) => group.ticket.epoch),
     ),
     gauge(
@@ -243,22 +243,22 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
     ),
     gauge(
       "group_on_hold",
-      "1 while a person, or a failed plan, stops automatic decisions.",
+      "1 while a person or a failed plan has suspended automatic decisions.",
       each(({ group }) => group.mode === "hold"),
     ),
     gauge(
       "group_needs_attention",
-      "1 when something is wrong and nothing is done about it; `pointsman explain` says why.",
+      "1 when something is wrong and Pointsman is not fixing it; `pointsman explain` says why.",
       each(({ standing }) => standing.noteworthy),
     ),
     gauge(
       "group_readiness",
-      "Whether the group would fail over now; pending: not before a short wait is over.",
+      "1 for the state that says whether the group would fail over now; pending means only after a short wait.",
       states,
     ),
     gauge(
       "group_not_ready_info",
-      "The code of the worst obstacle to a failover; absent: there is none that lasts.",
+      "Code of the worst obstacle to a failover; absent if there is no lasting obstacle.",
       obstacles,
     ),
     gauge(
@@ -268,11 +268,11 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
     ),
     gauge(
       "group_expected_outage_seconds",
-      "From the failure of a service until traffic is moved, without DNS caches.",
+      "Expected time from a service failure until traffic has moved, excluding DNS caches.",
       outages,
     ),
-    gauge("group_plan_step", "The step at which a running plan is; absent: none runs.", steps),
-    gauge("agent_report_age_seconds", "Since an agent's newest report came.", heard),
+    gauge("group_plan_step", "Current step of the running plan; absent if none is running.", steps),
+    gauge("agent_report_age_seconds", "Time since the agent's latest report.", heard),
   ];
 }
 
@@ -285,11 +285,15 @@ function detectionFamilies({ status, tallies }: Figures): Family[] {
     oneOf(OPINIONS, opinion, "opinion", { target }),
   );
   return [
-    gauge("site_verdict", "1 for what the majority of witnesses concludes.", sites),
-    gauge("observation", "1 for this witness's own opinion of a target, as it is replicated.", observations),
+    gauge("site_verdict", "1 for the majority's verdict on the site: up, down or unknown.", sites),
+    gauge(
+      "observation",
+      "1 for this witness's own replicated opinion of the target: up, down or unknown.",
+      observations,
+    ),
     counter(
       "probe_results_total",
-      "Probes by target and result; ambiguous: silence, failed: this witness could not probe.",
+      "Probes by target and result; ambiguous means no response, failed means this witness could not probe.",
       tallies.probes.samples,
     ),
   ];
@@ -304,7 +308,7 @@ function workFamilies({ tallies }: Figures): Family[] {
     ),
     counter(
       "admin_requests_total",
-      "Requests of people and programs, by answer: ok, or the code of the refusal.",
+      "Admin requests by result: ok, or the refusal code.",
       tallies.requests.samples,
     ),
     counter(
@@ -312,18 +316,22 @@ function workFamilies({ tallies }: Figures): Family[] {
       "Warnings in this witness's log, by code (docs/errors.md).",
       tallies.warnings.samples,
     ),
-    ...dashboardFamilies("slice", "held the event loop", tallies.dashboardSlices),
-    ...dashboardFamilies("slice_cpu", "ran on a core", tallies.dashboardSliceCpu),
+    ...dashboardFamilies("slice", "blocked the event loop", tallies.dashboardSlices),
+    ...dashboardFamilies("slice_cpu", "ran on a CPU", tallies.dashboardSliceCpu),
   ];
 }
 
-/** Absent until somebody has looked at the dashboard. */
+/** Absent until somebody has opened the dashboard. */
 function dashboardFamilies(name: string, what: string, histogram: Histogram | undefined): Family[] {
   if (histogram === undefined || histogram.count === 0) return [];
-  const help = `For how long work for the dashboard ${what}, each time.`;
+  const help = `Time for which each slice of dashboard work ${what}.`;
   return [
     { name: `pointsman_dashboard_${name}_seconds`, help, type: "histogram", histogram },
-    gauge(`dashboard_longest_${name}_seconds`, "The longest of these times since the start.", histogram.max),
+    gauge(
+      `dashboard_longest_${name}_seconds`,
+      `Longest time since startup for which a slice of dashboard work ${what}.`,
+      histogram.max,
+    ),
   ];
 }
 
@@ -336,22 +344,22 @@ function tlsFamilies({ status: { tls }, refusedLogins = [] }: Figures): Family[]
   return [
     gauge(
       "tls_mode",
-      "1 for the mode of this witness; only require keeps strangers out.",
+      "1 for this witness's TLS mode: off, prefer or require. Only require keeps unauthenticated clients out.",
       oneOf(["off", "prefer", "require"], tls.mode, "mode"),
     ),
     gauge(
       "tls_files_problem",
-      "1 while something is wrong with its key or certificate files; `pointsman status` says what.",
+      "1 while this witness's key or certificate files are faulty; `pointsman status` has details.",
       tls.warnings.some(({ code }) => code === "tls_files"),
     ),
     gauge(
       "certificate_expiry_timestamp_seconds",
-      "When the certificate of this witness, or of a connected witness or agent, expires; since 1970.",
+      "Unix time at which the certificate of this witness, or of a connected witness or agent, expires.",
       expiries,
     ),
     counter(
       "logins_refused_total",
-      "Requests that were refused for their certificate, token or role.",
+      "Requests refused because of their certificate, token or role.",
       refusedLogins,
     ),
   ];
@@ -362,29 +370,29 @@ function receiverFamilies({ receivers }: StatusReport): Family[] {
   return [
     gauge(
       "notify_owed_events",
-      "Events that the receiver has not been told of yet.",
+      "Events not yet delivered to the receiver.",
       receivers.map(({ receiver, owed }) => ({ labels: { receiver }, value: owed })),
     ),
     gauge(
       "notify_failing",
-      "1 while a message to the receiver has failed and is being tried again.",
+      "1 while a message to the receiver has failed and is being retried.",
       receivers.map(({ receiver, failing }) => ({ labels: { receiver }, value: Number(failing !== null) })),
     ),
   ];
 }
 
-/** What the embedded name server was asked. */
+/** Query counts of the embedded name server. */
 function dnsFamilies({ dns }: Figures): Family[] {
   if (dns === null) return [];
   const { udpQueries, tcpQueries, dropped, overload, limited } = dns;
   return [
-    counter("name_server_questions_total", "Questions to the embedded name server.", [
+    counter("name_server_questions_total", "Queries received by the embedded name server.", [
       { labels: { transport: "udp" }, value: udpQueries },
       { labels: { transport: "tcp" }, value: tcpQueries },
     ]),
     counter(
       "name_server_unanswered_total",
-      "Questions without a full answer: more came than there was time for, one network got the same too often, or it was no question.",
+      "Queries without a full response: overload (too many queries), limited (response rate limit) or invalid (not a query).",
       [
         { labels: { reason: "overload" }, value: overload },
         { labels: { reason: "limited" }, value: limited },
@@ -410,25 +418,25 @@ function processFamilies({ version, lateness, process, dns }: Figures): Family[]
     },
     counter(
       "connections_refused_total",
-      "Connections to its ports that were closed because they did not identify themselves, or were too many.",
+      "Incoming connections closed because they did not identify themselves or exceeded a limit.",
       [...refusedConnections, ...(dns === null ? [] : [["dns", dns.tcpRefused] as const])].map(
         ([port, value]) => ({ labels: { port }, value }),
       ),
     ),
-    gauge("build_info", "Which release runs.", [{ labels: { version }, value: 1 }]),
+    gauge("build_info", "The running release.", [{ labels: { version }, value: 1 }]),
     plain("process_cpu_seconds_total", "counter", "CPU time, user and system.", process.cpuSeconds),
     plain(
       "process_resident_memory_bytes",
       "gauge",
-      "Resident memory; half of it is Node's own program, shared.",
+      "Resident memory; half of it is the shared Node.js binary.",
       process.residentBytes,
     ),
     plain(
       "process_start_time_seconds",
       "gauge",
-      "When this process began, since 1970.",
+      "Unix time at which this process started.",
       process.startSeconds,
     ),
-    plain("nodejs_heap_size_used_bytes", "gauge", "Objects on the heap.", process.heapBytes),
+    plain("nodejs_heap_size_used_bytes", "gauge", "JavaScript heap in use.", process.heapBytes),
   ];
 }

@@ -1,17 +1,16 @@
 /**
  * The answer of the embedded name server to one packet: a pure function from bytes and a snapshot to bytes.
  *
- * Authoritative only: no recursion, no transfers, no updates. The rules it keeps: RFC 1034 section 4.3.2 (the
- * algorithm), 2308 (SOA in negative answers), 4592 (wildcards),
- * 6604 (answer code at the end of a CNAME chain), 6891 (EDNS),
- * 8020 (empty non-terminals), 8482 (minimal ANY), 8914 (extended errors: a stale answer says so), 8945 (a
- * signed request is told that its key is unknown). Names keep the case that they were asked in (0x20).
+ * Authoritative only: no recursion, no transfers, no updates. It follows RFC 1034 section 4.3.2 (the algorithm), 2308
+ * (SOA in negative answers), 4592 (wildcards), 6604 (response code at the end of a CNAME chain), 6891 (EDNS), 8020
+ * (empty non-terminals), 8482 (minimal ANY), 8914 (extended errors: a stale answer says so), 8945 (a signed request is
+ * told that its key is unknown). Names keep the letter case of the query (0x20).
  *
- * What is no request is not answered at all: a packet shorter than a header, or an answer. Two servers could otherwise
- * keep each other busy for ever with one forged packet.
+ * Anything that is not a request gets no response: a packet shorter than a header, or a response. Otherwise one spoofed
+ * packet could make two servers answer each other forever.
  *
- * The header decides first: what brings more than a question does is FORMERR and not read, so no packet costs more
- * than an honest one.
+ * The header is checked first: a packet that declares more than a query can contain gets FORMERR without being parsed,
+ * so no packet costs more than a legitimate one.
  */
 import { DnsFormatError } from "../../io/dns/error.js";
 import {
@@ -34,7 +33,7 @@ import { readTsig, tsigRecord } from "../../io/dns/tsig.js";
 import { QUESTION_ADDITIONALS_MAX, QUESTION_BYTES_MAX } from "../../io/limits/dns.js";
 import { type DataIndex, type DnsZoneData, findZone, indexData, sourceOf, type ZoneIndex } from "./zone.js";
 
-/** Answers over UDP are kept below what needs fragments; larger ones are sent for over TCP. Unit: bytes. */
+/** UDP responses stay small enough to avoid fragmentation; clients fetch larger ones over TCP. Unit: bytes. */
 const UDP_PAYLOAD_MAX = 1232;
 const UDP_PAYLOAD_MIN = 512;
 const TCP_PAYLOAD_MAX = 65_535;
@@ -44,16 +43,16 @@ const OPTION_EXTENDED_ERROR = 15;
 const STALE_ANSWER = 3;
 const STALE_NXDOMAIN = 19;
 
-/** What goes back, and what it was, for counting. */
+/** The encoded response, with its code for the statistics. */
 export interface DnsReply {
   readonly bytes: Buffer;
   readonly rcode: number;
-  /** Why a SERVFAIL was sent that is nobody's wish: content that cannot be served. */
+  /** The reason for an unintended SERVFAIL: content that cannot be served. */
   readonly problem: string | null;
 }
 
-/** An RFC 8914 remark for people who look with `dig`. */
-interface Remark {
+/** An extended error (RFC 8914), visible in `dig`. */
+interface ExtendedError {
   readonly code: number;
   readonly text: string;
 }
@@ -64,7 +63,7 @@ interface Draft {
   answers: ResourceRecord[];
   authorities: ResourceRecord[];
   additionals: ResourceRecord[];
-  remark: Remark | null;
+  extendedError: ExtendedError | null;
   /** The record that says what is wrong with the request's own signature. */
   signature: ResourceRecord | null;
   problem: string | null;
@@ -77,13 +76,13 @@ function draft(rcode: number): Draft {
     answers: [],
     authorities: [],
     additionals: [],
-    remark: null,
+    extendedError: null,
     signature: null,
     problem: null,
   };
 }
 
-/** Addresses of name servers, where we have them, save the asker a second question. */
+/** Glue records, where we have them, save the client a second query. */
 function glue(index: DataIndex, servers: readonly ResourceRecord[]): ResourceRecord[] {
   const found: ResourceRecord[] = [];
   for (const server of servers) {
@@ -110,7 +109,7 @@ function resolve(index: DataIndex, first: ZoneIndex, question: Question): Draft 
       result.answers.push({ ...cname, name: owner });
       owner = readName(cname.rdata, 0).name;
       const next = findZone(index, owner.toLowerCase());
-      // The rest of the chain is somebody else's to answer.
+      // Another server is responsible for the rest of the chain.
       if (next === null || next instanceof DnsFormatError || isUnserved(next)) return result;
       zone = next;
       continue;
@@ -132,11 +131,11 @@ function isUnserved(zone: ZoneIndex): boolean {
   return zone.zone.stale && zone.zone.staleness === "servfail";
 }
 
-/** Types that are no data: a question for them is an error, or something that we do not offer. */
+/** Meta types: a query for one is either malformed or unsupported. */
 function refuseType(type: number): number | null {
   if (type === TYPE.AXFR || type === TYPE.IXFR) return RCODE.REFUSED;
   if (type === 0 || type === TYPE.OPT || type === TYPE.TSIG || type === TYPE.TKEY) return RCODE.FORMERR;
-  // 128 to 254 are kinds of question, not of record (RFC 6895 section 3.1).
+  // 128 to 254 are query types, not record types (RFC 6895 section 3.1).
   return type >= 128 && type < TYPE.ANY ? RCODE.NOTIMP : null;
 }
 
@@ -150,32 +149,32 @@ function answerQuestion(data: DnsZoneData, question: Question): Draft {
   if (zone instanceof DnsFormatError) return { ...draft(RCODE.SERVFAIL), problem: zone.message };
   if (isUnserved(zone)) {
     const text = "this witness has lost contact with the leader";
-    return { ...draft(RCODE.SERVFAIL), remark: { code: 0, text } };
+    return { ...draft(RCODE.SERVFAIL), extendedError: { code: 0, text } };
   }
   const result = resolve(index, zone, question);
   if (zone.zone.stale) {
     const code = result.rcode === RCODE.NXDOMAIN ? STALE_NXDOMAIN : STALE_ANSWER;
-    result.remark = { code, text: "this witness has lost contact with the leader" };
+    result.extendedError = { code, text: "this witness has lost contact with the leader" };
   }
   return result;
 }
 
-function remarkOption(remark: Remark): Buffer {
-  const text = Buffer.from(remark.text, "utf8");
+function extendedErrorOption(extendedError: ExtendedError): Buffer {
+  const text = Buffer.from(extendedError.text, "utf8");
   const option = Buffer.alloc(6);
   option.writeUInt16BE(OPTION_EXTENDED_ERROR, 0);
   option.writeUInt16BE(2 + text.length, 2);
-  option.writeUInt16BE(remark.code, 4);
+  option.writeUInt16BE(extendedError.code, 4);
   return Buffer.concat([option, text]);
 }
 
-/** Who asks with EDNS is answered with it, also when the answer is a refusal (RFC 6891 section 6.1.1). */
+/** An EDNS query gets an EDNS response, even if it is refused (RFC 6891 section 6.1.1). */
 function replyOpt(opt: ResourceRecord, rcode: number): ResourceRecord {
   const dnssecOk = (opt.ttl & 0x8000) !== 0;
   return optRecord({ payloadBytes: UDP_PAYLOAD_MAX, extendedRcode: rcode >> 4, dnssecOk });
 }
 
-/** A reply that does not repeat the question, for requests that have none or were not read. */
+/** A reply that does not repeat the question, for requests that have none or were not parsed. */
 function bare(
   request: { id: number; opcode: number; rd: boolean },
   rcode: number,
@@ -193,13 +192,13 @@ function bare(
   return { bytes: encodeMessage(message), rcode, problem: null };
 }
 
-/** "I failed", for a packet that met a bug or a missing snapshot: the asker tries another server at once. */
+/** SERVFAIL, for a packet that hit a bug or a missing snapshot: the client tries another server immediately. */
 export function servfailDns(packet: Buffer): DnsReply | null {
   const header = peekHeader(packet);
   return header === null || header.isResponse ? null : bare(header, RCODE.SERVFAIL);
 }
 
-/** A request signed with a key: we have none, and say so in the way of RFC 8945 section 5.2.1. */
+/** A request signed with a key: we have none, and say so as specified in RFC 8945 section 5.2.1. */
 function rejectSignature(signature: ResourceRecord): Draft {
   const tsig = {
     ...readTsig(signature),
@@ -210,7 +209,9 @@ function rejectSignature(signature: ResourceRecord): Draft {
   return { ...draft(RCODE.NOTAUTH), signature: tsigRecord(tsig) };
 }
 
-/** Makes the reply fit: first without what nobody asked for, then as "come back over TCP". */
+/**
+ * Makes the reply fit: first by dropping additional records, then by truncating it so that the client retries over TCP.
+ */
 function fit(reply: DnsMessage, last: readonly ResourceRecord[], maxBytes: number): Buffer {
   const whole = encodeMessage({ ...reply, additionals: [...reply.additionals, ...last] });
   if (whole.length <= maxBytes) return whole;
@@ -223,10 +224,10 @@ function fit(reply: DnsMessage, last: readonly ResourceRecord[], maxBytes: numbe
 }
 
 /**
- * True when a query announces what no query has. One authority record is the SOA of a request for a zone transfer (RFC
- * 1995 section 3), which is refused by name.
+ * True when the header declares more than any query contains. One authority record is allowed: it is the SOA of a zone
+ * transfer request (RFC 1995 section 3), which is refused explicitly.
  */
-function isOverfull(header: DnsHeader, length: number): boolean {
+function isOversized(header: DnsHeader, length: number): boolean {
   return (
     length > QUESTION_BYTES_MAX ||
     header.questions > 1 ||
@@ -237,8 +238,8 @@ function isOverfull(header: DnsHeader, length: number): boolean {
 }
 
 /**
- * Answers one packet from a snapshot, or gives null for what must not be answered. Whatever the bytes, it returns; the
- * answer fits the transport it is for. "cut" is UDP for an asker who has to come back over TCP.
+ * Answers one packet from a snapshot, or returns null if it must not be answered. No input makes it throw, and the
+ * response fits the transport. "cut" is UDP with forced truncation, so that the client retries over TCP.
  */
 export function answerDns(
   packet: Buffer,
@@ -249,7 +250,7 @@ export function answerDns(
   if (header === null || header.isResponse) return null;
   const isQuery = header.opcode === OPCODE.QUERY;
   const refused = isQuery ? RCODE.FORMERR : RCODE.NOTIMP;
-  if (isOverfull(header, packet.length)) return bare(header, refused);
+  if (isOversized(header, packet.length)) return bare(header, refused);
   let request: DecodedMessage;
   let rejected: Draft | null = null;
   try {
@@ -290,9 +291,13 @@ export function answerDns(
   const last: ResourceRecord[] = [];
   if (opt !== undefined) {
     const record = replyOpt(opt, result.rcode);
-    last.push(result.remark === null ? record : { ...record, rdata: remarkOption(result.remark) });
+    last.push(
+      result.extendedError === null
+        ? record
+        : { ...record, rdata: extendedErrorOption(result.extendedError) },
+    );
   }
-  // A signature stands behind everything else (RFC 8945 section 5.1).
+  // The signature comes last (RFC 8945 section 5.1).
   if (result.signature !== null) last.push(result.signature);
   const asked = opt === undefined ? UDP_PAYLOAD_MIN : Math.max(UDP_PAYLOAD_MIN, opt.class);
   const maxBytes = { tcp: TCP_PAYLOAD_MAX, udp: Math.min(asked, UDP_PAYLOAD_MAX), cut: 0 }[transport];

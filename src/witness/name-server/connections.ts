@@ -1,8 +1,8 @@
 /**
- * TCP connections of the embedded name server (RFC 7766): several questions in flight on one, answered in order.
+ * TCP connections of the embedded name server (RFC 7766): pipelined queries are answered in order.
  *
- * What a peer can take is bounded: places (in all, and for one address), time without a whole question, answers that it
- * does not read, bytes of a question. A byte a second keeps no connection.
+ * A peer's resource use is bounded: connection slots (in total and per address), time without a complete query, unread
+ * responses, and query size. Sending one byte a second does not keep a connection open.
  */
 import { isIPv6, type Socket } from "node:net";
 import { Frames, frameOf } from "../../io/dns/frames.js";
@@ -12,16 +12,16 @@ import type { WorkQueue } from "./work-queue.js";
 
 /** What the connections of a server share. */
 export interface ConnectionOptions {
-  /** The answer to one question; null ends the connection. It must not throw. */
+  /** The response to one query; null closes the connection. It must not throw. */
   readonly answer: (question: Buffer) => Buffer | null;
   readonly work: WorkQueue;
-  /** A connection without a whole question for so long is closed. */
+  /** A connection is closed after this long without a complete query. */
   readonly idleMs: number;
   /** More connections than this are closed at once. */
   readonly connectionsMax: number;
 }
 
-/** Whom the places of an address are counted for: an IPv6 host has a /64 to itself. */
+/** The key under which an address's connections are counted: an IPv6 host has a whole /64. */
 function holderOf(address: string): string {
   return isIPv6(address) ? ipv6Prefix(address, 8) : address;
 }
@@ -41,12 +41,12 @@ export class Connections {
     return this.#open.size;
   }
 
-  /** Closed at once, for want of a place. */
+  /** Connections closed immediately because no slot was free. */
   get refused(): number {
     return this.#refused;
   }
 
-  /** Answers what comes on that connection until one side ends it. */
+  /** Answers queries on the connection until either side closes it. */
   accept(socket: Socket): void {
     const { idleMs, connectionsMax } = this.#options;
     const holder = holderOf(socket.remoteAddress ?? "");
@@ -79,9 +79,9 @@ export class Connections {
     const { answer, work } = this.#options;
     const frames = new Frames(QUESTION_BYTES_MAX + 1);
     let isWaiting = false;
-    /** One question; false when there is none that may be taken now. */
+    /** Answers one query; returns false if none can be handled now. */
     const takeOne = (): boolean => {
-      // A peer that asks and does not read must not fill our memory; it goes on with "drain".
+      // A peer that sends queries without reading responses must not fill our memory; "drain" resumes it.
       if (socket.destroyed || socket.writableLength > TCP_UNSENT_BYTES_MAX) return false;
       const question = frames.next();
       if (question === null) {
@@ -91,19 +91,19 @@ export class Connections {
       idle.refresh();
       const reply = answer(question);
       if (reply === null) {
-        // What cannot be answered on a connection will not get better on it.
+        // After an unanswerable message, the connection will not recover.
         socket.destroy();
         return false;
       }
       socket.write(frameOf(reply));
-      // Where the next question begins is not known any more.
+      // The start of the next query is no longer known.
       if (question.length > QUESTION_BYTES_MAX) socket.destroySoon();
       return question.length <= QUESTION_BYTES_MAX;
     };
     const take = (): void => {
       if (isWaiting) return;
       isWaiting = true;
-      // Nothing is read while something of it waits.
+      // Stop reading while this connection has queued work.
       socket.pause();
       work.add(() => {
         isWaiting = takeOne();

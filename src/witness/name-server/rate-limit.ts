@@ -1,12 +1,12 @@
 /**
- * Response rate limiting: whoever forges the address of a victim gets no flood of answers sent there.
+ * Response rate limiting: an attacker who spoofs a victim's address cannot have it flooded with responses.
  *
- * As other name servers do, the same answer is counted by the network that it goes to: a resolver keeps what it was
- * told, so however many names it serves it does not ask for one of them again and again. Beyond the limit every second
- * answer is only "come back over TCP", which no forger can do, and the others are not sent.
+ * As in other name servers, identical responses are counted per destination network. A resolver caches responses, so it
+ * does not repeat a query however many names it serves. Over the limit, every second response is truncated, which tells
+ * the client to retry over TCP (a spoofer cannot), and the others are dropped.
  *
- * Private networks are left alone: there are the resolvers, balancers and witnesses of the operator, and nobody outside
- * can be hurt.
+ * Private networks are exempt: they hold the operator's resolvers, balancers and witnesses, and no outsider can be
+ * harmed.
  */
 import { BlockList, isIPv6 } from "node:net";
 import { RCODE } from "../../io/dns/rcode.js";
@@ -56,14 +56,14 @@ export class ResponseRateLimit {
     this.#nowMs = nowMs;
   }
 
-  /** What is to be done with the answer to `packet`, which was read, to that address: send it, cut it, or drop it. */
-  judge(address: string, packet: Buffer, rcode: number): "send" | "cut" | "drop" {
+  /** Decides whether to send, truncate ("cut") or drop the response to `packet`, which must be well formed. */
+  classify(address: string, packet: Buffer, rcode: number): "send" | "cut" | "drop" {
     const network = networkOf(address);
     if (network === null) return "send";
     const second = Math.floor(this.#nowMs() / 1000);
     if (second !== this.#second) this.#counts.clear();
     this.#second = second;
-    // Names that do not exist are without number: all refusals of one kind are the same answer.
+    // There are endless nonexistent names, so all errors with the same code count as one response.
     const key = `${network} ${rcode === RCODE.NOERROR ? subjectOf(packet) : rcode}`;
     const count = (this.#counts.get(key) ?? 0) + 1;
     this.#counts.set(key, count);

@@ -1,12 +1,12 @@
 /**
  * The embedded name server: UDP and TCP sockets around `answerDns`.
  *
- * Each witness can answer for the groups' names from its replicated state, so that no other DNS product is
- * needed. The runtime hands in `lookup`, which gives the current snapshot; nothing is cached beyond it. A
- * packet can be anything: it is answered, or dropped, and never ends the process or another's connection.
+ * Each witness can serve the groups' names from its replicated state, so no other DNS product is needed. The runtime
+ * provides `lookup`, which returns the current snapshot; nothing else is cached. A packet can contain anything: it is
+ * answered or dropped, and never ends the process or another client's connection.
  *
- * Whoever asks, and however often: questions share the event loop with elections and heartbeats (work-queue.ts). What
- * comes over UDP beyond that is dropped and counted.
+ * However many queries arrive, they share the event loop with elections and heartbeats (work-queue.ts). Excess UDP
+ * queries are dropped and counted.
  *
  * Bind to addresses, not to 0.0.0.0, on a host with several: Node cannot choose the source address of a UDP answer.
  */
@@ -34,11 +34,11 @@ export interface DnsServerOptions {
   readonly host: string;
   /** 0 takes a free port, the same for UDP and TCP. */
   readonly port: number;
-  /** The current snapshot. It is called for every packet: give the same object until something changes. */
+  /** The current snapshot. It is called for every packet: return the same object until something changes. */
   readonly lookup: () => DnsZoneData;
-  /** Told of what a person should know: content that cannot be served, a socket error. At most once a second. */
+  /** Called with problems for the operator: content that cannot be served, or a socket error. At most once a second. */
   readonly onProblem?: (message: string, cause?: unknown) => void;
-  /** A TCP connection without a whole question for so long is closed. Default 10000. */
+  /** A TCP connection is closed after this long without a complete query. Default 10000. */
   readonly tcpIdleMs?: number;
   /** More TCP connections than this are closed at once. Default 128. */
   readonly tcpConnectionsMax?: number;
@@ -50,14 +50,14 @@ export interface DnsServerStats {
   readonly tcpQueries: number;
   /** Packets that were not answered. */
   readonly dropped: number;
-  /** Those of them that were dropped because more came than there was time for. */
+  /** The subset that was dropped because of overload. */
   readonly overload: number;
-  /** Answers that were dropped or cut because one network got the same too often (rate-limit.ts). */
+  /** Responses that were dropped or truncated by the response rate limit (rate-limit.ts). */
   readonly limited: number;
   readonly tcpOpen: number;
-  /** Connections that were closed at once, because there were too many, in all or of one address. */
+  /** Connections that were closed immediately because there were too many, in total or from one address. */
   readonly tcpRefused: number;
-  /** Answers by answer code. */
+  /** Responses by response code. */
   readonly byRcode: Readonly<Record<string, number>>;
 }
 
@@ -83,7 +83,7 @@ export class DnsServerError extends Error {
 }
 
 const PROBLEM_INTERVAL_MS = 1_000;
-/** A flood may last, and one line a minute tells of it. */
+/** A flood can last a long time, so it is logged once a minute. */
 const OVERLOAD_INTERVAL_MS = 60_000;
 const FREE_PORT_TRIALS = 10;
 
@@ -175,7 +175,8 @@ class Listener implements DnsServer {
       const udp = createSocket({
         type: isIPv6(host) ? "udp6" : "udp4",
         ipv6Only: isIPv6(host),
-        // All are addresses. So an answer leaves at once, and its cost counts for the turn that it belongs to.
+        // Destinations are always IP addresses. Skipping the lookup sends a response immediately, so its cost counts
+        // towards the current turn.
         lookup: (address, _options, done) => done(null, address, isIPv6(address) ? 6 : 4),
       });
       try {
@@ -185,7 +186,7 @@ class Listener implements DnsServer {
       } catch (error) {
         udp.close();
         await new Promise((resolve) => this.#tcp.close(resolve));
-        // With port 0 the number that TCP got may be taken in UDP: draw another.
+        // With port 0 the number that TCP got may be taken in UDP: try another.
         if (this.#options.port !== 0 || trial === FREE_PORT_TRIALS) throw error;
       }
     }
@@ -231,7 +232,7 @@ class Listener implements DnsServer {
     ) {
       this.#dropped++;
       this.#overload++;
-      this.#tellOverload();
+      this.#reportOverload();
       return;
     }
     this.#work.add(() => {
@@ -241,23 +242,23 @@ class Listener implements DnsServer {
     });
   }
 
-  #tellOverload(): void {
+  #reportOverload(): void {
     const now = performance.now();
     if (now - this.#overloadAt < OVERLOAD_INTERVAL_MS) return;
     this.#overloadAt = now;
     this.#options.onProblem?.(
-      `dns: more questions arrive than this witness can answer (${this.#udpQueries} so far over UDP, ${this.#overload} dropped), ` +
-        "because elections and leases come first: find out who asks, and let only your resolvers reach this port",
+      `dns: more queries are arriving than this witness can answer (${this.#udpQueries} so far over UDP, ${this.#overload} dropped), ` +
+        "because elections and leases come first: find out who sends them, and let only your resolvers reach this port",
     );
   }
 
-  /** A failure here is ours: the asker is told so and asks another server, the process goes on. */
+  /** An exception here is our bug: the client gets SERVFAIL and tries another server, and the process continues. */
   #answer(packet: Buffer, transport: "udp" | "tcp", address = ""): Buffer | null {
     try {
       const data = this.#options.lookup();
       let reply = answerDns(packet, data, transport);
       if (reply !== null && transport === "udp") {
-        const verdict = this.#rateLimit.judge(address, packet, reply.rcode);
+        const verdict = this.#rateLimit.classify(address, packet, reply.rcode);
         if (verdict !== "send") this.#limited++;
         if (verdict !== "send") reply = verdict === "cut" ? answerDns(packet, data, "cut") : null;
       }

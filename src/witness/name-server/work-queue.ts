@@ -1,8 +1,8 @@
 /**
- * Shares the event loop between questions and everything else that a witness does.
+ * Shares the event loop between DNS queries and everything else that a witness does.
  *
- * Questions are worked on for a short while in each turn of the loop, whoever sent them and however many there are. The
- * rest waits in the order in which it came, and who has more to ask goes to the end of the line.
+ * Queries get a short time budget in each turn of the loop, regardless of their sender and number. The rest wait in
+ * arrival order, and a client with more queries goes to the back of the queue.
  */
 
 /** Does one piece of work; true: there is more of it. It must not throw. */
@@ -13,9 +13,9 @@ export class WorkQueue {
   readonly #waiting: Work[] = [];
   #usedMs = 0;
   #isWorking = false;
-  #isNextAsked = false;
+  #isNextScheduled = false;
 
-  /** `turnMs`: how long a turn may last before the others go on. The piece in hand is always finished. */
+  /** `turnMs`: the time budget of one turn. The current piece of work is always finished. */
   constructor(turnMs: number) {
     this.#turnMs = turnMs;
   }
@@ -25,7 +25,7 @@ export class WorkQueue {
     return this.#waiting.length;
   }
 
-  /** Does it at once where this turn has time left and nobody came before, else later. */
+  /** Runs the work immediately if this turn has time left and nothing is queued; otherwise later. */
   add(work: Work): void {
     this.#waiting.push(work);
     this.#run();
@@ -42,10 +42,10 @@ export class WorkQueue {
       this.#usedMs += performance.now() - startedAt;
     }
     this.#isWorking = false;
-    if (this.#isNextAsked) return;
-    this.#isNextAsked = true;
+    if (this.#isNextScheduled) return;
+    this.#isNextScheduled = true;
     setImmediate(() => {
-      this.#isNextAsked = false;
+      this.#isNextScheduled = false;
       this.#usedMs = 0;
       if (this.#waiting.length > 0) this.#run();
     });

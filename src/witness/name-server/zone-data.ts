@@ -1,9 +1,9 @@
 /**
- * What the embedded name server says, as a function of the replicated state: each group's names point where its last
- * finished route step put them; what does not move stands in the configuration.
+ * The embedded name server's zones, as a function of the replicated state. Each group's names point where its last
+ * finished route step put them; static records come from the configuration.
  *
- * Before a group was ever routed its names do not exist. A witness without recent contact to a leader marks
- * its zones stale; how it then answers is the operator's choice.
+ * A group's names do not exist until it is first routed. A witness without recent contact with a leader marks its zones
+ * stale; how it then answers is the operator's choice.
  */
 
 import type { DnsRecordSet, EmbeddedZoneConfig, GroupConfig } from "../../core/model/config.js";
@@ -15,8 +15,8 @@ import { type DnsZoneData, type EmbeddedRecordSet, type EmbeddedZone, takeIndexO
 const SOA_TIMES = { refreshSeconds: 3600, retrySeconds: 600, expireSeconds: 86_400 };
 
 /**
- * Gives `DnsZoneData` for a state, and the same object for as long as nothing changed: the server keeps an
- * index by identity.
+ * Returns the `DnsZoneData` for a state, and the same object until something changes, because the server caches its
+ * index by object identity.
  */
 export class ZoneView {
   private last: {
@@ -25,16 +25,16 @@ export class ZoneView {
     readonly serial: number;
     readonly data: DnsZoneData;
   } | null = null;
-  /** The sets of each zone by what is configured: what did not move is the same object again, and indexed once. */
+  /** Each zone's sets, by configured record. A set that did not move keeps its identity, so it is indexed once. */
   private readonly sets = new WeakMap<EmbeddedZoneConfig, WeakMap<DnsRecordSet, EmbeddedRecordSet>>();
 
-  /** `leaderContactAgeMs`: since the witness last heard of a leader; null is never. */
+  /** `leaderContactAgeMs`: time since the witness last heard from a leader; null if it never has. */
   data(state: State, leaderContactAgeMs: number | null): DnsZoneData {
     const dns = state.config?.dns ?? null;
     const stale = dns === null || leaderContactAgeMs === null || leaderContactAgeMs > dns.maxStalenessMs;
     const { last } = this;
     if (last?.state === state && last.stale === stale) return last.data;
-    // Compared once after each commit, and not again for each question.
+    // Compared once after each commit, not for each query.
     const moved = last === null || last.stale !== stale ? null : movedGroups(last.state, state);
     if (last !== null && moved?.length === 0) {
       this.last = { ...last, state };
@@ -52,7 +52,7 @@ export class ZoneView {
           );
     const data = { zones };
     if (last !== null && moved !== null)
-      takeIndexOver(last.data, data, ({ name }) => {
+      reuseIndex(last.data, data, ({ name }) => {
         const zone = dns?.zones.find((one) => one.name === name);
         return zone === undefined ? [] : routedRecords(state, moved, name).map(this.setsOf(zone));
       });
@@ -72,8 +72,8 @@ export class ZoneView {
 }
 
 /**
- * The groups whose names say something else in `after`; null where a name may be gone. All sites of a group have the
- * same names and types, and no other group has them (config/check.ts).
+ * The groups whose records differ in `after`; null if a name may have been removed. All sites of a group have the same
+ * names and types, and no other group has them (config/check.ts).
  */
 function movedGroups(before: State, after: State): readonly GroupConfig[] | null {
   if (before.config !== after.config) return null;
@@ -84,7 +84,7 @@ function movedGroups(before: State, after: State): readonly GroupConfig[] | null
   return moved.every(({ id }) => after.groups[id]?.routed != null) ? moved : null;
 }
 
-/** What these groups have in the zone. */
+/** These groups' records in the zone. */
 function routedRecords(state: State, groups: readonly GroupConfig[], zone: string): DnsRecordSet[] {
   return groups.flatMap((group) => {
     const routed = state.groups[group.id]?.routed ?? null;
@@ -97,7 +97,7 @@ function routedRecords(state: State, groups: readonly GroupConfig[], zone: strin
 function embeddedZone(
   state: State,
   zone: EmbeddedZoneConfig,
-  standing: Pick<EmbeddedZone, "serial" | "stale" | "staleness">,
+  status: Pick<EmbeddedZone, "serial" | "stale" | "staleness">,
   setOf: (record: DnsRecordSet) => EmbeddedRecordSet,
 ): EmbeddedZone {
   const { ttlSeconds } = zone;
@@ -110,9 +110,9 @@ function embeddedZone(
       minimumSeconds: zone.negativeTtlSeconds,
       ttlSeconds,
     },
-    ...standing,
+    ...status,
     ns: zone.nameServers,
-    // Only when an index is built anew: one that is taken over needs just what has moved.
+    // Needed only to build a new index: a reused one needs just the records that moved.
     get records() {
       return [...zone.records, ...routedRecords(state, state.config?.groups ?? [], zone.name)].map(setOf);
     },
@@ -120,8 +120,8 @@ function embeddedZone(
 }
 
 /**
- * Grows with every switch, and is the same at every witness: epochs only grow, and so does the version. A
- * configuration that drops a group takes its epochs out again; nobody transfers these zones, so nobody is misled.
+ * Increases with every switch, and is the same at every witness, because epochs and the version only increase. Removing
+ * a group subtracts its epoch again, which is harmless because these zones are never transferred.
  */
 function serialOf(state: State): number {
   return (state.config?.version ?? 0) + epochsOf(state, state.config?.groups ?? []);

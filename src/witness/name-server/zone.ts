@@ -1,9 +1,9 @@
 /**
- * Zones of the embedded name server: the snapshot that the runtime hands in, and the index that answers come from.
+ * Zones of the embedded name server: the snapshot that the runtime provides, and the index used to answer queries.
  *
- * A snapshot is an immutable value made from the replicated state. Its index is built on the first question
- * about it and lives exactly as long as the snapshot, so a lookup costs a map access and the runtime need not
- * tell us of changes. After a switch the next snapshot takes the index over, and only the moved names are read.
+ * A snapshot is an immutable value derived from the replicated state. Its index is built on the first query and lives
+ * exactly as long as the snapshot, so a lookup costs one map access and the runtime need not signal changes. After a
+ * switch, the next snapshot reuses the index, and only the moved names are reindexed.
  *
  * A name exists when it, or anything below it, has records: `a.b.example` makes `b.example` an empty
  * non-terminal, which is NODATA and never NXDOMAIN (RFC 8020, RFC 4592 section 2.2.2). A wildcard
@@ -42,7 +42,7 @@ export interface EmbeddedRecordSet {
 export interface EmbeddedZone {
   readonly name: string;
   readonly soa: EmbeddedSoa;
-  /** Other than before when the zone's content is; taken modulo 2^32. */
+  /** Changes whenever the zone's content does; taken modulo 2^32. */
   readonly serial: number;
   /** Names of the zone's name servers. */
   readonly ns: readonly string[];
@@ -58,10 +58,10 @@ export interface DnsZoneData {
   readonly zones: readonly EmbeddedZone[];
 }
 
-/** The TTL of an answer that may be out of date: soon asked again, as RFC 8767 advises, and sooner. Seconds. */
+/** The TTL of a possibly stale answer: short, as RFC 8767 advises, and below its suggested value. Unit: seconds. */
 const STALE_TTL_SECONDS = 5;
 
-/** A zone, ready to be asked. Keys are canonical names. */
+/** An indexed zone. Keys are canonical names. */
 export interface ZoneIndex {
   readonly zone: EmbeddedZone;
   /** Canonical name of the zone. */
@@ -92,7 +92,7 @@ interface ReadySet {
   readonly records: readonly ResourceRecord[];
 }
 
-/** By the sets of snapshots: a switch changes one of a thousand, and the others need not be read again. */
+/** Cached per record set: a switch changes one set in a thousand, and the others need not be encoded again. */
 const readySets = new WeakMap<EmbeddedRecordSet, ReadySet>();
 
 function readySet(set: EmbeddedRecordSet): ReadySet {
@@ -109,13 +109,13 @@ function readySet(set: EmbeddedRecordSet): ReadySet {
       rdata: encodeValue(set.type, value),
     }),
   );
-  const ready = { owner: name.toLowerCase(), type, records: withoutTwins(records) };
+  const ready = { owner: name.toLowerCase(), type, records: withoutDuplicates(records) };
   readySets.set(set, ready);
   return ready;
 }
 
-/** The same records, each value once. */
-function withoutTwins(records: readonly ResourceRecord[]): readonly ResourceRecord[] {
+/** The records without duplicate values. */
+function withoutDuplicates(records: readonly ResourceRecord[]): readonly ResourceRecord[] {
   if (records.length < 2) return records;
   const seen = new Set<string>();
   return records.filter(({ type, rdata }) => {
@@ -127,8 +127,8 @@ function withoutTwins(records: readonly ResourceRecord[]): readonly ResourceReco
 }
 
 /**
- * Builds the index of one zone, or puts the sets `fresh` into an earlier one, which is used up. Throws `DnsFormatError`
- * naming the record that cannot be served.
+ * Builds the index of one zone, or adds the `fresh` sets to an earlier index, which must not be used afterwards. Throws
+ * `DnsFormatError` naming the record that cannot be served.
  */
 function indexZone(
   zone: EmbeddedZone,
@@ -147,7 +147,7 @@ function indexZone(
     touched.set(owner, types);
     const own = zone.stale ? records.map((record) => ({ ...record, ttl: cap(record.ttl) })) : records;
     const before = types.get(type);
-    types.set(type, before === undefined ? own : withoutTwins([...before, ...own]));
+    types.set(type, before === undefined ? own : withoutDuplicates([...before, ...own]));
   };
   const addOne = (type: number, rdata: Buffer): void => {
     const record = { name: normalName(zone.name), type, class: CLASS.IN, ttl: soa.ttlSeconds, rdata };
@@ -187,16 +187,16 @@ function indexZone(
   return { zone, name, sets, exists, negativeSoa };
 }
 
-/** The index of a snapshot, built once. A zone that cannot be served does not take the others with it. */
+/** The index of a snapshot, built once. A zone that cannot be served does not affect the others. */
 export function indexData(data: DnsZoneData): DataIndex {
   return indexes.get(data) ?? buildIndex(data, (zone) => indexZone(zone, null, zone.records));
 }
 
 /**
  * Gives `data` the index of `before`, from which it differs only in its serials and in the sets that `movedIn` names:
- * each is new, or takes the place of the set of its name and type.
+ * each is new, or replaces the set with the same name and type.
  */
-export function takeIndexOver(
+export function reuseIndex(
   before: DnsZoneData,
   data: DnsZoneData,
   movedIn: (zone: EmbeddedZone) => readonly EmbeddedRecordSet[],

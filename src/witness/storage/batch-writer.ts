@@ -1,19 +1,19 @@
 /**
- * The single writer: one write in flight, what is handed in meanwhile becomes the next write (group commit).
+ * The single writer: one write is in flight, and whatever is submitted meanwhile becomes the next write (group commit).
  *
- * LevelDB reorders writes that are not awaited (5 % of two batches on one key, measured), so nothing is ever
- * handed to it while it works. Encoding and hashing are done when an append is handed in, beside the sync of
- * the one before. Each group is one batch and one mark, in the order of judge.ts; completions come in the
- * order of the calls. The first failure is final: everything waiting and everything later is refused with it
- * (fail-stop), for after a failed sync the disk holds nobody knows what.
+ * LevelDB reorders writes that are not awaited (measured: 5 % of pairs of batches on one key), so it is never given a
+ * write while another is running. An append is encoded and hashed when it is submitted, in parallel with the previous
+ * sync. Each group is one batch and one mark, in the order that judge.ts requires; writes complete in call order. The
+ * first failure is final: all waiting and later writes are rejected with it (fail-stop), because the disk's contents
+ * are unknown after a failed sync.
  *
- * A commit index alone is no reason to sync: Raft finds it again after a crash, from the leader or by electing
- * one. It waits for what was handed in before it, and goes to the disk with the next write, or soon after the last.
+ * A new commit index alone does not cause a sync: after a crash, Raft recovers it from the leader or by electing one.
+ * It waits for earlier writes, and reaches the disk with the next write, or soon after the last.
  *
- * What shortens the log at its beginning goes the same way, once the snapshot that stands for the rest is
- * durable as a file. An installed snapshot replaces the whole log in one batch. A compaction writes its
- * file beside the appends, and then cuts in steps of some thousand entries, each a write like any other, so
- * that no append waits for all of them; a crash between two steps leaves a base that the snapshot covers.
+ * Truncating the start of the log takes the same path, once the snapshot that covers those entries is durable as a
+ * file. An installed snapshot replaces the whole log in one batch. A compaction writes its file in parallel with
+ * appends, then truncates in steps of a few thousand entries, each an ordinary write, so that no append waits for all
+ * of them. A crash between two steps leaves a base that the snapshot covers.
  */
 import { assert } from "../../core/base/assert.js";
 import { Histogram } from "../../core/base/histogram.js";
@@ -29,7 +29,7 @@ import type { LogStore } from "./log-store.js";
 import type { Mirror } from "./mark-files.js";
 import type { SnapshotFiles } from "./snapshot-files.js";
 
-/** Numbers about the writes, for metrics and for noticing a stalled disk. */
+/** Write statistics, for metrics and for detecting a stalled disk. */
 export interface WriterStats {
   /** Appends that became durable; adoptions and the steps of compactions count too. */
   readonly writes: number;
@@ -46,9 +46,8 @@ export interface WriterStats {
   /** Entries that the log holds. */
   readonly logEntries: number;
   /**
-   * The oldest write that is not durable yet, and when it was handed in, by the monotonic clock
-   * (`performance.now`); null if there is none. An `install` writes a whole snapshot and may take seconds on
-   * a healthy disk.
+   * The oldest write that is not durable yet, and when it was submitted, by the monotonic clock (`performance.now`);
+   * null if there is none. An `install` writes a whole snapshot and may take seconds on a healthy disk.
    */
   readonly outstanding: { readonly kind: PendingKind; readonly sinceMs: number } | null;
   /** When the compaction that is under way began, by the same clock; null if none is. */
@@ -71,15 +70,15 @@ export interface WriterParts {
   readonly store: LogStore;
   readonly mirror: Mirror;
   readonly snapshots: SnapshotFiles;
-  /** Makes the identity file say who was adopted. */
+  /** Records the adopted identity in the identity file. */
   readonly writeAdopted: (adopted: Adopted) => Promise<void>;
   readonly lock: { close(): Promise<void> };
 }
 
-/** A write on its way, with the state of the log and hard state after it. */
+/** A pending write, with the state of the log and hard state after it. */
 interface Pending {
   readonly kind: PendingKind;
-  /** Must be done before the batch. Begins a group: nothing handed in before waits for it. */
+  /** Must be done before the batch. Starts a new group, so that earlier writes do not wait for it. */
   readonly prepare: (() => Promise<void>) | null;
   readonly changes: readonly LogChange[];
   readonly after: MarkedState;
@@ -87,16 +86,16 @@ interface Pending {
   readonly isEmpty: boolean;
   readonly entryCount: number;
   readonly bytes: number;
-  readonly handedInAt: number;
+  readonly submittedAt: number;
   readonly resolve: () => void;
   readonly reject: (error: StorageError) => void;
 }
 
 /** A group takes no further append past this size, so that the first of them does not wait for all. */
 const GROUP_BYTES = 4 << 20;
-/** So many entries a compaction takes away in one write. */
+/** Maximum number of entries that a compaction removes in one write. */
 const CUT_ENTRIES = 4096;
-/** From a fast disk to one that stalls. Unit: seconds. */
+/** Histogram buckets, from a fast disk to a stalled one. Unit: seconds. */
 const WRITE_SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 /** Idle time after which the newest mark is written to the other slot too. */
 const SETTLE_MS = 20;
@@ -112,7 +111,7 @@ export class BatchWriter {
   #queue: Pending[] = [];
   #inFlight: readonly Pending[] = [];
   #work: Promise<void> | null = null;
-  /** The compactions that were asked for, one after the other. */
+  /** The requested compactions, which run in sequence. */
   #compactions: Promise<unknown> = Promise.resolve();
   #compactingSinceMs: number | null = null;
   #settleTimer: NodeJS.Timeout | null = null;
@@ -142,14 +141,14 @@ export class BatchWriter {
       ...this.#counts,
       writeSeconds: this.#writeSeconds,
       logEntries: last.index - base.index,
-      outstanding: oldest === undefined ? null : { kind: oldest.kind, sinceMs: oldest.handedInAt },
+      outstanding: oldest === undefined ? null : { kind: oldest.kind, sinceMs: oldest.submittedAt },
       compactingSinceMs: this.#compactingSinceMs,
     };
   }
 
   append({ hardState, entries, snapshot = null }: AppendWrite): Promise<void> {
     const { snapshots } = this.#parts;
-    return this.#handIn({
+    return this.#submit({
       kind: snapshot === null ? "append" : "install",
       prepare: snapshot === null ? null : async () => void (await snapshots.write(snapshot, "received")),
       isEmpty: hardState === null && entries.length === 0 && snapshot === null,
@@ -166,14 +165,14 @@ export class BatchWriter {
   adopt(adopted: Adopted): Promise<void> {
     const before = this.#adopted;
     const same = before !== null && isSameAdoption(before, adopted);
-    return this.#handIn({
+    return this.#submit({
       kind: "adopt",
       prepare: same ? null : () => this.#parts.writeAdopted(adopted),
       isEmpty: same,
       entries: [],
       take: () => {
-        assert(adopted.node !== NO_NODE, "node 0 is nobody and cannot be adopted");
-        // It may learn later that it began the cluster.
+        assert(adopted.node !== NO_NODE, "node 0 means no node and cannot be adopted");
+        // It may learn later that it founded the cluster.
         const found = adopted.node === before?.node && before.founders === null;
         assert(same || found || before === null || adopted.node > before.node, () => {
           return `this disk is node ${before?.node} of ${before?.bootstrap.join() || "none"} and cannot become node ${adopted.node}`;
@@ -220,8 +219,8 @@ export class BatchWriter {
     }
   }
 
-  /** Puts a write into the queue. `take` brings it into the log as handed in. */
-  #handIn(write: {
+  /** Queues a write. `take` applies it to the in-memory view of the log. */
+  #submit(write: {
     readonly kind: PendingKind;
     readonly prepare: Pending["prepare"];
     readonly isEmpty: boolean;
@@ -242,7 +241,7 @@ export class BatchWriter {
         isEmpty: isEmpty || onlyCommit,
         entryCount: entries.length,
         bytes: entries.reduce((sum, entry) => sum + entry.data.length, 0),
-        handedInAt: performance.now(),
+        submittedAt: performance.now(),
         resolve,
         reject,
       });
@@ -250,7 +249,7 @@ export class BatchWriter {
     });
   }
 
-  /** A broken invariant leaves the log as handed in half done, so nothing may follow it. */
+  /** A broken invariant leaves the in-memory view of the log half updated, so no write may follow it. */
   #orRefuse<T>(take: () => T): T {
     try {
       return take();
@@ -262,30 +261,30 @@ export class BatchWriter {
     }
   }
 
-  /** See `Storage.compact`. An install may be handed in at each `await`. */
+  /** See `Storage.compact`. An install may be submitted at any `await`. */
   async #compact(snapshot: StateSnapshot, keepFrom: LogIndex): Promise<LogIndex> {
-    // What it is taken of must be durable before it: judge.ts takes one ahead of the log for a rolled back
-    // disk.
+    // The entries that the snapshot covers must be durable first: judge.ts treats a snapshot ahead of the log as a
+    // rolled-back disk.
     await this.#durableBase();
     const { base, last } = this.#log.state;
     if (snapshot.index < base.index) return await this.#durableBase();
     this.#orRefuse(() => {
       const { index, term } = snapshot;
       assert(keepFrom >= 1 && keepFrom <= index + 1, () => {
-        return `a snapshot at ${index} does not stand for all before ${keepFrom}`;
+        return `a snapshot at ${index} does not cover all entries before ${keepFrom}`;
       });
       assert(this.#log.termAt(index) === term, () => {
-        return `the snapshot at ${index} is of term ${term}, the log up to ${last.index} has term ${this.#log.termAt(index)} there`;
+        return `the snapshot at ${index} has term ${term}, but the log up to ${last.index} has term ${this.#log.termAt(index)} there`;
       });
     });
-    // An install that comes meanwhile waits for no file that it makes worthless.
+    // An install that arrives meanwhile must not wait for a file that it makes obsolete.
     const isWanted = (): boolean => this.#refusal === null && snapshot.index >= this.#log.state.base.index;
     const isWritten = await this.#orFail("write a snapshot", () => {
       return this.#parts.snapshots.write(snapshot, "taken", isWanted);
     });
     if (!isWritten) return await this.#durableBase();
     while (keepFrom - 1 > this.#log.state.base.index) {
-      await this.#handIn({
+      await this.#submit({
         kind: "cut",
         prepare: null,
         isEmpty: false,
@@ -297,7 +296,7 @@ export class BatchWriter {
     return await this.#durableBase();
   }
 
-  /** The base when all that was handed in is durable: an install on its way may have moved it. */
+  /** The base once all submitted writes are durable: a pending install may have moved it. */
   async #durableBase(): Promise<LogIndex> {
     await this.append({ hardState: null, entries: [] });
     return this.#mark.base.index;
@@ -308,7 +307,7 @@ export class BatchWriter {
     await this.#orFail("remove an old snapshot", () => this.#parts.snapshots.prune(this.#mark.base.index));
   }
 
-  /** Does something on the disk beside the writer; a failure is final there too. */
+  /** Runs a disk operation outside the write queue; a failure there is final too. */
   async #orFail<T>(doing: string, work: () => Promise<T>): Promise<T> {
     try {
       return await work();
@@ -325,7 +324,7 @@ export class BatchWriter {
   }
 
   async #drain(): Promise<void> {
-    // One turn of the event loop's microtasks, so that appends of the same moment share the first write.
+    // One turn of the event loop's microtasks, so that simultaneous appends share the first write.
     await Promise.resolve();
     while (this.#queue.length > 0) {
       const group = this.#takeGroup();
@@ -400,12 +399,12 @@ export class BatchWriter {
 
   async #settleThenDrain(): Promise<void> {
     await this.#settle();
-    // While closing, too: what was handed in before is finished. After a failure nothing waits any more.
+    // Also while closing, so that earlier writes finish. After a failure, the queue is empty.
     if (this.#queue.length > 0) await this.#drain();
     else this.#work = null;
   }
 
-  /** Writes a commit index that no write took along, and the newest mark to the slot that does not have it. */
+  /** Writes a commit index that no write has included yet, and the newest mark to the slot that does not have it. */
   async #settle(): Promise<void> {
     try {
       const { state } = this.#log;

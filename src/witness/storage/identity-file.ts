@@ -1,9 +1,9 @@
-/** The identity file of a data directory (see format/identity.ts), read back. */
+/** Reads a data directory's identity file (see format/identity.ts). */
 import { readFile } from "node:fs/promises";
 import { type DiskIdentity, decodeIdentity, FORMAT } from "../../format/identity.js";
 import { StorageError, storageError } from "../../format/storage-error.js";
 
-/** The identity file at `path`, or null if there is none. Refuses what is damaged or newer. */
+/** The identity file at `path`, or null if there is none. Throws if it is damaged or has a newer format. */
 export async function readIdentity(path: string): Promise<DiskIdentity | null> {
   let text: string;
   try {

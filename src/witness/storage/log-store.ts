@@ -2,9 +2,9 @@
  * LevelDB behind a small interface: opened, read as a whole, written one synced batch at a time.
  *
  * It is not trusted to have kept anything (docs/decisions.md, "The disk": one flipped bit and it opens without an
- * error, shorter), so nothing is interpreted here: all rows go to judge.ts. Two of its habits are made good:
- * `sync` is false by default; and the names of its files are not synced, so a power cut
- * could take the whole newest log file away.
+ * error, shorter), so nothing is interpreted here: all rows go to judge.ts. Two of its behaviours are compensated for:
+ * `sync` is false by default; and the names of its files are not synced, so a power cut could lose the whole newest log
+ * file.
  */
 import { statSync } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -20,14 +20,14 @@ import { dropTablesAside, setDamagedTablesAside } from "./table-check.js";
 
 const IDENTITY_KEY = Uint8Array.of(0x69);
 const MARK_KEY = Uint8Array.of(0x68);
-/** So many deletions are put into a batch without a pause: some ms. */
+/** Deletions added to a batch before yielding; this takes a few ms. */
 const DELETIONS_AT_A_TIME = 2000;
 /**
- * Below this age a directory's time stamp cannot tell a second change from the first. `fine`: of a file system that
- * shows parts of a second, where stamps follow the kernel's ticks, of 10 ms at most; others count in one second or two.
- * Unit: ms.
+ * Below this age, a directory's timestamp cannot distinguish a second change from the first. `fine` is for file systems
+ * with sub-second timestamps, which follow the kernel's ticks of at most 10 ms; others have a resolution of one or two
+ * seconds. Unit: ms.
  */
-const STAMP_DOUBT_MS = { fine: 50, coarse: 2500 } as const;
+const MTIME_RESOLUTION_MS = { fine: 50, coarse: 2500 } as const;
 
 type Bytes = Level<Uint8Array, Uint8Array>;
 /** One open LevelDB. Writes must not overlap. */
@@ -61,7 +61,7 @@ export class LogStore {
     }
   }
 
-  /** Reads everything. Does not throw for what is broken: that is an answer. */
+  /** Reads everything. Corruption is reported in the result, not thrown. */
   async readAll(): Promise<RawLog> {
     const rows: [Uint8Array, Uint8Array][] = [];
     let identity: string | null = null;
@@ -90,7 +90,7 @@ export class LogStore {
         else {
           for (let index: number = change.from; index <= change.to; index++) {
             batch.del(entryKey(logIndex(index)));
-            // A whole log may go at once, when a snapshot replaces it; ticks go on meanwhile.
+            // A whole log may go at once, when a snapshot replaces it; ticks continue meanwhile.
             if ((index - change.from) % DELETIONS_AT_A_TIME === DELETIONS_AT_A_TIME - 1) await setImmediate();
           }
         }
@@ -110,31 +110,29 @@ export class LogStore {
   }
 
   /**
-   * Syncs the directory if a file may have come or gone since the last time. The stamp is compared with
-   * itself only; the wall clock serves to say how coarse it may be, and a clock that was set costs a sync, or
-   * one that is not made. Asked synchronously: of a directory that is open it is three microseconds out of
-   * memory, and a turn of the thread pool would be a tenth of the whole write.
+   * Syncs the directory if a file may have been created or removed since the last time. The timestamp is only compared
+   * with itself. The wall clock only shows whether it is too recent to trust, so a clock step causes one extra or one
+   * missed sync. The stat is synchronous: for an open directory it takes three microseconds from cache, whereas a trip
+   * through the thread pool would cost a tenth of the whole write.
    */
   async #syncNames(): Promise<void> {
     const askedAtMs = Date.now();
     const { mtimeMs } = statSync(this.#directory);
     if (mtimeMs === this.#namesSyncedMs) return;
     await syncDirectory(this.#directory);
-    const doubtMs = mtimeMs % 1000 === 0 ? STAMP_DOUBT_MS.coarse : STAMP_DOUBT_MS.fine;
-    if (Math.abs(askedAtMs - mtimeMs) > doubtMs) this.#namesSyncedMs = mtimeMs;
+    const resolutionMs = mtimeMs % 1000 === 0 ? MTIME_RESOLUTION_MS.coarse : MTIME_RESOLUTION_MS.fine;
+    if (Math.abs(askedAtMs - mtimeMs) > resolutionMs) this.#namesSyncedMs = mtimeMs;
   }
 }
 
-/**
- * What opening a LevelDB that ought to be there came to: `unusable` means that the files are damaged or gone.
- */
+/** The result of opening a LevelDB that should exist: `unusable` means that the files are damaged or gone. */
 export type OpenedLog =
   | { readonly kind: "open"; readonly store: LogStore; readonly raw: RawLog }
   | { readonly kind: "unusable"; readonly reason: string };
 
 /**
- * Opens and reads the LevelDB in `directory`. Throws for what is no damage: in use, no permission, full, read
- * error.
+ * Opens and reads the LevelDB in `directory`. Throws for errors other than damage: in use, no permission, disk full,
+ * read error.
  */
 export async function openExisting(directory: string): Promise<OpenedLog> {
   if (!(await exists(directory))) return { kind: "unusable", reason: "the LevelDB directory is gone" };
@@ -162,8 +160,7 @@ export async function openExisting(directory: string): Promise<OpenedLog> {
  */
 export async function lockDirectory(directory: string): Promise<{ close(): Promise<void> }> {
   const attempt = async (): Promise<Level> => {
-    // LevelDB's binding makes it with a recursive mkdir, which says ENOENT where the file system is
-    // read-only.
+    // LevelDB's binding creates it with a recursive mkdir, which reports ENOENT if the file system is read-only.
     await ensureDirectory(directory);
     const db = new Level(directory, { cacheSize: 0, writeBufferSize: 64 << 10 });
     try {

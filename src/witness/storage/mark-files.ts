@@ -1,11 +1,10 @@
 /**
- * The mirror: two small files that hold the newest durable mark outside LevelDB, written in turn and synced.
+ * The mirror: two small files that hold the newest durable mark outside LevelDB, written alternately and synced.
  *
- * A write goes to the slot that does not hold the newest mark, so a crash in the middle spoils at most the
- * older one. When the witness has been idle for a moment, the newest mark is written to the other slot too
- * ("settling"): from then on even the loss of a whole slot file hides nothing. The files have a fixed size
- * and are overwritten in place: no directory entry changes after the first start. What the mirror proves, and
- * what it does not, is in judge.ts.
+ * A write goes to the slot that does not hold the newest mark, so a crash in the middle corrupts at most the older one.
+ * When the witness has been idle for a moment, the newest mark is written to the other slot too ("settling"): from then
+ * on even the loss of a whole slot file hides nothing. The files have a fixed size and are overwritten in place: no
+ * directory entry changes after the first start. What the mirror proves, and what it does not, is in judge.ts.
  */
 import { constants, write } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
@@ -29,7 +28,7 @@ export class Mirror {
     this.#handles = handles;
   }
 
-  /** Opens both slots and creates what is missing. Read them with `readSlots` before. */
+  /** Opens both slots and creates what is missing. Read them with `readSlots` first. */
   static async open(paths: readonly [string, string]): Promise<Mirror> {
     // One call that returns when the bytes are durable, instead of two.
     const flags = constants.O_RDWR | constants.O_CREAT | constants.O_DSYNC;
@@ -44,11 +43,11 @@ export class Mirror {
     }
   }
 
-  /** Makes `mark` durable in the slot that is due. */
+  /** Makes `mark` durable in the next slot. */
   async write(mark: Uint8Array): Promise<void> {
     const { fd } = this.#handles[this.#next];
     try {
-      // Four fifths of the CPU that the handle's own method takes, for each write of the log.
+      // Uses a fifth less CPU than the handle's own method, on every log write.
       await writeAt(fd, mark, 0, mark.length, 0);
     } catch (thrown) {
       throw storageError(thrown, "write the mirror of the hard state", this.#paths[this.#next]);
@@ -57,8 +56,8 @@ export class Mirror {
   }
 
   /**
-   * Makes `mark` durable in both slots, `newest` last. Also when they hold it already: after a failed sync
-   * the kernel may show bytes that never reached the disk, and only a new write brings them there.
+   * Makes `mark` durable in both slots, `newest` last. It writes even if they already hold it: after a failed sync the
+   * kernel may show bytes that never reached the disk, and only a new write gets them there.
    */
   async writeBoth(mark: Uint8Array, newest: Slot): Promise<void> {
     this.#next = newest === 0 ? 1 : 0;
@@ -74,8 +73,8 @@ export class Mirror {
 }
 
 /**
- * The bytes of both slot files; null for one that is missing, or that the disk does not give back while it
- * gives back the other. A disk that gives back neither may do so after the next start: that is no loss.
+ * The bytes of both slot files; null for one that is missing, or unreadable while the other is readable. If both are
+ * unreadable this throws: they may be readable after the next start, so nothing counts as lost.
  */
 export async function readSlots(
   paths: readonly [string, string],

@@ -1,14 +1,13 @@
 /**
- * The snapshots of one witness, a file each: `snapshots/<index>-<term>.snap`.
+ * The snapshots of one witness, one file each: `snapshots/<index>-<term>.snap`.
  *
- * A file gets its name only when it is whole and on the disk (draft, sync, rename, sync of the directory), so
- * a crash leaves the whole file or a draft that the next start removes. Only then may the log be cut behind
- * it; the writer sees to that. A state may have 50 MB: it is encoded and written part by part, each write a
- * turn of the event loop in which appends and ticks go on, and synced every few MB, so that the sync of an
- * append does not wait behind all of it.
+ * A file gets its final name only when it is complete and durable (draft, sync, rename, directory sync), so a crash
+ * leaves either the complete file or a draft that the next start removes. Only then may the log be truncated behind it;
+ * the writer ensures that. A state can take 50 MB, so it is encoded and written in parts, with appends and ticks
+ * running between them. It is synced every few MB, so that an append's sync does not wait for all of it.
  *
- * The newest two are kept: should the newest rot, the one before it will do while the log still reaches back
- * to it. Which one that is, judge.ts decides; here every byte of every file is verified on start.
+ * The newest two are kept: if the newest is corrupted, the previous one works as long as the log reaches back to it.
+ * judge.ts decides which one to use; this module verifies every byte of every file at startup.
  */
 import { open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -29,14 +28,14 @@ import { ensureDirectory, exists, readBytes, syncDirectory } from "../../io/file
 
 /** How many snapshots are kept. At least two: see the header. */
 const KEEP = 2;
-/** Unit: bytes that are written before they are synced. */
+/** How much is written between two syncs. Unit: bytes. */
 const SYNC_BYTES = 4 << 20;
 const NAME = /^\d+-\d+\.snap$/;
 const DRAFT = ".new";
-/** The last file that was found damaged, for the curious. */
+/** The last file that was found damaged, kept for inspection. */
 const DAMAGED = "damaged.snap";
 
-/** Whose files these are; a file of another cluster or disk is as good as none. */
+/** The files' owner; a file from another cluster or disk is not used. */
 export interface SnapshotOwner {
   readonly cluster: string;
   readonly diskId: string;
@@ -46,7 +45,7 @@ export interface SnapshotOwner {
 export class SnapshotFiles {
   readonly #directory: string;
   readonly #owner: SnapshotOwner;
-  /** Files known to be whole, newest first. */
+  /** Files known to be intact, newest first. */
   #places: readonly SnapshotPlace[] = [];
   /** The write that is under way; the next one waits for it. */
   #writing: Promise<unknown> = Promise.resolve();
@@ -73,20 +72,20 @@ export class SnapshotFiles {
     }
   }
 
-  /** True if there are snapshots in `directory`, whole or not. */
+  /** True if there are snapshots in `directory`, intact or not. */
   static async areIn(directory: string): Promise<boolean> {
     if (!(await exists(directory))) return false;
     return (await readdir(directory)).some((name) => NAME.test(name));
   }
 
-  /** The places of the whole files, newest first. */
+  /** The log positions of the intact files, newest first. */
   get places(): readonly SnapshotPlace[] {
     return this.#places;
   }
 
   /**
-   * Makes `snapshot` durable as a file, unless there is one of its place. One at a time. `isWanted` is asked
-   * between parts: when it says no, the file is given up. Gives whether the snapshot is durable.
+   * Makes `snapshot` durable as a file, unless one exists for its position. Writes run one at a time. `isWanted` is
+   * called between parts, and the file is abandoned if it returns false. Returns whether the snapshot is durable.
    */
   write(snapshot: StateSnapshot, origin: Origin, isWanted: () => boolean = () => true): Promise<boolean> {
     const written = this.#writing.then(async () => {
@@ -123,7 +122,7 @@ export class SnapshotFiles {
     await this.retain((place) => kept.some((each) => isSame(each, place)));
   }
 
-  /** Removes the files whose place is not wanted. A removal that a power cut undoes does no harm. */
+  /** Removes the files whose position is not wanted. A removal that a power cut undoes does no harm. */
   async retain(isWanted: (place: Place) => boolean): Promise<void> {
     for (const place of this.#places.filter((each) => !isWanted(each))) {
       const path = this.#pathOf(place);
@@ -145,7 +144,7 @@ export class SnapshotFiles {
       await rename(draft, path);
       await syncDirectory(this.#directory);
     } catch (thrown) {
-      // On a full disk half a snapshot would be in the way of whoever makes room.
+      // On a full disk, a partial snapshot would take up space that is needed.
       await rm(draft, { force: true }).catch(() => undefined);
       throw storageError(thrown, "write a snapshot", path);
     }
@@ -209,7 +208,7 @@ export class SnapshotFiles {
     return notices;
   }
 
-  /** The header of a whole file of ours, or what is wrong with it. */
+  /** The header of an intact file that belongs to this disk, or what is wrong with the file. */
   async #verify(path: string): Promise<SnapshotHeader | string> {
     const read = await readSnapshot(path);
     if (read.kind === "damaged") return `it is damaged (${read.problem})`;
@@ -220,8 +219,8 @@ export class SnapshotFiles {
       );
     }
     const { header } = read;
-    if (header.cluster !== this.#owner.cluster) return `it is of cluster "${header.cluster}"`;
-    if (header.diskId !== this.#owner.diskId) return `it is of disk ${header.diskId}`;
+    if (header.cluster !== this.#owner.cluster) return `it belongs to cluster "${header.cluster}"`;
+    if (header.diskId !== this.#owner.diskId) return `it belongs to disk ${header.diskId}`;
     return header;
   }
 
@@ -246,8 +245,7 @@ async function readSnapshot(path: string): Promise<ReadSnapshot> {
   try {
     return readSnapshotBytes(await readBytes(path));
   } catch (thrown) {
-    // An unreadable sector may be readable again after the next start; that is no reason to give up what it
-    // holds.
+    // An unreadable sector may be readable after the next start, so its contents are not discarded.
     throw storageError(thrown, "read a snapshot", path);
   }
 }

@@ -1,18 +1,17 @@
 /**
  * The durable log of one witness: entries, hard state, snapshots, and the proof that none of it was lost.
  *
- * LevelDB holds the log, and is not trusted: one flipped bit makes it open without an error, shorter and with
- * an older vote (measured, docs/decisions.md, "The disk"). So every entry carries a checksum and the hash of its
- * predecessor, and a mark of all that was acknowledged stands both in LevelDB and in a mirror beside it.
- * `openStorage` compares them and says one of three things: here is everything; something acknowledged is
- * missing (`recovering`: do not vote, do not acknowledge); or it throws, for a directory that must not be
- * used. The proof is in judge.ts. A snapshot stands for the log before its base, in a file of its own
- * (snapshot-files.ts); nothing is cut before it is durable.
+ * LevelDB holds the log, and is not trusted: one flipped bit makes it open without an error, shorter and with an older
+ * vote (measured, docs/decisions.md, "The disk"). So every entry carries a checksum and the hash of its predecessor,
+ * and a mark of all that was acknowledged is stored both in LevelDB and in a mirror next to it. `openStorage` compares
+ * them and has one of three outcomes: everything is there; something acknowledged is missing (`recovering`: do not
+ * vote, do not acknowledge); or it throws, for a directory that must not be used. The proof is in judge.ts. A snapshot
+ * replaces the log before its base, in a file of its own (snapshot-files.ts); nothing is cut before it is durable.
  *
- *   identity.json   cluster, witness, disk, node id    mirror.a, mirror.b   the newest mark, in turn
+ *   identity.json   cluster, witness, disk, node id    mirror.a, mirror.b   the newest mark, alternating
  *   log/            LevelDB                            lock/                held while a process uses the directory
  *   snapshots/      <index>-<term>.snap, the newest two
- *   log.damaged/, snapshots/damaged.snap    the last that had to be replaced, for the curious; may be removed
+ *   log.damaged/, snapshots/damaged.snap    the last ones replaced, kept for inspection; may be removed
  */
 import { randomUUID } from "node:crypto";
 import { rename, rm } from "node:fs/promises";
@@ -37,9 +36,9 @@ import { LogStore, lockDirectory, type OpenedLog, openExisting } from "./log-sto
 import { Mirror, readSlots } from "./mark-files.js";
 import { SnapshotFiles } from "./snapshot-files.js";
 
-/** Where, and whose. */
+/** The directory and its owner. */
 export interface OpenOptions {
-  /** Created if only its last part is missing. */
+  /** Created if only its last path component is missing. */
   readonly directory: string;
   readonly identity: StorageIdentity;
 }
@@ -50,28 +49,27 @@ export type StorageStats = WriterStats;
 /** The open storage. */
 export interface Storage {
   /**
-   * Makes a write durable; resolves, in the order of the calls, when it is. `entries` are contiguous and
-   * overwrite whatever stands from the index of the first one on. A `snapshot` is one that was received: it
-   * replaces the whole log, and `entries` follow it; after a crash the log is the old one or the new one. One
-   * write is in flight; what is handed in meanwhile is grouped into the next. Errors: a `StorageError` is
-   * final, every later append is refused with it; an `InvariantError` is a bug of the caller.
+   * Makes a write durable; resolves, in the order of the calls, when it is. `entries` are contiguous and overwrite
+   * everything from the first one's index onwards. A `snapshot` is one that was received: it replaces the whole log,
+   * and `entries` follow it; after a crash the log is the old one or the new one. One write is in flight; writes
+   * submitted meanwhile are grouped into the next. Errors: a `StorageError` is final, every later append is refused
+   * with it; an `InvariantError` is a bug in the caller.
    */
   append(write: AppendWrite): Promise<void>;
   /**
-   * Makes `snapshot`, which was taken of this log, durable, and then lets go of the entries before
-   * `keepFrom`. Resolves with the index of the base then. Order: appends go on meanwhile; of two compactions
-   * the second waits. A snapshot that one received meanwhile has overtaken changes nothing, and where the log
-   * begins at `keepFrom` or later nothing is cut. Errors as for `append`. Invariant: `keepFrom <=
-   * snapshot.index + 1`.
+   * Makes `snapshot`, which was taken of this log, durable, then discards the entries before `keepFrom`. Resolves with
+   * the resulting base index. Appends continue meanwhile; a second compaction waits for the first. If a received
+   * snapshot has superseded this one, nothing changes, and if the log already begins at `keepFrom` or later, nothing is
+   * cut. Errors as for `append`. Invariant: `keepFrom <= snapshot.index + 1`.
    */
   compact(snapshot: StateSnapshot, keepFrom: LogIndex): Promise<LogIndex>;
   /**
-   * Makes durable who this disk is to Raft, before any append that is handed in later. The same again changes
-   * nothing; a higher node is a disk that was added anew under another one; a lower one is a bug of the caller.
+   * Makes this disk's Raft identity durable, before any later append. Repeating it changes nothing. A higher node id
+   * means that the disk was re-added under that id; a lower one is a bug in the caller.
    */
   adopt(adopted: Adopted): Promise<void>;
   readonly stats: StorageStats;
-  /** Finishes the appends handed in, then closes the files and gives the lock back. */
+  /** Finishes the submitted appends, then closes the files and releases the lock. */
   close(): Promise<void>;
 }
 
@@ -123,7 +121,8 @@ export async function openStorage(
     const mirror = await Mirror.open(paths.slots);
     open.push(mirror);
     await mirror.writeBoth(encodeMark(judgement.mark), judgement.newest);
-    // What is ahead of the log or beside it was received and never installed; now it is not needed any more.
+    // A snapshot that is ahead of the log, or diverges from it, was received and never installed; now it is no longer
+    // needed.
     const from = judgement.snapshot?.index ?? 0;
     await snapshots.retain((place) => place.index <= from);
 
@@ -142,7 +141,7 @@ export async function openStorage(
     );
     return { storage, restored };
   } catch (thrown) {
-    // The error that matters is the one that we have; what cannot be closed ends with the process.
+    // Keep the original error; anything that cannot be closed is released when the process exits.
     for (const part of open.reverse()) await part.close().catch(() => undefined);
     throw storageError(thrown, "open the storage", paths.directory);
   }
@@ -196,12 +195,11 @@ async function create(paths: Paths, wanted: StorageIdentity): Promise<DiskIdenti
 }
 
 /**
- * Lets go of a directory that another witness or cluster was given by mistake and that never took part: one start under
- * a wrong name must not spoil it. Returns what the operator should know; null: nothing was done.
+ * Releases a directory that was assigned to another witness or cluster by mistake and never took part: one start under
+ * a wrong name must not ruin it. Returns a notice for the operator, or null if nothing was done.
  *
- * It is as if the directory had been emptied, and gets a new disk id. No promise is lost with it: a disk votes and
- * writes only after its identity says who it is to Raft (`adopted`), and both slots of the mirror say that nothing was
- * ever written.
+ * The directory is treated as empty, and gets a new disk id. No promise is lost: a disk votes and writes only after its
+ * identity file records its Raft identity (`adopted`), and both mirror slots show that nothing was ever written.
  */
 async function releaseUnused(
   paths: Paths,
@@ -212,7 +210,7 @@ async function releaseUnused(
   if (found.adopted !== null) return null;
   const marks = (await readSlots(paths.slots)).map((bytes) => (bytes === null ? null : decodeMark(bytes)));
   if (!marks.every((mark) => mark?.sequence === 0 && mark.diskId === found.diskId)) return null;
-  if ((await traceOfUse(paths)) !== null) return null;
+  if ((await evidenceOfUse(paths)) !== null) return null;
   await rm(paths.identity);
   // Before anything of the new disk is written beside it.
   await syncDirectory(paths.directory);
@@ -227,7 +225,7 @@ async function releaseUnused(
  * that voted into one that never did.
  */
 async function refuseUsed(paths: Paths): Promise<void> {
-  const trace = await traceOfUse(paths);
+  const trace = await evidenceOfUse(paths);
   if (trace === null) return;
   throw new StorageError(
     "STORAGE_CORRUPT",
@@ -236,8 +234,8 @@ async function refuseUsed(paths: Paths): Promise<void> {
   );
 }
 
-/** What shows that a witness has written here; null: nothing. An interrupted creation leaves write 0, or less. */
-async function traceOfUse(paths: Paths): Promise<string | null> {
+/** Evidence that a witness has written here, or null. An interrupted creation leaves write 0 at most. */
+async function evidenceOfUse(paths: Paths): Promise<string | null> {
   for (const bytes of await readSlots(paths.slots)) {
     const mark = bytes === null ? null : decodeMark(bytes);
     if (mark !== null && mark.sequence > 0) return `the mirror of write ${mark.sequence}`;
@@ -251,9 +249,7 @@ async function traceOfUse(paths: Paths): Promise<string | null> {
   return found.raw.rows.length > 0 || (mark?.sequence ?? 0) > 0 ? "a log" : null;
 }
 
-/**
- * The LevelDB to go on with: the one found, or for a recovery a new one of the verified entries in its place.
- */
+/** The LevelDB to use: the existing one or, for a recovery, a replacement built from the verified entries. */
 async function takeStore(
   paths: Paths,
   identity: DiskIdentity,

@@ -1,14 +1,13 @@
 /**
  * Verifies LevelDB's tables before LevelDB reads them.
  *
- * LevelDB 1.20 does not check the checksums of its tables unless asked to, and `level` has no way to ask. A
- * flipped bit in an index block then ends in a failed C++ assertion: the process aborts, without a word, at
- * each start (measured). So the blocks are checked here. A table that fails is put aside under another name:
- * if the manifest names it, LevelDB then says that it is missing, which is an error we can handle; if not, it
- * was a leftover of a crash in a compaction, and no loss.
+ * LevelDB 1.20 does not verify table checksums unless asked to, and `level` has no way to ask. A flipped bit in an
+ * index block then fails a C++ assertion, and the process aborts silently at every start (measured). So the blocks are
+ * verified here. A table that fails is renamed. If the manifest lists it, LevelDB then reports it as missing, which is
+ * an error we can handle; if not, it was left over from a crash during compaction, and nothing is lost.
  *
- * Its log is read as well, for the reading alone: LevelDB takes a read error there for the end of the file,
- * and goes on with what came before (log_reader.cc; the error goes to a reporter that is off by default).
+ * LevelDB's log is also read, only to detect read errors: LevelDB treats one as the end of the file, and continues with
+ * what came before (log_reader.cc; the error goes to a reporter that is off by default).
  *
  * Format (LevelDB doc/table_format.md): blocks, each followed by type:1 crc:4 (CRC-32C of block and type,
  * masked, little-endian); the index block maps keys to the handles of data blocks, the metaindex block names
@@ -27,10 +26,7 @@ const MAGIC = Uint8Array.of(0x57, 0xfb, 0x80, 0x8b, 0x24, 0x75, 0x47, 0xdb);
 const MASK_DELTA = 0xa282ead8;
 const ASIDE = ".damaged";
 
-/**
- * Puts damaged tables in a LevelDB directory aside and says in words what was wrong with them. Throws when
- * the disk does not give back what it holds.
- */
+/** Renames the damaged tables in a LevelDB directory and describes what was wrong with them. Throws on a read error. */
 export async function setDamagedTablesAside(directory: string): Promise<readonly string[]> {
   const problems: string[] = [];
   for (const name of await readdir(directory)) {
@@ -45,7 +41,7 @@ export async function setDamagedTablesAside(directory: string): Promise<readonly
   return problems;
 }
 
-/** Removes what was put aside, once LevelDB has opened without it. */
+/** Removes the renamed tables, once LevelDB has opened without them. */
 export async function dropTablesAside(directory: string): Promise<void> {
   for (const name of await readdir(directory)) if (name.endsWith(ASIDE)) await rm(join(directory, name));
 }
@@ -54,17 +50,17 @@ export async function dropTablesAside(directory: string): Promise<void> {
 export function tableProblem(bytes: Uint8Array): string | null {
   const footerAt = bytes.length - FOOTER_LENGTH;
   if (footerAt < 0 || !MAGIC.every((byte, i) => bytes[bytes.length - MAGIC.length + i] === byte)) {
-    return "it does not end as a table does";
+    return "it does not end with a table footer";
   }
   const metaindex = readHandle(bytes, footerAt);
   const index = metaindex === null ? null : readHandle(bytes, metaindex.end);
   if (metaindex === null || index === null) return "its footer is damaged";
   for (const root of [metaindex, index]) {
-    if (!isBlockSound(bytes, root)) return `the block at ${root.offset} is damaged`;
+    if (!isBlockIntact(bytes, root)) return `the block at ${root.offset} is damaged`;
     const handles = readIndex(bytes.subarray(root.offset, root.offset + root.size));
-    if (handles === null) return `the block at ${root.offset} is no index`;
+    if (handles === null) return `the block at ${root.offset} is not an index`;
     for (const handle of handles) {
-      if (!isBlockSound(bytes, handle)) return `the block at ${handle.offset} is damaged`;
+      if (!isBlockIntact(bytes, handle)) return `the block at ${handle.offset} is damaged`;
     }
   }
   return null;
@@ -77,10 +73,10 @@ interface Handle {
   readonly end: number;
 }
 
-function isBlockSound(bytes: Uint8Array, { offset, size }: Handle): boolean {
+function isBlockIntact(bytes: Uint8Array, { offset, size }: Handle): boolean {
   const typeAt = offset + size;
   if (typeAt + TRAILER_LENGTH > bytes.length - FOOTER_LENGTH) return false;
-  // We write without compression, so another type than 0 is damage as well.
+  // We write without compression, so any type other than 0 also means damage.
   if (bytes[typeAt] !== 0) return false;
   const crc = crc32c(bytes.subarray(offset, typeAt + 1));
   const masked = (((crc >>> 15) | (crc << 17)) + MASK_DELTA) >>> 0;

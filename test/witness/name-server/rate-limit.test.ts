@@ -16,7 +16,7 @@ function flood(
   rcode = 0,
 ) {
   const count = { send: 0, cut: 0, drop: 0 };
-  for (let at = 0; at < 150; at++) count[rates.judge(address(at), packet(name(at)), rcode)]++;
+  for (let at = 0; at < 150; at++) count[rates.classify(address(at), packet(name(at)), rcode)]++;
   return count;
 }
 
@@ -71,5 +71,5 @@ test("the same answer to one network is limited; other names, networks and secon
       own,
     );
   nowMs = 1000;
-  assert.equal(rates.judge("203.0.113.1", packet("app.test"), 0), "send");
+  assert.equal(rates.classify("203.0.113.1", packet("app.test"), 0), "send");
 });

@@ -422,7 +422,7 @@ test("questions over UDP that nobody has time for are dropped and counted, and a
   }
   assert.ok(slow.stats().overload > 0);
   assert.ok(answers > 0);
-  assert.match(told.join(), /^dns: more questions arrive than this witness can answer \(\d+ so far/);
+  assert.match(told.join(), /^dns: more queries are arriving than this witness can answer \(\d+ so far/);
 });
 
 test("a question that is longer than any is refused after its first bytes, and the connection ended", async () => {

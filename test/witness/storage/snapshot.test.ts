@@ -357,7 +357,7 @@ test("a snapshot of another disk or another cluster is not ours", async (t) => {
   copyFileSync(join(theirs, "snapshots", "20-2.snap"), join(ours, "snapshots", "20-2.snap"));
   const restored = await readBack(ours);
   assert.deepEqual(restored.snapshot, snapshotAt(10, 2));
-  assert.match(restored.notices.join(), /it is of disk/);
+  assert.match(restored.notices.join(), /it belongs to disk/);
 });
 
 test("a directory with snapshots alone is a used one, not a new one", async (t) => {
