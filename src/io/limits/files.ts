@@ -1,40 +1,60 @@
-/** Limits on the files that operators write: configurations, agents' files, scenarios, plans of faults. */
+/**
+ * Configuration files.
+ *
+ * Limits on the files that operators write: configurations, agent files, scenarios and fault plans. A configuration is
+ * validated in a separate process.
+ */
 
-/** A cluster of 200 groups takes 200 KB. Unit: bytes. */
+/** Size of a configuration or an agent's file. A cluster of 200 groups takes 200 KB. Unit: bytes. */
 export const DOCUMENT_BYTES_MAX = 1024 * 1024;
-/** Lists and mappings in each other: a whole configuration has ten levels. */
+
+/** Levels of nested lists and mappings. A complete configuration has ten. */
 export const NESTING_MAX = 100;
-/** Aliases (`*name`) of one file. Each is looked up among all of them; people write a few dozen. */
+
+/** YAML aliases (`*name`) in one file. Resolving each one searches all of them; typical files have a few dozen. */
 export const ALIASES_MAX = 10_000;
-/** A document with its aliases written out; witnesses could send each other half of it. Unit: characters. */
+
+/** Length of a file with its aliases expanded. This is twice what witnesses can send each other. Unit: characters. */
 export const EXPANDED_LENGTH_MAX = 8 * 1024 * 1024;
-/** So many problems of a file are told, and how many more there are: nobody mends more in one go. */
+
+/** Problems reported at once for one file. Any others are only counted. */
 export const PROBLEMS_MAX = 50;
-/** Where there are more problems than that, so many with the same message are told. */
+
+/** Problems reported with the same message, when a file has more than `PROBLEMS_MAX` problems. */
 export const PROBLEMS_ALIKE_MAX = 5;
-/** So many names are listed or searched for a near one when a name is unknown; clusters have a few. */
+
+/** Names that are listed, or searched for a near match, in an error about an unknown name. */
 export const NAMES_SHOWN_MAX = 50;
 
 /**
- * What the process that judges a configuration may use of a processor: the worst text of 1 MiB takes 19, a
- * good one with 6,500 groups 4, an ordinary one a third of a second, on however busy a machine. Unit: s.
+ * CPU time of the validation process. However busy the machine is, the worst 1 MiB input takes 19 s, a valid file with
+ * 6,500 groups 4 s, and an ordinary file a third of a second. Unit: s.
  */
 export const JUDGE_CPU_S_MAX = 60;
-/** And of memory: a good configuration of 1 MiB takes a quarter of it, 1 MiB of brackets nearly all. Unit: MiB. */
-export const JUDGE_HEAP_MIB_MAX = 1024;
+
 /**
- * How long that process may take by the clock, and how long when it is tried again: a machine that comes up after a
- * power cut may be a hundred times slower than usual. Unit: ms.
+ * Memory of the validation process. A valid 1 MiB configuration needs a quarter of this, and 1 MiB of brackets nearly
+ * all of it. Unit: MiB.
+ */
+export const JUDGE_HEAP_MIB_MAX = 1024;
+
+/**
+ * Elapsed time of the validation process, on the first and the second attempt. A machine that is booting after a power
+ * cut can be a hundred times slower than usual. Unit: ms.
  */
 export const JUDGE_MS_MAX: readonly number[] = [30_000, 600_000];
-/** What that process says: the configuration, or what is wrong with it. Unit: bytes. */
+
+/** Size of the validation result: the configuration, or its problems. Unit: bytes. */
 export const JUDGE_ANSWER_BYTES_MAX = 64 * 1024 * 1024;
-/** A scenario, or a plan of faults: the simulator writes a few KB. Unit: bytes. */
+
+/** Size of a scenario, or of a recorded run (fault plan) of the simulator, which writes a few KB. Unit: bytes. */
 export const SCENARIO_BYTES_MAX = 16 * 1024 * 1024;
-/** A file with a secret: it holds one line, and more is another file. Unit: bytes. */
+
+/** Size of a file with a secret. It holds one line, so a larger file is the wrong file. Unit: bytes. */
 export const SECRET_FILE_BYTES_MAX = 4096;
 
-/** A file with a key, certificates or a token; a certificate has less than 2 KiB. Unit: bytes. */
+/** Size of a file with a key, certificates or a token. A certificate takes under 2 KiB. Unit: bytes. */
 export const TLS_FILE_BYTES_MAX = 64 * 1024;
-/** A `caFile`; the bundle of a whole system has less than 1 MiB. Unit: bytes. */
+
+/** Size of a `caFile`. An operating system's complete bundle takes under 1 MiB. Unit: bytes. */
 export const CA_FILE_BYTES_MAX = 4 * 1024 * 1024;

@@ -1,51 +1,70 @@
-/** Limits on what is read from the programs and files of a host, which may be damaged, endless or somebody else's. */
-
-/** One order to `pointsman-exabgp`. A route with two IPv6 addresses takes 200. Unit: bytes. */
-export const EXABGP_ORDER_BYTES_MAX = 4096;
-/** How long an announcement may be ordered for. A lease lasts 10 minutes at most. Unit: ms. */
-export const EXABGP_ROUTE_MS_MAX = 3_600_000;
 /**
- * The list of announced routes that `pointsman-exabgp` leaves to the next process: one short line a group. Unit: bytes.
+ * Hooks, programs and files of a host.
+ *
+ * Limits on what is read from a host's programs and files, which may be corrupt, endless or someone else's.
+ */
+
+/** Size of a request to `pointsman-exabgp`. A route with two IPv6 addresses takes 200 bytes. Unit: bytes. */
+export const EXABGP_ORDER_BYTES_MAX = 4096;
+
+/** Duration of one route announcement by `pointsman-exabgp`. A lease lasts at most 10 minutes. Unit: ms. */
+export const EXABGP_ROUTE_MS_MAX = 3_600_000;
+
+/**
+ * Size of the list of announced routes that `pointsman-exabgp` keeps across restarts, with one short line per group.
+ * Unit: bytes.
  */
 export const EXABGP_ROUTES_BYTES_MAX = 1024 * 1024;
 
-/** The epochs that an agent keeps. A group takes 160 at most, and stays in the file when it is gone. Unit: bytes. */
+/**
+ * Size of an agent's epoch file. Each group takes at most 160 bytes, and stays in the file after it is removed.
+ * Unit: bytes.
+ */
 export const EPOCHS_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Of what `ip`, `arping` and `ping` print: ten addresses and their neighbours take 10 KB. Unit: bytes. */
+/** Output of `ip`, `arping` or `ping`. Ten addresses and their neighbours take 10 KB. Unit: bytes. */
 export const TOOL_OUTPUT_BYTES_MAX = 1024 * 1024;
-/** How long such a program may take. Those that wait are told to wait for one second. Unit: ms. */
+
+/** Run time of `ip`, `arping` or `ping`. Those that wait for a reply get a timeout of one second. Unit: ms. */
 export const TOOL_MS_MAX = 3000;
-/** Of one answer of `nft`: the longest that is asked for has ten lines. Unit: characters. */
+
+/** Length of a response from `nft`. The longest one expected has ten lines. Unit: characters. */
 export const NFT_ANSWER_MAX = 1024 * 1024;
-/** How long an answer of `nft` may take; a quiet machine takes 2 ms. Unit: ms. */
+
+/** Time for a response from `nft`. An idle machine takes 2 ms. Unit: ms. */
 export const NFT_MS_MAX = 2000;
-/** Of one answer of BIRD to `enable` or `disable`: two lines. Unit: characters. */
+
+/** Length of BIRD's response to `enable` or `disable`, normally two lines. Unit: characters. */
 export const BIRD_ANSWER_MAX = 65_536;
-/** How long BIRD or the helper of ExaBGP may take for an answer. Unit: ms. */
+
+/** Time for a response from BIRD or `pointsman-exabgp`. Unit: ms. */
 export const ROUTE_ANSWER_MS_MAX = 2000;
 
 /**
- * Of the kernel's `/proc/timer_list`: the timers of one processor stand before the line that is looked for. Unit:
- * bytes.
+ * The part of the kernel's timer list (`/proc/timer_list`) that is read. Only one CPU's timers precede the line that is
+ * needed. Unit: bytes.
  */
 export const TIMER_LIST_BYTES_MAX = 65_536;
 
-/** Of what a hook prints the end is kept, for the audit record. Unit: bytes. */
+/** Hook output kept for the audit record (the last part). Unit: bytes. */
 export const HOOK_OUTPUT_BYTES_MAX = 4096;
-/**
- * A command that prints without end is read so much at a time, and then not for a while: 100 MB a second at most, more
- * than a chatty hook needs. Units: bytes, ms.
- */
-export const OUTPUT_BURST = { bytes: 1024 * 1024, pauseMs: 10 } as const;
-/** What goes wrong on a host is told in so many characters: it is logged, and sent to the witnesses. */
+
+/** Throttles a command that prints endlessly to 100 MB a second, more than a verbose hook needs. */
+export const OUTPUT_BURST = {
+  /** Command output read in one burst. Unit: bytes. */
+  bytes: 1024 * 1024,
+  /** Pause between two bursts of command output. Unit: ms. */
+  pauseMs: 10,
+} as const;
+
+/** Length of an error message about a host, which is logged and sent to the witnesses. Unit: characters. */
 export const HOST_MESSAGE_MAX = 2000;
 
-/** `nginx` or `ipvsadm` may take so long, and so may a reload of nginx. Unit: ms. */
+/** Run time of `nginx` or `ipvsadm`, and time for a reload of nginx. Unit: ms. */
 export const BALANCER_TOOL_MS_MAX = 5000;
 
-/** Of what `nginx` or `ipvsadm` prints, so much is read. Unit: bytes. */
+/** Output of `nginx` or `ipvsadm`. Unit: bytes. */
 export const BALANCER_OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 
-/** So many orders for balancers may wait at one agent. */
+/** Balancer commands queued at one agent. */
 export const BALANCER_ORDERS_MAX = 256;

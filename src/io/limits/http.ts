@@ -1,6 +1,11 @@
-/** Limits on the answers of every HTTP server, whatever it is asked for. */
+/**
+ * HTTP responses.
+ *
+ * Limits on the responses of every HTTP server, whatever the request is for.
+ */
 
-/** Header lines of an answer, together; nobody sends more than 8 KB. Unit: bytes. */
+/** Total size of the response headers. Real servers send at most 8 KB. Unit: bytes. */
 export const HEADER_BYTES_MAX = 64 * 1024;
-/** Interim answers (HTTP 1xx) before the answer itself; servers send one or two. */
+
+/** Interim responses (HTTP 1xx) before the final one. Real servers send one or two. */
 export const INTERIM_ANSWERS_MAX = 100;

@@ -1,34 +1,50 @@
 /**
- * Limits on the answers of probed services, and on the time for judging them.
+ * Services that are probed.
+ *
+ * Limits on the responses of probed services, and on the time spent evaluating them.
  */
 
-/** Of a body so much is read, and unpacked: health pages are shorter, front pages have 10 to 50 KB. Unit: bytes. */
-export const BODY_MAX = 65_536;
-/** Pieces of a body, however small: pages that are written line by line have some thousand. */
-export const BODY_PIECES_MAX = 10_000;
-/** So much of a TCP answer is searched for the expected text: greetings have a few lines. Unit: bytes. */
-export const TCP_ANSWER_MAX = 8192;
-/** The answer of gRPC's health service has two bytes. Unit: bytes. */
-export const GRPC_ANSWER_MAX = 1024;
 /**
- * JSON up to this length is read in the witness's own thread: at worst, lists nested to the end, it takes 1 ms there.
- * Health answers are shorter. Unit: characters.
+ * The part of a response body that is read, before and after decompression. Health pages are smaller, and home pages
+ * take 10 to 50 KB. Unit: bytes.
+ */
+export const BODY_MAX = 65_536;
+
+/** Pieces in which a body can arrive, however small. A page written line by line has a few thousand. */
+export const BODY_PIECES_MAX = 10_000;
+
+/** The part of a TCP response that is searched for `expect`. A greeting has a few lines. Unit: bytes. */
+export const TCP_ANSWER_MAX = 8192;
+
+/** Size of a response from a gRPC health service, normally two bytes. Unit: bytes. */
+export const GRPC_ANSWER_MAX = 1024;
+
+/**
+ * Longest JSON that is parsed in the main thread rather than the worker thread. The worst case, deeply nested lists,
+ * takes 1 ms. Health responses are shorter. Unit: characters.
  */
 export const JSON_HERE_MAX = 16_384;
+
 /**
- * A text up to this length is searched for there, too: at most 0.3 ms; one that repeats itself for longer may take 50.
- * Unit: characters.
+ * Longest text that is searched for in the main thread. That takes at most 0.3 ms, whereas a longer, repetitive text
+ * can take 50 ms. Unit: characters.
  */
 export const PART_HERE_MAX = 200;
-/** A pattern, a long JSON or a long text to find has so long; what is sound takes less than 5 ms. Unit: ms. */
+
+/** Time to evaluate a pattern, long JSON or a long search text. Normal cases take under 5 ms. Unit: ms. */
 export const JUDGE_MS = 200;
-/** So long an answer waits until it is judged; then the probe has failed. Unit: ms. */
+
+/** Time a response can wait to be evaluated before the probe fails. Unit: ms. */
 export const JUDGE_WAIT_MS = 3000;
-/** A pattern that did not end twice in a row is left out so long for pages of that length. Unit: ms. */
+
+/** Time for which a pattern is skipped, for pages of that length, after it was too slow twice in a row. Unit: ms. */
 export const SLOW_REST_MS = 10_000;
-/** What the thread that judges answers may hold; 64 KiB of JSON never make more than 5 MB. Unit: MB. */
+
+/** Memory of the worker thread that evaluates responses. 64 KiB of JSON never needs more than 5 MB. Unit: MB. */
 export const JUDGE_MEMORY_MB = 16;
-/** So many connections stay open between two probes; the other targets are noticed at their next probe. */
+
+/** Connections kept open between probes. A failure of any other target is noticed at its next probe. */
 export const KEPT_CONNECTIONS_MAX = 256;
-/** So many checks may make up one target; all of them run at once. */
+
+/** Checks in one `any`, `all` or `of`. They all run concurrently. */
 export const COMBINED_PARTS_MAX = 16;

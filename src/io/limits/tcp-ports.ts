@@ -1,114 +1,141 @@
 /**
- * Limits on what anybody may send to the TCP ports of a witness: connections, frames and requests.
+ * TCP ports.
  *
- * A stranger is a connection that has not yet identified itself: on the peer port by a hello that was accepted, on the
- * others by a first whole request.
+ * Limits on the connections, frames and requests that anyone can send to a witness's TCP ports.
+ *
+ * A connection counts as unauthenticated until its hello is accepted (peer port) or its first request is complete
+ * (other ports).
  */
 
 /**
- * The first frame of a stream, which is a hello: six names of at most 63 characters need a tenth of it. Unit: bytes.
+ * Size of the first frame (the hello) on the peer port. Its six names of up to 63 characters need a tenth of this.
+ * Unit: bytes.
  */
 export const FIRST_FRAME_BYTES = 4096;
 
-/** Streams that one connection may open before a hello was accepted; a witness or an agent opens one. */
+/** Streams that an unauthenticated connection can open. A witness or an agent opens one. */
 export const STRANGER_STREAMS_MAX = 8;
 
 /**
- * Headers of a stream between witnesses and agents: seven, and some more from a proxy. node:http2 takes 64 KB of them.
+ * Headers of a stream on the peer port: normally seven, plus a few from a proxy. Node's HTTP/2 library accepts 64 KB of
+ * headers.
  */
 export const HEADERS_MAX = 32;
 
-/** What node:http2 may take of memory for one connection of a witness or an agent, messages under way too. Unit: MB. */
+/** HTTP/2 memory for one connection of a witness or an agent, including messages in flight. Unit: MB. */
 export const SESSION_MB = 16;
 
 /**
- * Fields in one frame, at every depth. The largest honest ones are a view of 16,384 targets (ten fields each) and a
- * report on 1,024 groups with sixteen outcomes each (170 fields a group).
+ * Fields in a frame on the peer port, including nested ones. The largest legitimate frames are a view of 16,384 targets
+ * (ten fields each) and a report on 1,024 groups with sixteen outcomes each (170 fields per group).
  */
 export const FRAME_FIELDS_MAX = 200_000;
 
-/**
- * Strangers at once on one port, and from one address (an IPv4 address or an IPv6 /64). An honest one is none for
- * milliseconds.
- */
+/** Unauthenticated connections at each port. A legitimate client identifies itself within milliseconds. */
 export const STRANGERS_MAX = 64;
+
+/** Unauthenticated connections from one address (IPv6: one /64). */
 export const STRANGERS_A_SOURCE_MAX = 8;
 
-/**
- * New connections from unknown addresses that are admitted. A TLS handshake costs some 5 ms of the thread that votes.
- */
-export const STRANGER_RATE = { perSecond: 20, burst: 32 } as const;
+/** Rate limit for unknown addresses. A TLS handshake takes about 5 ms of the thread that runs Raft. */
+export const STRANGER_RATE = {
+  /** New connections per second from unknown addresses. */
+  perSecond: 20,
+  /** Burst of new connections from unknown addresses after a quiet period. */
+  burst: 32,
+} as const;
 
-/** A stranger keeps its place for so long, whoever else waits: several round trips of the slowest line. Unit: ms. */
+/**
+ * Minimum time an unauthenticated connection keeps its slot, even if others are waiting. This covers several round
+ * trips on the slowest link. Unit: ms.
+ */
 export const STRANGER_LEAST_MS = 1500;
 
-/**
- * Connections that wait to be admitted, and for how long; clients of ours dial anew after 3 s at the latest. Unit: ms.
- */
+/** Connections waiting for a slot. */
 export const CONNECTIONS_WAITING_MAX = 256;
+
+/** Time a connection can wait for a slot. Pointsman's own clients reconnect after at most 3 s. Unit: ms. */
 export const CONNECTION_WAIT_MS = 5000;
 
-/** Places reserved for each known address, and for this machine: a whole site may stand behind one address. */
+/** Slots reserved for each known address and for the local machine. A whole site can be behind one address. */
 export const RESERVED_PLACES = 64;
 
-/** New connections from one known address, after a restart a few hundred at once. */
-export const RESERVED_RATE = { perSecond: 200, burst: 400 } as const;
+/** Rate limit for each known address. */
+export const RESERVED_RATE = {
+  /** New connections per second from one known address. */
+  perSecond: 200,
+  /** Burst of new connections from one known address. A restart can cause a few hundred at once. */
+  burst: 400,
+} as const;
 
-/** Addresses that are remembered for the witnesses and agents that came from there. */
+/** Known addresses that are remembered: those from which witnesses and agents have connected. */
 export const KNOWN_SOURCES_MAX = 4096;
 
 /**
- * Bytes that a stranger may send: more than the first window of a stream and the largest request at the admin port, 64
- * KiB each, with what is around them.
+ * Data that an unauthenticated connection can send. This covers a stream's initial window or the largest admin request
+ * (64 KiB each), plus overhead. Unit: bytes.
  */
 export const STRANGER_BYTES_MAX = 96 * 1024;
 
-/**
- * Connections at once, known ones too: two or more for each witness and agent; one for each client, scraper or watch.
- */
+/** Connections to the peer port in total. Each witness and agent opens two or more. */
 export const PEER_CONNECTIONS_MAX = 4096;
+
+/** Connections to the admin port in total. Each client or watch opens one. */
 export const ADMIN_CONNECTIONS_MAX = 1024;
+
+/** Connections to the metrics port in total. Each scraper opens one. */
 export const METRICS_CONNECTIONS_MAX = 256;
 
-/** A connection to the admin or metrics port that has made no whole request for so long is closed. Unit: ms. */
+/**
+ * Time to complete the first request on the admin, metrics or dashboard port, before the connection is closed.
+ * Unit: ms.
+ */
 export const FIRST_REQUEST_MS = 20_000;
 
-/** An HTTP request's body that is read and dropped, so that the connection can be kept. Unit: bytes. */
+/**
+ * Size of a request body that the metrics or dashboard port reads and discards. A longer one closes the connection,
+ * unless it comes with an accepted heartbeat. Unit: bytes.
+ */
 export const IGNORED_BODY_BYTES = 8 * 1024;
 
-/** Calls at the admin port that are open at once, of every kind. */
+/** Open calls of all kinds at the admin port. */
 export const ADMIN_CALLS_MAX = 1024;
 
-/** Requests at the admin port are worked on for so long before the witness's own work has its turn. Unit: ms. */
+/** Time spent on admin requests before the witness resumes its own work. Unit: ms. */
 export const ADMIN_TURN_MS = 10;
 
-/**
- * Answers at the admin port that were sent and not read, all together: two of the largest there can be. Unit: bytes.
- */
+/** Admin responses that clients have not yet read, in total. This is twice the largest response. Unit: bytes. */
 export const ADMIN_UNREAD_BYTES_MAX = 128 * 1024 * 1024;
 
-/** Largest request at the admin port: names, lines of text and up to 16 KiB of an exercise. Unit: bytes. */
+/** Size of an admin request: names, lines of text, and up to 16 KiB of `Exercise` data. Unit: bytes. */
 export const ADMIN_REQUEST_BYTES = 64 * 1024;
 
-/** Names or patterns in the filter of one status: each is compared with every group. */
+/**
+ * Names or patterns in the filter of a status request, each at most 63 characters long. Each is compared with every
+ * group.
+ */
 export const STATUS_PATTERNS_MAX = 10;
 
-/** Largest answer at the admin port: a history of 2,000 records with the output of hooks. Unit: bytes. */
+/** Size of an admin response. The largest is a history of 2,000 records with hook output. Unit: bytes. */
 export const ADMIN_ANSWER_BYTES = 64 * 1024 * 1024;
 
-/** Unary calls in work at once, watches and exercises; more are refused with `busy`. */
+/** Concurrent admin calls, excluding watches and `Exercise`. More are refused with `busy`. */
 export const UNARY_CALLS_MAX = 256;
+
+/** Concurrent watches. More are refused with `busy`. */
 export const WATCHES_MAX = 128;
+
+/** Concurrent `Exercise` (benchmark) calls. More are refused with `busy`. */
 export const EXERCISES_MAX = 64;
 
 /**
- * Reads that wait for a majority at once, for a moment each; others queue. They are all answered in one step of the
- * core.
+ * Concurrent reads waiting for a majority; further reads queue. Each waits only briefly, and all are answered in one
+ * step.
  */
 export const QUESTIONS_MAX = 8;
 
-/** The longest that a unary call is worked on, whatever deadline its client set. Unit: ms. */
+/** Duration of a unary admin call, whatever deadline the client set. Unit: ms. */
 export const CALL_TIMEOUT_MS = 60_000;
 
-/** Addresses of callers without a login that `tls check` can name; a team and its monitoring have a few dozen. */
+/** Addresses that `tls check` can list as having called without a login. A team and its monitoring use a few dozen. */
 export const UNPROVEN_CALLERS_MAX = 100;

@@ -1,6 +1,11 @@
-/** Limits on the answers of webhooks: the status counts, the rest is for people. */
+/**
+ * Webhooks.
+ *
+ * Limits on webhook responses. Only the status matters; the body is informational.
+ */
 
-/** Of the body, for the audit record. Unit: bytes. */
+/** The part of the response body that is kept for the audit record. Unit: bytes. */
 export const WEBHOOK_ANSWER_BYTES_MAX = 1024;
-/** How long the body may take once the status is there. Unit: ms. */
+
+/** Time for the response body to arrive after the status line. Unit: ms. */
 export const WEBHOOK_ANSWER_MS_MAX = 500;

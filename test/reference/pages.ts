@@ -1,0 +1,13 @@
+/** The generated pages of the manual. `npm run docs:reference` writes them. */
+import { commandsPage } from "./commands.js";
+import { limitsPage } from "./limits.js";
+import { metricsPage } from "./metrics.js";
+import { rpcsPage } from "./rpcs.js";
+
+/** Each page's generator, by its path from the repository root. */
+export const PAGES: Record<string, () => string | Promise<string>> = {
+  "docs/reference/commands.md": commandsPage,
+  "docs/reference/limits.md": limitsPage,
+  "docs/reference/metrics.md": metricsPage,
+  "docs/reference/rpcs.md": rpcsPage,
+};
