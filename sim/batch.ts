@@ -1,6 +1,6 @@
 /**
- * The part of a sweep that one worker plays alone: some seeds, then variants of the plans that reached new coverage.
- * What happens in a batch depends on its first seed only, not on the number of workers or their speed.
+ * The part of a sweep that one worker runs on its own: some seeds, then variants of the plans that reached new
+ * coverage. A batch depends only on its first seed, not on the number of workers or their speed.
  */
 
 import type { Plan } from "./fault-plan.js";
@@ -15,7 +15,7 @@ export interface Batch {
   /** Play each plan again and compare. */
   readonly twice: boolean;
   readonly shrink: boolean;
-  /** Nothing goes wrong but what hostile outsiders do. */
+  /** Inject only the faults that hostile outsiders can cause. */
   readonly hostile: boolean;
 }
 
@@ -23,7 +23,7 @@ export interface Failure extends Found {
   /** "17", or "variant 3 of 17". */
   readonly run: string;
   readonly plan: Plan;
-  /** How many faults there were before it was made smaller. */
+  /** The number of faults before shrinking. */
   readonly faultsBefore: number;
 }
 
@@ -36,14 +36,14 @@ export interface BatchReport {
   readonly failures: readonly Failure[];
 }
 
-/** One run in so many plays a variant. */
+/** One in this many runs plays a variant. */
 const VARIANTS_ONE_IN = 4;
-/** So many plans are tried to make one smaller; fewer of a large document, whose runs take long. */
+/** Maximum number of plans tried while shrinking; fewer for a large configuration, whose runs are slow. */
 const SHRINK_RUNS = 120;
-/** More failures than this of one promise in a batch are not worth the time to make them smaller. */
+/** Maximum number of failures per batch that are worth the time to shrink. */
 const SHRUNK_MAX = 1;
 
-export function runBatch({ first, count, twice, shrink: makesSmaller, hostile }: Batch): BatchReport {
+export function runBatch({ first, count, twice, shrink: shouldShrink, hostile }: Batch): BatchReport {
   const marks = new Set<string>();
   const shapes = new Set<string>();
   const failures: Failure[] = [];
@@ -61,9 +61,9 @@ export function runBatch({ first, count, twice, shrink: makesSmaller, hostile }:
     for (const shape of result.shapes) shapes.add(shape);
     const { plan, hash, violation } = result;
     if (violation !== null)
-      failures.push(failureOf(run, plan, violation, makesSmaller && failures.length < SHRUNK_MAX));
+      failures.push(failureOf(run, plan, violation, shouldShrink && failures.length < SHRUNK_MAX));
     else if (twice && runSimulation({ plan }).hash !== hash)
-      failures.push({ run, plan, faultsBefore: plan.faults.length, ...notTheSame });
+      failures.push({ run, plan, faultsBefore: plan.faults.length, ...notDeterministic });
     return violation === null && marks.size + shapes.size > known;
   };
 
@@ -73,7 +73,7 @@ export function runBatch({ first, count, twice, shrink: makesSmaller, hostile }:
     if (take(String(seed), result)) parents.push({ seed, plan: result.plan });
   }
   for (let variant = 0; variant < variants; variant++) {
-    // The latest had the most to add to.
+    // The latest plans added coverage when that was hardest.
     const parent = parents.at(-1 - (variant % Math.max(1, parents.length)));
     const other = parents[variant % Math.max(1, parents.length)];
     const seed = first + count - variants + variant;
@@ -86,15 +86,15 @@ export function runBatch({ first, count, twice, shrink: makesSmaller, hostile }:
   return { runs: count, events, simulatedMs, marks: [...marks], shapes: [...shapes], failures };
 }
 
-const notTheSame = {
+const notDeterministic = {
   checker: "I22 SameSeedSameTrace",
   atMs: 0,
-  what: "the same plan, played again, went another way",
+  what: "replaying the same plan gave a different trace",
 };
 
-function failureOf(run: string, plan: Plan, found: Found, makesSmaller: boolean): Failure {
+function failureOf(run: string, plan: Plan, found: Found, shouldShrink: boolean): Failure {
   const faultsBefore = plan.faults.length;
-  if (!makesSmaller) return { run, plan, faultsBefore, ...found };
+  if (!shouldShrink) return { run, plan, faultsBefore, ...found };
   const runs = Math.floor(SHRINK_RUNS / Math.ceil(plan.cluster.groups / 2));
   const smaller = shrink(plan, found.checker, runs).plan;
   return { run, plan: smaller, faultsBefore, ...(runSimulation({ plan: smaller }).violation ?? found) };

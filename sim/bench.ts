@@ -1,12 +1,12 @@
 /**
- * `npm run bench:sim`: how fast the simulator is, by CPU time of one core. Five witnesses at rest, with the timings of
- * the default profile; and the full mix of faults with every checker, as a sweep plays it. Medians of five.
+ * `npm run bench:sim`: simulator speed, in CPU time of one core. Measures five idle witnesses with the timings of the
+ * default profile, and the full mix of faults with every checker, as in a sweep. Medians of five rounds.
  */
 import { documentOf, SMALL_CLUSTER } from "./document.js";
 import { runSimulation } from "./run.js";
 import { World } from "./world.js";
 
-/** The profile `wan` of the documents (schema/defaults.ts). */
+/** The `wan` timing profile (schema/defaults.ts). */
 const WAN = {
   profile: "wan",
   tickMs: 100,

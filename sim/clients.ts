@@ -2,8 +2,8 @@
  * Clients send requests at any moment to any witness, and keep each request with its times and answers. Whether the
  * answers are true is checked by checks/answers.ts and checks/history.ts.
  *
- * A patient client gives its write a name (state-machine/sessions.ts) and repeats it, at any witness, until it has a
- * certain answer; some repeat it once more after that. An impatient one asks once.
+ * A patient client names its write (state-machine/sessions.ts) and repeats it, at any witness, until it has a definite
+ * answer; some repeat it once more after that. An impatient client asks once.
  */
 import { siteId, witnessId } from "../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse } from "../src/core/model/admin.js";
@@ -37,20 +37,20 @@ export interface ClientRequest {
   /** What is changed in the configuration. */
   readonly edit?: ConfigEdit;
   readonly group: string;
-  /** The site, or the witness that shall lead, that is lost, that is new; the token or certificate. */
+  /** The site; the witness that is to lead, is lost, or is new; or the token or certificate. */
   readonly to?: string;
-  /** What the clock of whoever revokes a certificate shows. */
+  /** The wall clock of the client that revokes a certificate. */
   readonly wallMs?: number;
-  /** Whom it is asked of first. */
+  /** The witness that is asked first. */
   readonly at: string;
   readonly patient: boolean;
-  /** So long after it was asked for, it is regretted: the plan shall be stopped. */
+  /** The client aborts the plan this long after the request. */
   readonly regretMs?: number;
 }
 
-/** One thing asked. */
+/** One request and its answers. */
 export interface AskedRequest {
-  /** Stands in the audit record that a write causes. */
+  /** Appears in the audit record that a write causes. */
   readonly name: string;
   readonly wish: ClientRequest;
   readonly request: AdminRequest;
@@ -61,18 +61,18 @@ export interface AskedRequest {
   tries: number;
   /** Every answer, in order. */
   readonly answers: AdminResponse[];
-  /** When the first certain answer came; null: it is not known what became of it. */
+  /** When the first definite answer came; null while the outcome is unknown. */
   answeredAtMs: number | null;
 }
 
-/** A patient client hangs up after at most so long without an answer. */
+/** Maximum time that a patient client waits for an answer before it hangs up. */
 const HANG_UP_MS = 1500;
 /** Between two tries. */
 const PAUSE_MS = 300;
 
 export class Clients {
   readonly asked: AskedRequest[] = [];
-  /** So many will still take back what they asked for. */
+  /** The number of aborts still to be sent. */
   regretsAhead = 0;
   readonly #world: World;
 
@@ -80,7 +80,7 @@ export class Clients {
     this.#world = world;
   }
 
-  /** Asks; nothing happens when that witness is down and the client has no patience. */
+  /** Sends a request; does nothing if the witness is down and the client is impatient. */
   ask(wish: ClientRequest): void {
     const process = this.#world.process(wish.at);
     if (process.witness === null && !wish.patient) return;
@@ -116,7 +116,7 @@ export class Clients {
     else this.#once(asked, process);
   }
 
-  /** Null: that witness cannot show the configuration, or the cluster cannot take changes yet. */
+  /** Null if that witness has no configuration to show, or the cluster cannot accept changes yet. */
   #changeOf(
     { edit = "ttl", group, to: site = "" }: ClientRequest,
     { witness }: Process,
@@ -124,7 +124,7 @@ export class Clients {
     named: object,
   ): AdminRequest | null {
     const state = witness?.state;
-    // Somebody who insists would wait for ever for a member that is never upgraded.
+    // A patient client would wait forever for a member that is never upgraded.
     if (state?.config == null || logVersionOf(state) < 5) return null;
     const write = configWriteOf(
       { ...state, config: state.config },
@@ -150,7 +150,7 @@ export class Clients {
     const id = this.#world.request(process, asked.request, (answer) => {
       waits = false;
       const isTold = this.#hear(asked, answer);
-      // One in four is not sure that it heard well; a refusal is never taken for anything else.
+      // One client in four repeats a successful request; refusals are never repeated.
       if (!isTold || (answer.kind !== "refused" && dice.chance(0.25))) again();
     });
     agenda.in(dice.between(1, HANG_UP_MS), () => {
@@ -161,7 +161,7 @@ export class Clients {
     });
   }
 
-  /** Takes an answer; false when it leaves open what became of the request. */
+  /** Records an answer; returns false if it leaves the outcome unknown. */
   #hear(asked: AskedRequest, answer: AdminResponse): boolean {
     asked.answers.push(answer);
     const isOpen =
@@ -223,10 +223,10 @@ function requestOf(
   }
 }
 
-/** Under its own name, where it was, whatever it seems to do. */
+/** A forced replacement under the same name and at the same addresses. */
 const REPLACED = { successor: null, site: null, peers: [], admin: null, dns: null, force: true } as const;
 
-/** What a document, or a person, says of a witness that joins. */
+/** The configuration of a joining witness, as a file or an operator gives it. */
 export function newcomer(id: string): WitnessConfig {
   return { id: witnessId(id), site: null, peers: ["192.0.2.99:7400"], admin: "192.0.2.99:7401", dns: null };
 }

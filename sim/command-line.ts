@@ -1,7 +1,7 @@
 /**
- * The command lines of the programs that developers run (`npm run sim`, `soak`, `bench:…`): `--help` prints the comment
- * at the top of the program's own file, which is the one place that says what it takes, and a word that it does not
- * know ends it with that and exit code 2.
+ * Option parsing for the developer programs (`npm run sim`, `soak`, `bench:…`). `--help` prints the comment at the top
+ * of the program's own file, which is the only description of its options. An unknown option prints the same text and
+ * exits with code 2.
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -10,7 +10,7 @@ import { type ParseArgsConfig, parseArgs } from "node:util";
 type Options = NonNullable<ParseArgsConfig["options"]>;
 type Values<T extends Options> = ReturnType<typeof parseArgs<{ options: T }>>["values"];
 
-/** The options given to the program whose `import.meta.url` is `program`; ends it for `--help` and for mistakes. */
+/** The options given to the program whose `import.meta.url` is `program`; exits on `--help` and on usage errors. */
 export function readOptions<const T extends Options>(program: string, options: T): Values<T> {
   try {
     const { values } = parseArgs({ options: { ...options, help: { type: "boolean" } } });

@@ -1,11 +1,11 @@
-/** What simulated people change in the configuration. Each change is told apart from all others by its number. */
+/** The configuration changes that simulated operators make. Each change has a number that makes it unique. */
 import type { ConfigWrite } from "../src/core/model/admin.js";
 import type { ClusterConfig, GroupConfig, GroupSite } from "../src/core/model/config.js";
 import { CONFIG_TEXTS_MAX, configSourceOf } from "../src/core/model/config-change.js";
 import type { State } from "../src/core/model/state.js";
 import { WRONG_PORT } from "./document.js";
 
-/** Some stand twice, because they are drawn from this list. */
+/** Edits are drawn from this list, so repeated entries are more likely. */
 export const CONFIG_EDITS = [
   "ttl",
   "ttl",
@@ -28,8 +28,8 @@ const ADDED = "extra";
 const LONG_TEXT = "x".repeat(CONFIG_TEXTS_MAX / 20);
 
 /**
- * The request of somebody who has read `state`. Where the cluster runs by files, most adopt the configuration first,
- * and some try without.
+ * The request of an operator who has read `state`. If the configuration comes from files, most operators adopt it
+ * first, and some try without.
  */
 export function configWriteOf(
   state: State & { readonly config: ClusterConfig },

@@ -4,7 +4,7 @@
  * reached, and plans that reach new ones are varied and played again (plan-variants.ts).
  *
  * Most marks come from the closed lists of the code itself: kinds of audit records, refusals, outcomes, warnings. A
- * shape is a summary of the whole state: who runs and leads, and where each group's switch stands.
+ * shape is a summary of the whole state: who is running and leading, and how far each group's switch has got.
  */
 import { REFUSAL_CODE_LIST } from "../src/core/model/code.js";
 import type { PlanKind, StepName } from "../src/core/model/state.js";
@@ -16,7 +16,7 @@ const STEPS: readonly StepName[] = ["precheck", "drain", "fence", "promote", "ro
 const PLANS: readonly PlanKind[] = ["initial", "failover", "failback", "switchover", "rollback"];
 const WARNINGS = ["disk_stalled", "no_member", "no_voice", "other_disk", "stalled"];
 const OUTCOMES = ["ok", "disagree", "dns_refused", "hook_failed", "hook_tempfail", "stale_epoch", "timeout"];
-/** Refusals of questions that nobody asks here. */
+/** Refusals that no simulated request can cause. */
 const UNASKED: readonly string[] = [
   "unknown_group",
   "unknown_site",
@@ -32,7 +32,7 @@ const UNASKED: readonly string[] = [
   "trial_failed",
 ];
 
-/** Plans that cannot end so by their nature. */
+/** Endings that are impossible for these kinds of plan. */
 const NEVER: ReadonlySet<string> = new Set([
   "initial rolled_back",
   "failover rolled_back",
@@ -62,7 +62,7 @@ export interface Seen {
   readonly shapes: ReadonlySet<string>;
 }
 
-/** Watches a world; what is returned fills while it runs. */
+/** Watches a world; the returned sets fill as it runs. */
 export function watchCoverage(world: World): Seen {
   const marks = new Set<string>();
   const shapes = new Set<string>();

@@ -1,4 +1,4 @@
-/** What the endings of a run share: the scene, and how they demand that something happens in time. */
+/** Shared by the endings of a run: the scene, and an assertion that something happens in time. */
 import type { Clients } from "./clients.js";
 import type { FaultPlayer } from "./fault-player.js";
 import type { Hosts } from "./hosts/hosts.js";

@@ -31,7 +31,7 @@ function playHeartbeats(scene: DetectionScene): void {
   const { world, core, group } = scene;
   const { loss } = world.network;
   world.network.loss = 0;
-  // A beat that is seconds late is one more that is missed.
+  // A beat that is seconds late counts as another missed beat.
   world.beats.isPunctual = true;
   scene.settle();
   world.run(group.holdDownMs + 2 * group.stabilityMs);
@@ -66,7 +66,7 @@ function staysWhile({ world, current }: DetectionScene, promise: string, what: s
     throw new Violation(promise, `${id} moves although only ${what}: ${plan.reason}`);
 }
 
-/** That no group goes to a site that is worse is checked where it is decided (checks/decisions.ts). */
+/** checks/decisions.ts checks that no group moves to a worse site. */
 function playDegraded(scene: DetectionScene): void {
   const { world, group } = scene;
   scene.settle();
@@ -77,7 +77,7 @@ function playDegraded(scene: DetectionScene): void {
   leavesWhen(scene, OPTIONAL, 2 * WATCHED_MS);
 }
 
-/** The target fails at the primary, and stays so for `thenMs` after a move was decided. */
+/** Fails the target at the primary, until `thenMs` after a move is decided. */
 function leavesWhen({ world, group, current, settle }: DetectionScene, target: string, thenMs = 0): void {
   settle();
   const before = current();

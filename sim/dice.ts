@@ -1,6 +1,6 @@
 /**
- * Random choices by name. Each purpose rolls its own dice, made of the seed and a name: one more roll in one place
- * does not change what happens in any other, so a plan from which one fault was taken away stays the same run.
+ * Named random number generators. Each purpose has its own, derived from the seed and a name. An extra draw in one does
+ * not affect any other, so removing a fault from a plan leaves the rest of the run the same.
  */
 import { nextBelow, nextFraction, type RandomState, randomState } from "../src/core/base/random.js";
 
@@ -11,12 +11,12 @@ export class Dice {
     this.#state = randomState(seed, purpose);
   }
 
-  /** A whole number from `least` to `most`, both included. */
+  /** An integer from `least` to `most`, inclusive. */
   between(least: number, most: number): number {
     return most <= least ? least : least + nextBelow(this.#state, most - least + 1);
   }
 
-  /** True in `share` of the cases. */
+  /** True with probability `share`. */
   chance(share: number): boolean {
     return share > 0 && nextFraction(this.#state) < share;
   }
@@ -27,12 +27,12 @@ export class Dice {
     return picked;
   }
 
-  /** Short times are as likely as long ones: from `least` to `most`, evenly in the logarithm. */
+  /** Log-uniform from `least` to `most`, so that short times are as likely as long ones. */
   spread(least: number, most: number): number {
     return Math.round(least * (most / least) ** nextFraction(this.#state));
   }
 
-  /** The same things in another order. */
+  /** A shuffled copy. */
   shuffled<T>(from: readonly T[]): T[] {
     const left = [...from];
     return from.flatMap(() => left.splice(nextBelow(this.#state, left.length), 1));

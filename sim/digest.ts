@@ -1,7 +1,6 @@
 /**
- * The trace of a run as one number: everything that the witnesses want done, and everything that is done to them, in
- * order. Two runs with equal digests were the same run. (A text of every effect would cost more than the witnesses
- * do.)
+ * A hash of a run's trace: every effect of the witnesses and everything done to them, in order. Two runs with equal
+ * digests are the same run. (Serializing every effect would cost more than running the witnesses.)
  */
 import type { Effect } from "../src/core/witness/contract.js";
 
@@ -32,7 +31,7 @@ export class Digest {
     return [this.#a, this.#b].map((half) => (half >>> 0).toString(16).padStart(8, "0")).join("");
   }
 
-  /** One effect, by what can differ between two runs. */
+  /** Adds the parts of an effect that can differ between two runs. */
   effect(effect: Effect): void {
     this.text(effect.kind);
     switch (effect.kind) {
@@ -77,7 +76,7 @@ export class Digest {
 const numbers = new Map<string, number>();
 const NUMBERS_MAX = 10_000;
 
-/** FNV-1a over the text's units: the same few hundred names come again and again. */
+/** FNV-1a over the UTF-16 code units. Cached, because the same few hundred names keep recurring. */
 function numberOf(text: string): number {
   const known = numbers.get(text);
   if (known !== undefined) return known;

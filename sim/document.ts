@@ -1,4 +1,4 @@
-/** The documents of simulated clusters: small, and as varied as a plan of faults wants them. */
+/** The configurations of simulated clusters: small, and varied by the fault plan. */
 import { type SiteId, siteId, witnessId } from "../src/core/base/ids.js";
 import type {
   ClusterConfig,
@@ -9,31 +9,31 @@ import type {
 } from "../src/core/model/config.js";
 import { RECEIVERS } from "./world/receivers.js";
 
-/** What a plan says of its cluster. */
+/** A plan's description of its cluster. */
 export interface ClusterShape {
   readonly witnesses: number;
   readonly sites: number;
   readonly groups: number;
-  /** A fence hook stands between two primaries. */
+  /** A fence hook runs between two primaries. */
   readonly fence: boolean;
   /** Ms until an automatic failback; null: a person decides. */
   readonly failbackMs: number | null;
   readonly onFailure: "next" | "wait";
-  /** A person has to approve what policy decides. */
+  /** An operator has to approve what policy decides. */
   readonly approve: boolean;
-  /** Logs are cut after a few entries, so that snapshots are common. */
+  /** Logs are compacted after a few entries, so that snapshots are common. */
   readonly smallLogs: boolean;
-  /** Agents at each site that hold the tickets as leases; 0 or absent: none, and `fence` says what there is. */
+  /** The number of agents per site that hold tickets as leases; 0 or absent: none, and `fence` applies. */
   readonly agents?: number;
-  /** Past so many automatic switches in `BUDGET_MS` a person has to look; absent: no budget. */
+  /** Maximum number of automatic switches in `BUDGET_MS` before an operator must step in; absent: no budget. */
   readonly budget?: number;
-  /** The target that is no reason to move is a check for promotion: no site takes over that does not pass it. */
+  /** The optional target is a promotion check: a site must pass it to take over. */
   readonly promotionChecks?: boolean;
-  /** How long a tick of everybody's is; a probe is due every fourth. Absent: 25, as plans had it that do not say. */
+  /** The tick length; a probe is due every fourth tick. Absent: 25, which stored plans without it rely on. */
   readonly tickMs?: number;
   /** Even the smallest view travels in parts, one for each group. */
   readonly smallParts?: boolean;
-  /** How many switches the name server takes at once; the groups then have priorities. Absent: the default. */
+  /** The name server's limit on concurrent switches; the groups then have priorities. Absent: the default. */
   readonly concurrency?: number;
   /** Receivers are notified (world/receivers.ts). */
   readonly notify?: boolean;
@@ -62,7 +62,7 @@ export const SMALL_CLUSTER: ClusterShape = {
   smallLogs: false,
 };
 
-/** Quick enough that a run of a minute sees many elections and switches. What is not here counts in ticks. */
+/** Fast enough for a one-minute run to see many elections and switches. The other timings are in ticks. */
 const TIMINGS = {
   profile: "fast",
   electionMinMs: 300,
@@ -74,7 +74,7 @@ const TIMINGS = {
 const TICKS = { heartbeatMs: 2, probe: 4, seldomProbe: 20, renewEveryMs: 6, viewIntervalMs: 8 } as const;
 const TICK_MS = 25;
 const BUDGET_MS = 20_000;
-/** Open for the first part of each period of true time. */
+/** Open for the first part of each period of virtual time. */
 export const WINDOW = { text: "02:00-05:00 UTC", periodMs: 12_000, openMs: 4000 } as const;
 
 function timingsOf(tickMs: number): Timings {
@@ -89,7 +89,7 @@ function timingsOf(tickMs: number): Timings {
 }
 
 const SITES = ["a", "b", "c", "d"].map(siteId);
-/** Where a mistyped check asks. */
+/** The address that a mistyped check probes. */
 export const WRONG_PORT = { kind: "tcp", host: "192.0.2.1", port: 81 } as const;
 
 export function isWrongPort(probe: ProbeSpec): boolean {
@@ -106,13 +106,13 @@ const PAGE: ProbeSpec = {
   tls: { verify: true, caFile: null, serverName: null },
 };
 
-/** The groups that most clusters have. Further ones are probed less often, as in a large document. */
+/** The groups that most clusters have. Further ones are probed less often, as in a large configuration. */
 export const FIRST_GROUPS = ["shop", "mail"];
 const TARGETS = ["web", "api", "db"];
-/** Watched, and no reason to move. */
+/** The target that is watched but not required. */
 export const OPTIONAL = "db";
 
-/** The document of a cluster: sites a, b, …, witnesses w-a, w-b, …, groups shop, mail, g3, g4, … */
+/** The configuration of a cluster: sites a, b, …, witnesses w-a, w-b, …, groups shop, mail, g3, g4, … */
 export function documentOf(shape: ClusterShape): ClusterConfig {
   const sites = SITES.slice(0, shape.sites);
   const ids = Array.from({ length: shape.witnesses }, (_, i) => `w-${String.fromCharCode(97 + i)}`);
@@ -134,7 +134,7 @@ export function documentOf(shape: ClusterShape): ClusterConfig {
   };
 }
 
-/** Where the cluster has heartbeats, this target sends them so often. Unit: ms. */
+/** In clusters with heartbeats: the target that sends them, and its interval. Unit: ms. */
 export const BEATING = { target: "api", everyMs: 500 } as const;
 
 function targetsOf(group: string, site: SiteId, shape: ClusterShape, ticks: number): TargetConfig[] {

@@ -1,6 +1,6 @@
 /**
- * Whether a plan of faults from a file can be played at all: else a slip in the file would look like a fault of the
- * program that is played.
+ * Validates a fault plan read from a file. Otherwise a mistake in the file would look like a bug in the code under
+ * test.
  */
 import { FAULT_KINDS } from "./faults/all.js";
 
@@ -47,7 +47,7 @@ const CLUSTER: Shape = {
   witnesses: whole(1, 9),
   sites: whole(1, 4),
   groups: whole(1, 1000),
-  // Older plans lack what their documents had not.
+  // Older plans lack the newer options.
   fence: optional(isFlag),
   failbackMs: optional((value) => value === null || isTime(value)),
   onFailure: optional(oneOf("next", "wait")),
@@ -85,7 +85,7 @@ const ENDINGS: Readonly<Record<string, Shape>> = {
 
 const FAULT: Shape = { kind: oneOf(...FAULT_KINDS), atMs: isTime, forMs: optional(isTime) };
 
-/** What is wrong with a plan that has all its parts; null: nothing that is seen before it is played. */
+/** What is wrong with a plan that has all required fields; null if nothing can be detected before playing it. */
 export function planError(plan: Readonly<Record<string, unknown>>): string | null {
   const { cluster, ending, faults } = plan;
   const wrong = wrongPart("the plan", plan, PLAN) ?? wrongPart("cluster", cluster, CLUSTER);
@@ -98,7 +98,7 @@ export function planError(plan: Readonly<Record<string, unknown>>): string | nul
   for (const [i, fault] of (faults as readonly unknown[]).entries()) {
     const name = `fault ${i + 1}`;
     const bad = wrongPart(name, fault, FAULT);
-    if (bad !== null) return `${bad}; there are the kinds ${FAULT_KINDS.join(", ")}`;
+    if (bad !== null) return `${bad}; the kinds are ${FAULT_KINDS.join(", ")}`;
     const { witness } = fault as { readonly witness?: unknown };
     if (witness !== undefined && !names.includes(String(witness)))
       return `${name} names witness ${show(witness)}; there are ${names.join(", ")}`;
@@ -107,10 +107,10 @@ export function planError(plan: Readonly<Record<string, unknown>>): string | nul
 }
 
 function wrongPart(name: string, part: unknown, shape: Shape): string | null {
-  if (typeof part !== "object" || part === null) return `${name} is ${show(part)}, and must be an object`;
+  if (typeof part !== "object" || part === null) return `${name} is ${show(part)}, but must be an object`;
   for (const [key, isRight] of Object.entries(shape)) {
     const value = (part as Readonly<Record<string, unknown>>)[key];
-    if (!isRight(value)) return `${name} has "${key}": ${show(value)}, which cannot be`;
+    if (!isRight(value)) return `${name} has "${key}": ${show(value)}, which is invalid`;
   }
   return null;
 }

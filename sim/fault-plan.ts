@@ -1,7 +1,6 @@
 /**
- * A plan of faults: all that makes one run differ from another. Faults and questions are a list with times, so that a
- * run that fails can be made smaller by taking lines away, can be written to a file, read by a person, and played
- * again.
+ * A fault plan: everything that makes one run differ from another. Faults and requests form a timed list, so that a
+ * failing run can be shrunk by removing entries, written to a file, read by a person, and replayed.
  */
 import type { ClusterShape } from "./document.js";
 import { planError } from "./fault-plan-check.js";
@@ -10,40 +9,40 @@ import type { Means } from "./world/outside.js";
 
 export interface Plan {
   readonly format: 1;
-  /** Of all dice that are rolled while it is played: what is lost, how long everything takes. */
+  /** Seeds all random choices during the run: packet loss and every duration. */
   readonly seed: number;
   readonly cluster: ClusterShape;
   /** Share of packets lost everywhere, 0 to 1. */
   readonly loss: number;
-  /** How long a packet takes, from and to. */
+  /** Packet delay, minimum and maximum. */
   readonly delayMs: readonly [number, number];
-  /** How long a write takes, from and to. */
+  /** Write latency, minimum and maximum. */
   readonly diskMs: readonly [number, number];
-  /** Messages of peers and of the disk wait for up to so long, and are taken together; absent: one by one. */
+  /** Peer messages and disk completions wait up to this long and are processed together; absent: one by one. */
   readonly turnMs?: number;
   /** Every witness begins with the first release; absent: with this one. */
   readonly firstRelease?: boolean;
   /** Faults happen in this time; then comes the ending. */
   readonly stormMs: number;
-  /** By time. */
+  /** Sorted by time. */
   readonly faults: readonly Fault[];
   readonly ending: Ending;
-  /** The site to which everybody's names point before the first switch; absent: there are no names yet. */
+  /** The site that all groups' names point to before the first switch; absent: there are no names yet. */
   readonly served?: string;
 }
 
 export type Ending =
   /**
-   * A majority is healed: the first witnesses of `core` whose disks are sound. What is wrong with the others, or
-   * between them and the core, stays wrong for good. Then the primary `fails` in that way, and must be left in time.
+   * A majority is healed: the first witnesses of `core` whose disks are intact. Faults of the others, or between them
+   * and the core, are permanent. Then the primary `fails` in the given way, and the group must move in time.
    */
   | {
       readonly kind: "heal";
       readonly core: readonly string[];
       readonly fails: "refused" | "silent";
-      /** The primary's agents stand still when it fails, so that its lease has to end by itself. */
+      /** The primary's agents are frozen when it fails, so that its lease has to expire. */
       readonly frozenAgents?: boolean;
-      /** Its services are well, and its agents' gates open too slowly for anybody to be served. */
+      /** Its services are healthy, but its agents' gates open too slowly to serve any traffic. */
       readonly slowGates?: boolean;
       /** Before that, one cause takes the same service down at all sites at once. */
       readonly sharedCause?: boolean;
@@ -51,7 +50,7 @@ export type Ending =
       readonly lostLeader?: boolean;
       /** The leader lacks this when the primary fails, and all others have it. */
       readonly lacks?: Means;
-      /** Nobody can judge the primary's other services any more, and one witness none of the standbys'. */
+      /** The primary's other services can no longer be evaluated, nor can any standby service at one witness. */
       readonly unjudged?: boolean;
     }
   /** A minority is healed and all others are gone: nothing may be decided any more. */
@@ -62,13 +61,13 @@ export type Ending =
   | { readonly kind: "none" };
 
 export interface ReadinessRound {
-  /** They last for the whole round; their times do not count. */
+  /** They last for the whole round; their times are ignored. */
   readonly faults: readonly Fault[];
-  /** What fails at the primary, if the group is ready all the same. */
+  /** What fails at the primary, if the group is still ready. */
   readonly fails: "service" | "site";
 }
 
-/** As a file: one fault a line. */
+/** The plan in file format: one fault per line. */
 export function planText(plan: Plan): string {
   const { faults, ...rest } = plan;
   const fields = Object.entries(rest).map(([name, value]) => `  ${JSON.stringify(name)}: ${line(value)}`);
@@ -84,11 +83,11 @@ function line(value: unknown): string {
   return fields.length === 0 ? "{}" : `{ ${fields.join(", ")} }`;
 }
 
-/** The plan in a file's text; throws an error that says what is wrong with it. */
+/** Parses the text of a plan file; throws an error that says what is wrong with it. */
 export function parsePlan(text: string): Plan {
   const value = JSON.parse(text) as Partial<Plan> | null;
   if (value === null || typeof value !== "object" || value.format !== 1)
-    throw new Error(`not a plan of faults: "format" is ${JSON.stringify(value?.format)}, and must be 1`);
+    throw new Error(`not a plan of faults: "format" is ${JSON.stringify(value?.format)}, but must be 1`);
   for (const name of ["seed", "cluster", "loss", "delayMs", "diskMs", "stormMs", "faults", "ending"] as const)
     if (value[name] === undefined) throw new Error(`a plan of faults needs "${name}"`);
   const wrong = planError(value);

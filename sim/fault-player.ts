@@ -1,22 +1,22 @@
 /**
- * Plays a plan: each fault begins and ends at its time. When the storm is over, some of the witnesses are healed; what
- * concerns any other stays broken for good.
+ * Plays a plan: each fault begins and ends at its scheduled time. After the storm, some witnesses are healed; faults
+ * that involve any other witness are permanent.
  */
 
 import type { Plan } from "./fault-plan.js";
 import { begin } from "./faults/all.js";
 import type { Fault, FaultContext, FaultKind } from "./faults/faults.js";
 
-/** Faults that do nothing more once they have begun, so that a preflight check can know them. */
-const STANDING: ReadonlySet<FaultKind> = new Set([
+/** Faults that are static once begun, so that a preflight check can detect them. */
+const STATIC_KINDS: ReadonlySet<FaultKind> = new Set([
   "means",
   "hook",
   "names_refuse",
   "names_edited",
   "host_unable",
 ]);
-/** What happens on any day. */
-const EVERYDAY: ReadonlySet<FaultKind> = new Set(["service", "ask"]);
+/** Routine events. */
+const ROUTINE_KINDS: ReadonlySet<FaultKind> = new Set(["service", "ask"]);
 /** Slower disks cost a leader its leadership now and then. Unit: ms. */
 const CALM_DISK_MS = 80;
 
@@ -25,8 +25,10 @@ export class FaultPlayer {
   readonly #context: FaultContext;
   readonly #lasting = new Map<Fault, () => void>();
   readonly #overlaps = new Map<string, number>();
-  /** How many faults last that are neither standing nor everyday ones; and when any but those last began or ended. */
-  #restless = 0;
+  /**
+   * The number of active faults that are neither static nor routine; and when a non-routine one last began or ended.
+   */
+  #activeDisruptions = 0;
   #changedAtMs = 0;
 
   constructor(plan: Plan, context: Omit<FaultContext, "overlap">) {
@@ -42,12 +44,12 @@ export class FaultPlayer {
     world.run(this.#plan.stormMs);
   }
 
-  /** Ends what is wrong with the witnesses of `core`, between them, and outside. */
+  /** Ends the faults of the witnesses in `core`, of the links between them, and of the outside world. */
   heal(core: ReadonlySet<string>): void {
     for (const [fault, end] of [...this.#lasting]) {
       this.#lasting.delete(fault);
-      const isOutsiders = witnessesOf(fault).some((id) => !core.has(id));
-      if (!isOutsiders) end();
+      const isOutsideCore = witnessesOf(fault).some((id) => !core.has(id));
+      if (!isOutsideCore) end();
     }
   }
 
@@ -57,25 +59,28 @@ export class FaultPlayer {
     return this.#counted(fault) ?? (() => undefined);
   }
 
-  /** Nothing has gone wrong since then but services, and what was broken before has stayed as it was. */
+  /** True if only services have failed since then, and earlier faults have not changed. */
   isCalmSince(atMs: number): boolean {
     const { network, diskMs } = this.#context.world;
     return (
-      this.#restless === 0 && this.#changedAtMs < atMs && network.loss === 0 && diskMs[1] <= CALM_DISK_MS
+      this.#activeDisruptions === 0 &&
+      this.#changedAtMs < atMs &&
+      network.loss === 0 &&
+      diskMs[1] <= CALM_DISK_MS
     );
   }
 
-  /** From now on things go wrong that the plan does not list. */
+  /** Declares that faults outside the plan occur from now on. */
   disturb(): void {
-    this.#restless++;
+    this.#activeDisruptions++;
   }
 
   #counted(fault: Fault): (() => void) | undefined {
     const end = begin(this.#context, fault);
-    if (EVERYDAY.has(fault.kind)) return end;
+    if (ROUTINE_KINDS.has(fault.kind)) return end;
     const change = (by: number): void => {
       this.#changedAtMs = this.#context.world.agenda.nowMs;
-      if (end !== undefined && !STANDING.has(fault.kind)) this.#restless += by;
+      if (end !== undefined && !STATIC_KINDS.has(fault.kind)) this.#activeDisruptions += by;
     };
     change(1);
     if (end === undefined) return undefined;
@@ -85,7 +90,7 @@ export class FaultPlayer {
     };
   }
 
-  /** Each line of a plan is a fault of its own, also one that stands there twice. */
+  /** Copies the fault, so that an entry listed twice counts as two faults. */
   #begin({ ...fault }: Fault): void {
     const { world } = this.#context;
     world.note(fault.kind);
@@ -110,7 +115,7 @@ export class FaultPlayer {
   }
 }
 
-/** The witnesses that a fault names. Who applies a change only asks one. */
+/** The witnesses that a fault affects. A configuration change only sends a request to one. */
 function witnessesOf(fault: Fault): string[] {
   if (fault.kind === "apply") return [];
   return Object.values(fault).filter((value) => typeof value === "string" && /^w-/.test(value)) as string[];

@@ -1,8 +1,8 @@
 /**
- * Hostile admin clients: as many requests at once as a witness lets wait, with the longest texts that the
- * admin API takes, and many of them abandoned. None of them asks for anything that would be done: who may hold or move
- * a group is an operator. What history and watches cost is time of the witness's thread (`World.occupy`): the core
- * knows neither.
+ * Hostile admin clients: as many concurrent requests as a witness allows, with the longest texts that the admin API
+ * accepts, many of them abandoned. No request would change anything, since only an operator may hold or move a group.
+ * History and watches are unknown to the core, so their cost is modelled as time on the witness's thread
+ * (`World.occupy`).
  */
 import { siteId, witnessId } from "../src/core/base/ids.js";
 import type { AdminRequest, ExerciseRequest } from "../src/core/model/admin.js";
@@ -13,13 +13,13 @@ import type { World } from "./world.js";
 const TEXT = "x".repeat(500);
 const NAME = "n".repeat(63);
 const EXERCISE = "x".repeat(16 * 1024);
-/** Who abandons its request does so within this time. Unit: ms. */
+/** A client that abandons its request does so within this time. Unit: ms. */
 const PATIENCE_MS = 500;
 /** As in core/witness/pending-requests.ts. */
 const WAITING_MAX = 1024;
 /** Waits until a quorum has confirmed the leader. */
 const READ = { kind: "status", linearizable: true } as const;
-/** One witness lets so many exercises run at once. */
+/** Maximum number of concurrent exercises at one witness. */
 const EXERCISES_MAX = 64;
 
 export class Flood {
@@ -40,7 +40,7 @@ export class Flood {
   ask(at: string, clients: number): void {
     const process = this.#world.process(at);
     for (let i = 0; i < clients && process.witness !== null; i++) {
-      // Of more than may wait at all everybody waits as long as possible.
+      // When the clients exceed the limit, each sends the request that stays pending longest.
       const request = clients > WAITING_MAX ? READ : this.#request();
       const isExercise = request.kind === "exercise";
       if (isExercise) this.#exercises++;
@@ -54,7 +54,7 @@ export class Flood {
 
   #request(): AdminRequest | ExerciseRequest {
     const [group, by, reason] = [NAME, TEXT, TEXT];
-    // One session for all, since the table of sessions is small, and what others wrote under their names shall stay.
+    // One session for all, since the session table is small and other clients' sessions must not be evicted.
     const session = { id: this.#session, sequence: this.#writes + 1 };
     const kinds = [
       "status",

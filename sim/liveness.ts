@@ -30,25 +30,25 @@ const LEADER_WITHIN_MS = 20_000;
 /** Hold-down, stability, retries and deadlines of every step that may be under way. */
 const SETTLED_WITHIN_MS = 60_000;
 const FAILOVER_WITHIN_MS = 40_000;
-/** Until a majority has a failed service on record as down: silence is weighed against what the line lost before. */
+/** Until a majority has recorded a failed service as down: silence is weighed against the link's earlier loss. */
 const SEEN_WITHIN_MS = { refused: 5000, silent: 35_000, shut: 10_000 };
-/** Every member has to be heard of once. */
+/** Every member has to be heard from once. */
 const UPGRADED_WITHIN_MS = 20_000;
 const TOLD_WITHIN_MS = 30_000;
 const LOST_LEADER_MS = 50;
-/** Some of the longest leases. */
+/** Several times the longest lease. */
 const STEADY_MS = 8000;
 /** Longer than it takes to see a refusal and to decide. */
 const SHARED_CAUSE_MS = 3000;
-/** A lease that was lost is asked for again. */
+/** Time to reacquire a lost lease. */
 const OPENS_WITHIN_MS = 5000;
 /** Longer than any client waits and pauses. */
 const ALL_ANSWERED_MS = 8000;
-/** What was under way when the majority went may still end. */
+/** Work in progress when the majority was lost may still finish. */
 const GRACE_MS = 3000;
 const STARVED_MS = 15_000;
 
-/** Plays the ending; returns whether every patient client must have a certain answer. */
+/** Plays the ending; returns whether every patient client must have a definite answer. */
 export function checkLiveness(scene: Scene, ending: Ending): boolean {
   if (ending.kind === "heal") return heal(scene, ending);
   if (ending.kind === "starve") starve(scene, ending);
@@ -68,7 +68,7 @@ function heal(
     unjudged,
   }: Extract<Ending, { kind: "heal" }>,
 ): boolean {
-  // Who was replaced by force is silenced at once, whatever it has on its disk, until it votes as another member.
+  // A forcibly replaced witness is silenced at once, whatever is on its disk, until it votes as a new member.
   const replaced = clients.asked.flatMap(({ wish }) => (wish.wish === "replace" ? [wish.to] : []));
   const sound = order
     .map((id) => world.process(id))
@@ -80,18 +80,18 @@ function heal(
   if (!hasBegun && sound.length < order.length) return false;
   const core = hasBegun ? sound.slice(0, majority) : sound;
   const names = core.map(({ id }) => id);
-  // Of the others nothing is demanded, so they may lack an opinion besides.
+  // Nothing is required of the others, so one of them may also lack an opinion.
   const spared = order.find((id) => !names.some((name) => name === id)) ?? names.at(-1) ?? "";
   const answer = answerer(world, core, clients);
-  // Who joined in the storm may vote by now, and is well.
+  // A witness that joined during the storm may be a voter by now, and is healthy.
   const joined = world.processes.filter(({ id }) => !order.includes(id));
   const version = configVersionOf(core);
   play.heal(new Set(names));
-  // These break things without the player.
+  // These inject faults without the player.
   if (slowGates === true || lostLeader === true || lacks !== undefined) play.disturb();
   world.network.loss = Math.min(world.network.loss, 0.02);
   for (const process of [...core, ...joined]) world.start(process);
-  // Who was asked to stop while it stood still does so now.
+  // A witness that was asked to stop while paused does so now.
   world.run(STOPPED_MS);
   for (const process of [...core, ...joined]) world.start(process);
   if (sound.length < order.length && missesRemoval(core, joined)) return false;
@@ -100,7 +100,7 @@ function heal(
   world.watch({ onStep: (process) => (isOver ? undefined : answer(process)) });
   demand(world, "I17 Convergence", LEADER_WITHIN_MS, "a majority follows a leader", () => isLed(world));
   watchStability(world);
-  // Whatever was asked in the storm is answered first: who stops a plan after the group was resumed holds it again.
+  // Wait for the storm's requests first: an abort that arrives after the resume would put the group on hold again.
   const isAllAnswered = (): boolean => clients.asked.every(({ answeredAtMs }) => answeredAtMs !== null);
   demand(
     world,
@@ -155,14 +155,14 @@ function heal(
     });
     const failed = siteOf(core, group);
     const epoch = groupOf(core, group)?.lastEpoch;
-    const judgeAgain = unjudged === true ? [...unjudge(world, group, failed, spared)] : [];
+    const restoreTargets = unjudged === true ? [...makeUnevaluable(world, group, failed, spared)] : [];
     const own = hosts.all.filter(({ site }) => site === failed);
     const slow = slowGates === true ? own : [];
-    // Only who has served for a while is left for it.
+    // A slow gate causes a move only after the site has served for a while.
     if (slow.length > 0) world.run(STEADY_MS);
     // After a shared cause the standby may have come back first, and has not served for long by now.
     if (slow.length > 0 && groupOf(core, group)?.lastEpoch !== epoch) {
-      for (const end of judgeAgain) end();
+      for (const end of restoreTargets) end();
       continue;
     }
     for (const host of slow) host.tools = "too slow";
@@ -181,15 +181,15 @@ function heal(
     demand(
       world,
       "S4 FaultIsSeen",
-      // Who probes by a slow clock probes less often.
+      // A witness with a slow clock probes less often.
       SEEN_WITHIN_MS[slow.length === 0 ? fails : "shut"] /
         Math.min(1, ...core.map(({ clock }) => clock.rate)),
       `a majority has ${seen} of ${group}/${failed} on record as down`,
-      // An agent that has lost its ticket need not serve, and is well again.
+      // An agent that has lost its ticket need not serve, and is healthy again.
       () => isSeenDown(core, `${group}/${failed}/${seen}`) || siteOf(core, group) !== failed,
     );
-    // A new leader may bring a document in which the failed check asks something else, and has never passed.
-    // A site whose agents stand still has to be left all the same.
+    // A new leader may bring a configuration in which the failed check has a different probe and has never passed. The
+    // group must still leave a site whose agents are frozen.
     const isNew = (): boolean =>
       frozen.length === 0 &&
       configVersionOf(core) > version &&
@@ -202,7 +202,7 @@ function heal(
     });
     world.outside.set(`${group}/${failed}/web`, "up");
     giveBack();
-    for (const end of judgeAgain) end();
+    for (const end of restoreTargets) end();
     for (const host of frozen) host.thaw();
     for (const host of slow) host.tools = "work";
   }
@@ -226,15 +226,15 @@ function heal(
     };
     playDetection({ world, core, group, current, settle });
   }
-  // Who asked something new now could not be told in time.
+  // A new request could no longer be answered in time.
   isOver = true;
   world.runUntil(isAllAnswered, ALL_ANSWERED_MS);
   return true;
 }
 
 /**
- * A witness knows that it was removed, and the core still counts it as a voter. With a lost disk besides there is no
- * majority that could tell them (docs/failure-modes.md).
+ * A witness knows that it was removed, but the core still counts it as a voter. If a disk is also lost, no majority is
+ * left that could tell the core (docs/failure-modes.md).
  */
 function missesRemoval(core: readonly Process[], joined: readonly Process[]): boolean {
   return joined.some(({ id, witness: removed }) => {
@@ -249,7 +249,7 @@ function missesRemoval(core: readonly Process[], joined: readonly Process[]): bo
   });
 }
 
-/** The primaries of all these groups fail in one moment, and each is left. */
+/** The primaries of all these groups fail at the same moment, and every group must move. */
 function failTogether(
   { world, clients }: Pick<Scene, "world" | "clients">,
   core: readonly Process[],
@@ -282,9 +282,10 @@ function failTogether(
 }
 
 /**
- * The same service dies at all sites of a settled group in the same moment: the group stays where it is (S5). Each
- * site is seen to fail at another moment, and one that looks well a little longer must not get the ticket. The primary
- * refuses and the others fall silent, which takes longer to see: else there is hardly a moment in which to go wrong.
+ * The same service dies at all sites of a settled group at once, and the group must stay where it is (S5). Each site is
+ * seen to fail at a different moment, and one that looks healthy a little longer must not get the ticket. The primary
+ * refuses and the others fall silent, which takes longer to detect; otherwise there would be almost no window for the
+ * mistake.
  */
 function checkSharedCause(world: World, core: readonly Process[], group: string): void {
   const { loss } = world.network;
@@ -310,8 +311,8 @@ function checkSharedCause(world: World, core: readonly Process[], group: string)
     );
 }
 
-/** Yields what ends it again. */
-function* unjudge(
+/** Yields the functions that undo it. */
+function* makeUnevaluable(
   world: World,
   group: string,
   primary: string | null,
@@ -329,7 +330,7 @@ function* unjudge(
 }
 
 /**
- * Every witness runs this release on the disk on which it is a member, and every line between them is well.
+ * Every witness runs this release on its original disk, and every link between them is healthy.
  */
 function isWhole({ network, options, processes }: World): boolean {
   const isWell = ({ witness, paused, stuck, release, disk, disksLost }: Process): boolean =>
@@ -357,7 +358,7 @@ function isSeenDown(core: readonly Process[], target: string): boolean {
   });
 }
 
-/** Somebody who approves whatever is proposed, once it is. */
+/** An operator who approves every proposal as soon as it appears. */
 function answerer(world: World, core: readonly Process[], clients: Clients): (process: Process) => void {
   const answered = new Set<string>();
   return (process) => {
@@ -371,7 +372,7 @@ function answerer(world: World, core: readonly Process[], clients: Clients): (pr
   };
 }
 
-/** Somebody leads, and a majority hears of it: an outsider may lead, whom one of the core cannot hear. */
+/** There is a leader and a majority hears from it. It may be outside the core and unreachable for a core member. */
 function isLed({ agenda, options, processes }: World): boolean {
   const { electionMinMs } = options.config.timings;
   const states = processes.flatMap(({ witness }) => (witness === null ? [] : [witness.state]));
@@ -386,8 +387,8 @@ function isLed({ agenda, options, processes }: World): boolean {
 }
 
 /**
- * The group as whoever of the core knows most has it. Not all of them may come to know: an outsider may lead that
- * hears only some of the core, and it does not know what the others lack.
+ * The group according to the most up-to-date core member. The others may never catch up: a leader outside the core may
+ * hear only some of them, and then does not know what the rest are missing.
  */
 function groupOf(core: readonly Process[], id: string): GroupState | undefined {
   const states = core.flatMap(({ witness }) => (witness === null ? [] : [witness.state]));
@@ -411,7 +412,7 @@ function isSettled(world: World, core: readonly Process[], id: string): boolean 
   );
 }
 
-/** Nothing is promised of an outsider that leads without the key or a sound line: it may not get its report out. */
+/** Nothing is guaranteed for a leader outside the core without the key or a healthy link: its report may be lost. */
 function areRecordsCurrent(world: World, core: readonly Process[], id: string): boolean {
   const leader = world.processes.find(leads);
   const state = leader?.witness?.state;
@@ -425,7 +426,7 @@ function areRecordsCurrent(world: World, core: readonly Process[], id: string): 
 
 function starve({ world, clients, play }: Scene, { alive }: Extract<Ending, { kind: "starve" }>): void {
   play.heal(new Set(alive));
-  // What was decided while there was a majority may still be on its way over a slow line.
+  // What was decided while there was a majority may still be in flight on a slow link.
   const decided = Math.max(...world.processes.map(({ witness }) => witness?.state.appliedIndex ?? 0));
   for (const process of world.processes) {
     if (!alive.includes(process.id)) world.crash(process);

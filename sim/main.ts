@@ -1,19 +1,19 @@
 /**
  * `npm run sim`: many runs of the simulator, or one.
  *
- *   --seeds N [--first K]     so many runs, beginning with seed K (default 1)
+ *   --seeds N [--first K]     N runs, starting with seed K (default 1)
  *   --shard i/n               the i-th of n parts of them, for several machines
- *   --seconds S               begin nothing new after so long
- *   --hostile                 nothing goes wrong but what services, name servers, strangers and clients do
- *   --released DIR            a built checkout of the first release, for the witnesses that run it; else this code
- *                             plays it
+ *   --seconds S               start no new batch after S seconds
+ *   --hostile                 only faults caused by services, name servers, unauthenticated connections and clients
+ *   --released DIR            a built checkout of the first release, for the witnesses that run it; otherwise this
+ *                             code emulates it
  *   --twice                   each plan twice: the traces must be equal
- *   --workers W               threads; default: one a core
+ *   --workers W               threads; default: one per core
  *   --seed N                  one run, shown in a few lines
  *   --replay FILE             the same for a plan in a file
  *
- * A run that fails is made smaller and written to a file, whose name is printed. The last line is JSON; the exit code
- * is 1 when anything failed.
+ * A failing run is shrunk and written to a file, whose name is printed. The last line is JSON; the exit code is 1 if
+ * anything failed.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
@@ -46,7 +46,7 @@ const values = readOptions(import.meta.url, {
 function number(name: "seeds" | "first" | "workers" | "seconds" | "seed"): number {
   const value = Number(values[name]);
   if (Number.isInteger(value) && value >= 0) return value;
-  console.error(`--${name} is "${values[name]}", and must be a whole number from 0`);
+  console.error(`--${name} is "${values[name]}", but must be a non-negative integer`);
   process.exit(2);
 }
 
@@ -54,7 +54,7 @@ function number(name: "seeds" | "first" | "workers" | "seconds" | "seed"): numbe
 function batches(): Batch[] {
   const [part = 0, parts = 0] = values.shard.split("/").map(Number);
   if (!(part >= 1 && part <= parts)) {
-    console.error(`--shard is "${values.shard}", and must be like 2/5`);
+    console.error(`--shard is "${values.shard}", but must look like 2/5`);
     process.exit(2);
   }
   const [first, seeds] = [number("first"), number("seeds")];
@@ -94,7 +94,7 @@ async function sweep(orders: readonly Batch[]): Promise<BatchReport[]> {
       worker.on("error", reject);
       worker.on("message", (report: BatchReport) => {
         reports.push(report);
-        // At once, since a long sweep may be stopped before its end.
+        // Report at once, since a long sweep may be interrupted.
         report.failures.forEach(tell);
         const done = reports.reduce((sum, { runs }) => sum + runs, 0);
         progress(done, total, reports.flatMap(({ failures }) => failures).length);

@@ -6,7 +6,7 @@ import { Dice } from "./dice.js";
 import type { Plan } from "./fault-plan.js";
 import type { Fault } from "./faults/faults.js";
 
-/** A variant of `plan`; `seed` decides how it differs. `other` lends it faults, if it is for the same cluster. */
+/** A variant of `plan`; `seed` decides how it differs. Faults are borrowed from `other` if it has the same cluster. */
 export function variantOf(plan: Plan, other: Plan, seed: number): Plan {
   const dice = new Dice(seed, "child");
   const fitting = JSON.stringify(other.cluster) === JSON.stringify(plan.cluster) ? other.faults : plan.faults;
@@ -28,6 +28,6 @@ export function variantOf(plan: Plan, other: Plan, seed: number): Plan {
     faults = faults.toSpliced(at, 1, ...change);
   }
   faults.sort((a, b) => a.atMs - b.atMs);
-  // With the old dice all else happens as it did, up to the first change.
+  // With the original seed, the run is identical up to the first change.
   return { ...plan, seed: dice.chance(0.7) ? plan.seed : seed, faults };
 }

@@ -1,6 +1,6 @@
 /**
- * A plan of faults for each seed. A seed first chooses which kinds of fault there are at all (swarm testing: a run in
- * which everything happens hides what only a few faults together can do), then how many of them, then each one.
+ * Draws a fault plan from a seed. The seed first chooses which kinds of fault occur at all (swarm testing: a run in
+ * which everything happens hides bugs that need a few specific faults), then how many faults, then each one.
  */
 import { targetKey } from "../src/core/model/config.js";
 import { allAgents } from "../src/core/model/lease.js";
@@ -42,7 +42,7 @@ function drawTogetherPlan(seed: number): Plan {
 
 /**
  * Some failbacks have a window, some sites need only one of their agents, and some checks have `confirm`. The first
- * release knew none of these.
+ * release supported none of these.
  */
 function withOptions(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "options");
@@ -72,7 +72,7 @@ function withHeartbeatsAndWeights(plan: Plan): Plan {
   return { ...plan, cluster, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
-/** Lines lose packets in bursts, mostly where checks have `confirm`. */
+/** Links lose packets in bursts, mostly where checks have `confirm`. */
 function withBursts(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "bursts");
   if (!dice.chance(plan.cluster.confirmMs === undefined ? 0.02 : 0.5)) return plan;
@@ -83,7 +83,7 @@ function withBursts(plan: Plan): Plan {
   return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
-/** At some hosts a process ends that the agent watches. */
+/** On some hosts, a process that the agent watches exits. */
 function withEndedProcesses(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "processes");
   if (!plan.cluster.agents || !dice.chance(0.08)) return plan;
@@ -94,7 +94,7 @@ function withEndedProcesses(plan: Plan): Plan {
   return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
-/** In some clusters people change the configuration again and again, while primaries fail and are switched over. */
+/** In some clusters operators keep changing the configuration, while primaries fail and are switched over. */
 function withChanges(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "config changes");
   if (plan.cluster.groups >= 100 || !dice.chance(0.15)) return plan;
@@ -108,7 +108,7 @@ function withChanges(plan: Plan): Plan {
   return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
-/** After these no healing brings back the cluster that the storm began with. */
+/** After these faults, healing cannot restore the original cluster. */
 const LASTING_KINDS: readonly FaultKind[] = [
   "disk_lost",
   "disk_old",
@@ -147,7 +147,7 @@ function drawReadinessPlan(seed: number): Plan {
   return { ...plan, cluster, stormMs, faults, ending: { kind: "readiness", rounds } };
 }
 
-/** One thing that is broken for a whole round, and leaves a majority of the witnesses running. */
+/** A fault that lasts a whole round and leaves a majority of the witnesses running. */
 function drawBreak(dice: Dice, targets: FaultTargets, standing: readonly FaultKind[]): Fault {
   const kind = dice.pick([...standing, "means", "means", "service", "service", "crash", "ask"] as const);
   const [witness = "", group = ""] = [dice.pick(targets.witnesses), targets.groups[0]];
@@ -164,15 +164,15 @@ function withReceivers(plan: Plan): Plan {
   return { ...plan, cluster: { ...plan.cluster, notify: true } };
 }
 
-/** Of so many seeds one has a document of that many groups; a run costs what it has groups. */
+/** One seed in `oneOf` gets that many groups; the cost of a run is proportional to its number of groups. */
 const LARGE = [
   { oneOf: 400, groups: [100, 300] },
   { oneOf: 40, groups: [3, 30] },
 ] as const;
 
 /**
- * Some documents have many groups, and in many small ones happens what otherwise needs those: views travel in parts,
- * and switches wait for their turn at the name server. The first release knew none of it.
+ * Some configurations have many groups, and many small ones get the behaviour of large ones: views are sent in parts,
+ * and switches queue at the name server. The first release supported none of this.
  */
 function withManyGroups(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "many groups");
@@ -214,19 +214,19 @@ function withAccess(plan: Plan): Plan {
   return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
-/** Some clusters take over from people, whose names point somewhere already. The first release did not look. */
+/** Some clusters take over names that were already set by hand. The first release did not check for that. */
 function withServed(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "served");
   if (plan.firstRelease === true || !dice.chance(0.4)) return plan;
   return { ...plan, served: dice.pick(documentOf(plan.cluster).sites).id };
 }
 
-/** Some clusters begin with the first release, and get this one under all other faults. */
+/** Some clusters start on the first release, and are upgraded during all the other faults. */
 function withReleases(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "releases");
   if (!dice.chance(0.15)) return plan;
   const targets = faultTargetsOf(plan.cluster, dice);
-  // Who is not heard of while the others get the new release comes back with the former one.
+  // A witness that is unreachable while the others are upgraded comes back with the old release.
   const kinds = ["crash", "isolate"] as const;
   const more = [
     drawFault(dice, targets, ["release"], plan.stormMs / 3),
@@ -234,12 +234,15 @@ function withReleases(plan: Plan): Plan {
   ];
   const faults = [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs);
   const { ending } = plan;
-  // The first release takes a host that lets nobody in for a sound one, and moves to a site that has just died.
+  // The first release treats a host that admits no traffic as healthy, and moves to a site that has just died.
   const played = ending.kind === "heal" ? { ...ending, slowGates: false, sharedCause: false } : ending;
   return { ...plan, firstRelease: true, faults, ending: played };
 }
 
-/** In some clusters single witnesses lack what a switch takes, the leader at the end too. The first release gave up. */
+/**
+ * In some clusters single witnesses lack a prerequisite for switching, as does the leader at the end. The first release
+ * gave up in that case.
+ */
 function withLackedMeans(plan: Plan): Plan {
   const dice = new Dice(plan.seed, "means");
   if (plan.firstRelease === true || !dice.chance(0.3)) return plan;
@@ -253,8 +256,8 @@ function withLackedMeans(plan: Plan): Plan {
 }
 
 /**
- * Services fail and people ask for switches, as on any day; nothing else goes wrong but what hostile services, name
- * servers, strangers and clients do.
+ * Services fail and operators request switches, as usual; the only other faults come from hostile services, name
+ * servers, unauthenticated connections and clients.
  */
 export function drawHostilePlan(seed: number): Plan {
   const dice = new Dice(seed, "hostile plan");
@@ -263,13 +266,13 @@ export function drawHostilePlan(seed: number): Plan {
     [1, 2],
     [5, 15],
   ] as const);
-  // Short ticks leave strangers the least time between two heartbeats.
+  // Short ticks leave the least slack between two heartbeats for unauthenticated connections.
   const cluster = { ...plan.cluster, groups: dice.pick([1, 2, 2]), tickMs: dice.pick([25, 25, 50]) };
   const quiet = { ...plan, cluster, loss: 0, delayMs, diskMs: [0, 5], turnMs: 0, faults: [] } as const;
   return { ...quiet, ...withHostile(quiet, dice, OUTSIDER_KINDS) };
 }
 
-/** More faults for a plan, and an ending in which some answers cannot be judged. */
+/** More faults for a plan, and an ending in which some answers cannot be evaluated. */
 function withHostile(
   plan: Plan,
   dice: Dice,
@@ -343,7 +346,7 @@ function drawCluster(dice: Dice): ClusterShape {
     approve: dice.chance(0.2),
     smallLogs: dice.chance(0.4),
     agents: dice.pick([0, 0, 1, 1, 2]),
-    // Short ticks tell small differences in time apart, and cost twice as much.
+    // Short ticks resolve small time differences, but cost twice as much.
     tickMs: dice.pick([25, 50, 50, 50]),
   };
 }

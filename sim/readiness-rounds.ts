@@ -1,6 +1,6 @@
 /**
- * The ending that puts readiness to the test. After the storm everything is repaired. Then, round after round, a few
- * things are broken and stay so, status is asked, and where it says "ready" the primary fails.
+ * The ending that tests readiness. After the storm everything is repaired. Then each round injects a few lasting faults
+ * and asks for the status; if that says "ready", the primary fails.
  */
 import type { StatusReport } from "../src/core/model/admin.js";
 import { findGroup } from "../src/core/model/config.js";
@@ -17,7 +17,7 @@ const GROUP = "shop";
 /** Plans that the storm left running, hold-downs, and a round of preflight checks. Unit: ms. */
 const READY_WITHIN_MS = 90_000;
 const MOVED_WITHIN_MS = 60_000;
-/** A refused service is seen and the failover decided; a hold-down lasts longer. Unit: ms. */
+/** Time to detect a refused service and decide the failover; shorter than a hold-down. Unit: ms. */
 const DECIDED_WITHIN_MS = 2400;
 /** Until the probes that were under way have ended; shorter than a hold-down. Unit: ms. */
 const REPAIRED_MS = 1000;
@@ -59,12 +59,12 @@ function playRound(scene: Scene, { faults, fails }: ReadinessRound): void {
   if (sinceMs < holdDownMs)
     throw new Violation(READY_IS_TRUE, `${GROUP} is ready ${sinceMs} ms after a switch`);
   const primary = ticket?.site ?? "";
-  const isPrimarys = (fault: Fault): boolean =>
+  const affectsPrimary = (fault: Fault): boolean =>
     (fault.kind === "service" && fault.target.startsWith(`${GROUP}/${primary}/`)) ||
     (fault.kind === "host_unable" &&
       hosts.all.some(({ agent, site }) => agent === fault.agent && site === primary));
-  const repairs = faults.filter((fault) => !isPrimarys(fault)).map((fault) => play.inflict(fault));
-  // Without new faults the primary fails at once: "ready" holds from the moment in which it is said.
+  const repairs = faults.filter((fault) => !affectsPrimary(fault)).map((fault) => play.inflict(fault));
+  // Without new faults the primary fails at once: "ready" must hold from the moment it is reported.
   if (repairs.length > 0) world.run(NOTICED_MS);
   const said = askStatus(world);
   const state = newestState(world);
@@ -107,12 +107,12 @@ function expectMove(scene: Scene, said: Readiness, epoch: number, decidedMs: num
     return group?.lastEpoch !== epoch && group?.plan?.status !== "running";
   });
   const { plan } = groupOf(world) ?? {};
-  // With the witness of a dark site, a majority for the preferred standby may be gone.
+  // If the dark site has a witness, the majority for the preferred standby may be lost with it.
   if (plan?.epoch !== epoch + 1 || plan.status !== "done" || (plan.to !== said.to && !isDark))
     throw new Violation(READY_IS_TRUE, `${what}, and then: ${JSON.stringify(plan)}`);
 }
 
-/** Does what only a person can, each time that it is needed. */
+/** An operator who does the manual steps whenever they are needed. */
 function personAt({ world, clients }: Scene): { resumes(): void; approves(): void } {
   const done = new Set<string>();
   const ask = (wish: "resume" | "approve", cause: string): void => {
@@ -145,7 +145,7 @@ function askStatus(world: World): Readiness | null {
   return statusOf(world)?.groups[0]?.readiness ?? null;
 }
 
-/** What the leader answers; null: nobody leads. */
+/** The leader's answer; null if there is no leader. */
 function statusOf(world: World): StatusReport | null {
   const leader = world.processes.find(leads);
   let answer: StatusReport | null = null;

@@ -1,7 +1,7 @@
 /**
- * The releases that simulated witnesses run: this one, and the first one that users have. That is played by this code,
- * which stops at what the first release cannot read; or it is that release itself, where a built checkout of it is
- * given (`npm run sim -- --released DIR`).
+ * The releases that simulated witnesses run: this one, and the first one that users have. The first release is emulated
+ * by this code, which stops at anything that release cannot read, unless a built checkout of it is given (`npm run sim
+ * -- --released DIR`).
  */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -19,7 +19,7 @@ export function isFirstRelease({ logVersion }: Release): boolean {
 /** The first release as it was built. */
 let First: typeof Witness | null = null;
 
-/** From now on whoever runs the first release runs what was built below `root`. */
+/** From now on, witnesses on the first release run the build under `root`. */
 export async function useReleased(root: string): Promise<void> {
   const file = pathToFileURL(join(root, "dist/src/core/witness/witness.js")).href;
   const released = (await import(file)) as { readonly Witness: typeof Witness };
@@ -30,7 +30,7 @@ export function witnessOf(release: Release): typeof Witness {
   return isFirstRelease(release) ? (First ?? Witness) : Witness;
 }
 
-/** What the checkers look into, and its name in the first release. */
+/** The internals that the checkers inspect, with their names in the first release. */
 const FORMER_PARTS = { context: "ground", requestHandler: "desk" } as const;
 
 /** In the first release an `incarnation` was called `life`; on the wire, which is not simulated, it still is. */
@@ -52,7 +52,7 @@ function withPresentNames(Released: typeof Witness): typeof Witness {
   };
 }
 
-/** The value in which whatever has one of the two names has the other one too. */
+/** A copy in which every object with one of the two names also has the other. */
 function withBothNames<T>(value: T): T {
   if (typeof value !== "object" || value === null) return value;
   const { incarnation, life, message, view, report, reply } = value as Record<string, unknown>;
@@ -61,7 +61,7 @@ function withBothNames<T>(value: T): T {
   const inner = Object.entries({ message, view, report, reply }).flatMap(([name, part]) =>
     typeof part === "object" && part !== null ? [[name, withBothNames(part)]] : [],
   );
-  // What views of the first release do not say, drivers read as nothing.
+  // Drivers treat the fields that views of the first release lack as empty.
   const isView = "observations" in value && "abstaining" in value && "seq" in value;
   return { ...(isView ? { unheard: [], looks: [] } : {}), ...value, ...Object.fromEntries(inner), ...named };
 }

@@ -1,5 +1,5 @@
 /**
- * One run of the simulator, from a seed or a plan to what was found: a pure function.
+ * One run of the simulator: a pure function from a seed or a plan to its result.
  */
 import { siteId } from "../src/core/base/ids.js";
 import { THIS_RELEASE } from "../src/core/model/log-version.js";
@@ -54,7 +54,7 @@ import { Violation } from "./violation.js";
 import { World } from "./world.js";
 
 export interface Found {
-  /** Which promise was broken: "I1 ElectionSafety"; "I20 NoThrow" when the code under test threw. */
+  /** The violated invariant: "I1 ElectionSafety"; "I20 NoThrow" if the code under test threw. */
   readonly checker: string;
   /** When, in virtual time. */
   readonly atMs: number;
@@ -65,7 +65,7 @@ export interface SimResult {
   readonly plan: Plan;
   /** Equal for equal runs. */
   readonly hash: string;
-  /** Null: every promise was kept. */
+  /** Null: every invariant held. */
   readonly violation: Found | null;
   /** The coverage marks that this run reached (coverage.ts). */
   readonly marks: readonly string[];
@@ -77,7 +77,7 @@ export interface SimResult {
 }
 
 export interface RunOptions {
-  /** Called with the world before anything happens in it: for whoever wants to watch (`world.watch`). */
+  /** Called with the world before anything happens in it, to attach watchers (`world.watch`). */
   readonly attach?: (world: World, hosts: Hosts) => void;
 }
 
@@ -131,7 +131,7 @@ function worldOf({ cluster, seed, loss, delayMs, diskMs, turnMs = 0, firstReleas
   return new World({ seed, config, loss, delayMs, diskMs, turnMs, release, ...limits, ...parts });
 }
 
-/** Every checker looks on, from the first event to the last. */
+/** Every checker watches from the first event to the last. */
 function play(plan: Plan, world: World, hosts: Hosts): void {
   watchElections(world);
   watchUnheardLeaders(world);

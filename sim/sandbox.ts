@@ -24,7 +24,7 @@ export function inSandbox<T>(run: () => T): T {
   const before = HIDDEN.map(([object, name]) => Object.getOwnPropertyDescriptor(object, name));
   for (const [object, name] of HIDDEN) {
     const get = (): never => {
-      throw new Error(`${name} is the machine's, and this is a simulation: it must be an input`);
+      throw new Error(`${name} is not available in a simulation: pass it in as an input`);
     };
     Object.defineProperty(object, name, { get, configurable: true });
   }

@@ -1,9 +1,9 @@
 /**
- * Makes a plan that fails smaller, until nothing can be taken away: fewer faults and questions, a smaller cluster, a
- * quieter network, shorter and rounder times. A smaller plan counts when it breaks the same promise.
+ * Shrinks a failing plan until nothing more can be removed: fewer faults and requests, a smaller cluster, a quieter
+ * network, shorter and rounder times. A smaller plan is accepted if it violates the same invariant.
  *
- * Faults are taken away in halves, then quarters, down to one at a time (delta debugging, Zeller and Hildebrandt
- * 2002). Dice are rolled by name, so what is left happens much as before.
+ * Faults are removed in halves, then quarters, down to one at a time (delta debugging, Zeller and Hildebrandt 2002).
+ * Random generators are seeded by name, so the rest of the run stays much the same.
  */
 import { documentOf, SMALL_CLUSTER } from "./document.js";
 import type { Ending, Plan } from "./fault-plan.js";
@@ -16,7 +16,7 @@ export interface Shrunk {
   readonly runs: number;
 }
 
-/** `runsMax`: after so many tries the smallest so far is good enough. */
+/** `runsMax`: the maximum number of attempts, after which the smallest plan so far is returned. */
 export function shrink(plan: Plan, checker: string, runsMax = 400): Shrunk {
   const shrinker = new Shrinker(plan, checker, runsMax);
   shrinker.stopAtFailure();
@@ -110,7 +110,7 @@ function rounded(ms: number, unit: number): number {
   return Math.max(unit, Math.round(ms / unit) * unit);
 }
 
-/** The plan for a cluster of another shape; what names somebody who is not there is left out. */
+/** The plan for a cluster of another shape, without the faults that refer to something it no longer has. */
 function reshaped(plan: Plan, cluster: Plan["cluster"]): Partial<Plan> {
   const { witnesses, sites, groups } = documentOf(cluster);
   const names = new Set<string>([...witnesses, ...sites, ...groups].map(({ id }) => id));

@@ -1,6 +1,6 @@
 /**
- * What must happen to groups that move together once the storm is over. With a person's help they come to one site.
- * Then the service of one of them fails, and all leave; a switchover of one brings all back.
+ * What must happen to groups that move together once the storm is over. An operator brings them to one site. Then the
+ * service of one group fails, and all of them leave; a switchover of one brings all of them back.
  */
 import type { GroupState, State } from "../src/core/model/state.js";
 import { isResumable } from "../src/core/state-machine/apply-group.js";
@@ -11,7 +11,7 @@ import { leads, type Process } from "./world.js";
 
 /** Hold-down, stability, retries and deadlines of every step of every group. Unit: ms. */
 const WITHIN_MS = 90_000;
-/** A person looks so often. Unit: ms. */
+/** How often the operator checks. Unit: ms. */
 const LOOK_MS = 3000;
 
 export function playTogether(
@@ -73,7 +73,7 @@ export function playTogether(
       world.crash(leader);
       world.agenda.in(50, () => world.start(leader));
     });
-  // A new leader may bring a document in which the failed check asks something else, and has never passed.
+  // A new leader may bring a configuration in which the failed check has a different probe and has never passed.
   const isNew = (): boolean => groups().some(({ newChecks }) => newChecks?.includes(target));
   demand(world, AS_ONE, WITHIN_MS, `all leave ${failed}, where ${target} is down`, () => {
     return home() !== null && (home() !== failed || isNew());

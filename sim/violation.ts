@@ -1,7 +1,7 @@
-/** Two observations that cannot both be true, or a promise that was not kept in time. */
+/** Two observations that cannot both be true, or a guarantee that was not met in time. */
 export class Violation extends Error {
   override readonly name = "Violation";
-  /** Whose promise: the name of a checker, such as "I1 ElectionSafety". */
+  /** The name of the checker, such as "I1 ElectionSafety". */
   readonly checker: string;
   readonly what: string;
 

@@ -4,7 +4,7 @@ import { type Batch, runBatch } from "./batch.js";
 import { useReleased } from "./releases.js";
 import { inSandbox } from "./sandbox.js";
 
-/** Where the first release lies as it was built; null: this code plays it. */
+/** The directory of the built first release; null: this code emulates it. */
 const released = workerData as string | null;
 if (released !== null) await useReleased(released);
 parentPort?.on("message", (order: Batch) => parentPort?.postMessage(inSandbox(() => runBatch(order))));

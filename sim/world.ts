@@ -1,9 +1,9 @@
 /**
- * A cluster of real witnesses in virtual time: network, disks, clocks and the outside come from one seed, so that every
- * run can be repeated to the byte. The witnesses are the production core, unchanged.
+ * A cluster of real witnesses in virtual time. Network, disks, clocks and the outside world derive from one seed, so
+ * every run can be repeated exactly. The witnesses are the production core, unchanged.
  *
- * By itself only that goes wrong which networks do every day (world/network.ts). Faults are methods of this class, of
- * `network` and of `outside`; a plan of faults (fault-player.ts) or a test calls them. Checkers watch (`watch`).
+ * By default, only routine network faults occur (world/network.ts). Other faults are methods of this class, of
+ * `network` and of `outside`, called by a fault plan (fault-player.ts) or a test. Checkers attach with `watch`.
  */
 
 import type { WitnessId } from "../src/core/base/ids.js";
@@ -35,8 +35,8 @@ import { StepExecution } from "./world/step-execution.js";
 type Persist = Extract<Effect, { kind: "persist" }>;
 
 /**
- * One witness process with its disk. `incarnation` grows with each start; effects of former incarnations come to
- * nothing.
+ * One witness process with its disk. `incarnation` grows with each start; effects of earlier incarnations are
+ * discarded.
  */
 export interface Process {
   readonly id: WitnessId;
@@ -44,44 +44,44 @@ export interface Process {
   readonly clock: MachineClock;
   disk: Disk;
   witness: Witness | null;
-  /** Which release it runs; changed while it is down only. */
+  /** The release it runs; changed only while it is down. */
   release: Release;
-  /** Its own document, where it has another than the world's. */
+  /** Its own configuration, which may differ from the world's. */
   config: ClusterConfig;
   incarnation: number;
   paused: boolean;
   pausedAtMs: number;
   /** How many disks it lost. */
   disksLost: number;
-  /** What this incarnation writes; null while it is down. */
+  /** The disk writer of this incarnation; null while it is down. */
   writer: DiskWriter | null;
-  /** How long a write takes, from and to; null: as everywhere. */
+  /** Write latency, minimum and maximum; null: the world's default. */
   diskMs: readonly [number, number] | null;
-  /** What is written fails. */
+  /** Writes fail. */
   isDiskFull: boolean;
-  /** What a stalled disk has not answered, in order; null: it is not stalled. */
+  /** The operations waiting on a stalled disk, in order; null: it is not stalled. */
   stuck: (() => void)[] | null;
   /** Inputs that came while it was paused. */
   readonly held: Input[];
   /** Inputs that wait for its next turn, as in a busy event loop. */
   readonly turn: Input[];
-  /** What strangers keep its thread busy with, one number each; and the largest of them. Unit: ms. */
-  readonly strangers: number[];
+  /** How long each source of unauthenticated load keeps its thread busy; and the largest value. Unit: ms. */
+  readonly outsideLoadMs: number[];
   busyMs: number;
   /** The replicated state that watchers saw last in this incarnation. */
   seen: State | null;
   tickedAtMs: number;
   /** Steps of switches that it waits for. */
   readonly steps: Map<string, StepExecution>;
-  /** It dies after so many more effects, in the midst of a step; null: not by itself. */
+  /** It dies after this many more effects, in the middle of a step; null: no crash is scheduled. */
   effectsLeft: number | null;
 }
 
-/** Sees what happens, and changes nothing. */
+/** A read-only observer of the run. */
 export interface Watcher {
-  /** Every input, before it is handed in. */
+  /** Every input, before it is delivered. */
   onInput?(process: Process, input: Input): void;
-  /** After every step of a witness, but for those in which nothing happened. */
+  /** After every step of a witness, except those in which nothing happened. */
   onStep?(process: Process): void;
   /** After a step that replaced its replicated state, and after the first of an incarnation. */
   onState?(process: Process): void;
@@ -91,7 +91,7 @@ export interface Watcher {
   onDurable?(process: Process, effect: Persist): void;
   onStart?(process: Process): void;
   onCrash?(process: Process): void;
-  /** It goes on after a pause. */
+  /** It resumes after a pause. */
   onResume?(process: Process): void;
   /** Its disk must not be used, so it does not come up. */
   onRefused?(process: Process): void;
@@ -105,33 +105,35 @@ export interface WorldOptions {
   readonly delayMs: readonly [number, number];
   /** How long a write takes; default 0 to 5 ms. */
   readonly diskMs?: readonly [number, number];
-  /** Messages of peers, agents and the disk wait for up to so long and are taken at once; default 0: one by one. */
+  /**
+   * Messages from peers, agents and the disk wait up to this long and are processed together; default 0: one by one.
+   */
   readonly turnMs?: number;
-  /** Which release everybody begins with, and who joins later; absent: this one. */
+  /** The release that all witnesses start with, including those that join later; absent: this one. */
   readonly release?: Release;
-  /** When a witness cuts its log; absent: as in production. */
+  /** When a witness compacts its log; absent: as in production. */
   readonly limits?: WitnessOptions["limits"];
-  /** Up to how many observations a view is sent whole; absent: as in production. */
+  /** Maximum number of observations in a view that is sent whole; absent: as in production. */
   readonly smallView?: number;
 }
 
 const DISK_MS = [0, 5] as const;
-/** After so long a snapshot that was lost is given up. */
+/** Time after which a lost snapshot is reported as failed. */
 const SNAPSHOT_PATIENCE_MS = 2000;
-/** What a snapshot weighs besides its history, and each record of that. Unit: bytes, by rule of thumb. */
+/** Estimated size of a snapshot without its history, and of each history record. Unit: bytes. */
 const SNAPSHOT_BYTES = [4000, 300] as const;
-/** No probe waits longer. Unit: ms. */
+/** Maximum time that a probe waits. Unit: ms. */
 const PROBE_MS = 200;
-/** What waits for the end of a turn in production too; all else is taken at once, with what waits before it. */
+/** Inputs that wait for the end of a turn, as in production. Any other input is processed at once, after the queue. */
 const WAITS: ReadonlySet<Input["kind"]> = new Set(["message", "persisted", "agent_report", "beat"]);
-/** A look at the names ends after so long. Unit: ms. */
+/** Timeout for looking up a group's names. Unit: ms. */
 const LOOK_MS = 1000;
 /** A tenth of the time in production, so that a run sees several rounds. Unit: ms. */
 export const PREFLIGHT_EVERY_MS = 3000;
-/** A preflight check takes so long. Unit: ms. */
+/** The duration of a preflight check. Unit: ms. */
 const PREFLIGHT_MS = 400;
 const TOO_LATE = { kind: "ambiguous", text: "no answer in time" } as const;
-/** A machine may be up for so long before the world looks at it. */
+/** Maximum uptime of a machine when its witness starts. */
 const UPTIME_MS_MAX = 1_000_000;
 
 export class World {
@@ -141,12 +143,12 @@ export class World {
   readonly receivers: Receivers;
   readonly beats: BeatSenders;
   readonly processes: Process[];
-  /** Of everything that happened, for comparing two runs. */
+  /** A hash of everything that happened, for comparing two runs. */
   readonly digest = new Digest();
-  /** How long a write takes, from and to. */
+  /** Write latency, minimum and maximum. */
   diskMs: readonly [number, number];
   readonly options: WorldOptions;
-  /** By what they want to see: most of them want little, and this is asked for every event. */
+  /** Indexed by callback, since most watchers have only a few and the lists are read for every event. */
   #watchers: { readonly [K in keyof Watcher]-?: readonly Seeing<K>[] } = {
     onInput: [],
     onStep: [],
@@ -192,7 +194,7 @@ export class World {
       stuck: null,
       held: [],
       turn: [],
-      strangers: [],
+      outsideLoadMs: [],
       busyMs: 0,
       seen: null,
       tickedAtMs: 0,
@@ -216,7 +218,7 @@ export class World {
     };
   }
 
-  /** Another witness, with an empty disk and a document of its own that names it. */
+  /** Another witness, with an empty disk and a configuration of its own that names it. */
   join(id: WitnessId, config: ClusterConfig): Process {
     const process = this.#made(id, config);
     this.processes.push(process);
@@ -244,8 +246,8 @@ export class World {
   }
 
   /**
-   * Starts a witness on its disk, with the document that it had or another. On a stalled disk none comes up, nor on
-   * one that the storage refuses.
+   * Starts a witness on its disk, with its previous configuration or a new one. It does not come up on a stalled disk,
+   * or on one that the storage refuses.
    */
   start(process: Process, config: ClusterConfig = process.config): void {
     if (process.witness !== null || process.stuck !== null) return;
@@ -322,13 +324,13 @@ export class World {
     this.note("wipe", process);
   }
 
-  /** From now on the disk answers nothing; its process goes on, and a crash leaves the disk as stalled as it was. */
+  /** From now on the disk does not respond. The process keeps running, and a crash leaves the disk stalled. */
   stallDisk(process: Process): void {
     process.stuck ??= [];
     this.note("stall", process);
   }
 
-  /** The disk goes on: what was due meanwhile is done at once, in order. */
+  /** The disk recovers: pending operations complete at once, in order. */
   unstallDisk(process: Process): void {
     const stuck = process.stuck ?? [];
     process.stuck = null;
@@ -340,13 +342,13 @@ export class World {
   pause(process: Process): void {
     if (!process.paused) process.pausedAtMs = this.agenda.nowMs;
     process.paused = true;
-    // The step that was to take these finds the process stopped, and no other would be scheduled for them.
+    // The step scheduled for these inputs will find the process paused, and no other would be scheduled.
     process.held.push(...process.turn.splice(0));
   }
 
   /**
-   * SIGCONT: what came meanwhile is read in the order in which it came, before the next tick is due. But its own timers
-   * run first: a probe's answer that waited longer than the probe does comes too late.
+   * SIGCONT: queued inputs are read in arrival order, before the next tick is due. But the process's own timers run
+   * first, so a probe's answer that waited longer than the probe's timeout is too late.
    */
   resume(process: Process): void {
     if (!process.paused) return;
@@ -363,18 +365,18 @@ export class World {
   }
 
   /**
-   * Strangers keep the thread busy, for up to `ms` between two steps of the witness, until the returned function is
-   * called. The drivers limit what all of them together may take, so only the worst counts.
+   * Unauthenticated connections keep the thread busy for up to `ms` between two steps of the witness, until the
+   * returned function is called. The drivers limit their combined share, so only the largest value counts.
    */
   occupy(process: Process, ms: number): () => void {
-    const { strangers } = process;
+    const { outsideLoadMs } = process;
     const change = (): void => {
-      process.busyMs = Math.max(0, ...strangers);
+      process.busyMs = Math.max(0, ...outsideLoadMs);
     };
-    strangers.push(ms);
+    outsideLoadMs.push(ms);
     change();
     return () => {
-      strangers.splice(strangers.indexOf(ms), 1);
+      outsideLoadMs.splice(outsideLoadMs.indexOf(ms), 1);
       change();
     };
   }
@@ -396,13 +398,13 @@ export class World {
     return id;
   }
 
-  /** The client of that request hangs up; what it asked for may be on its way all the same. */
+  /** The client of that request hangs up; the request may still be carried out. */
   abandon(process: Process, id: string): void {
     this.#answers.delete(id);
     this.input(process, process.incarnation, { kind: "abandoned", id });
   }
 
-  /** Something that was done to the world belongs to its trace. */
+  /** Adds an action on the world to its trace. */
   note(what: string, process: Process | null = null): void {
     this.digest.add(this.agenda.nowMs);
     this.digest.text(what);
@@ -431,7 +433,7 @@ export class World {
     };
   }
 
-  /** Hands an input to that incarnation of a witness; in any other it comes to nothing. */
+  /** Delivers an input to that incarnation of a witness; any other incarnation ignores it. */
   input(process: Process, incarnation: number, input: Input): void {
     if (process.incarnation !== incarnation || process.witness === null) return;
     if (process.paused) {
@@ -447,13 +449,13 @@ export class World {
       this.agenda.in(process.dice.between(0, waitsMs), () => this.#take(process, incarnation));
   }
 
-  /** A turn: the witness takes all that waits, in one step. */
+  /** A turn: the witness processes all queued inputs in one step. */
   #take(process: Process, incarnation: number): void {
     const { witness, turn } = process;
     if (process.incarnation !== incarnation || witness === null || process.paused || turn.length === 0)
       return;
     let inputs = turn.splice(0);
-    // A timer that comes late tells the time of now, and before all that waited with it.
+    // A late timer reports the current time, and runs before the inputs queued with it.
     if (process.busyMs > 0 && inputs.some(({ kind }) => kind === "tick"))
       inputs = [this.#beat(process), ...inputs.filter(({ kind }) => kind !== "tick")];
     const first = inputs[0]?.kind;
@@ -471,7 +473,7 @@ export class World {
     const { state } = witness;
     const isNews = process.seen !== state;
     if (process.incarnation !== incarnation) return;
-    // A probe that ended as the last one did is most of what happens, and changes nothing that anybody can see.
+    // Most events are probes with the same result as the previous one, which change nothing observable.
     if (effects.length === 0 && !isNews && inputs.every(({ kind }) => kind === "probed")) return;
     process.seen = state;
     if (isNews) for (const watcher of this.#watchers.onState) watcher.onState(process);
@@ -552,8 +554,8 @@ export class World {
       this.outside.keep(target, process.id, result.kind === "ok" ? onClosed : null);
     }
     const isOpen = result.kind === "ambiguous" || result.kind === "failed";
-    const judgeMs = result.kind === "failed" ? this.outside.judgeMs(target, process.id) : 0;
-    this.agenda.in((isOpen ? timeoutMs : rttMs) + judgeMs, () =>
+    const evaluationMs = result.kind === "failed" ? this.outside.evaluationMs(target, process.id) : 0;
+    this.agenda.in((isOpen ? timeoutMs : rttMs) + evaluationMs, () =>
       this.input(process, incarnation, { kind: "probed", target, probe, result }),
     );
   }
@@ -576,7 +578,7 @@ export class World {
     agenda.in(LOOK_MS, () => tell([], "the name server does not answer"));
   }
 
-  /** The harmless part of each step. It rolls no dice, so that it changes no other packet's fate. */
+  /** The harmless part of each step. It draws no random numbers, so that it does not affect other packets. */
   #preflight(process: Process, incarnation: number, effect: Extract<Effect, { kind: "preflight" }>): void {
     const { group, epoch, configVersion } = effect;
     this.agenda.in(PREFLIGHT_MS, () => {
@@ -588,7 +590,7 @@ export class World {
     });
   }
 
-  /** Does what the disk has to do now, or when it goes on. */
+  /** Runs a disk operation now, or when a stalled disk recovers. */
   #atDisk(process: Process, work: () => void): void {
     if (process.stuck === null) work();
     else process.stuck.push(work);
@@ -619,7 +621,7 @@ export class World {
       this.network.send(process.id, to, arrive);
       return;
     }
-    // Of a snapshot the sender always hears what became of it, once.
+    // The sender of a snapshot is always told the outcome, exactly once.
     let isTold = false;
     const tell = (ok: boolean): void => {
       if (isTold) return;
@@ -639,7 +641,7 @@ export class World {
 
 type Seeing<K extends keyof Watcher> = Watcher & Required<Pick<Watcher, K>>;
 
-/** With the new watcher at the end, if it wants to see that. */
+/** Appends the watcher if it has that callback. */
 function joined<K extends keyof Watcher>(
   watchers: readonly Seeing<K>[],
   watcher: Watcher,
@@ -648,7 +650,7 @@ function joined<K extends keyof Watcher>(
   return watcher[what] === undefined ? watchers : [...watchers, watcher as Seeing<K>];
 }
 
-/** True while it takes itself for the leader. */
+/** True while the witness believes it is the leader. */
 export function leads({ witness }: Process): boolean {
   return witness?.leaderContactAgeMs(Number.MAX_SAFE_INTEGER) === 0;
 }

@@ -1,6 +1,6 @@
 /**
- * What was revoked stays revoked: every witness that has applied a revocation which its client saw accepted refuses
- * the certificates, or has none of the tokens of that name that were granted before. No two tokens have one name.
+ * Revocations are permanent: every witness that has applied a revocation that its client saw accepted refuses the
+ * certificates, or holds no earlier token of that name. Token names are unique.
  */
 import { type Access, NO_ACCESS } from "../../src/core/model/access.js";
 import type { AskedRequest, Clients } from "../clients.js";
@@ -9,9 +9,9 @@ import type { World } from "../world.js";
 
 const NAME = "S2 RevokedStaysRevoked";
 
-/** Gives the function that judges, to be called at the end. */
+/** Returns the check to call at the end of the run. */
 export function watchAccess(world: World, clients: Clients): () => void {
-  /** Each list that a witness held, and the highest index at which it did. */
+  /** Each access list that a witness held, with the highest index at which it did. */
   const held = new Map<Access, number>();
   world.watch({
     onState: ({ witness }) => {
@@ -23,7 +23,7 @@ export function watchAccess(world: World, clients: Clients): () => void {
   return () => {
     for (const [access, index] of held) {
       if (new Set(access.tokens.map(({ name }) => name)).size < access.tokens.length)
-        throw new Violation(NAME, `two tokens have one name at ${index}: ${JSON.stringify(access)}`);
+        throw new Violation(NAME, `two tokens have the same name at ${index}: ${JSON.stringify(access)}`);
       const lost = clients.asked.find(
         (asked) => acceptedAt(asked) <= index && isLost(asked, access, clients),
       );

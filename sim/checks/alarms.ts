@@ -1,8 +1,8 @@
 /**
- * No false alarm (S5). A witness that calls a target down had as many failed probes as the document wants; and a
- * majority that moves a group away from its primary really had something wrong between themselves and that site shortly
- * before: the service, an agent, or a fault on the line. Bad luck with single packets, a witness's own pause, and
- * witnesses that say nothing are no reason.
+ * No false alarms (S5). A witness that reports a target down has seen as many failed probes as the configuration
+ * requires. A majority that moves a group away from its primary had a real problem with that site shortly before: the
+ * service, an agent, or a link fault. Random packet loss, a witness's own pause and silent witnesses do not count as
+ * reasons.
  */
 import { allTargets, type TargetKey } from "../../src/core/model/config.js";
 import type { State } from "../../src/core/model/state.js";
@@ -15,12 +15,12 @@ import type { Process, World } from "../world.js";
 
 type Probed = Extract<Input, { kind: "probed" }>;
 
-/** From a fault's end to the last switch that it may cause: detection, hold-down, a plan that runs. Unit: ms. */
+/** From the end of a fault to the last switch it may cause: detection, hold-down, a running plan. Unit: ms. */
 const MEMORY_MS = 12_000;
-/** What a witness said may lie in the socket of one that stands still, and be written down when it wakes. Unit: ms. */
-const WORD_MS = 30_000;
+/** A report may wait this long in the socket of a paused witness, and be logged when that resumes. Unit: ms. */
+const REPORT_DELAY_MS = 30_000;
 
-/** A host whose tools work again says so after this time. Unit: ms. */
+/** Time until a host reports that its tools work again. Unit: ms. */
 const RECOVERED_MS = 1500;
 
 const EVERYBODY = "*";
@@ -29,16 +29,16 @@ export function watchAlarms(world: World, hosts: Hosts): void {
   const { config } = world.options;
   /** When something was last wrong between a witness and a site of a group: "w-a shop/a". */
   const troubledMs = new Map<string, number>();
-  const judged = new Map<string, number>();
-  const judgedRecords = new WeakSet<object>();
+  const checked = new Map<string, number>();
+  const checkedRecords = new WeakSet<object>();
   let appliedIndex = 0;
-  /** Where an answer may take longer than a probe waits, silence is nobody's fault. */
+  /** If a round trip may exceed the probe timeout, silence needs no fault to explain it. */
   const isSlow =
     2 * world.network.delayMs[1] >=
     Math.min(
       ...config.groups.flatMap(({ sites }) => sites.flatMap((site) => site.targets.map((t) => t.timeoutMs))),
     );
-  // An agent's trouble reaches everybody, also who has not probed since.
+  // An agent's problem reaches every witness, even one that has not probed since.
   const wasTroubled = (witness: string, group: string, site: string | null): boolean =>
     [`${witness} ${group}/${site}`, `${EVERYBODY} ${site}`].some(
       (place) => (troubledMs.get(place) ?? -MEMORY_MS) >= world.agenda.nowMs - MEMORY_MS,
@@ -67,7 +67,7 @@ export function watchAlarms(world: World, hosts: Hosts): void {
     results.set(`${witness} ${target}`, one);
     one.good = isOk ? one.good + 1 : 0;
     const ownMs = tickedMs.get(witness) ?? 0;
-    // The clock of a new incarnation may begin anywhere.
+    // The clock of a new incarnation may start at any value.
     if (one.bad === 0 || ownMs < one.badMs) one.badMs = ownMs;
     one.bad = isOk ? 0 : one.bad + 1;
     if (one.bad >= fall && ownMs - one.badMs >= confirmMs) one.isDown = true;
@@ -85,30 +85,33 @@ export function watchAlarms(world: World, hosts: Hosts): void {
     return false;
   };
 
-  const judgeWitnesses = ({ witnesses, appliedIndex: now }: State): void => {
+  const checkWitnesses = ({ witnesses, appliedIndex: now }: State): void => {
     const from = appliedIndex;
     appliedIndex = Math.max(from, now);
     if (now <= from) return;
     for (const { witness, observations } of Object.values(witnesses)) {
-      if (judgedRecords.has(observations)) continue;
-      judgedRecords.add(observations);
+      if (checkedRecords.has(observations)) continue;
+      checkedRecords.add(observations);
       for (const [target, { opinion, index, evidence }] of Object.entries(observations)) {
         if (opinion !== "down" || index <= from || target.includes("/agent ")) continue;
-        // heartbeats.ts judges these.
+        // Checked in heartbeats.ts.
         if (limits.get(target)?.probe.kind === "heartbeat") continue;
-        if ((results.get(`${witness} ${target}`)?.downMs ?? -WORD_MS) < world.agenda.nowMs - WORD_MS)
+        if (
+          (results.get(`${witness} ${target}`)?.downMs ?? -REPORT_DELAY_MS) <
+          world.agenda.nowMs - REPORT_DELAY_MS
+        )
           throw new Violation(
             "S5 NoFalseAlarm",
-            `${witness} calls ${target} down without a reason: ${evidence.text}`,
+            `${witness} reports ${target} down without a reason: ${evidence.text}`,
           );
       }
     }
   };
 
-  /** When a beat last came to a witness itself: "w-a shop-a". */
+  /** When a witness last received a beat directly: "w-a shop-a". */
   const beatMs = new Map<string, number>();
   const heartbeats = allTargets(config).filter(({ target }) => target.probe.kind === "heartbeat");
-  /** One beat that is lost is no reason. */
+  /** A single lost beat is not a reason. */
   const noteBeats = (witness: string): void => {
     for (const { group, site, target } of heartbeats) {
       const name = target.probe.kind === "heartbeat" ? target.probe.name : "";
@@ -118,7 +121,7 @@ export function watchAlarms(world: World, hosts: Hosts): void {
   };
 
   const noteHosts = (): void => {
-    // It may have failed while no witness lived to see it, and reports that until it has worked some times.
+    // It may have failed while no witness was running, and reports that until it has succeeded a few times.
     for (const { site, isSound, failedAtMs } of hosts.all)
       if (!isSound || failedAtMs >= world.agenda.nowMs - RECOVERED_MS)
         troubledMs.set(`${EVERYBODY} ${site}`, world.agenda.nowMs);
@@ -130,14 +133,14 @@ export function watchAlarms(world: World, hosts: Hosts): void {
       if (input.kind === "tick" && hasConfirm) tickedMs.set(id, input.monoMs);
       if (input.kind === "tick") noteBeats(id);
       if (input.kind === "beat") beatMs.set(`${id} ${input.name}`, world.agenda.nowMs);
-      // What could not be judged says nothing of the target.
+      // A probe that could not be evaluated says nothing about the target.
       if (input.kind === "probed" && input.result.kind !== "failed" && !isOvertaken(process, input))
         count(id, input.target, input.result.kind === "ok");
     },
     onEffect: ({ id, witness }, effect) => {
       if (effect.kind !== "probe") return;
       const [group = "", site] = effect.target.split("/");
-      // Where it is not remembered which checks are new, a mistyped one is as good a reason as any.
+      // If the state does not track which checks are new, a mistyped check is a valid reason.
       const isMistyped =
         isWrongPort(effect.spec) &&
         !world.outside.isWrongPortOpen &&
@@ -149,10 +152,10 @@ export function watchAlarms(world: World, hosts: Hosts): void {
     },
     onState: ({ witness }) => {
       noteHosts();
-      if (witness !== null) judgeWitnesses(witness.state);
+      if (witness !== null) checkWitnesses(witness.state);
       for (const { id, plan, ticket } of isSlow ? [] : Object.values(witness?.state.groups ?? {})) {
-        if (plan === null || plan.epoch <= (judged.get(id) ?? 0)) continue;
-        judged.set(id, plan.epoch);
+        if (plan === null || plan.epoch <= (checked.get(id) ?? 0)) continue;
+        checked.set(id, plan.epoch);
         if (plan.kind !== "failover" || plan.by !== "policy" || plan.reason.startsWith("the ")) continue;
         const from = plan.from ?? ticket.site;
         const troubled = world.processes.filter((process) =>

@@ -1,8 +1,7 @@
 /**
- * The answers that clients got are true (S2, I14): each write carries its own name into the audit record that it
- * causes, so at the end the log shows what became of it. Accepted: there once, at the index of the answer. Refused:
- * never there, whatever copies of the write were still on their way. Unknown, or no answer: there at most once. Whoever
- * repeats a named write gets the same answer again.
+ * Clients get truthful answers (S2, I14). Each write puts its own name into the audit record it causes, so the final
+ * log shows its outcome. Accepted: present once, at the index in the answer. Refused: absent, even if copies of the
+ * write were still in flight. Unknown or unanswered: present at most once. A repeated named write gets the same answer.
  */
 import type { AdminResponse } from "../../src/core/model/admin.js";
 import { isSafeToRetry } from "../../src/core/model/code.js";
@@ -10,7 +9,7 @@ import type { AuditKind, AuditRecord } from "../../src/core/model/state.js";
 import type { AskedRequest, Clients } from "../clients.js";
 import { Violation } from "../violation.js";
 
-/** Where a record names the one whose write it is; elsewhere it may quote the reason of an earlier one. */
+/** Where a record names the client that caused it; other parts may quote the reason of an earlier write. */
 const CAUSE: Readonly<Partial<Record<AuditKind, RegExp>>> = {
   hold: / is on hold \((client-\d{5})/,
   resume: / again \((client-\d{5})/,
@@ -22,7 +21,7 @@ const CAUSE: Readonly<Partial<Record<AuditKind, RegExp>>> = {
   member: /(client-\d{5})/,
 };
 
-/** To be called at the end, when nobody waits any more, with every audit record of the run. */
+/** Call at the end, when no client is waiting, with every audit record of the run. */
 export function checkAnswers(clients: Clients, records: readonly AuditRecord[]): void {
   const causedBy = new Map<string, AuditRecord[]>();
   for (const record of records) {
@@ -30,43 +29,43 @@ export function checkAnswers(clients: Clients, records: readonly AuditRecord[]):
     if (name === undefined) continue;
     const known = causedBy.get(name) ?? [];
     // One write decides the plans of all groups that move together.
-    const isPartners = known.some(
+    const isPartnerDecision = known.some(
       ({ index, kind, group }) => kind === "decision" && index === record.index && group !== record.group,
     );
-    if (!isPartners) causedBy.set(name, [...known, record]);
+    if (!isPartnerDecision) causedBy.set(name, [...known, record]);
   }
   for (const asked of clients.asked) {
     if (asked.wish.wish === "status") continue;
     const caused = causedBy.get(asked.name) ?? [];
-    const wrong = asked.wish.patient ? judgePatient(asked, caused) : judgeImpatient(asked, caused);
+    const wrong = asked.wish.patient ? checkPatient(asked, caused) : checkImpatient(asked, caused);
     if (wrong === null) continue;
     const detail = `${asked.wish.wish} of ${asked.name} at ${asked.process.id}, told ${JSON.stringify(asked.answers)}, left ${JSON.stringify(caused)}`;
     throw new Violation("S2 ToldIsTrue", `${wrong}: ${detail}`);
   }
 }
 
-function judgeImpatient(
+function checkImpatient(
   { answers, wish, process, incarnation }: AskedRequest,
   caused: readonly AuditRecord[],
 ): string | null {
   const [answer] = answers;
   if (answers.length > 1) return "answered twice";
   if (answer === undefined && process.incarnation === incarnation && !process.paused) return "never answered";
-  return judgeOutcome(answer, wish.wish === "transfer", caused);
+  return checkOutcome(answer, wish.wish === "transfer", caused);
 }
 
-function judgePatient(
+function checkPatient(
   { answers, answeredAtMs }: AskedRequest,
   caused: readonly AuditRecord[],
 ): string | null {
   const told = answers.filter((answer) => !isOpen(answer));
-  if (answeredAtMs === null) return "never told for certain";
+  if (answeredAtMs === null) return "never got a definite answer";
   const texts = new Set(told.map((answer) => JSON.stringify({ ...answer, leader: null })));
-  if (texts.size > 1) return "told one thing and then another";
-  return judgeOutcome(told[0], false, caused);
+  if (texts.size > 1) return "got conflicting answers";
+  return checkOutcome(told[0], false, caused);
 }
 
-function judgeOutcome(
+function checkOutcome(
   answer: AdminResponse | undefined,
   leavesNothing: boolean,
   caused: readonly AuditRecord[],
@@ -75,7 +74,7 @@ function judgeOutcome(
   if (answer?.kind === "refused" && answer.code !== "unknown_outcome" && caused.length > 0)
     return "refused and applied";
   if (answer?.kind === "accepted" && !leavesNothing && caused[0]?.index !== answer.index)
-    return "accepted and not there";
+    return "accepted but not in the log";
   return null;
 }
 

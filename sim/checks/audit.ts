@@ -1,14 +1,14 @@
 /**
- * Gathers the audit records of the whole run and checks what they promise: one record has one place and one
- * wording at every witness; each incarnation of a witness publishes, from its first record on, every record once and
- * in order; on hold nothing is decided by itself. (What was on the disk of a witness and not applied when it
- * died, its next incarnation takes for old and does not publish; and a snapshot brings only the newest records.)
+ * Collects the audit records of the whole run and checks their guarantees: a record has the same position and text at
+ * every witness; each incarnation of a witness publishes every record once and in order, starting from its first; a
+ * group on hold gets no automatic decisions. (Entries that were on disk but not applied when a witness died count as
+ * old in its next incarnation and are not published, and a snapshot carries only the newest records.)
  */
 import { type AuditRecord, HISTORY_MAX } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import type { Process, World } from "../world.js";
 
-/** The decisions that only a program takes; a person's switchover and an owed rollback pass a hold. */
+/** Automatic decisions only; a manual switchover and a pending rollback are allowed during a hold. */
 const AUTOMATIC = /^(initial|failover|failback) of /;
 
 /** More records than one entry yields. */
@@ -20,7 +20,7 @@ export class Audit {
   private readonly records = new Map<string, AuditRecord>();
   /** By incarnation: its first record and all of them. */
   private readonly published = new Map<string, { readonly from: number; readonly seen: Set<number> }>();
-  /** What was looked at last of each witness: histories are never changed, only replaced. */
+  /** The last history seen of each witness: histories are immutable. */
   private readonly gathered = new Map<Process, readonly AuditRecord[]>();
   private readonly lastOfIncarnation = new Map<string, number>();
 
@@ -63,7 +63,7 @@ export class Audit {
     }
   }
 
-  /** What lies between the last record that was published and a full history counts as published. */
+  /** Records between the last published one and the start of a full history count as published. */
   private onSnapshot({ id, incarnation }: Process, history: readonly AuditRecord[]): void {
     const lived = this.published.get(`${id} ${incarnation}`);
     const [oldest] = history;
@@ -80,7 +80,7 @@ export class Audit {
     const before = this.gathered.get(process);
     if (history === undefined || history === before) return;
     this.gathered.set(process, history);
-    // What stood there at the last look was looked at.
+    // Stop at the records that were already there last time.
     for (let i = history.length - 1; i >= 0 && history[i] !== before?.at(-1); i--) {
       const record = history[i];
       if (record !== undefined) this.keep(process, record);
@@ -94,7 +94,7 @@ export class Audit {
     else if (known !== record && JSON.stringify(known) !== JSON.stringify(record))
       throw new Violation(
         NAME,
-        `${process.id} tells ${place} otherwise: ${record.message}, not ${known.message}`,
+        `${process.id} has a different record at ${place}: ${record.message}, not ${known.message}`,
       );
   }
 

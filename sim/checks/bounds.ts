@@ -1,6 +1,6 @@
 /**
- * Nobody outside decides how much a witness keeps (S8): no text that it writes down grows past what one answer of a
- * probe can say, nothing is written down that the log knows, and no more requests wait than the core lets wait.
+ * Outsiders cannot control how much a witness stores (S8): no logged text grows beyond what one probe answer can
+ * contain, nothing is logged that the log already has, and no more requests are pending than the core allows.
  */
 import type { Envelope } from "../../src/core/model/command.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
@@ -10,13 +10,13 @@ import { Violation } from "../violation.js";
 import { leads, type Process, type World } from "../world.js";
 
 const NAME = "S8 Bounds";
-/** Evidence quotes an answer up to four times, each with some words of its own; audit records name who and what. */
+/** Evidence quotes an answer up to four times, each with some added text; audit records name who and what. */
 const TEXT_MAX = 2000;
 /** As `WAITING_MAX` in core/witness/pending-requests.ts. */
 const WAITING_MAX = 1024;
 
 export function watchBounds(world: World): void {
-  /** Those that somebody has asked since it was last looked how many wait there. */
+  /** The witnesses that received a request since their pending requests were last counted. */
   const asked = new Set<Process>();
   world.watch({
     onInput: (process, input) => {
@@ -26,10 +26,13 @@ export function watchBounds(world: World): void {
       if (!asked.delete(process)) return;
       const waiting = waitingAt(process);
       if (waiting > WAITING_MAX)
-        throw new Violation(NAME, `${waiting} requests wait at ${process.id}, and ${WAITING_MAX} may`);
+        throw new Violation(
+          NAME,
+          `${waiting} requests are pending at ${process.id}; the limit is ${WAITING_MAX}`,
+        );
     },
     onEffect: (process, effect) => {
-      if (effect.kind === "persist") judgeWritten(process, effect);
+      if (effect.kind === "persist") checkWritten(process, effect);
       if (effect.kind !== "publish" || effect.event.kind !== "audit") return;
       const { message, detail } = effect.event.record;
       for (const text of [message, ...detail])
@@ -39,10 +42,10 @@ export function watchBounds(world: World): void {
   });
 }
 
-/** All who wait here, of clients and of peers. */
+/** The number of pending requests at this witness, from clients and peers. */
 function waitingAt({ witness }: Process): number {
   if (witness === null) return 0;
-  // The first release has another name for what was forwarded.
+  // The first release has a different name for forwarded requests.
   const {
     proposed,
     passed,
@@ -53,18 +56,18 @@ function waitingAt({ witness }: Process): number {
   return (proposed?.size ?? 0) + (forwarded?.size ?? 0) + (reads?.size ?? 0) + postponed.length;
 }
 
-function judgeWritten(process: Process, { entries }: Extract<Effect, { kind: "persist" }>): void {
+function checkWritten(process: Process, { entries }: Extract<Effect, { kind: "persist" }>): void {
   if (!leads(process)) return;
   for (const { type, data } of entries) {
     if (type !== "EntryNormal" || data.length === 0) continue;
     const envelopes = decodeEnvelopes(data);
     if ("error" in envelopes) continue;
-    for (const envelope of envelopes) if (envelope.leader === process.id) judgeObserved(process, envelope);
+    for (const envelope of envelopes) if (envelope.leader === process.id) checkObserved(process, envelope);
   }
 }
 
-/** An observation is written down when an opinion has changed, and not with every answer. */
-function judgeObserved({ id, witness, seen }: Process, { command }: Envelope): void {
+/** An observation is logged when an opinion changes, not on every answer. */
+function checkObserved({ id, witness, seen }: Process, { command }: Envelope): void {
   if (command.kind !== "observe") return;
   // In one step it may have proposed, and then applied more.
   const isNews = [seen, witness?.state].some((state) => {
@@ -78,5 +81,5 @@ function judgeObserved({ id, witness, seen }: Process, { command }: Envelope): v
     );
   });
   if (!isNews)
-    throw new Violation(NAME, `${id} writes down what ${command.witness} sees, and nothing of it is new`);
+    throw new Violation(NAME, `${id} logs observations of ${command.witness} that contain nothing new`);
 }

@@ -1,7 +1,7 @@
 /**
- * A budget of automatic switches is kept (S5): within any span of its length no more of them are decided than it has,
- * unless a person has resumed the group meanwhile. What goes on after a failed switch is part of that one, and what is
- * done again where the ticket is is none.
+ * The budget of automatic switches is respected (S5): no window of its length has more decisions than it allows, unless
+ * an operator resumed the group in between. The continuation of a failed switch is part of that switch, and a repeat at
+ * the site that holds the ticket does not count.
  */
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import type { AuditRecord } from "../../src/core/model/state.js";

@@ -5,13 +5,13 @@
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 
-/** Of rounding, and of a clock that was changed since its last tick. Unit: ms. */
+/** Allows for rounding, and for a clock that was changed since its last tick. Unit: ms. */
 const SLACK_MS = 200;
 
 export function watchClusterTime(world: World): void {
-  /** As much as the clocks could have counted until `atMs`. */
+  /** The most that any clock could have advanced by `atMs`. */
   let most = { atMs: 0, clusterMs: 0 };
-  /** The first entry with a stamp says where cluster time begins: at the uptime of the first leader. */
+  /** The first timestamped entry sets the start of cluster time: the uptime of the first leader. */
   let firstMs: number | null = null;
   let seen = { index: 0, clusterMs: 0 };
   world.watch({

@@ -1,10 +1,10 @@
 /**
- * No change of the configuration is lost (S2). A version is the same at every witness, and each works by the one that
- * it has applied. A person's change follows the version that it was made for, and no file replaces it while the cluster
- * keeps the configuration. The list of versions is bounded (S8), and ends with the one in force.
+ * No configuration change is lost (S2). A version is identical at every witness, and each uses the version it has
+ * applied. An operator's change directly follows the version it was based on, and no file replaces it while the cluster
+ * manages the configuration. The list of versions is bounded (S8) and ends with the current one.
  *
- * Changed records are written for the primary only, under an epoch of their own, and nothing that Pointsman wrote is
- * ever taken for a stranger's (S3). That they are written in the end is demanded in liveness.ts.
+ * Changed records are written only for the primary, under their own epoch, and nothing that Pointsman wrote is ever
+ * mistaken for a foreign change (S3). liveness.ts checks that they are eventually written.
  */
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import type { State } from "../../src/core/model/state.js";
@@ -24,19 +24,19 @@ const TEXTS_MAX = 2 * 1024 * 1024;
 export function watchConfig(world: World, clients: Clients): void {
   /** By version: its groups and timings. The witnesses change without a new version. */
   const texts = new Map<number, string>();
-  const judged = new WeakSet<ClusterConfig>();
+  const checked = new WeakSet<ClusterConfig>();
   let latest: State | null = null;
 
-  const judgeVersion = (id: string, config: ClusterConfig): void => {
-    if (judged.has(config)) return;
-    judged.add(config);
+  const checkVersion = (id: string, config: ClusterConfig): void => {
+    if (checked.has(config)) return;
+    checked.add(config);
     const text = textOf(config);
     if ((texts.get(config.version) ?? text) !== text)
-      throw new Violation(LOST, `${id} has another version ${config.version} than others`);
+      throw new Violation(LOST, `${id} disagrees with the others about version ${config.version}`);
     texts.set(config.version, text);
   };
 
-  const judgeAuthor = ({ config, configHash }: State, before: State | null): void => {
+  const checkAuthor = ({ config, configHash }: State, before: State | null): void => {
     if (config === null || before?.config == null || before.config.version === config.version) return;
     const request = clients.asked.find(({ name }) => name === configHash)?.request;
     const isApplied = request?.kind === "config_apply";
@@ -44,9 +44,9 @@ export function watchConfig(world: World, clients: Clients): void {
       throw new Violation(LOST, `version ${config.version} is not what ${configHash} has applied`);
   };
 
-  /** The history has the order of all changes, also of those that one step has applied together. */
+  /** The history orders all changes, including those applied together in one step. */
   let isKept = false;
-  const judgeSource = ({ history }: State, afterIndex: number): void => {
+  const checkSource = ({ history }: State, afterIndex: number): void => {
     for (const { kind, group, message } of history.slice(
       history.findLastIndex(({ index }) => index <= afterIndex) + 1,
     )) {
@@ -64,25 +64,25 @@ export function watchConfig(world: World, clients: Clients): void {
     onState: ({ id, witness, release }) => {
       const state = witness?.state;
       if (witness === null || state?.config == null) return;
-      judgeVersion(id, state.config);
-      // The first release does not show by which configuration it probes.
+      checkVersion(id, state.config);
+      // The first release does not expose which configuration it uses for probing.
       const { version } = isFirstRelease(release) ? state.config : witness["detector"].config;
       if (version !== state.config.version)
         throw new Violation(
           LOST,
-          `${id} has applied version ${state.config.version}, and probes by ${version}`,
+          `${id} has applied version ${state.config.version}, but probes with version ${version}`,
         );
       if (state.appliedIndex <= (latest?.appliedIndex ?? 0)) return;
-      judgeAuthor(state, latest);
-      judgeSource(state, latest?.appliedIndex ?? 0);
-      if (state.configVersions !== latest?.configVersions) judgeList(state);
+      checkAuthor(state, latest);
+      checkSource(state, latest?.appliedIndex ?? 0);
+      if (state.configVersions !== latest?.configVersions) checkList(state);
       if (state.groups !== latest?.groups && state.configVersions !== undefined)
-        judgeNames(world, state, latest);
+        checkNames(world, state, latest);
       latest = state;
     },
     onEffect: (process, effect) => {
-      if (effect.kind === "update_records") judgeUpdate(process, effect);
-      // Only what is in the log: a former leader may well find records that it has never heard of.
+      if (effect.kind === "update_records") checkUpdate(process, effect);
+      // Only logged records count: a former leader may well find DNS records that it has never seen.
       const record = effect.kind === "publish" && effect.event.kind === "audit" ? effect.event.record : null;
       if (record?.message.includes(UNKNOWN_RECORDS) === true) throw new Violation(RECORDS, record.message);
     },
@@ -93,8 +93,8 @@ function textOf({ groups, timings }: ClusterConfig): string {
   return JSON.stringify([groups, timings]);
 }
 
-/** Where the state has no records as outdated, the name server has those of the configuration. */
-function judgeNames({ outside }: World, { config, groups }: State, before: State | null): void {
+/** Unless the state marks the records as outdated, the name server must have the configured ones. */
+function checkNames({ outside }: World, { config, groups }: State, before: State | null): void {
   for (const group of config?.groups ?? []) {
     const current = groups[group.id];
     if (
@@ -109,12 +109,12 @@ function judgeNames({ outside }: World, { config, groups }: State, before: State
     if (found !== undefined && found !== wanted)
       throw new Violation(
         "S2 RecordsFollow",
-        `the names of ${group.id} count as written, and say ${found}, not ${wanted}`,
+        `the names of ${group.id} are marked as written, but contain ${found}, not ${wanted}`,
       );
   }
 }
 
-function judgeList({ config, configVersions = [] }: State): void {
+function checkList({ config, configVersions = [] }: State): void {
   const size = configVersions.reduce((sum, { text }) => sum + (text?.length ?? 0), 0);
   if (configVersions.length > VERSIONS_MAX || size > TEXTS_MAX)
     throw new Violation("S8 Bounds", `${configVersions.length} versions of ${size} characters are kept`);
@@ -123,7 +123,7 @@ function judgeList({ config, configVersions = [] }: State): void {
     throw new Violation(LOST, `version ${config?.version} is in force, and the list ends with ${last}`);
 }
 
-function judgeUpdate(
+function checkUpdate(
   { id, witness }: Process,
   { key, plan }: Extract<Effect, { kind: "update_records" }>,
 ): void {

@@ -1,6 +1,6 @@
 /**
  * Targets with `confirm` are probed again as soon as there is a sign of a failure (S4), and never much more often than
- * their interval says (S8). That their refusals have lasted is checked in alarms.ts, and that their silence has, here.
+ * their interval (S8). alarms.ts checks that refusals lasted long enough; this file checks the same for silence.
  *
  * Times are those of the witness's own ticks, so the rate of its clock does not matter.
  */
@@ -14,22 +14,22 @@ import { ownObservations } from "./heartbeats.js";
 /** With more targets, a tick may have to leave some probes to the next one. */
 const UNPACED_MAX = 32;
 
-/** What a witness has done about one target. Unit: ms. */
+/** A witness's probing history for one target. Unit: ms. */
 interface Probing {
   readonly config: TargetConfig;
   /** The number of the probe under way. */
   running: number | null;
-  /** Good answers in a row. */
+  /** Consecutive good answers. */
   successes: number;
   /** When the probes of the last interval began. */
   sentMs: readonly number[];
   /** The last probe that ended brought no answer. */
   isSilent: boolean;
-  /** When the probes began that were sent during a silence, in the time that one takes at the regular pace. */
+  /** Start times of the probes sent during a silence, within the duration of one regular probe. */
   inRunMs: readonly number[];
   /** When its connection was last closed. */
   closedMs: number;
-  /** The first tick from `atMs` on at which no probe runs has to start one. */
+  /** A probe that the first idle tick from `atMs` on must start. */
   owed: { readonly atMs: number; readonly why: string; isDue: boolean } | null;
 }
 
@@ -50,13 +50,13 @@ export function watchConfirmation(world: World): void {
     onEffect: (process, effect) => {
       if (effect.kind === "probe") watches.get(process)?.onProbe(effect.target, effect.probe);
       if (effect.kind === "send")
-        for (const one of ownObservations(process, effect.message)) watches.get(process)?.judge(one);
+        for (const one of ownObservations(process, effect.message)) watches.get(process)?.check(one);
     },
     onStep: (process) => watches.get(process)?.onStep(),
   });
 }
 
-/** Whether its silence is confirmed by probes close together. The simulator has no other kinds than TCP and HTTP. */
+/** Whether silence is confirmed by closely spaced probes. The simulator has only TCP and HTTP probes. */
 function isQuick({ confirmMs = Infinity, fall, intervalMs }: TargetConfig): boolean {
   return confirmMs < (fall - 1) * intervalMs;
 }
@@ -73,8 +73,8 @@ class ProbeWatch {
     { probes: { probe: number; atMs: number }[]; hasLasted: boolean }
   >();
   #nowMs = 0;
-  #document: unknown;
-  /** When it last met a refusal, heard of one, or forgot: it may have probed early for that. */
+  #lastConfig: unknown;
+  /** When it last saw a refusal, heard of one, or was reset: each may have caused an early probe. */
   #alertedMs = 0;
 
   constructor(process: Process, configs: ReadonlyMap<TargetKey, TargetConfig>, tickMs: number) {
@@ -108,7 +108,7 @@ class ProbeWatch {
     this.#unanswered.set(target, run);
     run.probes.push({ probe, atMs: this.#nowMs });
     run.hasLasted ||= this.#nowMs - (run.probes[0]?.atMs ?? 0) >= (config.fall - 1) * regularMs;
-    // Four steps, one more that ticks bring in, the one at the least time, and a regular one.
+    // Four steps, one more due to tick rounding, the one at the minimum time, and a regular one.
     if (inRunMs.length > 7)
       throw new Violation(
         "S8 Cost",
@@ -122,7 +122,7 @@ class ProbeWatch {
       );
   }
 
-  judge({ target, opinion, evidence }: Observation): void {
+  check({ target, opinion, evidence }: Observation): void {
     const [config, run] = [this.#configs.get(target), this.#unanswered.get(target)];
     if (config === undefined || run === undefined || !isQuick(config)) return;
     if (opinion === "down" && evidence.kind === "ambiguous" && !run.hasLasted)
@@ -136,9 +136,9 @@ class ProbeWatch {
 
   onStep(): void {
     const { id, witness } = this.#process;
-    // Another document may bring other checks.
-    if (witness?.state.config !== this.#document) this.#forget();
-    this.#document = witness?.state.config;
+    // A new configuration may have different checks.
+    if (witness?.state.config !== this.#lastConfig) this.#forget();
+    this.#lastConfig = witness?.state.config;
     for (const [target, { owed }] of this.#targets)
       if (owed?.isDue === true)
         throw new Violation("S4 ProbedAgain", `${id} does not probe ${target}, although ${owed.why}`);

@@ -1,10 +1,10 @@
 /**
- * An event costs what it touches (S8). Work is counted, not timed:
+ * The cost of an event is proportional to what it affects (S8). Work is counted, not timed:
  *
- * - A leader does not judge a group again and again whose primary is well and to which nothing has happened.
- * - A witness sends its view a few times a tick at most, and no message of it grows with the document.
- * - Of a large view only what has changed travels, and a few other groups in turn.
- * - A tick starts no more probes than the pace allows.
+ * - A leader does not keep evaluating an unchanged group whose primary is healthy.
+ * - A witness sends its view at most a few times per tick, and no view message grows with the configuration.
+ * - For a large view, only the changes are sent, plus a few other groups in rotation.
+ * - A tick starts no more probes than the rate limit allows.
  */
 import { memoize } from "../../src/core/base/memoize.js";
 import { allTargets, type ClusterConfig, groupOfTarget } from "../../src/core/model/config.js";
@@ -18,24 +18,24 @@ import { Violation } from "../violation.js";
 import type { Process, World } from "../world.js";
 
 const NAME = "S8 Cost";
-/** A leader that hands over can write nothing for an election timeout, and tries at each tick. */
-const JUDGED_IN_VAIN_MAX = 60;
-/** For a change, for the steady pace, for a new leader, and for somebody who lacks a part. */
-const SENDINGS_A_TICK_MAX = 4;
+/** During a transfer the leader cannot write for an election timeout, and retries on every tick. */
+const IDLE_EVALUATIONS_MAX = 60;
+/** One each for a change, the regular interval, a new leader, and a peer that is missing a part. */
+const SENDS_PER_TICK_MAX = 4;
 /** As in core/witness/view-exchange.ts. */
 const SMALL_VIEW = 64;
 const PART_FACTOR = 4;
 
 export function watchCost(world: World): void {
-  watchJudgements(world);
+  watchEvaluations(world);
   watchViews(world);
   watchProbes(world);
 }
 
-function watchJudgements(world: World): void {
-  /** By group: what the leader's state said when it was last judged, and how often it has been judged since. */
-  const judged = new Map<string, { readonly facts: readonly unknown[]; count: number }>();
-  const onJudged = ({ id, witness }: Process, input: PolicyInput): void => {
+function watchEvaluations(world: World): void {
+  /** By group: the leader's state when it last changed, and the number of evaluations since. */
+  const evaluated = new Map<string, { readonly facts: readonly unknown[]; count: number }>();
+  const onEvaluated = ({ id, witness }: Process, input: PolicyInput): void => {
     const { group, partners = [] } = input;
     const set = [input, ...partners];
     if (witness === null || !set.every(needsNothing)) return;
@@ -44,13 +44,13 @@ function watchJudgements(world: World): void {
       witness["context"].role,
       ...set.flatMap((one) => [one.state, ...recordsOf(witness.state, one.group)]),
     ];
-    const last = judged.get(group.id);
+    const last = evaluated.get(group.id);
     if (last === undefined || facts.some((fact, at) => fact !== last.facts[at]))
-      judged.set(group.id, { facts, count: 0 });
-    else if (++last.count > JUDGED_IN_VAIN_MAX)
+      evaluated.set(group.id, { facts, count: 0 });
+    else if (++last.count > IDLE_EVALUATIONS_MAX)
       throw new Violation(
         NAME,
-        `${id} has judged ${group.id} ${last.count} times, and nothing has happened to it`,
+        `${id} has evaluated ${group.id} ${last.count} times without any change to it`,
       );
   };
   const wrap = (process: Process): void => {
@@ -58,7 +58,7 @@ function watchJudgements(world: World): void {
     if (conductor === undefined) return;
     const decide = conductor["decide"].bind(conductor);
     conductor["decide"] = (input: PolicyInput, isComplete: boolean) => {
-      onJudged(process, input);
+      onEvaluated(process, input);
       return decide(input, isComplete);
     };
   };
@@ -67,7 +67,8 @@ function watchJudgements(world: World): void {
     onStart: wrap,
     onInput: (_, input) => {
       // A probe that failed may change a view, and leave the state as it is.
-      if (input.kind === "probed" && input.result.kind !== "ok") judged.delete(groupOfTarget(input.target));
+      if (input.kind === "probed" && input.result.kind !== "ok")
+        evaluated.delete(groupOfTarget(input.target));
     },
   });
 }
@@ -96,11 +97,11 @@ function watchViews(world: World): void {
   const sizesOf = memoize(({ groups }: ClusterConfig) => groups.map((group) => watchedOf(group).length));
   /** The largest group of any version so far. */
   let groupSize = Math.max(...sizesOf(config));
-  /** By witness: its sendings of this tick, each with the observations that it repeated. */
+  /** By witness: the views sent in this tick, each with the observations that it repeated. */
   const sendings = new Map<Process, Map<number, Set<string>>>();
   const asked = new Set<Process>();
 
-  const judgePart = (process: Process, { groups, seq }: ViewPart, repeated: Set<string>): void => {
+  const checkPart = (process: Process, { groups, seq }: ViewPart, repeated: Set<string>): void => {
     groupSize = Math.max(groupSize, ...sizesOf(process.witness?.state.config ?? config));
     const count = groups.reduce((sum, { observations }) => sum + observations.length, 0);
     if (count >= PART_FACTOR * smallView + groupSize)
@@ -125,9 +126,9 @@ function watchViews(world: World): void {
       const ofTick = sendings.get(process) ?? new Map<number, Set<string>>();
       const repeated = ofTick.get(seq) ?? new Set();
       sendings.set(process, ofTick.set(seq, repeated));
-      if (ofTick.size > SENDINGS_A_TICK_MAX)
+      if (ofTick.size > SENDS_PER_TICK_MAX)
         throw new Violation(NAME, `${process.id} sends its view ${ofTick.size} times in one tick`);
-      if (message.kind === "view_part") return judgePart(process, message.part, repeated);
+      if (message.kind === "view_part") return checkPart(process, message.part, repeated);
       const count = message.view.observations.length;
       if (count > smallView && logVersionOf(process.seen ?? {}) >= 3)
         throw new Violation(NAME, `${process.id} sends ${count} observations in one message`);

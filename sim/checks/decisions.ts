@@ -1,7 +1,7 @@
 /**
- * A decision is judged where it is written (S5, S7): by what its own leader had applied at that moment, without any
- * grace. A leader may know less than the witnesses' records say, and never more. The record that it becomes
- * is judged by reasons.ts.
+ * Checks each decision when it is written (S5, S7), against what its leader had applied at that moment, with no grace
+ * period. A leader may know less than the witnesses' records say, but never more. reasons.ts checks the resulting
+ * record.
  */
 import { siteId } from "../../src/core/base/ids.js";
 import type { Command, Envelope } from "../../src/core/model/command.js";
@@ -16,14 +16,14 @@ import { leads, type Process, type World } from "../world.js";
 type Decide = Extract<Command, { kind: "decide" }>;
 
 export function watchDecisions(world: World): void {
-  /** Entries are written again when a disk is slow, and are judged once. */
-  const judged = new Set<string>();
+  /** A slow disk causes entries to be written again; each is checked once. */
+  const checked = new Set<string>();
   world.watch({
     onEffect: (process, effect) => {
       if (effect.kind !== "persist" || !leads(process)) return;
       for (const { type, data, term, index } of effect.entries) {
-        if (type !== "EntryNormal" || data.length === 0 || judged.has(`${term} ${index}`)) continue;
-        judged.add(`${term} ${index}`);
+        if (type !== "EntryNormal" || data.length === 0 || checked.has(`${term} ${index}`)) continue;
+        checked.add(`${term} ${index}`);
         const envelopes = decodeEnvelopes(data);
         if ("error" in envelopes) continue;
         for (const envelope of envelopes)
@@ -74,14 +74,14 @@ function hasLeftDownSite(state: State, id: string): boolean {
   );
 }
 
-/** What forbids a decision at cluster time `atMs`; null: nothing. */
+/** The reason why the decision is not allowed at cluster time `atMs`, or null. */
 function objection(state: State, command: Decide, atMs: number): string | null {
   const { plan, to, evidence } = command;
   const group = state.config?.groups.find(({ id }) => id === command.group);
   const was = state.groups[command.group];
   if (group === undefined || was === undefined) return "there is no such group";
   const from = was.ticket.status === "held" ? was.ticket.site : null;
-  // Where the ticket is something serves: what failed there is done again as soon as it is up.
+  // The site with the ticket is serving, so a failed plan there is repeated as soon as the site is up.
   const upForMs = to === from && plan !== "switchover" ? 0 : group.stabilityMs;
   if (atMs - (sinceMs(state, group, to, "up") ?? atMs + 1) < upForMs)
     return `${to} is not on record as up for ${upForMs} ms`;
@@ -124,7 +124,7 @@ function objection(state: State, command: Decide, atMs: number): string | null {
     if (!evidence.some((line) => line.includes("sees it down"))) return "it names no evidence";
   }
   const isHeldDown = atMs - (was.lastSwitchAtMs ?? Number.NEGATIVE_INFINITY) < group.holdDownMs;
-  return isHeldDown ? "the hold-down runs" : null;
+  return isHeldDown ? "the hold-down has not expired" : null;
 }
 
 /** The weights of the site's targets that have been down for the group's stability, or have not been up for it. */
@@ -137,11 +137,11 @@ function lostWeight(state: State, group: GroupConfig, site: string, by: "up" | "
   return lost.reduce((sum, { weight = 0 }) => sum + weight, 0);
 }
 
-/** Since when a majority has the site on record as up (all that it needs) or down (any of that); null: it has not. */
+/** Since when a majority has recorded the site as up (all requirements) or down (any of them); null if it has not. */
 function sinceMs(state: State, group: GroupConfig, site: string, opinion: "up" | "down"): number | null {
   const targets = group.sites.find((each) => each.site === site)?.targets ?? [];
   const current = state.groups[group.id];
-  // The site with the ticket is up without a check that has never passed.
+  // At the site with the ticket, a check that has never passed is ignored.
   const excused: readonly string[] =
     opinion === "up" && current?.ticket.site === site ? (current.newChecks ?? []) : [];
   const names = targets
@@ -158,7 +158,7 @@ function sinceMs(state: State, group: GroupConfig, site: string, opinion: "up" |
   return Number.isFinite(at) ? at : null;
 }
 
-/** The same of one target; infinite: no majority says so. */
+/** The same for one target; infinite if no majority agrees. */
 function targetSinceMs(state: State, target: string, opinion: "up" | "down"): number {
   const ids = state.config?.witnesses.map(({ id }) => id) ?? [];
   const said = ids.flatMap((id) => {

@@ -9,7 +9,7 @@ import type { World } from "../world.js";
 import { watchRaftMessages } from "./raft-messages.js";
 
 export function watchDurability(world: World): void {
-  /** The terms of a leader's log, by its term and the index, as it told them. */
+  /** The terms in a leader's log as it sent them, by the leader's term and the index. */
   const told = new Map<string, number>();
   watchRaftMessages(world, ({ id, disk }, message) => {
     const { type, term, index, logTerm, entries, reject } = message;
@@ -38,7 +38,7 @@ export function watchDurability(world: World): void {
     const before = stored.get(id) ?? hardState;
     const { term, vote, commit } = hardState;
     const isSecondVote = term === before.term && before.vote !== 0 && vote !== before.vote;
-    // After damage, what is committed has to be learnt anew.
+    // After disk damage, the commit index has to be learnt again.
     const hasForgotten = isSound && commit < before.commit;
     if (term < before.term || isSecondVote || hasForgotten)
       throw new Violation(
@@ -56,7 +56,7 @@ function brokenPromise(m: Message, { hardState: { term, vote }, entries, base }:
     return `a vote for ${m.to} in term ${m.term} leaves with term ${term} and vote ${vote} on disk`;
   if (m.type !== "MsgAppResp" || m.index === 0) return null;
   if (term < m.term) return `an acknowledgement in term ${m.term} leaves with term ${term} on disk`;
-  // In a later term what was acknowledged may rightly have been replaced since.
+  // In a later term, the acknowledged entries may legitimately have been replaced.
   const last = entries.at(-1)?.index ?? base.index;
   if (term === m.term && last < m.index)
     return `an acknowledgement of entry ${m.index} leaves with entries up to ${last} on disk`;

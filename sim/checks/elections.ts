@@ -1,7 +1,7 @@
 /**
- * One leader a term (I1), by the votes of a majority, and one vote a member and term (I3), over all crashes: who
- * forgot its vote is judged by what it said before. A campaign is a vote for oneself. And nobody votes for a log that
- * lacks what its own has (I6).
+ * One leader per term (I1), elected by a majority, and one vote per member and term (I3), across all crashes: a member
+ * that forgot its vote is held to what it sent earlier. A campaign counts as a vote for oneself. No member votes for a
+ * candidate whose log is behind its own (I6).
  */
 import type { RawNode } from "../../src/core/raft/raft.js";
 import type { ConfState, Message } from "../../src/core/raft/types.js";
@@ -11,11 +11,11 @@ import { isSentByLeader, watchRaftMessages } from "./raft-messages.js";
 
 export function watchElections(world: World): void {
   const leaders = new Map<number, number>();
-  /** By term and member: for whom. */
+  /** By term and member: the candidate voted for. */
   const votes = new Map<string, number>();
-  /** By term and candidate: what it said of its log. */
+  /** By term and candidate: the end of the log that it claimed. */
   const campaigns = new Map<string, Pick<Message, "index" | "logTerm">>();
-  /** Where the log of a witness ended before it took the last question for its vote. */
+  /** Where a witness's log ended before it processed the last vote request. */
   const ends = new Map<Process, End>();
 
   const vote = (term: number, by: number, to: number): void => {
@@ -74,7 +74,7 @@ export function watchElections(world: World): void {
           continue;
         const { term, to } = message.message;
         const candidate = campaigns.get(`${term} ${to}`);
-        // In one step it may have voted, and then taken more from whom it voted for.
+        // In one step it may have voted and then accepted entries from that candidate.
         const mine = [ends.get(process) ?? null, endOf(process)];
         const isBehind = (end: End | null): boolean =>
           end !== null &&
@@ -83,7 +83,7 @@ export function watchElections(world: World): void {
         if (!mine.every(isBehind)) continue;
         throw new Violation(
           "I6 NoVoteForTheBehind",
-          `${id}, whose log ends at ${mine[0]?.term}/${mine[0]?.index}, votes for node ${to}, whose ends at ${candidate?.logTerm}/${candidate?.index}`,
+          `${id}, whose log ends at ${mine[0]?.term}/${mine[0]?.index}, votes for node ${to}, whose log ends at ${candidate?.logTerm}/${candidate?.index}`,
         );
       }
     },

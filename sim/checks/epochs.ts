@@ -7,12 +7,12 @@ const NAME = "S1 OneSiteAnEpoch";
 
 export function watchEpochs(world: World): void {
   const siteOf = new Map<string, string>();
-  const judged = new WeakSet<GroupState>();
+  const checked = new WeakSet<GroupState>();
   world.watch({
     onState: ({ witness }) => {
       for (const group of Object.values(witness?.state.groups ?? {})) {
-        if (judged.has(group)) continue;
-        judged.add(group);
+        if (checked.has(group)) continue;
+        checked.add(group);
         const { ticket, lastEpoch } = group;
         if (ticket.epoch > lastEpoch)
           throw new Violation(NAME, `${group.id} holds epoch ${ticket.epoch}, past its last, ${lastEpoch}`);

@@ -1,6 +1,6 @@
 /**
- * What serves already goes on serving (S5): the first site that the program itself makes primary is the one to which
- * the group's names pointed, unless a majority has all that it needs there on record as down.
+ * A serving site keeps serving (S5): the first primary chosen automatically is the site that the group's names pointed
+ * to, unless a majority has recorded all of its requirements as down.
  */
 import { type GroupConfig, targetKey } from "../../src/core/model/config.js";
 import { agentsAt, agentTarget } from "../../src/core/model/lease.js";

@@ -1,7 +1,7 @@
 /**
- * What a witness says of a heartbeat follows from the beats that it knows of: it is never down before the witness has
- * listened in vain for the whole limit (S5), and never up without a recent beat (S4). A witness passes on exactly the
- * beats that came to it, with their true age.
+ * A witness's opinion of a heartbeat follows from the beats it knows of: never down before it has listened for the
+ * whole limit without a beat (S5), and never up without a recent beat (S4). A witness relays exactly the beats that it
+ * received, with their true age.
  *
  * Times are those of the witness's own ticks, so the rate of its clock does not matter.
  */
@@ -18,7 +18,7 @@ interface Beating {
 
 const NEVER = Number.NEGATIVE_INFINITY;
 
-/** The observations that a witness sends of its own; none for any other message. */
+/** The sender's own observations in a message; none for other messages. */
 export function ownObservations({ id }: Process, message: PeerMessage): readonly Observation[] {
   if (message.kind === "view") return message.view.witness === id ? message.view.observations : [];
   if (message.kind !== "view_part" || message.part.witness !== id) return [];
@@ -43,10 +43,10 @@ export function watchHeartbeats(world: World): void {
       const listener = listeners.get(process);
       if (effect.kind !== "send" || listener === undefined) return;
       if (effect.message.kind === "beats")
-        for (const { name, ageMs } of effect.message.ages) listener.judgeAge(name, ageMs);
+        for (const { name, ageMs } of effect.message.ages) listener.checkAge(name, ageMs);
       for (const observation of ownObservations(process, effect.message)) {
         const target = targets.get(observation.target);
-        if (target !== undefined) listener.judgeOpinion(target, observation);
+        if (target !== undefined) listener.checkOpinion(target, observation);
       }
     },
   });
@@ -59,9 +59,11 @@ class Listener {
   readonly #sinceMs: number;
   #nowMs: number;
   #stall = { endedMs: NEVER, gapMs: 0 };
-  /** By name: the last beat that came here, the same as of the last tick, and the last that was heard of. */
+  /**
+   * By name: the last beat received directly, the same as of the last tick, and the last beat known from any source.
+   */
   readonly #ownMs = new Map<string, number>();
-  #judgedMs: ReadonlyMap<string, number> = new Map();
+  #lastTickOwnMs: ReadonlyMap<string, number> = new Map();
   readonly #knownMs = new Map<string, number>();
 
   constructor({ id, clock, tickedAtMs }: Process, stallMs: number) {
@@ -77,7 +79,7 @@ class Listener {
       const gapMs = this.#nowMs === this.#sinceMs ? 0 : input.monoMs - this.#nowMs;
       if (gapMs > this.#stallMs) this.#stall = { endedMs: input.monoMs, gapMs };
       this.#nowMs = input.monoMs;
-      this.#judgedMs = new Map(this.#ownMs);
+      this.#lastTickOwnMs = new Map(this.#ownMs);
     }
     if (input.kind === "beat") {
       this.#ownMs.set(input.name, this.#nowMs);
@@ -88,21 +90,21 @@ class Listener {
         this.#knownMs.set(name, Math.max(this.#nowMs - ageMs, this.#knownMs.get(name) ?? NEVER));
   }
 
-  judgeAge(name: string, ageMs: number): void {
-    const trueMs = this.#nowMs - (this.#judgedMs.get(name) ?? NEVER);
+  checkAge(name: string, ageMs: number): void {
+    const trueMs = this.#nowMs - (this.#lastTickOwnMs.get(name) ?? NEVER);
     if (Math.abs(ageMs - trueMs) > 1)
       throw new Violation(
         "S4 BeatsAge",
-        `${this.#id} says that ${name} came ${ageMs} ms ago, and it was ${trueMs} ms`,
+        `${this.#id} says that ${name} came ${ageMs} ms ago, but it was ${trueMs} ms`,
       );
   }
 
-  judgeOpinion({ name, limitMs }: Beating, { target, opinion }: Observation): void {
+  checkOpinion({ name, limitMs }: Beating, { target, opinion }: Observation): void {
     const says = `${this.#id} calls ${target} ${opinion}`;
     const knownMs = this.#nowMs - (this.#knownMs.get(name) ?? NEVER);
     if (opinion === "up" && knownMs > limitMs)
       throw new Violation("S4 BeatsAge", `${says}, ${knownMs} ms after its last beat`);
-    const ownMs = this.#nowMs - (this.#judgedMs.get(name) ?? NEVER);
+    const ownMs = this.#nowMs - (this.#lastTickOwnMs.get(name) ?? NEVER);
     if (opinion !== "up" && ownMs <= limitMs)
       throw new Violation("S5 NoFalseAlarm", `${says}, ${ownMs} ms after a beat`);
     if (opinion !== "down") return;

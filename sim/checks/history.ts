@@ -1,7 +1,6 @@
 /**
- * The admin API looks like one register a group to everybody who asks (I14): whoever holds it, releases it, or reads it
- * through any witness sees the operations in one order that agrees with real time. Groups have nothing to do with each
- * other, so each history is judged by itself.
+ * To its clients, the admin API behaves like one register per group (I14): holds, resumes and reads through any witness
+ * appear in one order that is consistent with real time. Groups are independent, so each history is checked separately.
  */
 import type { AskedRequest, Clients } from "../clients.js";
 import { Violation } from "../violation.js";
@@ -31,11 +30,11 @@ function operationOn(
   if (answer?.kind === "status") {
     const seen = answer.status.groups.find((report) => report.group.id === group)?.group.holdReason;
     if (seen === undefined) return [];
-    // A failed switch puts a group on hold, too, and nobody asked for that.
+    // A failed switch also puts a group on hold, without any request.
     const isAsked = seen === null || seen.startsWith("client-");
     return [{ ...times, kind: isAsked ? "read" : "write", value: seen }];
   }
-  // Refused for certain, or about something else.
+  // Definitely refused, or about another group.
   if ((answer === undefined && answeredAtMs !== null) || wish.group !== group) return [];
   if (wish.wish === "hold") return [{ ...times, kind: "write", value: `${name}: ${name}` }];
   return wish.wish === "resume" ? [{ ...times, kind: "write", value: null }] : [];

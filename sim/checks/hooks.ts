@@ -1,6 +1,6 @@
 /**
- * The commands of a document are run (S1, S6): nobody is granted a ticket before the old site's fence has ended well,
- * and no plan is done without its drain and its promotion.
+ * Configured hooks are run (S1, S6): no ticket is granted before the old site's fence has succeeded, and no plan
+ * completes without its drain and promotion.
  */
 import { findGroup } from "../../src/core/model/config.js";
 import type { Plan, StepName } from "../../src/core/model/state.js";
@@ -9,7 +9,7 @@ import type { World } from "../world.js";
 
 export function watchHooks(world: World): void {
   const done = new Set<string>();
-  const judged = new Map<string, number>();
+  const checked = new Map<string, number>();
   world.watch({
     onInput: (_, input) => {
       if (input.kind === "actuated" && input.outcome.kind === "done")
@@ -18,7 +18,7 @@ export function watchHooks(world: World): void {
     onState: ({ witness }) => {
       for (const { id, plan, ticket } of Object.values(witness?.state.groups ?? {})) {
         const group = findGroup(world.options.config, id);
-        if (plan === null || group === undefined || plan.epoch <= (judged.get(id) ?? 0)) continue;
+        if (plan === null || group === undefined || plan.epoch <= (checked.get(id) ?? 0)) continue;
         if (ticket.status !== "held" || ticket.epoch !== plan.epoch) continue;
         const has = (step: string): boolean => done.has(`${id} ${plan.epoch} ${step}`);
         if (group.fence.kind === "exec" && plan.from !== null && !has("fence"))
@@ -27,7 +27,7 @@ export function watchHooks(world: World): void {
             `${plan.kind} of ${id} from ${plan.from} to ${plan.to}, epoch ${plan.epoch}: granted, and no fence ended well`,
           );
         if (plan.status !== "done") continue;
-        judged.set(id, plan.epoch);
+        checked.set(id, plan.epoch);
         for (const step of wantedOf(plan))
           if (!has(step))
             throw new Violation(
@@ -39,7 +39,7 @@ export function watchHooks(world: World): void {
   });
 }
 
-/** What every simulated group has a command for, in the plans that run it. */
+/** The steps of this plan for which every simulated group has a command. */
 function wantedOf({ kind, from }: Plan): readonly StepName[] {
   if (kind === "rollback") return [];
   const isPlanned = kind === "switchover" || kind === "failback";

@@ -1,7 +1,8 @@
 /**
  * Outsiders cannot disturb the cluster (S8). While the only faults are failed services and hostile services, name
- * servers, strangers and clients: the leader keeps leading, agents keep their leases, a witness calls a service up or
- * down only because of answers that can be checked, and a plan ends soon unless its own name server is at fault.
+ * servers, unauthenticated connections and clients: the leader stays leader, agents keep their leases, a witness
+ * reports a service up or down only on answers that can be evaluated, and a plan ends soon unless its own name server
+ * is at fault.
  */
 import type { TargetConfig } from "../../src/core/model/config.js";
 import { allTargets } from "../../src/core/model/config.js";
@@ -13,12 +14,12 @@ import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 import { isSentByLeader, watchRaftMessages } from "./raft-messages.js";
 
-/** Every step of a plan once, the wait for the old site's lease included, on a busy witness. Unit: ms. */
+/** One attempt of every step of a plan on a busy witness, including the wait for the old site's lease. Unit: ms. */
 const PLAN_MS = 2000;
 /** The deadline of a hook, and an election timeout. Unit: ms. */
 const TAKEOVER_MS = 2600;
 
-/** True when nothing is wrong in the plan but what comes from outside. */
+/** True if all faults of the plan come from outsiders. */
 export function hasOnlyOutsiderFaults({ faults, loss, turnMs = 0, delayMs, diskMs }: Plan): boolean {
   const isQuick = delayMs[1] <= 15 && diskMs[1] <= 5;
   return loss === 0 && turnMs === 0 && isQuick && faults.every(({ kind }) => OUTSIDER_KINDS.includes(kind));
@@ -27,16 +28,16 @@ export function hasOnlyOutsiderFaults({ faults, loss, turnMs = 0, delayMs, diskM
 /** Starts the check; the returned function ends it, before other faults begin. */
 export function watchHostileOutsiders(world: World, hosts: Hosts): () => void {
   let isOver = false;
-  const judges = [watchLeader(world), watchPlans(world)];
-  const judgeLeases = watchLeases(world, hosts);
+  const checks = [watchLeader(world), watchPlans(world)];
+  const checkLeases = watchLeases(world, hosts);
   const opinions = new Opinions(world);
   world.watch({
     onInput: ({ id }, input) => {
       if (isOver) return;
       if (input.kind === "probed") opinions.onResult(id, input.target, input.result);
       if (input.kind !== "tick" || id !== world.processes[0]?.id) return;
-      judgeLeases();
-      for (const judge of judges) judge();
+      checkLeases();
+      for (const check of checks) check();
     },
     onEffect: ({ id }, effect) => {
       if (isOver || effect.kind !== "send" || effect.message.kind !== "view") return;
@@ -48,7 +49,7 @@ export function watchHostileOutsiders(world: World, hosts: Hosts): () => void {
   };
 }
 
-/** A leader is followed by another one only when it has handed over itself. */
+/** Leadership changes only by a voluntary transfer. */
 function watchLeader(world: World): () => void {
   let term = 0;
   let leader = 0;
@@ -67,7 +68,7 @@ function watchLeader(world: World): () => void {
   };
 }
 
-/** Once a host lets traffic in under a ticket, it does as long as that is held. */
+/** Once a host admits traffic under a ticket, it keeps doing so while the ticket is held. */
 function watchLeases(world: World, hosts: Hosts): () => void {
   const opened = new Map<string, number>();
   return () => {
@@ -91,8 +92,8 @@ function watchLeases(world: World, hosts: Hosts): () => void {
 }
 
 /**
- * A plan of a group whose name server was sound all the while ends in time. It gets more when the lead is handed
- * over meanwhile: the next leader waits until the hooks of the last one must have ended.
+ * A plan ends in time if the group's name server was healthy throughout. It gets extra time after a leadership
+ * transfer, because the next leader waits until the previous leader's hooks must have ended.
  */
 function watchPlans(world: World): () => void {
   const sinceMs = new Map<string, number>();
@@ -114,18 +115,18 @@ function watchPlans(world: World): () => void {
       if (ms > PLAN_MS)
         throw new Violation(
           "S8 NoGroupWaits",
-          `a plan of ${id} runs for ${ms} ms, and its name server is sound`,
+          `a plan of ${id} has been running for ${ms} ms, although its name server is healthy`,
         );
     }
   };
 }
 
-/** What one witness's probes of one target brought since. */
+/** The recent results of one witness's probes of one target. */
 interface Run {
-  /** Refusals since the last good answer, or since the witness could judge nothing `fall` times in a row. */
+  /** Refusals since the last good answer, or since `fall` consecutive answers that could not be evaluated. */
   refusals: number;
   unjudged: number;
-  /** There was a good answer since the witness last called it anything but up. */
+  /** There was a good answer since the witness last reported anything but up. */
   isAnswered: boolean;
   isUp: boolean;
 }
@@ -154,8 +155,8 @@ class Opinions {
       const run = this.#run(witness, target);
       const isUp = opinion === "up";
       if (isUp && !run.isUp && !run.isAnswered)
-        throw new Violation("S8 UnjudgedIsUnknown", `${witness} calls ${target} up, and had no good answer`);
-      // One an interval at least, so that many more have lasted for `confirm`.
+        throw new Violation("S8 UnjudgedIsUnknown", `${witness} calls ${target} up without a good answer`);
+      // At least one probe per interval, so this many more span `confirm`.
       const more = config.confirmMs ? Math.ceil(config.confirmMs / config.intervalMs) + 1 : 0;
       if (run.refusals >= config.fall + more && opinion !== "down")
         throw new Violation(

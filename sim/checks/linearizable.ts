@@ -1,27 +1,27 @@
 /**
- * Is there an order in which the reads and writes of one register that overlapped could have happened one at a time,
- * each between its call and its answer, so that every answer is right? (Wing and Gong 1993, with the memory of Lowe
- * 2017: what was tried once, the same operations done and the same value reached, is not tried again.)
+ * Linearizability of one register: can the overlapping reads and writes be ordered, each between its call and its
+ * answer, so that every answer is correct? (Wing and Gong 1993, with the memoization of Lowe 2017: a combination of
+ * completed operations and register value is tried only once.)
  *
- * Two rules keep the search small where dozens of clients wait at once. A read that is right now may as well happen
- * now: it changes nothing for the others. And of writes that leave the same behind only the one whose answer comes
- * first need be tried: in any order they can change places.
+ * Two rules keep the search small when dozens of clients wait at once. A read that is valid now can be taken now, since
+ * it affects no other operation. Among writes of the same value, only the one answered first needs to be tried, since
+ * they are interchangeable.
  */
 export interface Operation<T> {
   readonly calledMs: number;
-  /** Infinity: nobody knows whether it happened; it may have, at any time since, or never. */
+  /** Infinity: the outcome is unknown; it may have happened at any time after the call, or never. */
   readonly answeredMs: number;
-  /** A read returned `value`, a write left it behind. Values are compared by `===`. */
+  /** A read returned `value`; a write stored it. Values are compared with `===`. */
   readonly kind: "read" | "write";
   readonly value: T;
 }
 
 export function isLinearizable<T>(initial: T, operations: readonly Operation<T>[]): boolean {
   const seen = [...new Set(operations.filter(({ kind }) => kind === "read").map(({ value }) => value))];
-  /** What nobody ever reads is all one. */
+  /** All values that are never read are equivalent. */
   const nameOf = (value: T): number => seen.indexOf(value);
   const all = operations
-    // A write that nobody saw, and whose client has no answer, explains nothing.
+    // An unanswered write that nobody read explains nothing.
     .filter(({ answeredMs, value }) => answeredMs !== Number.POSITIVE_INFINITY || nameOf(value) !== -1)
     .sort((a, b) => a.calledMs - b.calledMs);
   const tried = new Set<string>();
@@ -29,7 +29,7 @@ export function isLinearizable<T>(initial: T, operations: readonly Operation<T>[
   const search = (done: ReadonlySet<number>, register: T): boolean => {
     const left = all.flatMap((operation, i) => (done.has(i) ? [] : [{ ...operation, i }]));
     const firstAnswerMs = Math.min(...left.map(({ answeredMs }) => answeredMs));
-    // What is left may never have happened.
+    // The remaining operations may never have happened.
     if (firstAnswerMs === Number.POSITIVE_INFINITY) return true;
     const memory = `${left.map(({ i }) => i).join()} ${nameOf(register)}`;
     if (tried.has(memory)) return false;

@@ -1,9 +1,9 @@
 /**
- * The replicated log, as an observer sees it who looks at every disk and forgets nothing: entries with one place are
- * one entry and stand after the same one (I5); what is applied anywhere was on the disks of a majority (I8), of both
- * halves while a configuration is joint; and whoever leads later holds it (I6).
+ * The replicated log, as seen by an observer of every disk that forgets nothing: entries with the same term and index
+ * are identical and have the same predecessor (I5); every applied entry was on the disks of a majority (I8), of both
+ * halves in a joint configuration; and every later leader has it (I6).
  *
- * Majorities are counted by hand, not with the core's own arithmetic, which may be what is wrong.
+ * Majorities are counted here rather than with the core's own code, which is under test.
  */
 import { logIndex } from "../../src/core/base/ids.js";
 import type { Entry } from "../../src/core/raft/types.js";
@@ -15,7 +15,7 @@ import { isSentByLeader, watchRaftMessages } from "./raft-messages.js";
 interface Known {
   readonly entry: Entry;
   readonly termBefore: number | undefined;
-  /** Nodes that had it on disk, once. */
+  /** The nodes that had it on disk. */
   readonly holders: Set<number>;
 }
 
@@ -34,7 +34,7 @@ export function watchLogs(world: World): void {
   const known = new Map<string, Known>();
   /** The same, by index. */
   const places: Known[][] = [];
-  /** By node: a snapshot that it took stands for everything up to there. */
+  /** By node: the index up to which its snapshot covers the log. */
   const covered = new Map<number, number>();
   /** The furthest entry that is applied anywhere, and the latest term of a leader at that moment. */
   let decided = { index: 0, term: 0, ledBy: 0 };
@@ -42,14 +42,14 @@ export function watchLogs(world: World): void {
   let latestLead = 0;
   /** Who led, by term. */
   const ledIn = new Map<number, Process>();
-  /** By whom each witness counted after its last step. */
+  /** The voters that each witness used after its last step. */
   const counted = new Map<Process, Voters>();
-  /** By whom a leader counted before, and up to where it had decided by them: that may be on its way to the others. */
+  /** A leader's earlier voters, and the index it committed with them: that commit may still be in flight. */
   const former = new Map<Process, readonly { readonly by: Voters; readonly upTo: number }[]>();
 
   /**
-   * By disk: the nodes that it was. One that is replaced under its own name keeps what it holds, and may have said so
-   * as the node that it was a moment ago.
+   * By disk: the node IDs it has had. A witness replaced under its own name keeps its entries, and may have
+   * acknowledged them under its previous node ID.
    */
   const nodesOf = new Map<string, Set<number>>();
 
@@ -57,11 +57,11 @@ export function watchLogs(world: World): void {
     const nodes = nodesOf.get(disk.id) ?? new Set();
     nodesOf.set(disk.id, nodes.add(disk.adopted?.node ?? 0));
     for (const node of nodes) covered.set(node, Math.max(covered.get(node) ?? 0, disk.snapshotIndex));
-    // Two writes may end together; of one that the next has overwritten nobody knows any more what stood before it.
+    // Two writes may finish together; if the second overwrote the first, the first one's predecessor is unknown.
     const [first] = entries;
     const isThere = first !== undefined && termAt(disk, first.index) === first.term;
     let termBefore = isThere ? termAt(disk, first.index - 1) : undefined;
-    // Who has written something else there since does not hold it any more.
+    // A node that has overwritten an entry no longer holds it.
     if (first !== undefined && disk.isSound)
       for (const one of places.slice(first.index).flat())
         if (termAt(disk, one.entry.index) !== one.entry.term)
@@ -106,8 +106,9 @@ export function watchLogs(world: World): void {
         const late = (former.get(by) ?? []).filter(({ upTo }) => upTo >= index).map((one) => one.by);
         return at >= term ? [counted.get(by) ?? now, ...late] : [];
       });
-      // The entry may be the one that changed the voters, or was committed before that was applied: everywhere, or by a
-      // leader that was elected with it in its log. It is one change behind at most, and majorities of neighbours meet.
+      // The entry may itself change the voters, or was committed before such a change was applied: everywhere, or by a
+      // leader elected with it in its log. It is at most one change behind, and majorities of adjacent configurations
+      // overlap.
       const isDecided = [voters ?? now, now, before, ...leaders].some(
         (by) =>
           entry !== undefined &&
@@ -137,7 +138,7 @@ export function watchLogs(world: World): void {
   });
 }
 
-/** Whether the log of a witness has that entry, what it is about to write included; of one that died, what it wrote. */
+/** Whether a witness's log has the entry, including pending writes; for a dead witness, only what it wrote. */
 function holds({ writer, disk }: Process, index: number, term: number): boolean {
   if (writer === null) return disk.snapshotIndex >= index || termAt(disk, index) === term;
   return writer.holdsFrom > index || writer.termAt(logIndex(index)) === term;

@@ -1,6 +1,6 @@
 /**
- * The history of a disaster is kept (S7): from log version 3 on, each plan that ends is among its group's moves at
- * every witness, as it ended, until twenty later ones have ended; and before that version no group has any (S9).
+ * The history of moves is kept (S7): from log version 3 on, every witness lists each finished plan, as it ended, among
+ * its group's moves until twenty later ones have finished. Before that version no group has any moves (S9).
  */
 import { logVersionOf } from "../../src/core/model/log-version.js";
 import { MOVES_MAX, type Move, movesOf } from "../../src/core/model/move.js";
@@ -18,7 +18,7 @@ export function watchMoves(world: World): void {
       if (state === undefined) return;
       const before = seen.get(process);
       seen.set(process, state);
-      // After a restart a witness may begin at an earlier place.
+      // After a restart a witness may begin at an earlier index.
       if (before === undefined || before.appliedIndex > state.appliedIndex || before.groups === state.groups)
         return;
       for (const group of Object.values(state.groups)) {

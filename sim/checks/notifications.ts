@@ -1,10 +1,10 @@
 /**
- * People hear of it (S7), judged by what the receivers got and by the audit records:
+ * People are notified (S7). Compares what the receivers got with the audit records:
  *
- * - Once a majority is healed, each receiver that any witness can reach is told of every event that it wants, once.
- * - A message never changes, and comes again only if its answer was lost, or its sender had the time to report and
- *   was kept from it.
- * - Messages keep their distance, and a cause that flaps causes few of them.
+ * - Once a majority is healed, each receiver that some witness can reach gets every subscribed event exactly once.
+ * - A message never changes, and is repeated only if its answer was lost, or its sender had time to report but
+ *   was prevented from doing so.
+ * - Messages are spaced out, and a flapping cause produces only a few.
  */
 import {
   type Digest,
@@ -24,7 +24,7 @@ const FEW = "S7 FewMessages";
 const TOLD_WITHIN_MS = 240_000;
 const WARNING = { key: "token ci", subject: "token ci", text: "token ci expires" };
 
-/** The events that can be told from an audit record alone. */
+/** The events that can be derived from an audit record alone. */
 const RECORDS: readonly (readonly [NotifyEvent, (record: AuditRecord) => boolean])[] = [
   ["switch_begun", ({ kind, message }) => kind === "decision" && !message.startsWith("initial ")],
   ["switch_done", ({ kind, message }) => kind === "plan_done" && !message.startsWith("initial ")],
@@ -57,7 +57,7 @@ export class Notifications {
   readonly #sent = new Map<string, Sent>();
   #starts = 0;
 
-  /** Makes a receiver unreliable during the storm, and has every witness warn of the same token in its middle. */
+  /** Makes a receiver unreliable during the storm, and has every witness warn about the same token halfway through. */
   constructor(world: World, stormMs: number) {
     this.#world = world;
     this.#stormMs = stormMs;
@@ -72,7 +72,7 @@ export class Notifications {
     const world = this.#world;
     const receivers = (world.options.config.notify ?? []).filter(({ id }) => id !== "gone");
     this.#warn();
-    // A witness that stays cut off may go on causing events: what has happened until now must be told.
+    // A witness that stays cut off may keep causing events, so only those up to now must be delivered.
     const due = records();
     const untilMs = world.agenda.nowMs + TOLD_WITHIN_MS;
     for (;;) {
@@ -96,7 +96,7 @@ export class Notifications {
     return states.sort((a, b) => b.appliedIndex - a.appliedIndex)[0];
   }
 
-  /** A line for each kind of event of which the receiver was told a wrong number of times. */
+  /** One line for each kind of event that the receiver got the wrong number of times. */
   #compare(
     { id, events, groups }: ReceiverConfig,
     records: readonly AuditRecord[],
@@ -114,7 +114,7 @@ export class Notifications {
         told += digest.omitted[event] ?? 0;
         for (const notice of digest.notices) if (notice.event === event) told += notice.count;
       }
-      return isWrong(told, happened) ? [`${id} was told of ${event} ${told} times, not ${happened}`] : [];
+      return isWrong(told, happened) ? [`${id} was notified of ${event} ${told} times, not ${happened}`] : [];
     });
   }
 
@@ -172,11 +172,11 @@ export class Notifications {
     );
     const within = (ms: number): Sent[] =>
       earlier.filter((one) => one.madeAtMs !== null && madeAtMs - one.madeAtMs < ms);
-    // The gaps of a burst are 2, 4, 8 and 16 times the time of gathering.
+    // The gaps in a burst are 2, 4, 8 and 16 times the gathering time.
     if (within(2 * receiver.gatherMs).length > 0 || within(30 * receiver.gatherMs).length >= 4)
       throw new Violation(FEW, `message ${next.index} to ${receiver.id} follows the others too soon`);
     const witness = onlyWitnessOf(digest);
-    // Three changes in each of two windows that meet.
+    // Three changes in each of two adjacent windows.
     const same = within(receiver.flapWindowMs).filter((one) => onlyWitnessOf(one.digest) === witness);
     if (witness !== null && same.length > 6)
       throw new Violation(
@@ -186,7 +186,7 @@ export class Notifications {
   }
 }
 
-/** The witness whose coming and going is all that the message tells, or null. */
+/** The witness, if the message is only about its loss and return; otherwise null. */
 function onlyWitnessOf({ notices }: Digest): string | null {
   const subject = notices[0]?.subject ?? null;
   return notices.every((one) => one.event.startsWith("witness_") && one.subject === subject) ? subject : null;

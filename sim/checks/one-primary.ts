@@ -1,6 +1,6 @@
 /**
  * Two sites are never primary at once (S1), in real time: whenever a gate may have opened, and whenever a ticket is
- * granted, no other site lets traffic of the group in. Agents also keep the promises on which the proof rests.
+ * granted, no other site admits the group's traffic. Agents also keep the guarantees that the proof relies on.
  */
 import type { AgentEffect } from "../../src/core/agent/contract.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
@@ -21,7 +21,7 @@ export function watchOnePrimary(world: World, hosts: Hosts): void {
       const open = hosts.open(group);
       if (open.length > 1) throw new Violation(NAME, `${group} is served at ${open.join(" and ")}`);
     }
-    checkWord(host, effect);
+    checkAgentReport(host, effect);
   };
   const told = new Set<string>();
   world.watch({
@@ -49,10 +49,9 @@ function checkGrants({ groups }: State, granted: Map<string, number>, hosts: Hos
 }
 
 /**
- * When a leader writes that a fence is done, nothing may be open any more at all: sharper than what clients can see,
- * since the grant and the first renewal of the next site still take their time.
- * A deposed leader may write this late, after its successor has granted the plan's epoch. Then only gates of earlier
- * epochs must be shut.
+ * When a leader logs that a fence is done, no gate may be open. This is stricter than what clients can observe, since
+ * the grant and the next site's first renewal still take time. A deposed leader may log this late, after its successor
+ * has granted the plan's epoch; then only gates of earlier epochs must be closed.
  */
 function checkFence(
   { index, term, data, type }: Entry,
@@ -61,7 +60,7 @@ function checkFence(
   hosts: Hosts,
 ): void {
   const name = `${term} ${index}`;
-  // Most entries are not worth a look; followers write the same one again, later.
+  // Most entries are irrelevant, and followers write the same entry again later.
   if (type !== "EntryNormal" || data.length === 0 || told.has(name)) return;
   told.add(name);
   const envelopes = decodeEnvelopes(data);
@@ -80,8 +79,8 @@ function checkFence(
   }
 }
 
-/** An agent asks only under an epoch that its disk holds, and lets nothing in that it has said to be released. */
-function checkWord(host: Host, effect: AgentEffect | null): void {
+/** An agent renews only under an epoch that is on its disk, and admits no traffic under one it reported released. */
+function checkAgentReport(host: Host, effect: AgentEffect | null): void {
   if (effect?.kind !== "report") return;
   for (const { group, renew, released } of effect.report.groups) {
     const gate = host.gates.get(group);

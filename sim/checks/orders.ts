@@ -1,8 +1,8 @@
 /**
- * Checks every order to the outside: it belongs to a step whose `begin` is committed, that is the current one, and that
- * nobody has begun again or finished. A leader that was cut off, stopped or deposed must not order anything any more
- * (S3, S6). One whose clocks all stood still, as in a virtual machine that was paused unnoticed, cannot know: for a
- * moment it may go on with a step of its own, under an epoch that targets compare.
+ * Checks every order sent to the outside: it belongs to the current step, whose `begin` is committed and which nobody
+ * has restarted or finished. A leader that was cut off, stopped or deposed must not issue orders (S3, S6). A leader
+ * whose clocks all stopped, as in a virtual machine paused unnoticed, cannot know that: it may briefly continue its own
+ * step, under an epoch that targets compare.
  */
 import { currentStep } from "../../src/core/model/group.js";
 import type { State } from "../../src/core/model/state.js";
@@ -11,8 +11,8 @@ import { Violation } from "../violation.js";
 import type { Process, World } from "../world.js";
 
 const NAME = "S6 NoStrayOrder";
-/** What lay in its sockets when it woke is read by then. Unit: ms. */
-const DAZED_MS = 1000;
+/** Time after waking by which it has read what was queued in its sockets. Unit: ms. */
+const JUST_WOKE_MS = 1000;
 
 export class Orders {
   /** The furthest state that any witness has applied. */
@@ -39,8 +39,8 @@ export class Orders {
   private check(process: Process, { key, plan }: Extract<Effect, { kind: "actuate" }>): void {
     this.count++;
     this.learn(process);
-    const isDazed = process.clock.wokeAtMs > this.world.agenda.nowMs - DAZED_MS;
-    const state = isDazed ? process.witness?.state : this.latest;
+    const hasJustWoken = process.clock.wokeAtMs > this.world.agenda.nowMs - JUST_WOKE_MS;
+    const state = hasJustWoken ? process.witness?.state : this.latest;
     const name = `${key.group} epoch ${key.epoch} ${key.step} attempt ${key.attempt}`;
     const present = state?.groups[key.group]?.plan ?? null;
     const record = present === null ? null : currentStep(present);
@@ -53,10 +53,7 @@ export class Orders {
       record.status === "begun" &&
       record.by === process.id;
     if (!isCurrent)
-      throw new Violation(
-        NAME,
-        `${process.id} orders ${name}, but the log stands at ${JSON.stringify(record)}`,
-      );
+      throw new Violation(NAME, `${process.id} orders ${name}, but the log is at ${JSON.stringify(record)}`);
     if (this.given.has(name)) throw new Violation(NAME, `${process.id} orders ${name} a second time`);
     this.given.add(name);
   }

@@ -1,7 +1,7 @@
 /**
- * What a plan does, judged from outside (S6): no step that needs the ticket is ordered before the grant; two witnesses
- * never work on one group at once; a route that is called done is one that the name server took; nobody gives up a step
- * that could be tried again; a step that keeps failing is noted; and what was undone is rolled back next.
+ * Checks plans from the outside (S6): no step that needs the ticket is ordered before the grant; two witnesses never
+ * work on one group at once; a route reported as done was accepted by the name server; no step is abandoned while it
+ * could be retried; a step that keeps failing is noted; and a plan marked for rollback is followed by its rollback.
  */
 import { currentStep } from "../../src/core/model/group.js";
 import { logVersionOf, RETRY_NOTE_VERSION } from "../../src/core/model/log-version.js";
@@ -14,7 +14,7 @@ import type { Process, World } from "../world.js";
 
 type Order = Extract<Effect, { kind: "actuate" }>;
 
-/** Outcomes that are about the witness, and not about the world. */
+/** Outcomes caused by the witness itself rather than the outside world. */
 const OF_ONE_WITNESS: readonly string[] = [LACKED.key.outcome.code, LACKED.programs.outcome.code];
 
 export function watchPlans(world: World): void {
@@ -22,7 +22,7 @@ export function watchPlans(world: World): void {
   let appliedIndex = 0;
   let wasOlderAtMs = 0;
 
-  const judgeOrder = (process: Process, { key }: Order): void => {
+  const checkOrder = (process: Process, { key }: Order): void => {
     const { group, epoch, step } = key;
     const ticket = process.witness?.state.groups[group]?.ticket;
     const what = `${process.id} orders ${step} of ${group}, epoch ${epoch}`;
@@ -30,7 +30,7 @@ export function watchPlans(world: World): void {
       throw new Violation("S1 NoOrderWithoutTicket", `${what}: the ticket is ${JSON.stringify(ticket)}`);
   };
 
-  const judgePlan = (was: GroupState, now: GroupState, notesRetries: boolean): void => {
+  const checkPlan = (was: GroupState, now: GroupState, notesRetries: boolean): void => {
     const { plan, id } = now;
     const old = was.plan;
     if (plan === null) return;
@@ -40,12 +40,12 @@ export function watchPlans(world: World): void {
       ({ group, record }) => group === id && record.epoch === now.routed?.epoch,
     );
     if (isRouted && !names)
-      throw new Violation("S6 DoneIsDone", `${what}: the name server took no such change`);
+      throw new Violation("S6 DoneIsDone", `${what}: the name server accepted no such change`);
     const isPlanned = (plan.kind === "switchover" || plan.kind === "failback") && plan.from !== null;
     const code = currentStep(plan)?.outcome?.code ?? "";
-    // Such an end is judged by together.ts.
+    // together.ts checks this kind of ending.
     const followsPartner = plan.endReason?.startsWith("it moves together") === true;
-    // Whether the old site was down is judged by decisions.ts.
+    // decisions.ts checks whether the old site was down.
     const at = currentStep(plan)?.step ?? "precheck";
     const drains = plan.steps.some(({ step }) => step === "drain");
     const mayStay = plan.leavesDownSite === true && (at === "fence" ? !drains : needsTicket(at));
@@ -87,7 +87,7 @@ export function watchPlans(world: World): void {
 
   world.watch({
     onEffect: (process, effect) => {
-      if (effect.kind === "actuate") judgeOrder(process, effect);
+      if (effect.kind === "actuate") checkOrder(process, effect);
     },
     onState: ({ witness }) => {
       const state = witness?.state;
@@ -98,7 +98,7 @@ export function watchPlans(world: World): void {
       const notesRetries = state.clusterTimeMs > wasOlderAtMs + 10_000;
       for (const group of Object.values(state.groups)) {
         const was = before.get(group.id);
-        if (was !== undefined && was !== group) judgePlan(was, group, notesRetries);
+        if (was !== undefined && was !== group) checkPlan(was, group, notesRetries);
         before.set(group.id, group);
       }
     },

@@ -6,7 +6,7 @@ import { type Host, PROCESS_CONFIRM_MS, PROCESS_ENDED } from "../hosts/host.js";
 import type { Hosts } from "../hosts/hosts.js";
 import { Violation } from "../violation.js";
 
-/** What one run of an agent knows and has said. Unit: ms. */
+/** What one run of an agent knows and has reported. Unit: ms. */
 interface Told {
   nowMs: number;
   /** It was asked to stop, and gives up every group anyway. */
@@ -20,7 +20,7 @@ export function watchProcesses(hosts: Hosts): void {
   const runs = new Map<Host, Told>();
   hosts.onStep = (host, input, effects) => {
     if (input.kind === "restored") runs.delete(host);
-    // The first run of each agent has begun before anybody watches.
+    // The first run of each agent started before this check was attached.
     const told: Told = runs.get(host) ?? {
       nowMs: host.clock.monoMs(0),
       absentSinceMs: new Map(),
@@ -42,7 +42,7 @@ export function watchProcesses(hosts: Hosts): void {
         if (trouble === PROCESS_ENDED && !isOver(group))
           throw new Violation(
             "S5 NoFalseAlarm",
-            `${host.agent} reports the end of the process of ${group} wrongly`,
+            `${host.agent} wrongly reports that the process of ${group} has ended`,
           );
       }
     for (const group of absentSinceMs.keys())

@@ -1,4 +1,4 @@
-/** Raft messages between witnesses, at the moment they enter the network, for the checks that judge them. */
+/** Passes Raft messages between witnesses to the checks, at the moment they enter the network. */
 import type { Message } from "../../src/core/raft/types.js";
 import type { PeerMessage } from "../../src/core/witness/contract.js";
 import type { Process, World } from "../world.js";
@@ -18,7 +18,7 @@ export function watchRaftMessages(world: World, see: (process: Process, message:
   });
 }
 
-/** True for what only a leader says. */
+/** True for messages that only a leader sends. */
 export function isSentByLeader({ type }: Message): boolean {
   return type === "MsgApp" || type === "MsgHeartbeat" || type === "MsgSnap";
 }

@@ -1,8 +1,8 @@
 /**
- * What was said of a group's readiness is true. A failover does not fail after "ready" unless something has gone wrong
- * since, and no obstacle is named that does not hold.
+ * A group's reported readiness is true. A failover does not fail after "ready" unless something has gone wrong since,
+ * and every reported obstacle is real.
  *
- * Whether an obstacle holds is judged from the world, by rules written down here a second time.
+ * Obstacles are verified against the simulated world, by an independent implementation of the rules.
  */
 import { judgeGroup } from "../../src/core/health/health.js";
 import {
@@ -43,7 +43,7 @@ const KNOWN = [
   "hook_failed",
 ];
 
-/** Compares each failover that fails with what status would have said last before the primary went down. */
+/** Compares each failed failover with the last readiness that status would have shown before the primary went down. */
 export function watchReadiness(world: World, play: FaultPlayer): void {
   const said = new Map<
     string,
@@ -60,7 +60,7 @@ export function watchReadiness(world: World, play: FaultPlayer): void {
       said.delete(id);
       const isNewFault =
         !play.isCalmSince(last.atMs - NOTICED_MS) ||
-        // Where a partner failed, that one is judged.
+        // If a partner failed, the partner is checked instead.
         /\[(target_\w+|aborted)\]|^it moves together/.test(plan.endReason ?? "");
       if (
         last.readiness.state === "ready" &&
@@ -73,7 +73,7 @@ export function watchReadiness(world: World, play: FaultPlayer): void {
           `${id} was ready, nothing has gone wrong since, and ${plan.endReason}`,
         );
     }
-    // What stood in the log until now is what was said until now.
+    // The previous state determines what was reported until now.
     if (was.plan?.status !== "done" || !play.isCalmSince(world.agenda.nowMs - NOTICED_MS)) return;
     const verdicts = judgeGroup(former.config, group, former.witnesses, was);
     if (verdicts.some(({ site, verdict }) => site === was.ticket.site && verdict === "down")) return;
@@ -100,7 +100,7 @@ export interface Steady {
   readonly group: GroupConfig;
 }
 
-/** Throws unless each obstacle holds, each fault of the world is named, and the log has heard of it. */
+/** Throws unless each obstacle is real, each fault in the world is reported, and the log has recorded it. */
 export function checkSaid(steady: Steady, readiness: Readiness): void {
   const { world, hosts, state, group } = steady;
   const wrong = (what: string): Violation =>
@@ -119,9 +119,9 @@ export function checkSaid(steady: Steady, readiness: Readiness): void {
     ];
     const told = named.filter(({ witnesses }) => witnesses.includes(id)).map(({ code }) => code);
     const lost = expected.find((code) => !told.includes(code));
-    if (lost !== undefined) throw wrong(`${lost} at ${id} is not named`);
+    if (lost !== undefined) throw wrong(`${lost} at ${id} is not reported`);
     const gone = told.find((code) => !expected.includes(code));
-    if (gone !== undefined) throw wrong(`${gone} is named of ${id}, which has no such fault`);
+    if (gone !== undefined) throw wrong(`${gone} is reported for ${id}, which has no such fault`);
   }
   const down = world.processes.find(
     ({ id, witness }) => witness === null && named.some(({ witnesses }) => witnesses.includes(id)),
@@ -181,7 +181,7 @@ function holds(steady: Steady, { to }: Readiness, code: string): boolean {
       const faulty = alive.filter((id) => faultsAt(steady, id).some((fault) => fault.code === code));
       // Each witness that cannot reach the server takes two attempts.
       if (code === "dns_unreachable" && 2 * faulty.length >= group.retry.limit) return true;
-      // Else a fault of one witness stops the failover only where none is left that could lead it.
+      // Otherwise a fault at one witness stops the failover only if no remaining witness could lead it.
       return (
         faulty.length > 0 &&
         left.every((id) =>

@@ -6,7 +6,7 @@ import type { Clients } from "../clients.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 
-/** Returns what judges, to be called at the end. */
+/** Returns the check to call at the end of the run. */
 export function watchReads(world: World, clients: Clients): () => void {
   /** What was applied somewhere, by time. */
   const applied: { readonly atMs: number; readonly index: number }[] = [];

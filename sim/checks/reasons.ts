@@ -1,12 +1,12 @@
 /**
- * No switch without a reason (S5, S7). Each time the program itself moves a group away from a healthy primary, a
- * majority of all witnesses must have had one of its required targets on record as down, and the new site on record
- * as up for as long as the document wants, and as passing its checks for promotion; and no sooner after the last
- * switch than the hold-down allows. A check that no majority ever saw pass is no reason.
+ * No switch without a reason (S5, S7). Whenever a group is moved away from its primary automatically, a majority of all
+ * witnesses must have recorded one of the primary's required targets as down, and the new site as up for the configured
+ * time and as passing its promotion checks; and the hold-down must have expired. A check that no majority ever saw pass
+ * is not a reason.
  *
- * Judged from the replicated records, by rules written down here a second time. What was on record a moment before
- * the decision counts too: an observation may be on its way to the log while the leader decides. That moment is cluster
- * time: a decision may wait in the log for longer than any moment, until a later leader commits it.
+ * Checked against the replicated records, by an independent implementation of the rules. Records from just before the
+ * decision also count, since an observation may be on its way to the log while the leader decides. That margin is in
+ * cluster time, because a decision may wait in the log indefinitely until a later leader commits it.
  */
 import { siteId } from "../../src/core/base/ids.js";
 import {
@@ -23,15 +23,15 @@ import { type Partner, setOf } from "../../src/core/model/together.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 
-/** So old may a record be on which a decision rests. Unit: ms of cluster time, as of all times here. */
+/** Maximum age of a record on which a decision is based. Unit: ms of cluster time, like all times here. */
 const RECENT_MS = 3000;
 
-/** A check with what it asks: another address makes another check of it. */
+/** Identifies a check by key and probe: a different address makes it a different check. */
 function asked(key: string, { probe }: TargetConfig): string {
   return `${key} ${JSON.stringify(probe)}`;
 }
 
-/** The groups of which something else is on record than in `former`, or that have another plan. */
+/** The groups whose records or plan differ from those in `former`. */
 function changedGroups(former: State | null, state: State, config: ClusterConfig): readonly GroupConfig[] {
   if (former === null || former.config?.version !== config.version || former.logVersion !== state.logVersion)
     return config.groups;
@@ -61,11 +61,11 @@ function isReplacedAfter(former: State, { history }: State, plan: Plan): boolean
 export function watchReasons(world: World): void {
   /** When a witness last had a target on record as down, or as up for long enough: "w-a shop/a/web down". */
   const lastMs = new Map<string, number>();
-  /** Since when a witness has had a target on record as up, short breaks left out, and when that was last so. */
+  /** Since when a witness has recorded a target as up, ignoring short gaps, and when it last did. */
   const ups = new Map<string, { readonly sinceMs: number; readonly seenMs: number }>();
   /** Which witnesses counted, and until when: a witness may join or leave while a decision is on its way to the log. */
-  let juries: readonly { readonly witnesses: readonly string[]; readonly seenMs: number }[] = [];
-  /** The checks that a majority has seen pass as a document has them, and all of a log that knows no new ones. */
+  let witnessSets: readonly { readonly witnesses: readonly string[]; readonly seenMs: number }[] = [];
+  /** The checks that a majority has seen pass as configured; all checks, if the log version does not track new ones. */
   const passed = new Set<string>();
   let before: State | null = null;
 
@@ -76,7 +76,7 @@ export function watchReasons(world: World): void {
         const seen = stale || abstaining ? undefined : observations[key];
         if (seen?.opinion === "down") lastMs.set(`${place} down`, nowMs);
         const last = ups.get(place);
-        // Also of who has wavered or fallen silent a moment ago: that may be on its way to the log at the decision.
+        // Includes witnesses that just wavered or fell silent: that may not have reached the log at the decision.
         let upSinceMs = last !== undefined && last.seenMs >= nowMs - RECENT_MS ? last.sinceMs : Infinity;
         if (seen?.opinion === "up") {
           upSinceMs = Math.min(upSinceMs, Math.max(sinceMs, seen.sinceMs));
@@ -98,20 +98,23 @@ export function watchReasons(world: World): void {
     }
   };
 
-  const summon = ({ config }: State, nowMs: number): void => {
+  const noteWitnessSet = ({ config }: State, nowMs: number): void => {
     const witnesses = (config?.witnesses ?? []).map(({ id }) => id);
-    const others = juries.filter((jury) => jury.witnesses.join() !== witnesses.join());
-    juries = [...others.filter(({ seenMs }) => seenMs >= nowMs - RECENT_MS), { witnesses, seenMs: nowMs }];
+    const others = witnessSets.filter((witnessSet) => witnessSet.witnesses.join() !== witnesses.join());
+    witnessSets = [
+      ...others.filter(({ seenMs }) => seenMs >= nowMs - RECENT_MS),
+      { witnesses, seenMs: nowMs },
+    ];
   };
 
-  /** Throws unless one jury would have had a reason for all of the plan. */
-  const judge = (group: GroupConfig, was: GroupState, plan: Plan, set: readonly Partner[]): void => {
-    const objections = juries.map(({ witnesses }) => objection(group, was, plan, witnesses, set));
+  /** Throws unless a single set of witnesses justifies the whole plan. */
+  const check = (group: GroupConfig, was: GroupState, plan: Plan, set: readonly Partner[]): void => {
+    const objections = witnessSets.map(({ witnesses }) => objection(group, was, plan, witnesses, set));
     const last = objections.at(-1) ?? null;
     if (last !== null && !objections.includes(null)) throw last;
   };
 
-  /** Whether some of these targets of the site no majority has lately had on record as up. */
+  /** Whether any of these targets of the site lacks a majority that recently recorded it as up. */
   const isNotUp = (
     group: GroupConfig,
     site: string,
@@ -158,7 +161,7 @@ export function watchReasons(world: World): void {
     };
     const wrong = (name: string, what: string): Violation =>
       new Violation(name, `${plan.kind} of ${group.id} to ${plan.to}, epoch ${plan.epoch}: ${what}`);
-    // Where the ticket is already it is enough that the site is up, apart from checks that have never passed.
+    // A site that already has the ticket only needs to be up, ignoring checks that have never passed.
     const isNeeded = (target: TargetConfig): boolean =>
       target.required && passed.has(asked(targetKey(group.id, plan.to, target.id), target));
     const isHolder = was.ticket.status === "held" && plan.to === was.ticket.site;
@@ -196,9 +199,9 @@ export function watchReasons(world: World): void {
       const former = before;
       before = state;
       if (config === null) return;
-      // What stood on record until now counts until now, however long nothing was written.
+      // The previous records were valid until now, however long ago they were written.
       const states = former === null ? [state] : [former, state];
-      for (const on of states) summon(on, state.clusterTimeMs);
+      for (const on of states) noteWitnessSet(on, state.clusterTimeMs);
       const changed = changedGroups(former, state, config);
       for (const group of changed)
         for (const on of states) {
@@ -217,7 +220,7 @@ export function watchReasons(world: World): void {
           group: one,
           state: former?.groups[one.id] ?? was,
         }));
-        judge(findGroup(inForce, group.id) ?? group, was, plan, set);
+        check(findGroup(inForce, group.id) ?? group, was, plan, set);
       }
     },
   });

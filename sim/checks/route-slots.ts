@@ -1,5 +1,5 @@
 /**
- * A leader runs no more route steps at once than the name server takes, and begins the most important ones first (S6).
+ * A leader respects the name server's limit on concurrent route steps, and starts them in priority order (S6).
  */
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
 import { findGroup } from "../../src/core/model/config.js";
@@ -36,8 +36,8 @@ export function watchRouteSlots(world: World): void {
       return isNext && isFree ? [id] : [];
     });
 
-  const judgeBegun = (process: Process, group: string): void => {
-    // A group keeps its slot while Raft takes no proposal, and begins later than it had its turn.
+  const checkBegun = (process: Process, group: string): void => {
+    // A group keeps its slot while Raft accepts no proposals, so it may start later than its turn.
     if (hadSlots.get(process)?.includes(group) === true) return;
     const holders = slotsAt(process);
     const passedOver = waitingAt(process).find(
@@ -75,7 +75,7 @@ export function watchRouteSlots(world: World): void {
         const envelopes = isOwn ? decodeEnvelopes(data) : [];
         for (const { command } of "error" in envelopes ? [] : envelopes)
           if (command.kind === "begin" && command.key.step === "route" && command.key.attempt === 1)
-            judgeBegun(process, command.key.group);
+            checkBegun(process, command.key.group);
       }
     },
   });

@@ -1,12 +1,12 @@
 /**
- * Whoever is cut off in part does not unseat leader after leader (I18): to be watched from the moment at which a
- * majority is healed and led, while the others stay as broken as they are.
+ * A partly isolated witness does not depose leader after leader (I18). Start this check once a majority is healed and
+ * has a leader, while the others stay broken.
  */
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
 import { isSentByLeader, watchRaftMessages } from "./raft-messages.js";
 
-/** Far more than are asked for by people and by the preference for a leader away from the primary. */
+/** Far more than the transfers caused by operators and by the preference for a leader away from the primary. */
 const LEADERS_MAX = 15;
 
 export function watchStability(world: World): void {
@@ -17,6 +17,6 @@ export function watchStability(world: World): void {
     terms.add(message.term);
     if (terms.size <= LEADERS_MAX) return;
     const sinceMs = world.agenda.nowMs - fromMs;
-    throw new Violation("I18 Stability", `${terms.size} leaders in ${sinceMs} ms, with a sound majority`);
+    throw new Violation("I18 Stability", `${terms.size} leaders in ${sinceMs} ms, with a healthy majority`);
   });
 }

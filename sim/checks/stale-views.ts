@@ -1,11 +1,11 @@
 /**
- * The opinions of a dead witness soon stop counting (S5): under a steady leader the replicated state says that it is
- * not heard of.
+ * The opinions of a dead witness soon stop counting (S5): under a stable leader, the replicated state marks it as
+ * stale.
  */
 import { Violation } from "../violation.js";
 import type { Process, World } from "../world.js";
 
-/** Far more than any document's `viewTimeout`, with slow disks and clocks. Unit: ms. */
+/** Far more than any configuration's `viewTimeout`, with slow disks and clocks. Unit: ms. */
 const SOON_MS = 15_000;
 
 export function watchStaleViews(world: World): void {
@@ -27,7 +27,7 @@ export function watchStaleViews(world: World): void {
         if (nowMs - atMs < SOON_MS || record === undefined || record.stale) continue;
         throw new Violation(
           "S5 TheSilentAreUnknown",
-          `${gone.id} is gone for ${nowMs - atMs} ms, and ${process.id}, which leads, still counts what it saw`,
+          `${gone.id} has been down for ${nowMs - atMs} ms, but the leader ${process.id} still counts its observations`,
         );
       }
     },

@@ -1,9 +1,9 @@
 /**
- * State machine safety (I7, I16): two witnesses that applied the same index hold the same state, to the byte, whether
- * they came to it entry by entry or by a snapshot, and count by the same configuration (I13); and no witness undoes
- * what it applied.
+ * State machine safety (I7, I16): two witnesses that applied the same index have byte-identical states, whether they
+ * got there entry by entry or from a snapshot, and use the same Raft configuration (I13); and no witness undoes what it
+ * applied.
  *
- * States share what did not change, so the text of each part is made once, and a state is kept as their numbers.
+ * States share unchanged parts, so each part is serialized once and a state is stored as a list of part numbers.
  */
 import type { State, WitnessRecord } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
@@ -17,12 +17,15 @@ export function watchStates(world: World): void {
   const texts = new Texts();
   const appliedBy = new Map<Process, { readonly incarnation: number; readonly index: number }>();
 
-  const judgeVoters = ({ id, witness }: Process, index: number): void => {
+  const checkVoters = ({ id, witness }: Process, index: number): void => {
     const voters = JSON.stringify(witness?.["context"].raft.configuration);
     const others = votersAt.get(index) ?? voters;
     votersAt.set(index, others);
     if (voters !== others)
-      throw new Violation("I13 ConfigOfLog", `${id} counts by ${voters} at ${index}, others by ${others}`);
+      throw new Violation(
+        "I13 ConfigOfLog",
+        `${id} has the voters ${voters} at ${index}, the others have ${others}`,
+      );
   };
 
   world.watch({
@@ -37,8 +40,8 @@ export function watchStates(world: World): void {
         throw new Violation(NAME, `${process.id} went back from index ${before.index} to ${index}`);
       appliedBy.set(process, { incarnation, index });
       const parts = texts.ofState(state);
-      // Before the log has named the first members, each goes by its own document.
-      if (state.members.length > 0) judgeVoters(process, index);
+      // Until the log names the first members, each witness uses its own configuration.
+      if (state.members.length > 0) checkVoters(process, index);
       const known = stateAt.get(index) ?? parts;
       stateAt.set(index, known);
       const at = parts.findIndex((part, place) => part !== known[place]);
@@ -78,7 +81,7 @@ class Texts {
     return JSON.stringify([rest, seen]);
   }
 
-  /** Of a part that is never changed, only replaced. */
+  /** For immutable parts. */
   #ofPart(part: object, text = (): string => JSON.stringify(part)): number {
     const known = this.#parts.get(part);
     if (known !== undefined) return known;

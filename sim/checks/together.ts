@@ -1,6 +1,6 @@
 /**
- * Groups that move together do so in order, as one, or not at all (S6); and nothing is moved automatically to a site
- * under maintenance, nor back outside its window (S5). By rules written down here a second time.
+ * Groups that move together do so in order, as one, or not at all (S6). Nothing moves automatically to a site under
+ * maintenance, or fails back outside its window (S5). An independent implementation of the rules.
  */
 import type { Command } from "../../src/core/model/command.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
@@ -19,11 +19,11 @@ export function watchTogether(world: World, { together, window }: ClusterShape):
     ids.indexOf(earlier) < ids.indexOf(later) &&
     (together === "chain" || (together === "star" && earlier === ids[0]));
   let before: State | null = null;
-  const judged = new Set<string>();
+  const checked = new Set<string>();
   /** When each witness was last told that the window is open. */
   const openAtMs = new Map<Process, number>();
 
-  const judgeWritten = (process: Process, command: Command): void => {
+  const checkWritten = (process: Process, command: Command): void => {
     const decisions =
       command.kind === "decide" ? [command] : command.kind === "decide_together" ? command.decisions : [];
     const isOpen =
@@ -49,18 +49,18 @@ export function watchTogether(world: World, { together, window }: ClusterShape):
   world.watch({
     onInput: (process, input) => {
       if (input.kind !== "tick") return;
-      // A witness that stands still keeps what it was told last.
+      // A paused witness keeps the last value it received.
       if (input.openWindows !== undefined) openAtMs.set(process, Number.POSITIVE_INFINITY);
       else if (openAtMs.get(process) === Number.POSITIVE_INFINITY) openAtMs.set(process, world.agenda.nowMs);
     },
     onEffect: (process, effect) => {
       if (effect.kind !== "persist" || !leads(process) || (window !== true && together === undefined)) return;
       for (const { type, data, term, index } of effect.entries) {
-        if (type !== "EntryNormal" || data.length === 0 || judged.has(`${term} ${index}`)) continue;
-        judged.add(`${term} ${index}`);
+        if (type !== "EntryNormal" || data.length === 0 || checked.has(`${term} ${index}`)) continue;
+        checked.add(`${term} ${index}`);
         const envelopes = decodeEnvelopes(data);
         for (const { leader, command } of "error" in envelopes ? [] : envelopes)
-          if (leader === process.id) judgeWritten(process, command);
+          if (leader === process.id) checkWritten(process, command);
       }
     },
     onState: ({ witness }) => {
@@ -73,7 +73,7 @@ export function watchTogether(world: World, { together, window }: ClusterShape):
       for (const group of Object.values(state.groups)) {
         const [was, { plan }] = [former.groups[group.id], group];
         if (was === undefined || was === group || plan === null) continue;
-        if (plan.index !== was.plan?.index) judgeDecision(former, state, was, plan);
+        if (plan.index !== was.plan?.index) checkDecision(former, state, was, plan);
         else if (
           plan.endReason?.startsWith("it moves together") &&
           group.failedSites.length > was.failedSites.length
@@ -84,13 +84,13 @@ export function watchTogether(world: World, { together, window }: ClusterShape):
           );
         for (const other of Object.values(state.groups))
           if (other !== group && other.plan?.index === plan.index)
-            judgePair(group, plan, other, other.plan, comesAfter);
+            checkPair(group, plan, other, other.plan, comesAfter);
       }
     },
   });
 }
 
-function judgeDecision(former: State, state: State, was: GroupState, plan: Plan): void {
+function checkDecision(former: State, state: State, was: GroupState, plan: Plan): void {
   const what = `${plan.kind} of ${plan.group} to ${plan.to}`;
   if (plan.kind === "rollback") return;
   const isClosed = ({ maintenance }: State): boolean =>
@@ -101,7 +101,7 @@ function judgeDecision(former: State, state: State, was: GroupState, plan: Plan)
   for (const other of Object.values(state.groups)) {
     const { ticket, plan: last } = former.groups[other.id] ?? other;
     const wasThere = ticket.status === "held" && ticket.site === plan.from && last?.status === "done";
-    // A decision that was on its way may not know of a first primary that came just before it.
+    // An in-flight decision may not know about a first primary chosen just before it.
     const isKnown = last?.kind !== "initial" || (last.endedAtMs ?? 0) < plan.startedAtMs - 3000;
     if (wasThere && isKnown && (other.plan?.index ?? 0) < plan.index)
       throw new Violation(AS_ONE, `${what} leaves ${other.id} behind at ${plan.from}`);
@@ -109,7 +109,7 @@ function judgeDecision(former: State, state: State, was: GroupState, plan: Plan)
 }
 
 /** Two plans of one move. Each rule is about what `plan` has done, and what `theirs` must have done before. */
-function judgePair(
+function checkPair(
   group: GroupState,
   plan: Plan,
   other: GroupState,

@@ -1,11 +1,11 @@
 /**
- * A leader that no majority answers does not lead for long (I17): it could decide nothing, and would keep others from
- * being elected. Counted in its own ticks, so that a paused leader is not blamed.
+ * A leader that no majority answers soon steps down (I17): it could decide nothing, and would keep others from being
+ * elected. Time is counted in its own ticks, so that a paused leader is not blamed.
  */
 import { Violation } from "../violation.js";
 import type { Process, World } from "../world.js";
 
-/** A leader looks at its quorum once in an election timeout, so it may go unheard for two; the rest is a margin. */
+/** A leader checks its quorum once per election timeout, so it may go unanswered for two; the rest is a margin. */
 const TIMEOUTS = 4;
 
 export function watchUnheardLeaders(world: World): void {

@@ -7,7 +7,7 @@ import type { Family, Fault, FaultContext, FaultKind, FaultOf, FaultTargets } fr
 import { HOSTILE } from "./hostile.js";
 import { HOSTS } from "./hosts.js";
 import { MACHINES } from "./machines.js";
-import { LINES } from "./network.js";
+import { LINKS } from "./network.js";
 import { OUTSIDE } from "./outside.js";
 import { RELEASES } from "./releases.js";
 import { TOGETHER } from "./together.js";
@@ -15,7 +15,7 @@ import { TOGETHER } from "./together.js";
 export const FAULTS: Family<FaultKind> = {
   ...MACHINES,
   ...DISKS,
-  ...LINES,
+  ...LINKS,
   ...OUTSIDE,
   ...CLIENTS,
   ...HOSTS,
@@ -27,16 +27,16 @@ export const FAULTS: Family<FaultKind> = {
 
 export const FAULT_KINDS = Object.keys(FAULTS) as readonly FaultKind[];
 
-/** What those can do who may only be answered, or who only answer. */
+/** The faults that outsiders can cause, merely by sending requests or answers. */
 export const HOSTILE_KINDS = Object.keys(HOSTILE) as readonly FaultKind[];
 
-/** With what happens on any day, for which a cluster is there. */
+/** The same plus the routine events that a cluster exists to handle. */
 export const OUTSIDER_KINDS: readonly FaultKind[] = [...HOSTILE_KINDS, "service", "ask"];
 
-/** What else can go wrong in that scene: nothing happens to agents where there are none. */
+/** The other faults that apply to this cluster: agent faults only if it has agents. */
 export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
-  const isHosts = (kind: FaultKind): boolean => Object.hasOwn(HOSTS, kind);
-  // A witness's clock that is wrong beyond the limit would end a lease before its time: then nothing is promised.
+  const isHostFault = (kind: FaultKind): boolean => Object.hasOwn(HOSTS, kind);
+  // A witness clock that drifts beyond the limit would end a lease early, and then no guarantee holds.
   const isDrawnApart = (kind: FaultKind): boolean =>
     [
       "release",
@@ -50,10 +50,10 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
       "maintenance",
     ].includes(kind);
   const kinds = FAULT_KINDS.filter((kind) => !HOSTILE_KINDS.includes(kind) && !isDrawnApart(kind));
-  return kinds.filter((kind) => (agents.length === 0 ? !isHosts(kind) : kind !== "clock_rate"));
+  return kinds.filter((kind) => (agents.length === 0 ? !isHostFault(kind) : kind !== "clock_rate"));
 }
 
-/** Begins a fault; returns what ends it, if it has a length. */
+/** Begins a fault; returns a function that ends it, if it has a duration. */
 export function begin(context: FaultContext, fault: Fault): (() => void) | undefined {
   const one = <K extends FaultKind>(of: FaultOf<K>): (() => void) | undefined =>
     FAULTS[of.kind].begin(context, of);

@@ -1,4 +1,4 @@
-/** What clients do besides single requests: watch all the time, and change the members. */
+/** Client activity besides single requests: continuous polling and membership changes. */
 import { witnessId } from "../../src/core/base/ids.js";
 import { newcomer } from "../clients.js";
 import type { World } from "../world.js";
@@ -68,7 +68,7 @@ export const CLIENTS: Family<"dashboard" | "replace" | "join"> = {
 
 const NEWCOMER = "w-x";
 
-/** As whoever knows most has it. */
+/** According to the most up-to-date witness. */
 function roleOf({ processes }: World, id: string): string | null {
   const states = processes.flatMap(({ witness }) => (witness === null ? [] : [witness.state]));
   const newest = states.sort((a, b) => b.appliedIndex - a.appliedIndex)[0];

@@ -16,7 +16,7 @@ export const DISKS: Family<"disk_stall" | "disk_slow" | "disk_full" | "disk_lost
           () => world.stallDisk(process),
           () => {
             world.unstallDisk(process);
-            // Whoever was to start meanwhile could not.
+            // A start during the stall had no effect.
             world.start(process);
           },
         );
@@ -67,8 +67,8 @@ export const DISKS: Family<"disk_stall" | "disk_slow" | "disk_full" | "disk_lost
       },
     },
     disk_old: {
-      // Never by chance: nothing in a whole copy tells that it is old, so this is forbidden (docs/decisions.md, "The
-      // disk"), and what it does is shown on purpose.
+      // Never drawn at random: nothing in a complete copy shows that it is old, so restoring one is forbidden
+      // (docs/decisions.md, "The disk"). Tests use it deliberately to show the effect.
       weight: 0,
       lastsMs: [500, 10_000],
       draw: (dice, { expendable }) => ({ witness: dice.pick(expendable) }),

@@ -1,7 +1,7 @@
 /**
- * The catalogue of what can go wrong, or be asked for: each kind with what it needs to know. A plan is a list of
- * these with times (fault-plan.ts). What a kind does, how long it tends to last and how it is drawn stands in the file
- * of its family; `FAULTS` (all.ts) has them all.
+ * The catalogue of faults and requests, each kind with its parameters. A plan is a timed list of these (fault-plan.ts).
+ * The file of each family defines what a kind does, how long it lasts and how it is drawn; `FAULTS` (all.ts) has them
+ * all.
  *
  * Witnesses are named w-a, w-b, …; a place of the network is a witness, "site a", or "names", the name server.
  */
@@ -14,25 +14,25 @@ import type { Damage } from "../world/disk.js";
 import type { Answer, HookState, Means, NamesState, ServiceState } from "../world/outside.js";
 import type { World } from "../world.js";
 
-/** The next witness gets this release; none does; one gets the first release again, as long as that is allowed. */
+/** Upgrade the next witness; do nothing; or downgrade one to the first release, while that is allowed. */
 export type ReleaseMove = "on" | "wait" | "back";
 
 export interface FaultParams {
   /** kill -9; it starts again at the end. */
   readonly crash: { readonly witness: string };
-  /** It dies in the midst of a step, after so many effects of it. */
+  /** It dies in the middle of a step, after this many effects. */
   readonly crash_midstep: { readonly witness: string; readonly effects: number };
   /** All machines at once. */
   readonly power_cut: object;
   /** SIGTERM; it starts again at the end. */
   readonly stop: { readonly witness: string };
-  /** SIGSTOP, or a long collection of garbage. */
+  /** SIGSTOP, or a long garbage collection. */
   readonly pause: { readonly witness: string };
-  /** It stands still for half of the time, by turns. */
+  /** It alternates between paused and running. */
   readonly stutter: { readonly witness: string; readonly everyMs: number };
   /**
-   * The machine sleeps, and its clock with it. `isTold`: its uptime goes on meanwhile; else nothing shows it, as in a
-   * virtual machine that is paused.
+   * The machine sleeps, and its clock stops. `isTold`: its uptime keeps counting; otherwise nothing reveals the sleep,
+   * as in a paused virtual machine.
    */
   readonly suspend: { readonly witness: string; readonly isTold?: boolean };
   readonly clock_rate: { readonly witness: string; readonly rate: number };
@@ -44,8 +44,8 @@ export interface FaultParams {
   /** Witnesses that run the first release get this one, by these moves in turn. */
   readonly release: { readonly everyMs: number; readonly moves: readonly ReleaseMove[] };
   /**
-   * A newer document is laid at every witness, with another lease and so many agents at each site at most, and they are
-   * restarted in turn. `mistyped`: it asks a service of that site at a port where nobody answers before the end.
+   * Every witness gets a newer configuration, with a different lease and at most `agents` agents per site, and they are
+   * restarted in turn. `mistyped`: it probes a service of that site at a port that is closed until the fault ends.
    */
   readonly document: {
     readonly everyMs: number;
@@ -58,7 +58,7 @@ export interface FaultParams {
   readonly disk_slow: { readonly witness: string; readonly ms: number };
   /** The machine is down, and its data directory is gone when it comes back. */
   readonly disk_lost: { readonly witness: string };
-  /** What is written to it fails, and a witness that cannot write ends itself. */
+  /** Writes fail, and a witness that cannot write exits. */
   readonly disk_full: { readonly witness: string };
   /** Somebody copies the data directory, and puts the copy back at the end. */
   readonly disk_old: { readonly witness: string };
@@ -72,12 +72,12 @@ export interface FaultParams {
   readonly flap: { readonly from: string; readonly to: string; readonly everyMs: number };
   readonly clog: { readonly from: string; readonly to: string };
   readonly loss: { readonly from: string; readonly to: string; readonly share: number };
-  /** Both ways, all is lost for that share of the time, for 0.2 to 2 s at a time. */
+  /** Both ways, all packets are lost for that share of the time, in bursts of 0.2 to 2 s. */
   readonly bursts: { readonly from: string; readonly to: string; readonly share: number };
   readonly copies: { readonly from: string; readonly to: string; readonly share: number };
   readonly late: { readonly from: string; readonly to: string; readonly ms: number };
   readonly narrow: { readonly from: string; readonly to: string; readonly bytesPerMs: number };
-  /** Connections break: what is on its way is lost. */
+  /** Connections are reset: packets in flight are lost. */
   readonly reset: { readonly from: string; readonly to: string };
 
   /** `seenBy`: by that witness alone. */
@@ -89,20 +89,20 @@ export interface FaultParams {
   readonly names_refuse: object;
   /** Somebody changes the group's names by hand, and puts them back at the end. */
   readonly names_edited: { readonly group: string };
-  /** One witness lacks what a switch takes, and all others have it. */
+  /** One witness alone lacks a prerequisite for switching. */
   readonly means: { readonly witness: string; readonly lacks: Means };
 
-  /** The target gives these answers by turns; `seenBy`: to that witness alone. */
+  /** The target cycles through these answers; `seenBy`: for that witness alone. */
   readonly hostile_service: {
     readonly target: string;
     readonly answers: readonly Answer[];
     readonly seenBy?: string;
   };
-  /** The server of the group's names means no good. */
+  /** The group's name server is hostile. */
   readonly hostile_names: { readonly group: string; readonly state: NamesState };
-  /** They keep the witness's thread busy for up to `ms` between two of its own steps. */
+  /** Unauthenticated connections keep the witness's thread busy for up to `ms` between two of its steps. */
   readonly strangers: { readonly witness: string; readonly ms: number };
-  /** So many admin clients ask at once, each second turn of `everyMs`; answering them takes up to `ms` at a time. */
+  /** `clients` admin clients ask at once, every second `everyMs`; answering them takes up to `ms` at a time. */
   readonly flood: {
     readonly witness: string;
     readonly everyMs: number;
@@ -119,18 +119,18 @@ export interface FaultParams {
   readonly host_sleep: { readonly agent: string };
   readonly host_wall_clock: { readonly agent: string; readonly ms: number };
   readonly host_rate: { readonly agent: string; readonly rate: number };
-  /** Orders to the kernel fail, or take long. */
+  /** Kernel operations fail or are slow. */
   readonly host_tools: { readonly agent: string; readonly state: "fail" | "crawl" | "too slow" };
 
-  /** The interface is gone: the agent runs on, and could not open its gate. */
+  /** The interface is gone: the agent keeps running, but cannot open its gate. */
   readonly host_unable: { readonly agent: string };
   /** A process that the agent watches has ended. */
   readonly process_ends: { readonly agent: string };
 
   readonly ask: ClientRequest;
   /**
-   * Somebody changes the configuration as witness `at` has it. `rivalAt`: a second person does so in the same moment.
-   * `killMs`: so much later the leader dies, and starts again at the end.
+   * An operator edits the configuration as witness `at` has it. `rivalAt`: a second operator does so at the same
+   * moment. `killMs`: the leader dies this much later, and restarts at the end.
    */
   readonly apply: {
     readonly at: string;
@@ -141,27 +141,27 @@ export interface FaultParams {
     readonly rivalAt?: string;
     readonly killMs?: number;
   };
-  /** A program that asks one witness again and again for the status, confirmed by a majority. */
+  /** A program that polls one witness for the status, confirmed by a majority. */
   readonly dashboard: { readonly at: string; readonly everyMs: number };
   /**
    * The machine is lost for good; a new one under the same name takes its place. `keepsDisk`: it was only thought lost,
    * and comes back with all that it had.
    */
   readonly replace: { readonly witness: string; readonly at: string; readonly keepsDisk?: boolean };
-  /** One witness more joins, votes when it can, and is taken out at the end. `everyMs`: somebody looks so often. */
+  /** Another witness joins, is promoted when possible, and is removed at the end. `everyMs`: the polling interval. */
   readonly join: { readonly everyMs: number };
 }
 
 export type FaultKind = keyof FaultParams;
 
-/** When, and for how long; without `forMs` it lasts as long as the storm, or has no length. */
+/** Start and duration; without `forMs` it lasts as long as the storm, or is instantaneous. */
 export interface Timed {
   readonly atMs: number;
   readonly forMs?: number;
 }
 
 export type FaultOf<K extends FaultKind> = Timed & { readonly kind: K } & FaultParams[K];
-/** One line of a plan. */
+/** One entry of a plan. */
 export type Fault = { readonly [K in FaultKind]: FaultOf<K> }[FaultKind];
 
 /** What a fault can act on. */
@@ -170,7 +170,8 @@ export interface FaultContext {
   readonly clients: Clients;
   readonly hosts: Hosts;
   /**
-   * Faults of one sort may overlap: `begin` is called with the first, `end` with the last. Returns what ends one.
+   * For faults that may overlap: `begin` is called for the first, `end` for the last. Returns a function that ends this
+   * one.
    */
   overlap(name: string, begin: () => void, end: () => void): () => void;
 }
@@ -189,12 +190,12 @@ export interface FaultTargets {
 }
 
 export interface FaultClass<P> {
-  /** How often, beside the others; 1 for most. */
+  /** Relative frequency; 1 for most. */
   readonly weight: number;
-  /** From and to; null: it has no length. */
+  /** Minimum and maximum duration; null: instantaneous. */
   readonly lastsMs: readonly [number, number] | null;
   draw(dice: Dice, targets: FaultTargets): P;
-  /** Begins it and returns what ends it, if it has a length. */
+  /** Begins the fault and returns a function that ends it, if it has a duration. */
   begin(context: FaultContext, params: P): (() => void) | undefined;
 }
 

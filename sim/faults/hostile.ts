@@ -1,7 +1,6 @@
 /**
- * What strangers, and whoever runs a watched service or a name server, can do to a witness: everything that the drivers
- * let through. In a run with these faults alone nothing may happen to elections and leases
- * (checks/hostile-outsiders.ts).
+ * What unauthenticated connections, watched services and name servers can do to a witness: everything that the drivers
+ * let through. These faults alone must not affect elections or leases (checks/hostile-outsiders.ts).
  */
 import type { Dice } from "../dice.js";
 import { Flood } from "../flood.js";
@@ -12,8 +11,8 @@ import { onAndOff } from "./machines.js";
 const ANSWERS: readonly Answer[] = ["ok", "wrong", "silent", "unjudged", "late"];
 
 /**
- * At the pace that hurts most: three failures take a target down and two answers bring it up, and an opinion is given
- * up after three results that are none. Each run of equal answers is just too short, or just long enough.
+ * The most disruptive rhythm: three failures take a target down, two answers bring it up, and three unusable results
+ * clear the opinion. Each run of equal answers is just too short, or just long enough.
  */
 function pattern(dice: Dice): readonly Answer[] {
   if (dice.chance(0.4)) return [dice.pick(["unjudged", "late"])];
@@ -43,7 +42,7 @@ export const HOSTILE: Family<"hostile_service" | "hostile_names" | "strangers" |
       group: dice.pick(groups),
       state: dice.pick(["refuses", "garbage", "contradicts", "late"]),
     }),
-    begin: ({ world: { outside } }, { group, state }) => outside.spoilNames(group, state),
+    begin: ({ world: { outside } }, { group, state }) => outside.makeNamesHostile(group, state),
   },
   strangers: {
     weight: 2,
@@ -57,7 +56,7 @@ export const HOSTILE: Family<"hostile_service" | "hostile_names" | "strangers" |
     draw: (dice, { witnesses }) => ({
       witness: dice.pick(witnesses),
       everyMs: dice.spread(50, 1000),
-      // More than may wait at once, now and then.
+      // Occasionally more than the limit on pending requests.
       clients: dice.pick([3, 10, 10, 30, 30, 100, 1100]),
       ms: dice.spread(2, 50),
     }),

@@ -1,4 +1,4 @@
-/** Agents that die or stand still, hosts that sleep, clocks that are set, tools that fail. */
+/** Agents that die or freeze, hosts that sleep, clocks that are set, tools that fail. */
 import type { Host } from "../hosts/host.js";
 import type { Family, FaultContext } from "./faults.js";
 
@@ -93,7 +93,7 @@ export const HOSTS: Family<
     },
   },
   host_rate: {
-    // Never by chance: beyond the limit no promise holds, and that is shown on purpose.
+    // Never drawn at random: beyond the limit no guarantee holds. Tests use it deliberately to show that.
     weight: 0,
     lastsMs: LASTS,
     draw: (dice, { agents }) => ({ agent: dice.pick(agents), rate: 1 }),

@@ -1,4 +1,4 @@
-/** Processes that die, stand still or stutter, machines that sleep, clocks that run wrong. */
+/** Processes that die, pause or stutter, machines that sleep, clocks that drift. */
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import { WRONG_PORT } from "../document.js";
 import type { Process } from "../world.js";
@@ -16,8 +16,8 @@ export function down(context: FaultContext, process: Process, how: () => void): 
   );
 }
 
-/** Nothing of the witness runs until the last reason for it is over; a restart meanwhile ends the earlier ones. */
-function still(context: FaultContext, process: Process): () => void {
+/** The witness is paused until the last reason for it is over; a restart in between ends the earlier pauses. */
+function paused(context: FaultContext, process: Process): () => void {
   const { world } = context;
   world.pause(process);
   return context.overlap(
@@ -85,7 +85,7 @@ export const MACHINES: Family<
     weight: 3,
     lastsMs: SHORT,
     draw: (dice, { witnesses }) => ({ witness: dice.pick(witnesses) }),
-    begin: (context, { witness }) => still(context, context.world.process(witness)),
+    begin: (context, { witness }) => paused(context, context.world.process(witness)),
   },
   stutter: {
     weight: 1,
@@ -93,7 +93,7 @@ export const MACHINES: Family<
     draw: (dice, { witnesses }) => ({ witness: dice.pick(witnesses), everyMs: dice.spread(40, 2000) }),
     begin: (context, { witness, everyMs }) => {
       const process = context.world.process(witness);
-      return onAndOff(context, everyMs, () => still(context, process));
+      return onAndOff(context, everyMs, () => paused(context, process));
     },
   },
   suspend: {
@@ -103,7 +103,7 @@ export const MACHINES: Family<
     begin: (context, { witness, isTold = false }) => {
       const { world } = context;
       const process = world.process(witness);
-      const wake = still(context, process);
+      const wake = paused(context, process);
       const endSleep = context.overlap(
         `asleep ${witness}`,
         () => process.clock.fallAsleep(world.agenda.nowMs, isTold),
@@ -140,7 +140,7 @@ export const MACHINES: Family<
           ]),
         ) + 1;
       for (const process of processes)
-        process.config = reworded(process.config, { ...change, version, mistyped: mistyped ?? null });
+        process.config = reconfigured(process.config, { ...change, version, mistyped: mistyped ?? null });
       const endRestarts = restartInTurn(context, everyMs);
       if (mistyped === undefined) return endRestarts;
       const endSilence = closeWrongPort(context);
@@ -188,7 +188,7 @@ export function closeWrongPort({ world: { outside }, overlap }: FaultContext): (
   );
 }
 
-function reworded(
+function reconfigured(
   config: ClusterConfig,
   {
     version,

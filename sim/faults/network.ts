@@ -1,4 +1,4 @@
-/** Lines between places: cut, flapping, clogged, lossy, late; each direction for itself. */
+/** Faults of the links between places: cut, flapping, clogged, lossy, delayed; separately for each direction. */
 import { Dice } from "../dice.js";
 import { ANYWHERE, type Condition } from "../world/network.js";
 import { NAMES } from "../world/outside.js";
@@ -14,7 +14,7 @@ function place(dice: Dice, { witnesses, sites }: FaultTargets): string {
 }
 
 /** A direction with a witness at one end, since nobody else sends anything. */
-function line(dice: Dice, targets: FaultTargets): { from: string; to: string } {
+function link(dice: Dice, targets: FaultTargets): { from: string; to: string } {
   const witness = dice.pick(targets.witnesses);
   const other = dice.chance(0.15) ? ANYWHERE : place(dice, targets);
   return dice.chance(0.5) ? { from: witness, to: other } : { from: other, to: witness };
@@ -44,7 +44,7 @@ export function loseInBursts(
   };
   const meanPauseMs = ((BURST_MS[0] + BURST_MS[1]) / 2) * (1 / share - 1);
   let isOver = false;
-  // Also between two bursts the line is not sound.
+  // The link counts as faulty between bursts too.
   let lift = both({});
   const turn = (isCut: boolean): void => {
     if (isOver) return;
@@ -60,13 +60,13 @@ export function loseInBursts(
   };
 }
 
-export const LINES: Family<
+export const LINKS: Family<
   "cut" | "isolate" | "flap" | "clog" | "loss" | "bursts" | "copies" | "late" | "narrow" | "reset"
 > = {
   cut: {
     weight: 4,
     lastsMs: LASTS,
-    draw: line,
+    draw: link,
     begin: (context, way) => impose(context, way, { cut: true }),
   },
   isolate: {
@@ -86,44 +86,44 @@ export const LINES: Family<
   flap: {
     weight: 1,
     lastsMs: [1000, 20_000],
-    draw: (dice, targets) => ({ ...line(dice, targets), everyMs: dice.spread(50, 3000) }),
+    draw: (dice, targets) => ({ ...link(dice, targets), everyMs: dice.spread(50, 3000) }),
     begin: (context, { everyMs, ...way }) =>
       onAndOff(context, everyMs, () => impose(context, way, { cut: true })),
   },
   clog: {
     weight: 2,
     lastsMs: [100, 5000],
-    draw: line,
+    draw: link,
     begin: (context, way) => impose(context, way, { clogged: true }),
   },
   loss: {
     weight: 2,
     lastsMs: LASTS,
-    draw: (dice, targets) => ({ ...line(dice, targets), share: dice.pick([0.1, 0.3, 0.6, 0.9]) }),
+    draw: (dice, targets) => ({ ...link(dice, targets), share: dice.pick([0.1, 0.3, 0.6, 0.9]) }),
     begin: (context, { share: loss, ...way }) => impose(context, way, { loss }),
   },
   bursts: {
     weight: 1,
     lastsMs: [5000, 30_000],
-    draw: (dice, targets) => ({ ...line(dice, targets), share: dice.pick([0.1, 0.3, 0.5]) }),
+    draw: (dice, targets) => ({ ...link(dice, targets), share: dice.pick([0.1, 0.3, 0.5]) }),
     begin: ({ world }, { from, to, share }) => loseInBursts(world, from, to, share),
   },
   copies: {
     weight: 1,
     lastsMs: LASTS,
-    draw: (dice, targets) => ({ ...line(dice, targets), share: dice.pick([0.1, 0.5, 1]) }),
+    draw: (dice, targets) => ({ ...link(dice, targets), share: dice.pick([0.1, 0.5, 1]) }),
     begin: (context, { share: copies, ...way }) => impose(context, way, { copies }),
   },
   late: {
     weight: 2,
     lastsMs: LASTS,
-    draw: (dice, targets) => ({ ...line(dice, targets), ms: dice.spread(20, 3000) }),
+    draw: (dice, targets) => ({ ...link(dice, targets), ms: dice.spread(20, 3000) }),
     begin: (context, { ms: lateMs, ...way }) => impose(context, way, { lateMs }),
   },
   narrow: {
     weight: 1,
     lastsMs: LASTS,
-    draw: (dice, targets) => ({ ...line(dice, targets), bytesPerMs: dice.spread(2, 200) }),
+    draw: (dice, targets) => ({ ...link(dice, targets), bytesPerMs: dice.spread(2, 200) }),
     begin: (context, { bytesPerMs, ...way }) => impose(context, way, { bytesPerMs }),
   },
   reset: {

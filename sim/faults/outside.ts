@@ -1,4 +1,4 @@
-/** What is watched and what is ordered: services, hooks, the name server; and requests at bad moments. */
+/** Faults of services, hooks and the name server; and badly timed requests. */
 import type { Family } from "./faults.js";
 
 export const OUTSIDE: Family<"service" | "hook" | "names_refuse" | "names_edited" | "means" | "ask"> = {

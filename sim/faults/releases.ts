@@ -1,4 +1,4 @@
-/** A cluster gets another release, one witness after the other, and takes some of it back on the way. */
+/** A rolling upgrade, one witness at a time, with some downgrades along the way. */
 import { logVersionOf, type Release, THIS_RELEASE } from "../../src/core/model/log-version.js";
 import { FIRST_RELEASE, isFirstRelease } from "../releases.js";
 import type { Process, World } from "../world.js";
@@ -6,8 +6,8 @@ import type { Family, FaultContext, ReleaseMove } from "./faults.js";
 import { down } from "./machines.js";
 
 /**
- * Whoever has taken one back looks whether the others know it before the last one is upgraded: after that nobody can go
- * back. Longer than the slowest line, and than a witness that is gone counts as heard. Unit: ms.
+ * After a downgrade, the operator waits until the others know of it before upgrading the last witness, because nobody
+ * can go back after that. Longer than the slowest link, and than a missing witness counts as live. Unit: ms.
  */
 const LOOKS_MS = 10_000;
 
@@ -25,7 +25,7 @@ export const RELEASES: Family<"release"> = {
       moves: Array.from({ length: dice.between(1, 8) }, () => dice.pick(MOVES)),
     }),
     begin: (context, { everyMs, moves }) => {
-      // Nobody begins while somebody else is at it.
+      // Only one upgrade at a time.
       if (underWay.has(context.world)) return undefined;
       underWay.add(context.world);
       const end = installInTurn(context, everyMs, moves);
@@ -37,7 +37,7 @@ export const RELEASES: Family<"release"> = {
   },
 };
 
-/** The log has not moved on, and a member that runs the first release sees to that. */
+/** The log version has not advanced, and a member on the first release keeps it that way. */
 function canGoBack({ world: { processes } }: FaultContext): boolean {
   const states = processes.flatMap(({ witness }) => (witness === null ? [] : [witness.state]));
   const newest = states.sort((a, b) => b.appliedIndex - a.appliedIndex)[0];
@@ -56,7 +56,7 @@ function installInTurn(context: FaultContext, everyMs: number, moves: readonly R
   const install = (process: Process, release: Release): void => {
     const start = down(context, process, () => world.stop(process));
     finish = () => {
-      // It may have been started by somebody else meanwhile, or be slow to stop.
+      // Another fault may have started it in the meantime, or it may be slow to stop.
       world.crash(process);
       process.release = release;
       start();

@@ -1,4 +1,4 @@
-/** What concerns groups that move together: a hook that fails for one of them only, and the maintenance of a site. */
+/** Faults for groups that move together: a hook that fails for only one of them, and site maintenance. */
 import type { Family } from "./faults.js";
 
 export const TOGETHER: Family<"group_hook" | "maintenance"> = {

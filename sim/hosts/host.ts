@@ -1,9 +1,8 @@
 /**
  * A host at a site: a kernel, a disk, and an agent process with the production holder, unchanged.
  *
- * What the agent orders takes time, one order after the other, and a stop of the process (SIGSTOP) may fall between any
- * two of them: the rest is done when it goes on. A killed agent's orders are done or not. The kernel goes on in any
- * case.
+ * The agent's orders take time and run one after the other. A SIGSTOP may fall between any two of them; the rest run
+ * when the process resumes. A killed agent's pending orders may or may not run. The kernel keeps running in any case.
  */
 import { Holder } from "../../src/core/agent/agent.js";
 import type { AgentEffect, AgentInput, Memory } from "../../src/core/agent/contract.js";
@@ -16,11 +15,11 @@ import { KernelGate } from "./kernel.js";
 
 type Order = Extract<AgentEffect, { kind: "arm" | "open" | "close" }>;
 
-/** For so long the watched process of a host may be absent. Unit: ms. */
+/** How long the watched process of a host may be absent. Unit: ms. */
 export const PROCESS_CONFIRM_MS = 200;
 export const PROCESS_ENDED = "the process has ended";
 
-/** What a host needs around it. */
+/** A host's environment. */
 export interface Surroundings {
   readonly agenda: Agenda;
   readonly seed: number;
@@ -28,7 +27,7 @@ export interface Surroundings {
   readonly maxClockDrift: number;
   /** The agent reports to every witness. */
   report(host: Host, report: AgentReport): void;
-  /** Something may let traffic in now that did not before. */
+  /** A gate may have opened. */
   changed(host: Host, effect: AgentEffect | null): void;
   /** The agent has taken an input; none of the effects is performed yet. */
   stepped(host: Host, input: AgentInput, effects: readonly AgentEffect[]): void;
@@ -42,8 +41,8 @@ export class Host {
   /** What is on disk: the highest epochs. */
   memory: Memory = {};
   /**
-   * How orders to the kernel end: as they should, with an error, late, or as they should and so late that no lease is
-   * left when the gate is open.
+   * How kernel orders end: normally, with an error, late, or successfully but so late that the lease has expired when
+   * the gate opens.
    */
   tools: "work" | "fail" | "crawl" | "too slow" = "work";
   /** When an order to the kernel last failed. Unit: ms, virtual. */
@@ -59,14 +58,14 @@ export class Host {
   /** It was asked to stop and has not yet; `again`: it was started meanwhile, and starts when it has stopped. */
   #ending: { again: boolean } | null = null;
   #isAsleep = false;
-  /** The agent has not run since. */
+  /** The machine slept, and the agent has not run since. */
   #hasSlept = false;
   #sleptMs = 0;
   #fellAsleepAtMs = 0;
   #tickedAtMs = 0;
-  /** What the process does when it goes on. */
+  /** The work that the process does when it resumes. */
   #held: (() => void)[] = [];
-  /** What a lease is here: for how long a timer was last to run. */
+  /** The effective lease length: the duration of the timer that was armed last. */
   #armedForMs = 0;
   /** Orders to the kernel that are not done, oldest first. */
   #orders: Order[] = [];
@@ -78,7 +77,7 @@ export class Host {
     this.site = site;
     this.#around = around;
     this.#dice = new Dice(around.seed, `host ${agent}`);
-    // Clocks are as wrong as they may be, more often than not.
+    // Most clocks drift by the maximum allowed.
     const drift = this.#dice.pick([-1, -1, 1, 1, 0, this.#dice.between(-100, 100) / 100]);
     this.clock = new MachineClock(0, this.#dice.between(0, 1e6), 1 + drift * around.maxClockDrift);
     this.gates = new Map(
@@ -102,7 +101,7 @@ export class Host {
     );
   }
 
-  /** It could not open a gate, which its agent's preflight check finds. */
+  /** It cannot open a gate, which its agent's preflight check detects. */
   get isUnable(): boolean {
     return this.#isUnable;
   }
@@ -194,7 +193,7 @@ export class Host {
     this.#goOn();
   }
 
-  /** The whole machine sleeps: no packet passes, no process runs, the monotonic clock stands still. */
+  /** The whole machine sleeps: no packet passes, no process runs, and the monotonic clock stops. */
   sleep(): void {
     if (this.#isAsleep) return;
     this.#isAsleep = true;
@@ -203,8 +202,9 @@ export class Host {
   }
 
   /**
-   * Somebody sets the wall clock forward or back; of a machine that sleeps nobody can. Set back after a sleep that the
-   * agent has not noticed yet, nothing on the host would know that the lease is over: outside S1 (docs/protocol.md).
+   * Sets the wall clock forward or back, unless the machine is asleep. If it were set back after a sleep that the agent
+   * has not yet noticed, nothing on the host could tell that the lease has expired: S1 excludes that
+   * (docs/protocol.md).
    */
   setWallClock(byMs: number): void {
     if (!this.#isAsleep && !(byMs < 0 && this.#hasSlept)) this.clock.wallOffsetMs += byMs;
@@ -220,7 +220,7 @@ export class Host {
     if (!this.#isStopped) this.#goOn();
   }
 
-  /** A witness hands on what the leader says; what comes while nothing is read is read later. */
+  /** Delivers the leader's reply, relayed by a witness; it is queued while the agent is not running. */
   hear(input: Extract<AgentInput, { kind: "reply" }>): void {
     const incarnation = this.#incarnation;
     this.#when(() => this.#input(incarnation, input));
@@ -296,7 +296,7 @@ export class Host {
     }
   }
 
-  /** One write at a time, and the newest stands for all before it: as the real agent writes. */
+  /** One write at a time, and the newest supersedes all earlier ones, as in the real agent. */
   #write(incarnation: number): void {
     const count = this.#writes.length;
     const newest = this.#writes[count - 1];

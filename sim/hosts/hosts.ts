@@ -1,4 +1,4 @@
-/** The hosts of groups that agents fence: connected to every witness over the lines of their site. */
+/** The hosts of groups that agents fence, connected to every witness over the links of their site. */
 import type { AgentEffect } from "../../src/core/agent/contract.js";
 import type { SiteId } from "../../src/core/base/ids.js";
 import { agentsAt, leaseTerms } from "../../src/core/model/lease.js";
@@ -7,7 +7,7 @@ import { Host, type Surroundings } from "./host.js";
 
 export class Hosts {
   readonly all: readonly Host[];
-  /** Called when something may let traffic in that did not, and with what an agent has done for it. */
+  /** Called when a gate may have opened, with the agent's effect that caused it. */
   onChange: (host: Host, effect: AgentEffect | null) => void = () => undefined;
   onStep: Surroundings["stepped"] = () => undefined;
 
@@ -56,7 +56,7 @@ export class Hosts {
     return found;
   }
 
-  /** Whether agents stand between the group and its clients. */
+  /** Whether agents gate the group's traffic. */
   guards(group: string): boolean {
     return this.all.some(({ gates }) => gates.has(group));
   }

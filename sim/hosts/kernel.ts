@@ -1,9 +1,9 @@
 /**
  * The gate of one group in a host's kernel: two slots, each with a timer and a door (src/core/agent/contract.ts). It
- * goes on when the agent is stopped or dead.
+ * keeps working when the agent is stopped or dead.
  *
- * Timers run by the machine's monotonic clock, which stands still in its sleep, and may fire late by as much as is
- * allowed for; a second condition, on the wall clock, shuts what ran out while the machine slept.
+ * Timers use the machine's monotonic clock, which stops during sleep, and may fire late by the allowed slack. A second
+ * condition, on the wall clock, closes a slot that expired while the machine slept.
  */
 import type { Slot } from "../../src/core/agent/contract.js";
 import { KERNEL_SLACK_MS } from "../../src/core/model/lease.js";
@@ -45,7 +45,7 @@ export class KernelGate {
     this.#slots = [shut(), shut()];
   }
 
-  /** Both clocks of a machine hang on one quartz: what is wrong with the rate of one is wrong with the other's. */
+  /** Both clocks of a machine share one oscillator, so they have the same drift. */
   #wallMs(nowMs: number): number {
     return this.#clock.wallMs(nowMs) + nowMs * (this.#clock.rate - 1);
   }

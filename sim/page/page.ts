@@ -1,6 +1,6 @@
 /**
- * A run as one page that needs nothing else: no network, no server. The data stands in it beside the script that draws
- * it (browser/), which was compiled like the rest of the program.
+ * Renders a run as one self-contained page that needs no network or server. The page embeds the data and the script
+ * that draws it (browser/), which is compiled with the rest of the program.
  */
 import { readFileSync } from "node:fs";
 import type { Fault } from "../faults/faults.js";
@@ -10,9 +10,9 @@ import type { Line } from "../rehearsal/scenario.js";
 import type { SimResult } from "../run.js";
 import type { PageData } from "./browser/data.js";
 
-/** In the order in which they need each other. */
+/** In dependency order. */
 const SCRIPTS = ["lanes.js", "paint.js", "viewer.js"];
-/** So much of the time before a scenario is shown. */
+/** How much time before the start of a scenario is shown. */
 const LEAD_IN_MS = 2_000;
 
 /** The page of a rehearsal. */
@@ -32,15 +32,15 @@ export function rehearsalPage(run: Rehearsal, lines: readonly Line[], title: str
   });
 }
 
-/** A line lasts until what ends it, or to the end. */
+/** An event lasts until the line that ends it, or to the end of the run. */
 function faultsOf(lines: readonly Line[], beganAtMs: number, endMs: number): PageData["faults"] {
   return lines.flatMap(({ atMs, text, happening }, at) => {
     const { verb } = happening;
     if (["expect", "end", "heal", "restore"].includes(verb)) return [];
     const isAsked = ["serving", "hold", "resume", "switchover"].includes(verb);
-    const isLine = ["isolate", "cut", "oneway", "loss", "delay"].includes(verb);
+    const isLinkFault = ["isolate", "cut", "oneway", "loss", "delay"].includes(verb);
     const end = lines.slice(at + 1).find((later) => {
-      if (isLine) return later.happening.verb === "heal";
+      if (isLinkFault) return later.happening.verb === "heal";
       return later.happening.verb === "restore" && later.text.split(" ")[1] === text.split(" ")[1];
     });
     const fromMs = beganAtMs + atMs;
@@ -72,7 +72,7 @@ export function replayPage(result: SimResult, recording: Recording, title: strin
   });
 }
 
-/** "loss w-a to w-b 0.1", "ask switchover shop at w-c to b": parameters in words where their place is not enough. */
+/** "loss w-a to w-b 0.1", "ask switchover shop at w-c to b": parameters are named where position is not enough. */
 function textOf({ atMs: _at, forMs: _for, kind, ...params }: Fault): string {
   const words = Object.entries(params).flatMap(([name, value]) => {
     if (value === false || value === null) return [];
@@ -122,7 +122,7 @@ function drawn(
 
 function pageOf(data: PageData): string {
   const file = (name: string): string => readFileSync(new URL(name, import.meta.url), "utf8");
-  // The scripts are modules of one another; here they stand in one scope.
+  // The scripts import each other as modules; in the page they share one scope.
   const script = SCRIPTS.map((name) => file(`browser/${name}`))
     .join("\n")
     .replace(/^import .*$/gm, "")
@@ -131,11 +131,11 @@ function pageOf(data: PageData): string {
   const shell = readFileSync(new URL("../../../sim/page/page.html", import.meta.url), "utf8");
   const parts: Readonly<Record<string, string>> = {
     TITLE: data.title.replace(/[<&]/g, (sign) => (sign === "<" ? "&lt;" : "&amp;")),
-    // Nothing that somebody named may end the element that it stands in.
+    // A user-chosen name must not be able to close the element that contains it.
     DATA: JSON.stringify(data).replaceAll("<", "\\u003c"),
     SCRIPT: script,
   };
-  // Data and script stand in quotes there, so that the shell by itself is well-formed.
+  // The data and script placeholders are quoted, so that the template itself is well-formed.
   return shell.replace(/"\{\{(\w+)\}\}"|\{\{(\w+)\}\}/g, (_whole, quoted?: string, bare?: string) => {
     return parts[quoted ?? bare ?? ""] ?? "";
   });

@@ -1,10 +1,10 @@
 /**
- * Watches a run and keeps what a person wants to see of it: who led, who was primary, what each site was judged to be,
- * the steps of each switch, the messages between witnesses, and every audit record. Plain data: the page
- * (`page/page.ts`) draws it, and `--json` prints the timeline.
+ * Records a run for display: who led, who was primary, the health of each site, the steps of each switch, the messages
+ * between witnesses, and every audit record. The result is plain data: the page (`page/page.ts`) draws it, and `--json`
+ * prints the timeline.
  *
- * The state of the cluster is read from the witness that has applied most, so that a witness that lags behind does not
- * turn time back. All times are the world's.
+ * The cluster state is read from the witness that has applied the most, so that a lagging witness does not turn time
+ * back. All times are virtual.
  */
 import { judgeGroup } from "../../src/core/health/health.js";
 import type { ClusterConfig } from "../../src/core/model/config.js";
@@ -14,7 +14,7 @@ import type { Effect, Input, PeerMessage } from "../../src/core/witness/contract
 import type { Hosts } from "../hosts/hosts.js";
 import type { Process, World } from "../world.js";
 
-/** What a witness was from `atMs` on. */
+/** The role of a witness from `atMs` on. */
 export interface RoleSpan {
   readonly atMs: number;
   readonly witness: string;
@@ -86,7 +86,7 @@ export interface Applied {
   readonly index: number;
 }
 
-/** What is kept of a run. */
+/** The recorded data of a run. */
 export interface Recording {
   readonly config: ClusterConfig;
   readonly roles: readonly RoleSpan[];
@@ -101,7 +101,7 @@ export interface Recording {
   readonly applied: readonly Applied[];
 }
 
-/** Past this many, messages are no longer kept: a page has to be opened. */
+/** Maximum number of recorded messages, so that a browser can still open the page. */
 const MESSAGES_MAX = 40_000;
 
 /** What a message is called on the page; null: not worth an arrow. */
@@ -156,7 +156,7 @@ export class Recorder implements Recording {
     return this.#known;
   }
 
-  /** Says that a process stands still, or goes on; the world has no event for it. */
+  /** Records that a process was paused or resumed; the world has no event for that. */
   look(): void {
     for (const process of this.#world.processes) {
       const last = this.#lastRole.get(process.id);
@@ -199,7 +199,7 @@ export class Recorder implements Recording {
     this.#inTransit.set(message, sent);
   }
 
-  /** Gates shut by themselves, in the kernel, and no effect says so. */
+  /** Gates close by themselves, in the kernel, without any effect to observe. */
   #lookAtGates(): void {
     for (const host of this.#hosts.all) {
       for (const group of host.gates.keys()) {

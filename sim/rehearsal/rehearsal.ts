@@ -1,11 +1,10 @@
 /**
- * A rehearsal: an operator's own document against a disaster of their own, played by the program's own core in virtual
- * time.
+ * A rehearsal: the production core runs an operator's own configuration through a disaster scenario, in virtual time.
  *
- * The run begins with a cluster that has been up for long: every automatic group has its primary, and stability and
- * hold-down have passed. Only then does the clock of the scenario start, unless it says `serving`: then it starts with
- * the cluster. What the rehearsal assumes of the world that it does not know (how long hooks take, how far sites are
- * apart) is said in `ASSUMPTIONS`, and the scenario can say otherwise.
+ * The run starts with a cluster that has been up for a long time: every automatic group has its primary, and stability
+ * and hold-down have passed. Only then does the scenario's clock start, unless the scenario says `serving`, in which
+ * case it starts with the cluster. `ASSUMPTIONS` lists what the rehearsal assumes about the real world (how long hooks
+ * take, how far apart sites are); the scenario can override that.
  */
 import { allTargets, type ClusterConfig } from "../../src/core/model/config.js";
 import type { GroupState, Plan, State } from "../../src/core/model/state.js";
@@ -20,9 +19,9 @@ export interface Verdict {
   readonly line: number;
   readonly text: string;
   readonly ok: boolean;
-  /** After how long it came true, from the line before; null: it did not, or it is about time passing. Unit: ms. */
+  /** Time from the previous line until it was met; null if it was not met, or is about time passing. Unit: ms. */
   readonly tookMs: number | null;
-  /** What was the case instead; empty when it held. */
+  /** What happened instead; empty if it was met. */
   readonly instead: string;
 }
 
@@ -32,7 +31,7 @@ export interface Switch {
   readonly plan: Plan;
   /** Since the scenario began. */
   readonly decidedAtMs: number;
-  /** Since the last happening before the decision, which is taken for its cause; null: there was none. */
+  /** Since the last event before the decision, which is assumed to be its cause; null: there was none. */
   readonly afterMs: number | null;
   readonly cause: string | null;
 }
@@ -45,14 +44,14 @@ export interface Rehearsal {
   readonly lengthMs: number;
   readonly verdicts: readonly Verdict[];
   readonly switches: readonly Switch[];
-  /** What went otherwise than the scenario took for granted, such as a request that was refused. */
+  /** What did not go as the scenario assumed, such as a refused request. */
   readonly remarks: readonly string[];
   readonly recording: Recording;
   /** How each group ended. */
   readonly groups: readonly GroupState[];
 }
 
-/** What is taken for granted, for people. */
+/** The assumptions of a rehearsal, for display. */
 export const ASSUMPTIONS =
   "assumed: packets take 5 to 15 ms between any two places, and one in 200 is late; your hooks succeed at once (the event `hook` changes that); services are up; your name servers and providers can always be reached";
 
@@ -72,24 +71,22 @@ export function rehearse(config: ClusterConfig, lines: readonly Line[], seed: nu
   failStandbyChecks(world, config, lines);
   const begun = lines[0]?.happening.verb === "serving" || settle(world, recorder, config);
   const beganAtMs = world.agenda.nowMs;
-  const remarks = begun
-    ? []
-    : ["not every automatic group has a primary yet; the scenario begins all the same"];
+  const remarks = begun ? [] : ["not every automatic group has a primary yet; the scenario begins anyway"];
   const stage = new ScenarioPlayer(world, hosts, config);
   stage.onRefused = (message) => remarks.push(message);
-  const judge = new Judge(world, recorder, hosts);
+  const checker = new ExpectationChecker(world, recorder, hosts);
   for (const { atMs, number, text, happening } of lines) {
     world.run(Math.max(0, beganAtMs + atMs - world.agenda.nowMs));
-    if (happening.verb === "expect") judge.expect({ line: number, text }, happening.what);
+    if (happening.verb === "expect") checker.expect({ line: number, text }, happening.what);
     else if (happening.verb !== "end") stage.play(happening);
     recorder.look();
   }
   if (lines.at(-1)?.happening.verb !== "end") {
-    // Until what was expected is decided, and a little longer.
-    world.runUntil(() => judge.isDone, judge.longestMs);
+    // Until every expectation is decided, and a little longer.
+    world.runUntil(() => checker.isDone, checker.longestMs);
     world.run(REST_MS);
   }
-  const verdicts = judge.verdicts();
+  const verdicts = checker.verdicts();
   return {
     seed,
     ok: verdicts.every(({ ok }) => ok),
@@ -103,7 +100,7 @@ export function rehearse(config: ClusterConfig, lines: readonly Line[], seed: nu
   };
 }
 
-/** A check that only a primary passes fails at the other sites, or all would seem to serve and none would begin. */
+/** Fails primary-only checks at the other sites; otherwise all would appear to serve and none would be chosen. */
 function failStandbyChecks(world: World, config: ClusterConfig, lines: readonly Line[]): void {
   for (const { key, group, site, target } of allTargets(config)) {
     if (target.passesAt === "primary" && site !== (servingSite(lines, group.id) ?? group.sites[0]?.site))
@@ -111,7 +108,7 @@ function failStandbyChecks(world: World, config: ClusterConfig, lines: readonly 
   }
 }
 
-/** Runs until the cluster is as one that has been up for long. */
+/** Runs until the cluster behaves like one that has been up for a long time. */
 function settle(world: World, recorder: Recorder, config: ClusterConfig): boolean {
   const isServed = ({ id, mode }: ClusterConfig["groups"][number]): boolean =>
     mode !== "automatic" || isPrimary(recorder.state, id) !== null;
@@ -144,8 +141,8 @@ interface Case {
   brokenBy: string | null;
 }
 
-/** Judges expectations while the run goes on. */
-class Judge {
+/** Evaluates expectations during the run. */
+class ExpectationChecker {
   readonly #world: World;
   readonly #recorder: Recorder;
   readonly #hosts: Hosts;

@@ -1,9 +1,9 @@
 /**
- * What each verb of a scenario does to the simulated world. Lines between places are broken until `heal`; what was
- * killed, frozen or stalled until `restore`.
+ * What each verb of a scenario does to the simulated world. Links between places stay broken until `heal`; anything
+ * killed, frozen or stalled stays so until `restore`.
  *
- * A place is more than one point of the network: at a site stand its services and its witnesses, and whatever isolates
- * the site leaves them connected among each other.
+ * A place may be several points of the network: a site has its services and its witnesses, and isolating the site
+ * leaves them connected to each other.
  */
 
 import { assertNever } from "../../src/core/base/assert.js";
@@ -26,7 +26,7 @@ type Played = Exclude<ScenarioEvent, { readonly verb: "expect" | "end" }>;
 /** A refused write is repeated until it is accepted, as a person would do. */
 const ASK_AGAIN_MS = 300;
 const ASK_PATIENCE_MS = 15_000;
-/** Between the restarts of two witnesses for a new document; each is down for half of it. */
+/** Between the restarts of two witnesses for a new configuration; each is down for half of it. */
 const ROLL_MS = 4000;
 
 export class ScenarioPlayer {
@@ -37,7 +37,7 @@ export class ScenarioPlayer {
   /** Witnesses that stay down until `restore`. */
   readonly #killed = new Set<string>();
   readonly #mistyped = new Set<string>();
-  /** Called when a request of an operator is refused for good, or an event changes nothing. */
+  /** Called when an operator's request is finally refused, or an event has no effect. */
   onRefused: (message: string) => void = () => undefined;
 
   constructor(world: World, hosts: Hosts, config: ClusterConfig) {
@@ -57,12 +57,12 @@ export class ScenarioPlayer {
         return this.#serve(happening.group, happening.site);
       case "isolate": {
         const inside = this.#points(happening.place);
-        return this.#breakLines(inside, this.#others(inside), { cut: true }, true);
+        return this.#breakLinks(inside, this.#others(inside), { cut: true }, true);
       }
       case "cut":
       case "oneway": {
         const isCut = happening.verb === "cut";
-        return this.#breakLines(
+        return this.#breakLinks(
           this.#points(happening.from),
           this.#points(happening.to),
           { cut: true },
@@ -75,9 +75,7 @@ export class ScenarioPlayer {
         return this.#worsen(happening.between, { lateMs: happening.ms });
       case "heal":
         if (this.#broken.length === 0)
-          this.onRefused(
-            "heal: every line worked already; what was killed or frozen comes back by `restore`",
-          );
+          this.onRefused("heal: no link was broken; to bring back what was killed or frozen, use `restore`");
         for (const lift of this.#broken.splice(0)) lift();
         return;
       case "kill":
@@ -99,7 +97,7 @@ export class ScenarioPlayer {
         this.#mistyped.add(idOf(happening.subject));
         return this.#rollOut();
       case "hook":
-        return this.#hook(happening.step, happening.conduct);
+        return this.#hook(happening.step, happening.behaviour);
       case "hold":
         return this.#ask({ kind: "hold", group: happening.group, by: "the scenario", reason: "rehearsal" });
       case "resume":
@@ -141,7 +139,7 @@ export class ScenarioPlayer {
     return all.filter((point) => !inside.includes(point));
   }
 
-  #breakLines(from: readonly string[], to: readonly string[], condition: Condition, both: boolean): void {
+  #breakLinks(from: readonly string[], to: readonly string[], condition: Condition, both: boolean): void {
     const { network } = this.#world;
     for (const one of from) {
       for (const other of to) {
@@ -153,7 +151,7 @@ export class ScenarioPlayer {
 
   #worsen(between: readonly [Subject, Subject] | null, condition: Condition): void {
     if (between === null) this.#broken.push(this.#world.network.impose("*", "*", condition));
-    else this.#breakLines(this.#points(between[0]), this.#points(between[1]), condition, true);
+    else this.#breakLinks(this.#points(between[0]), this.#points(between[1]), condition, true);
   }
 
   #witnesses(subject: Subject): readonly Process[] {
@@ -177,7 +175,7 @@ export class ScenarioPlayer {
       if (site === subject.id) this.#world.outside.set(key, state);
   }
 
-  /** A service that is killed refuses; a site without power says nothing. */
+  /** A killed service refuses connections; a site without power is silent. */
   #kill(subject: Subject): void {
     this.#services(subject, subject.kind === "site" ? "silent" : "refused");
     for (const process of this.#witnesses(subject)) {
@@ -196,7 +194,7 @@ export class ScenarioPlayer {
   #restore(subject: Subject): void {
     if (this.#mistyped.delete(idOf(subject))) this.#rollOut();
     else if (this.#isWell(subject))
-      this.onRefused(`restore ${idOf(subject)}: nothing was wrong with it; lines work again by \`heal\``);
+      this.onRefused(`restore ${idOf(subject)}: nothing was wrong with it; to repair links, use \`heal\``);
     this.#services(subject, "up");
     for (const process of this.#witnesses(subject)) {
       if (process.stuck !== null) this.#world.unstallDisk(process);
@@ -227,7 +225,7 @@ export class ScenarioPlayer {
     );
   }
 
-  /** Gives every witness the next version of the document, and restarts those that run, one after the other. */
+  /** Gives every witness the next version of the configuration, and restarts those that run, one after the other. */
   #rollOut(): void {
     const world = this.#world;
     const groups = this.#config.groups.map((group) => ({
@@ -254,20 +252,20 @@ export class ScenarioPlayer {
     }
   }
 
-  #hook(step: StepName, conduct: HookBehaviour): void {
+  #hook(step: StepName, behaviour: HookBehaviour): void {
     const { outside } = this.#world;
-    outside.hooks.set(step, conduct.kind === "takes" ? "works" : conduct.kind);
-    if (conduct.kind === "takes") outside.hookMs.set(step, conduct.ms);
+    outside.hooks.set(step, behaviour.kind === "takes" ? "works" : behaviour.kind);
+    if (behaviour.kind === "takes") outside.hookMs.set(step, behaviour.ms);
     else outside.hookMs.delete(step);
   }
 
-  /** Asks any witness that is up, and again while the answer leaves room for it. */
+  /** Sends the request to any running witness, and retries while the refusal is temporary. */
   #ask(request: AdminRequest, sinceMs = this.#world.agenda.nowMs): void {
     const { agenda, processes } = this.#world;
     const again = (): void => {
       if (agenda.nowMs - sinceMs < ASK_PATIENCE_MS)
         agenda.in(ASK_AGAIN_MS, () => this.#ask(request, sinceMs));
-      else this.onRefused(`${request.kind}: nobody took it within ${ASK_PATIENCE_MS / 1000} s`);
+      else this.onRefused(`${request.kind}: no witness accepted it within ${ASK_PATIENCE_MS / 1000} s`);
     };
     const leads = processes.find(({ witness, paused }) => !paused && witness?.leaderContactAgeMs(0) === 0);
     const target = leads ?? processes.find(({ witness, paused }) => !paused && witness !== null);

@@ -7,7 +7,7 @@
  *     expect  primary b within 15s             # from the line before on
  *
  * A scenario is read together with a configuration, so that whatever it names exists, and each mistake is reported with
- * its line and the remedy. What each verb does stands in scenario-player.ts.
+ * its line and the remedy. scenario-player.ts defines what each verb does.
  */
 import { readDuration } from "../../src/core/base/duration.js";
 import type { ClusterConfig, GroupConfig } from "../../src/core/model/config.js";
@@ -16,7 +16,7 @@ import type { StepName } from "../../src/core/model/state.js";
 import { STEP_ORDER } from "../../src/core/model/step.js";
 import type { Means } from "../world/outside.js";
 
-/** A site with all that stands there, or one thing at it: a witness, an agent, a service. */
+/** A whole site, or a single witness, agent or service. */
 export type Subject =
   | { readonly kind: "agent"; readonly id: string }
   | { readonly kind: "witness"; readonly id: string }
@@ -36,23 +36,23 @@ export type ScenarioEvent =
   | { readonly verb: "isolate"; readonly place: Subject }
   /** Nothing passes from the one to the other; `cut`: in neither direction. */
   | { readonly verb: "cut" | "oneway"; readonly from: Subject; readonly to: Subject }
-  /** Between two places, or on every line. `share`: 0 to 1. */
+  /** Between two places, or on every link. `share`: 0 to 1. */
   | { readonly verb: "loss"; readonly share: number; readonly between: readonly [Subject, Subject] | null }
-  /** Unit: ms, one way, on top of the ordinary. */
+  /** Unit: ms, one way, in addition to the normal delay. */
   | { readonly verb: "delay"; readonly ms: number; readonly between: readonly [Subject, Subject] | null }
-  /** Every line is well again. */
+  /** Every link works again. */
   | { readonly verb: "heal" }
   /** `kill`: a process that is gone; a site without power. `freeze`: it is there and answers nothing. */
   | { readonly verb: "kill" | "freeze" | "restore"; readonly subject: Subject }
-  /** A service that is up and down by turns. */
+  /** A service that alternates between up and down. */
   | { readonly verb: "flap"; readonly subject: Subject }
-  /** A new version of the document has a wrong port in this check. */
+  /** A new version of the configuration has a wrong port in this check. */
   | { readonly verb: "mistype"; readonly subject: Subject }
   /** This witness alone cannot carry out some steps. */
   | { readonly verb: "lack"; readonly subject: Subject; readonly means: Means }
-  /** The disk of a witness stands still, or the gate of an agent is too slow; its process lives. */
+  /** The disk of a witness stalls, or the gate of an agent is too slow; its process keeps running. */
   | { readonly verb: "stall"; readonly subject: Subject }
-  | { readonly verb: "hook"; readonly step: StepName; readonly conduct: HookBehaviour }
+  | { readonly verb: "hook"; readonly step: StepName; readonly behaviour: HookBehaviour }
   | { readonly verb: "hold" | "resume"; readonly group: string }
   | { readonly verb: "switchover"; readonly group: string; readonly to: string }
   | { readonly verb: "expect"; readonly what: Expectation }
@@ -61,7 +61,7 @@ export type ScenarioEvent =
 export type Expectation =
   /** The site holds the ticket and the names point at it, at some moment of the next `withinMs`; 0: now. */
   | { readonly kind: "primary"; readonly group: string; readonly site: string; readonly withinMs: number }
-  /** No plan of the group begins for so long. */
+  /** No plan of the group begins for `forMs`. */
   | { readonly kind: "stays"; readonly group: string; readonly forMs: number };
 
 export interface Line {
@@ -87,22 +87,22 @@ export class ScenarioError extends Error {
 
 /** Every verb with its form and what it does, for help texts and errors. */
 export const VERBS: readonly { readonly form: string; readonly help: string }[] = [
-  { form: "isolate PLACE", help: "cut the lines between this place (a site or a witness) and all others" },
-  { form: "cut PLACE PLACE", help: "cut the line between the two" },
+  { form: "isolate PLACE", help: "cut the links between this place (a site or a witness) and all others" },
+  { form: "cut PLACE PLACE", help: "cut the link between the two" },
   { form: "oneway PLACE PLACE", help: "drop everything from the first to the second" },
   { form: "loss 30% [PLACE PLACE]", help: "lose this share of the packets, everywhere or between the two" },
   { form: "delay 200ms [PLACE PLACE]", help: "add up to this much delay" },
-  { form: "heal", help: "all lines work again" },
+  { form: "heal", help: "all links work again" },
   {
     form: "kill WHAT",
     help: "a service refuses connections, a witness or agent is gone, a site has no power",
   },
   { form: "freeze WHAT", help: "it runs, but does not answer" },
-  { form: "flap SERVICE", help: "it goes up and down in turns" },
-  { form: "stall WITNESS|AGENT", help: "its disk hangs, or its gate is too slow; its process lives" },
+  { form: "flap SERVICE", help: "it alternates between up and down" },
+  { form: "stall WITNESS|AGENT", help: "its disk hangs, or its gate is too slow; its process keeps running" },
   {
     form: "lack WITNESS key|programs|line",
-    help: "it alone has a wrong key, no hooks, or no line to the name server",
+    help: "it alone has a wrong key, no hooks, or no link to the name server",
   },
   { form: "mistype SERVICE", help: "a new configuration with a wrong port in this check is rolled out" },
   { form: "restore WHAT", help: "it works as before" },
@@ -122,23 +122,20 @@ export const VERBS: readonly { readonly form: string; readonly help: string }[] 
 /** Longer than any hold-down or failback that is rehearsed; a day of it takes minutes to play. Unit: ms. */
 export const SCENARIO_MS_MAX = 7 * 86_400_000;
 
-/** What comes along from web pages and chats: soft hyphens, spaces without width, marks of direction. */
+/** Characters pasted from web pages and chats: soft hyphens, zero-width spaces, direction marks. */
 const INVISIBLE = /[\u00ad\u200b\u200e\u200f\u2060]/g;
 
 /** What is wrong with a line that was copied or saved by another program. */
 const COPIED: readonly (readonly [RegExp, string])[] = [
   [/^```/, "``` belongs to a chat or a README; delete the lines with ```"],
-  [
-    /\p{Cc}\[[\d;]*m/u,
-    "the line has colour codes of a terminal, such as \\u001b[31m; copy it without colours",
-  ],
+  [/\p{Cc}\[[\d;]*m/u, "the line has terminal colour codes, such as \\u001b[31m; copy it without colours"],
   [/^\d+( at |$)/, "the line begins with its number; copy the text without the numbers"],
-  [/^>/, "the line begins with >, as quoted in a mail; delete it"],
+  [/^>/, "the line begins with >, as in a quoted email; delete it"],
   [
     /["“”]|[,;]$/,
     "the line has quotes or separators, as a spreadsheet saves it; write words with spaces between them",
   ],
-  [/[\u2010-\u2015]/, "the line has the dash of a word processor; type a hyphen (-)"],
+  [/[\u2010-\u2015]/, "the line has a typographic dash; type a hyphen (-)"],
 ];
 
 /** Reads a scenario; throws `ScenarioError`. */
@@ -173,12 +170,12 @@ export function parseScenario(text: string, config: ClusterConfig): readonly Lin
     }
     if (lines.at(-1)?.happening.verb === "end") reader.fail("the run has ended in the line above");
     const rest = reader.rest();
-    const happening = happeningOf(reader);
+    const happening = eventOf(reader);
     if (happening.verb === "serving") {
       if (atMs > 0 || lines.some((line) => line.happening.verb !== "serving"))
         reader.fail("serving says how the run begins; put it at the top, without a time");
       if (servingSite(lines, happening.group) !== undefined)
-        reader.fail(`a line above says already which site serves ${happening.group}`);
+        reader.fail(`a line above already says which site serves ${happening.group}`);
     }
     lines.push({ number: at + 1, atMs, text: rest, happening });
   }
@@ -194,7 +191,7 @@ export function servingSite(lines: readonly Line[], group: string): string | und
   return undefined;
 }
 
-function happeningOf(line: Reader): ScenarioEvent {
+function eventOf(line: Reader): ScenarioEvent {
   const verb = line.word("a verb").toLowerCase();
   const happening = readVerb(line, verb);
   line.end();
@@ -237,7 +234,7 @@ function readVerb(line: Reader, verb: string): ScenarioEvent {
         means: line.choice("something to lack", ["key", "programs", "line"] as const),
       };
     case "hook":
-      return { verb, step: line.step(), conduct: readConduct(line) };
+      return { verb, step: line.step(), behaviour: readHookBehaviour(line) };
     case "hold":
     case "resume":
       return { verb, group: line.group() };
@@ -257,7 +254,7 @@ function readSwitchover(line: Reader): ScenarioEvent {
   return { verb: "switchover", group, to: line.site(group) };
 }
 
-function readConduct(line: Reader): HookBehaviour {
+function readHookBehaviour(line: Reader): HookBehaviour {
   const kind = line.choice("works, fails, hangs or takes", ["works", "fails", "hangs", "takes"] as const);
   return kind === "takes" ? { kind, ms: line.duration("how long it takes") } : { kind };
 }
@@ -327,7 +324,7 @@ class Reader {
   }
 
   end(): void {
-    if (!this.isAtEnd) this.fail(`"${this.rest()}" is too much; one happening a line`);
+    if (!this.isAtEnd) this.fail(`"${this.rest()}" is unexpected; write one event per line`);
   }
 
   word(what: string): string {
@@ -352,7 +349,7 @@ class Reader {
     if (exactMs === null) return this.fail(`${word} is not ${what}; write 500ms, 10s, 2m or 1h`);
     const ms = Math.round(exactMs);
     const most = `${SCENARIO_MS_MAX / 3_600_000}h`;
-    return ms <= SCENARIO_MS_MAX ? ms : this.fail(`${word} is too long; a scenario takes ${most} at most`);
+    return ms <= SCENARIO_MS_MAX ? ms : this.fail(`${word} is too long; a scenario lasts at most ${most}`);
   }
 
   share(): number {
@@ -366,11 +363,13 @@ class Reader {
     return this.isAtEnd ? null : this.pair();
   }
 
-  /** Two places; between a place and itself there is no line. */
+  /** Two different places; a place has no link to itself. */
   pair(): readonly [Subject, Subject] {
     const from = this.place();
     const to = this.place();
-    return nameOf(from) === nameOf(to) ? this.fail("the two places are one; name two") : [from, to];
+    return nameOf(from) === nameOf(to)
+      ? this.fail("the two places are the same; name two different ones")
+      : [from, to];
   }
 
   /** A step for which some group has a command. */
@@ -378,7 +377,7 @@ class Reader {
     const step = this.choice("a step", STEP_ORDER);
     const known = STEP_ORDER.filter((one) => this.#config.groups.some((group) => hasCommand(group, one)));
     if (known.includes(step)) return step;
-    const others = known.length === 0 ? "" : `; there are some for ${known.join(", ")}`;
+    const others = known.length === 0 ? "" : `; commands exist for ${known.join(", ")}`;
     return this.fail(`the line would do nothing: no group has a command for ${step}${others}`);
   }
 
@@ -386,7 +385,7 @@ class Reader {
     return this.subject(["witness", "site"]);
   }
 
-  /** A group by its name; where there is only one, it need not be said. */
+  /** A group name; optional if there is only one group. */
   group(): string {
     const { groups } = this.#config;
     const named = groups.find(({ id }) => id === this.#words[this.#at]);
@@ -415,7 +414,7 @@ class Reader {
     if (first === undefined)
       return this.fail(`there is no ${kinds.join(" or ")} ${name}; there are ${this.#known(kinds)}`);
     if (second !== undefined)
-      return this.fail(`${name} is not one thing; write it whole: ${this.#known(["service"])}`);
+      return this.fail(`${name} is ambiguous; write it in full: ${this.#known(["service"])}`);
     return first;
   }
 
@@ -425,7 +424,7 @@ class Reader {
     const [target, at] = name.split("@");
     const subjects: Subject[] = [];
     if (witnesses.some(({ id }) => id === name)) subjects.push({ kind: "witness", id: name });
-    // An agent that bears its site's name is meant by `agent:NAME`.
+    // An agent with the same name as its site is written `agent:NAME`.
     if (sites.some(({ id }) => id === name)) subjects.push({ kind: "site", id: name });
     else if (allAgents(this.#config).includes(name)) subjects.push({ kind: "agent", id: name });
     if (allAgents(this.#config).some((agent) => `agent:${agent}` === name))

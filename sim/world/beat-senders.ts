@@ -3,13 +3,13 @@ import { allTargets, type TargetKey } from "../../src/core/model/config.js";
 import { Dice } from "../dice.js";
 import type { World } from "../world.js";
 
-/** The first beat of each job comes within this time, however seldom it beats. Unit: ms. */
+/** The first beat of each job comes within this time, whatever its interval. Unit: ms. */
 const FIRST_MS = 500;
 
 export class BeatSenders {
   /** Whether that beat of a job at that site is sent to that witness at all. */
   sends: (witness: string, site: string, beat: number) => boolean = () => true;
-  /** A beat that is sent arrives at once, whatever the lines are like. */
+  /** Beats arrive at once, whatever the state of the links. */
   isPunctual = false;
   readonly #world: World;
 

@@ -1,7 +1,7 @@
 /**
- * What time it is to one machine. Its monotonic clock begins anywhere, runs at its own rate and stands still while
- * the machine sleeps; its uptime goes on then, unless the machine does not notice its sleep, as when a virtual one is
- * paused; its wall clock is set by people, forward and back.
+ * The clocks of one machine. Its monotonic clock starts at any value, runs at its own rate and stops while the machine
+ * sleeps. Its uptime keeps counting during sleep, unless the machine does not notice the sleep, as when a virtual
+ * machine is paused. Its wall clock can be set forward and back.
  */
 export class MachineClock {
   /** Monotonic time at `#sinceMs`. */
@@ -9,11 +9,11 @@ export class MachineClock {
   #sinceMs: number;
   #rate: number;
   #sleep: "awake" | "told" | "untold" = "awake";
-  /** How long it has slept and knows it. */
+  /** The total sleep that the machine knows of. */
   #sleptMs = 0;
-  /** When it last woke, without a notion of it. Unit: ms, virtual. */
+  /** When it last woke from an unnoticed sleep. Unit: ms, virtual. */
   wokeAtMs = Number.NEGATIVE_INFINITY;
-  /** How far the wall clock is from the truth. */
+  /** The offset of the wall clock from true time. */
   wallOffsetMs = 0;
 
   /** `rate`: 1.01 runs 1 % fast. */
@@ -31,7 +31,7 @@ export class MachineClock {
     return Math.floor(this.#exactMs(nowMs));
   }
 
-  /** Monotonic time and what the machine has slept, as far as it knows. */
+  /** Monotonic time plus the sleep that the machine knows of. */
   uptimeMs(nowMs: number): number {
     return Math.floor(this.#exactMs(nowMs) + this.#sleptMs + this.#sleepingMs(nowMs));
   }
@@ -57,7 +57,7 @@ export class MachineClock {
     this.#sleep = "awake";
   }
 
-  /** Was started anew and counts from somewhere else. */
+  /** Restarts the clocks from a new value. */
   reboot(nowMs: number, uptimeMs: number): void {
     this.#sleep = "awake";
     this.#sleptMs = 0;

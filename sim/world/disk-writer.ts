@@ -1,8 +1,8 @@
 /**
- * The writes of one incarnation of a witness on their way to its disk, as the real writer does it: one write at a time,
- * and what is handed in meanwhile becomes the next (group commit). Each group is a batch of LevelDB, then a slot of the
- * mirror, then the acknowledgement; a power cut comes between any two of these. `LogEnd`, the last check before the
- * disk, is the real one, with all that it asserts.
+ * The writes of one incarnation of a witness on their way to its disk, modelled on the real writer: one write at a
+ * time, and whatever is submitted in the meantime becomes the next (group commit). Each group is a LevelDB batch, then
+ * a mirror slot, then the acknowledgement; a power cut may come between any two of these. `LogEnd`, the last check
+ * before the disk, is the real one, with all its assertions.
  */
 import type { LogIndex, Term } from "../../src/core/base/ids.js";
 import type { Entry } from "../../src/core/raft/types.js";
@@ -23,7 +23,7 @@ interface Pending {
   readonly after: MarkedState;
   /** The log after it. */
   readonly entries: readonly Entry[];
-  /** Must be a file before the batch. Begins a group. */
+  /** Must be written to a file before the batch. Starts a new group. */
   readonly received: StateSnapshot | null;
   /** A commit index alone is no reason to sync. */
   readonly isEmpty: boolean;
@@ -33,15 +33,15 @@ interface Pending {
 export interface WriterWorld {
   readonly agenda: Agenda;
   readonly dice: Dice;
-  /** How long a write takes now, from and to. */
+  /** The current write latency, minimum and maximum. */
   readonly latencyMs: () => readonly [number, number];
-  /** Does what the disk has to do now, or when a stalled one goes on. */
+  /** Runs a disk operation now, or when a stalled disk recovers. */
   readonly atDisk: (work: () => void) => void;
-  /** A write is about to be done; true: the disk is full, and the process ends itself. */
+  /** Called before each write; true: the disk is full, and the process exits. */
   readonly fails: () => boolean;
 }
 
-/** Idle for so long, the writer tidies up. */
+/** Idle time after which the writer tidies up. */
 const SETTLE_MS = 20;
 
 export class DiskWriter {
@@ -65,12 +65,12 @@ export class DiskWriter {
     this.#entries = restored.entries;
   }
 
-  /** The log as handed in, ahead of the disk: a snapshot stands for what is before this index. */
+  /** The start of the submitted log, which is ahead of the disk: a snapshot covers everything before this index. */
   get holdsFrom(): LogIndex {
     return this.#log.state.base.index;
   }
 
-  /** The term of an entry of the log as handed in; null when it is not there. */
+  /** The term of an entry in the submitted log; null if it is not there. */
   termAt(index: LogIndex): Term | null {
     return this.#log.termAt(index);
   }
@@ -89,13 +89,13 @@ export class DiskWriter {
     this.#handIn({ changes, after, entries: this.#entries, received: snapshot, isEmpty, done });
   }
 
-  /** At once: what is written later counts on it, and a crash in between is one before. */
+  /** Takes effect at once: later writes depend on it, and a crash during it is equivalent to one before it. */
   adopt(adopted: Adopted): void {
     this.#disk.adopted = adopted;
     this.#log.takeNode(adopted.node);
   }
 
-  /** Makes the snapshot a file, then lets go of the log before `keepFrom`; `done` hears where the log begins. */
+  /** Writes the snapshot to a file, then drops the log before `keepFrom`; `done` gets the new start of the log. */
   compact({ snapshot, keepFrom }: Compact, done: (base: LogIndex) => void): void {
     const finish = (): void => {
       this.#disk.pruneSnapshots(this.#disk.base.index);
@@ -124,7 +124,7 @@ export class DiskWriter {
     });
   }
 
-  /** The process dies, or the power goes: of the group on its way some may be on the disk. */
+  /** The process dies or the power fails: part of the group in flight may reach the disk. */
   crash(isStalled: boolean): void {
     const group = this.#inFlight;
     this.#isOver = true;
@@ -171,7 +171,7 @@ export class DiskWriter {
     this.#world.agenda.in(SETTLE_MS, () => this.#world.atDisk(() => this.#settle()));
   }
 
-  /** A commit index that no write took along is written, and the newest mark goes to the other slot too. */
+  /** Writes a commit index that no other write has carried, and copies the newest mark to the other slot. */
   #settle(): void {
     this.#isSettling = false;
     if (this.#isOver || this.#inFlight.length > 0 || this.#world.fails()) return;

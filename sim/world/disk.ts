@@ -1,8 +1,7 @@
 /**
- * What lies on one disk, in the bytes of the real storage: the rows of LevelDB, its mark, the two slots of the
- * mirror, snapshot files. Whether it may be used at the next start, and what was lost, is judged by the same code as
- * there (src/format). What is simulated is LevelDB's promise (a batch is there as a whole or not at all), and how it
- * is broken.
+ * The contents of one disk, in the real storage format: the LevelDB rows, the mark, the two mirror slots and the
+ * snapshot files. The production code (src/format) decides whether it can be used at the next start, and what was lost.
+ * Only LevelDB's guarantee (batches are atomic) and the ways in which it can break are simulated.
  */
 import { type LogIndex, logIndex, NO_NODE, term, type WitnessId } from "../../src/core/base/ids.js";
 import { decodeState, encodeState } from "../../src/core/model/snapshot.js";
@@ -22,11 +21,11 @@ import { Violation } from "../violation.js";
 interface SnapshotFile extends Place {
   readonly origin: Origin;
   readonly snapshot: StateSnapshot;
-  /** A bit of it is wrong. */
+  /** One bit of it is flipped. */
   isRotten: boolean;
 }
 
-/** What takes a batch back. */
+/** The data needed to undo a batch. */
 interface Undo {
   readonly rows: readonly (readonly [number, Uint8Array | undefined])[];
   readonly mark: Uint8Array;
@@ -47,18 +46,18 @@ export type Damage =
   | "leveldb"
   | "both_slots";
 
-/** So many batches can be lost at once. */
+/** Maximum number of batches that can be lost at once. */
 const UNDO_MAX = 20;
 
 export class Disk {
   /** The UUID that the directory was given. */
   readonly id: string;
   adopted: Adopted | null = null;
-  /** False since something on it was lost that was durable. */
+  /** False once it has lost durable data. */
   isSound = true;
-  /** It has lost what it had acknowledged, and its witness wins it back. */
+  /** It has lost acknowledged data, and its witness is recovering that. */
   isRecovering = false;
-  /** The newest durable state, for those who look on. */
+  /** The newest durable state, for watchers. */
   hardState: HardState = { term: term(0), vote: NO_NODE, commit: logIndex(0) };
   base: Place = { index: logIndex(0), term: term(0) };
   entries: readonly Entry[] = [];
@@ -69,7 +68,7 @@ export class Disk {
   #next: 0 | 1 = 0;
   /** Reading ends before this row. */
   #badRow = Number.POSITIVE_INFINITY;
-  /** Since its last start. */
+  /** The damage done since its last start. */
   #damages = new Set<Damage>();
   #snapshots: readonly SnapshotFile[] = [];
   #undo: Undo[] = [];
@@ -93,12 +92,12 @@ export class Disk {
     this.#slots = [this.#mark, this.#mark];
   }
 
-  /** What the newest snapshot stands for; 0 when there is none. */
+  /** The index of the newest snapshot; 0 if there is none. */
   get snapshotIndex(): number {
     return this.#snapshots[0]?.index ?? 0;
   }
 
-  /** What a start finds. Null: the directory must not be used, the witness does not come up. */
+  /** Reads the disk at startup. Null: the directory must not be used, and the witness does not come up. */
   open(): { readonly judgement: Judgement; readonly restored: StartupState } | null {
     this.#damages.clear();
     const identity = { ...this.#owner, diskId: this.id, adopted: this.adopted };
@@ -153,14 +152,14 @@ export class Disk {
     );
   }
 
-  /** What lies on the disk now, as it was handed in. */
+  /** Records what is now on the disk, in decoded form. */
   see(hardState: HardState, base: Place, entries: readonly Entry[]): void {
     this.hardState = hardState;
     this.base = { index: base.index, term: base.term };
     this.entries = entries;
   }
 
-  /** A synced batch of LevelDB: all of it or nothing. */
+  /** A synced, atomic LevelDB batch. */
   writeBatch(changes: readonly LogChange[], mark: Uint8Array): void {
     const rows = this.#rows ?? new Map<number, Uint8Array>();
     const before = new Map<number, Uint8Array | undefined>();
@@ -178,7 +177,7 @@ export class Disk {
     this.#mark = mark;
   }
 
-  /** The mark goes to the slot whose turn it is; `isTorn`: the power goes in the midst of it. */
+  /** Writes the mark to the next slot; `isTorn`: the power fails in the middle of the write. */
   writeSlot(mark: Uint8Array, isTorn = false): void {
     const before = this.#slots[this.#next];
     this.#slots[this.#next] = isTorn
@@ -195,16 +194,15 @@ export class Disk {
     );
   }
 
-  /** The newest two stay, once one of them stands for all before the log. */
+  /** Keeps only the newest two, once one of them covers everything before the log. */
   pruneSnapshots(base: LogIndex): void {
     const kept = this.#snapshots.slice(0, 2);
     if (base === 0 || kept.some(({ index }) => index >= base)) this.#snapshots = kept;
   }
 
   /**
-   * Something goes wrong on the disk while its witness is down. Two losses between two starts, of the newest slot and
-   * of the log's tail, are more than the storage promises to find (claim 4 of judge.ts): the second of these does not
-   * happen.
+   * Damages the disk while its witness is down. Losing both the newest slot and the log's tail between two starts is
+   * more than the storage guarantees to detect (claim 4 of judge.ts), so the second of these is skipped.
    */
   damage(damage: Damage, dice: Dice): void {
     const other = damage === "slot" ? "batches" : damage === "batches" ? "slot" : null;
@@ -243,7 +241,7 @@ export class Disk {
     }
   }
 
-  /** Copies all that lies here now; what is returned puts the copy back. */
+  /** Copies the current contents; the returned function restores the copy. */
   copied(): () => void {
     const rows = this.#rows === null ? null : new Map(this.#rows);
     const [mark, slots, next, badRow] = [this.#mark, [...this.#slots] as const, this.#next, this.#badRow];
@@ -268,7 +266,7 @@ export class Disk {
     this.#mark = undo.mark;
   }
 
-  /** Through the bytes of a file and back; null for one that is damaged. */
+  /** A round trip through the file format; null if the file is damaged. */
   #read({ snapshot, origin, isRotten }: SnapshotFile): StateSnapshot | null {
     const encoder = new SnapshotEncoder();
     const { index, term: inTerm, confState, data } = snapshot;

@@ -1,40 +1,40 @@
 /**
- * The lines between places (witnesses, sites, the name server), each direction for itself.
+ * The links between places (witnesses, sites, the name server), separately for each direction.
  *
- * Every packet takes its own time, so later ones overtake; a few are very late, and reach their receiver in another
- * incarnation; a few come twice. On top lie conditions, which faults impose and lift: they add up, and a line is as bad
- * as all of its conditions together. Each direction has its own dice.
+ * Every packet has its own delay, so packets are reordered; a few are very late, and reach a later incarnation of their
+ * receiver; a few are duplicated. Faults impose and lift conditions on top of that, and the conditions of a link are
+ * cumulative. Each direction has its own random generator.
  */
 import { Dice } from "../dice.js";
 import type { Agenda } from "./agenda.js";
 
-/** What is wrong with a line. */
+/** What is wrong with a link. */
 export interface Condition {
   /** Nothing passes. */
   readonly cut?: boolean;
-  /** Nothing passes now, and all of it when this ends. */
+  /** Packets are held, and all delivered when this ends. */
   readonly clogged?: boolean;
   /** Share that is lost, 0 to 1. */
   readonly loss?: number;
-  /** Share that comes twice. */
+  /** Share that is duplicated. */
   readonly copies?: number;
-  /** So much later at most; each packet differs. */
+  /** Maximum extra delay; drawn for each packet. */
   readonly lateMs?: number;
-  /** Large packets take their time. */
+  /** Limited bandwidth: large packets take longer. */
   readonly bytesPerMs?: number;
 }
 
 /** Matches any place. */
 export const ANYWHERE = "*";
 
-interface Line {
+interface Link {
   readonly dice: Dice;
   readonly conditions: readonly Condition[];
   isCut: boolean;
   loss: number;
-  /** What waits for the line to flow again; null while it flows. */
+  /** The packets held on a clogged link; null while it is not clogged. */
   waiting: (() => void)[] | null;
-  /** Grows when what is on its way is lost. */
+  /** Incremented when the packets in flight are lost. */
   resets: number;
 }
 
@@ -44,20 +44,20 @@ interface Imposed {
   readonly condition: Condition;
 }
 
-/** Share of packets that come twice although nothing is wrong. */
+/** Share of packets that are duplicated even without a fault. */
 const COPIES = 0.01;
-/** One packet in so many is late by up to `STRAY_MS`. */
+/** Share of packets that are late by up to `STRAY_MS`. */
 const STRAY_SHARE = 1 / 200;
 const STRAY_MS = 2000;
 
 export class Network {
-  /** Share lost on every line, 0 to 1. */
+  /** Share lost on every link, 0 to 1. */
   loss: number;
-  /** How long a packet takes, from and to. */
+  /** Packet delay, minimum and maximum. */
   delayMs: readonly [number, number];
   readonly #agenda: Agenda;
   readonly #seed: number;
-  readonly #lines = new Map<string, Map<string, Line>>();
+  readonly #links = new Map<string, Map<string, Link>>();
   #imposed: readonly Imposed[] = [];
 
   constructor(agenda: Agenda, seed: number, loss: number, delayMs: readonly [number, number]) {
@@ -67,7 +67,9 @@ export class Network {
     this.delayMs = delayMs;
   }
 
-  /** Imposes a condition on the way from `from` to `to`, either of them `ANYWHERE`; returns what lifts it. */
+  /**
+   * Imposes a condition on the link from `from` to `to` (either may be `ANYWHERE`); returns a function that lifts it.
+   */
   impose(from: string, to: string, condition: Condition): () => void {
     const imposed = { from, to, condition };
     this.#change([...this.#imposed, imposed]);
@@ -79,51 +81,51 @@ export class Network {
     this.#change([]);
   }
 
-  /** True while no condition lies on the way there or back. */
+  /** True while neither direction has a condition. */
   isSound(one: string, other: string): boolean {
-    return this.#line(one, other).conditions.length + this.#line(other, one).conditions.length === 0;
+    return this.#link(one, other).conditions.length + this.#link(other, one).conditions.length === 0;
   }
 
-  /** True while nothing passes on the way there or on the way back. */
+  /** True while either direction is blocked. */
   isBlocked(one: string, other: string): boolean {
-    return [this.#line(one, other), this.#line(other, one)].some(
+    return [this.#link(one, other), this.#link(other, one)].some(
       ({ isCut, waiting }) => isCut || waiting !== null,
     );
   }
 
-  /** Connections break: what is on its way from `from` to `to` never arrives. */
+  /** Resets connections: packets in flight from `from` to `to` never arrive. */
   reset(from: string, to: string): void {
-    this.#line(from, to).resets++;
+    this.#link(from, to).resets++;
   }
 
-  /** How long a packet takes from `from` to `to` that nobody sends again; null: it is lost. */
+  /** The delay of a packet from `from` to `to` that is not retransmitted; null: it is lost. */
   travelMs(from: string, to: string): number | null {
-    const line = this.#line(from, to);
-    return this.#isLost(line) || line.waiting !== null ? null : this.#delay(line, 0);
+    const link = this.#link(from, to);
+    return this.#isLost(link) || link.waiting !== null ? null : this.#delay(link, 0);
   }
 
   /** Sends: `arrive` is called once, twice or never. Returns false when it is known at once to be lost. */
   send(from: string, to: string, arrive: () => void, bytes = 0): boolean {
-    const line = this.#line(from, to);
-    if (this.#isLost(line)) return false;
-    const { resets } = line;
-    const copies = line.dice.chance(sum(line, "copies") + COPIES) ? 2 : 1;
+    const link = this.#link(from, to);
+    if (this.#isLost(link)) return false;
+    const { resets } = link;
+    const copies = link.dice.chance(sum(link, "copies") + COPIES) ? 2 : 1;
     for (let copy = 0; copy < copies; copy++) {
-      const strayMs = line.dice.chance(STRAY_SHARE) ? line.dice.between(0, STRAY_MS) : 0;
-      this.#agenda.in(this.#delay(line, bytes) + strayMs, () => {
-        if (line.resets !== resets) return;
-        if (line.waiting === null) arrive();
-        else line.waiting.push(arrive);
+      const strayMs = link.dice.chance(STRAY_SHARE) ? link.dice.between(0, STRAY_MS) : 0;
+      this.#agenda.in(this.#delay(link, bytes) + strayMs, () => {
+        if (link.resets !== resets) return;
+        if (link.waiting === null) arrive();
+        else link.waiting.push(arrive);
       });
     }
     return true;
   }
 
-  #isLost(line: Line): boolean {
-    return line.isCut || line.dice.chance(line.loss + this.loss);
+  #isLost(link: Link): boolean {
+    return link.isCut || link.dice.chance(link.loss + this.loss);
   }
 
-  #delay({ dice, conditions }: Line, bytes: number): number {
+  #delay({ dice, conditions }: Link, bytes: number): number {
     const [least, most] = this.delayMs;
     let delayMs = dice.between(least, most);
     for (const { lateMs, bytesPerMs } of conditions) {
@@ -133,38 +135,38 @@ export class Network {
     return delayMs;
   }
 
-  #line(from: string, to: string): Line {
-    const lines = this.#lines.get(from) ?? new Map<string, Line>();
-    const known = lines.get(to);
+  #link(from: string, to: string): Link {
+    const links = this.#links.get(from) ?? new Map<string, Link>();
+    const known = links.get(to);
     if (known !== undefined) return known;
     const dice = new Dice(this.#seed, `line ${from} > ${to}`);
     const blank = { dice, conditions: [], isCut: false, loss: 0, waiting: null, resets: 0 };
-    const line = this.#judged(from, to, blank);
-    this.#lines.set(from, lines.set(to, line));
-    return line;
+    const link = this.#withConditions(from, to, blank);
+    this.#links.set(from, links.set(to, link));
+    return link;
   }
 
   #change(imposed: readonly Imposed[]): void {
     this.#imposed = imposed;
-    for (const [from, lines] of this.#lines)
-      for (const [to, line] of lines) Object.assign(line, this.#judged(from, to, line));
+    for (const [from, links] of this.#links)
+      for (const [to, link] of links) Object.assign(link, this.#withConditions(from, to, link));
   }
 
-  /** The line under the conditions that are in force. What waited is let go when it flows again. */
-  #judged(from: string, to: string, line: Line): Line {
+  /** The link under the current conditions. Held packets are released when it is no longer clogged. */
+  #withConditions(from: string, to: string, link: Link): Link {
     const conditions = this.#imposed
       .filter(
         (each) => (each.from === from || each.from === ANYWHERE) && (each.to === to || each.to === ANYWHERE),
       )
       .map(({ condition }) => condition);
     const clogged = conditions.some((condition) => condition.clogged === true);
-    if (!clogged) for (const arrive of line.waiting ?? []) this.#agenda.in(0, arrive);
+    if (!clogged) for (const arrive of link.waiting ?? []) this.#agenda.in(0, arrive);
     const isCut = conditions.some(({ cut }) => cut === true);
-    const waiting = clogged ? (line.waiting ?? []) : null;
-    return { ...line, conditions, isCut, loss: sum({ conditions }, "loss"), waiting };
+    const waiting = clogged ? (link.waiting ?? []) : null;
+    return { ...link, conditions, isCut, loss: sum({ conditions }, "loss"), waiting };
   }
 }
 
-function sum({ conditions }: Pick<Line, "conditions">, what: "loss" | "copies"): number {
+function sum({ conditions }: Pick<Link, "conditions">, what: "loss" | "copies"): number {
   return conditions.reduce((total, condition) => total + (condition[what] ?? 0), 0);
 }

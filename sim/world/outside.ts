@@ -3,37 +3,37 @@
  *
  * Services fail outright, fall silent, answer wrongly or too late, flap, and may look different from each witness. A
  * hook can hang or fail. The name server changes its record by compare-and-swap, as the prerequisites of a real
- * update make it do: read first, then write only if nothing has changed since. Orders reach it over the same network
- * as everything else, so that they can be late, doubled, out of order, and carried out although the answer is lost.
+ * update require: read first, then write only if nothing has changed since. Orders reach it over the same network as
+ * everything else, so they can be late, duplicated, reordered, or carried out although the answer is lost.
  */
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { GroupConfig, TargetKey } from "../../src/core/model/config.js";
 import type { ProbeResult } from "../../src/core/model/observation.js";
 import type { Plan, StepKey, StepName, StepOutcome } from "../../src/core/model/state.js";
 
-/** `flapping`: up and refused by turns of `FLAP_MS`. */
+/** `flapping`: alternates between up and refused every `FLAP_MS`. */
 export type ServiceState = "up" | "refused" | "silent" | "wrong" | "slow" | "flapping";
 /** `hangs`: nothing comes back. `asks_again`: exit code 75. */
 export type HookState = "works" | "fails" | "asks_again" | "hangs";
 
 /**
- * One answer of a hostile service. `unjudged`: no witness can judge it in time, so it says nothing of the service;
- * `late`: and that is known only when it has waited for long.
+ * One answer of a hostile service. `unjudged`: no witness can evaluate it in time, so it says nothing about the
+ * service; `late`: the same, but known only after a long wait.
  */
 export type Answer = "ok" | "wrong" | "silent" | "unjudged" | "late";
 /**
- * What a hostile server makes of a group's names: it refuses, gives what is no answer, contradicts itself, or answers
- * just before the step's time is up.
+ * How a hostile server handles a group's names: it refuses, sends malformed answers, contradicts itself, or answers
+ * just before the step's deadline.
  */
 export type NamesState = "refuses" | "garbage" | "contradicts" | "late";
 
-/** What one witness lacks: these steps end so for it, and nothing reaches the outside. */
+/** A prerequisite that one witness lacks: these steps end with this outcome there, and nothing reaches the outside. */
 export interface LackedMeans {
   readonly steps: readonly StepName[];
   readonly outcome: StepOutcome;
 }
 
-/** What can be wrong at one witness alone, as its drivers tell it: its TSIG key, its programs, its line. */
+/** What can be wrong at one witness alone, as its drivers report it: its TSIG key, its programs, its link. */
 export type Means = "key" | "programs" | "line";
 
 export const LACKED: Readonly<Record<Means, LackedMeans>> = {
@@ -53,7 +53,7 @@ export interface NameRecord {
   readonly epoch: number;
 }
 
-/** What an update says of records that an earlier update wrote, and that it does not know. */
+/** The message of an update that does not recognize the records written by an earlier update. */
 export const UNKNOWN_RECORDS = "the records are those of no configuration that is known";
 
 /** What is written beside the epoch. */
@@ -63,7 +63,7 @@ export interface Content {
   readonly ttlSeconds: number;
 }
 
-/** What an update writes, and whether it takes what stands there for its own. */
+/** What an update writes, and whether it recognizes the existing records as its own. */
 export interface Contents extends Content {
   isKnown(found: NameRecord & Content): boolean;
 }
@@ -80,12 +80,12 @@ const EVERYBODY = "*";
 export const NAMES = "names";
 
 const FLAP_MS = 700;
-/** Drivers let an answer wait for so long until it is judged. Unit: ms. */
-const JUDGE_MS = 3000;
-/** As much foreign text as the drivers hand on of one answer. Unit: characters. */
+/** Maximum time that drivers let an answer wait for evaluation. Unit: ms. */
+const EVALUATION_MS = 3000;
+/** Maximum untrusted text that the drivers pass on from one answer. Unit: characters. */
 const FOREIGN_TEXT = "x".repeat(200);
 
-/** Answers by turns, to each witness from the first on. */
+/** A cycle of answers; each witness gets them starting from the first. */
 interface Script {
   readonly answers: readonly Answer[];
   readonly given: Map<string, number>;
@@ -95,22 +95,22 @@ export class Outside {
   readonly #services = new Map<TargetKey, ServiceState>();
   /** What one witness alone sees of a target: "w-a shop/a/web". */
   readonly #seenBy = new Map<string, ServiceState>();
-  /** Hostile services, by who sees them so, or `EVERYBODY`, and target. */
+  /** Hostile services, by the witness that sees them (or `EVERYBODY`) and target. */
   readonly #scripts = new Map<string, Script>();
   readonly #names = new Map<string, NameRecord>();
   readonly #contents = new Map<string, Content>();
-  readonly #spoilt = new Map<string, NamesState>();
+  readonly #hostileNames = new Map<string, NamesState>();
   /** The groups whose names somebody has edited by hand. */
   readonly edited = new Set<string>();
   /** How many answers were contradictions. */
   #contradictions = 0;
-  /** By target and witness: who hears that an open connection was closed. */
+  /** By target and witness: the callback for when an open connection is closed. */
   readonly #kept = new Map<TargetKey, Map<string, () => void>>();
   /** How the hooks of a step end. */
   readonly hooks = new Map<StepName, HookState>();
   /** The same for one group: "shop promote". */
   readonly groupHooks = new Map<string, HookState>();
-  /** How long they take, where that is not next to nothing. Unit: ms. */
+  /** Their duration, where it is not negligible. Unit: ms. */
   readonly hookMs = new Map<StepName, number>();
   /** By witness: what it alone lacks. */
   readonly lacks = new Map<string, LackedMeans>();
@@ -119,12 +119,12 @@ export class Outside {
   /** Every change of a name, in order. */
   readonly changes: { readonly group: string; readonly record: NameRecord }[] = [];
 
-  /** Sets a service; with `witness` only as that one sees it, until it is "up" again. */
+  /** Sets the state of a service; with `witness`, only as seen by that witness, until it is "up" again. */
   set(target: TargetKey, state: ServiceState, witness: string | null = null): void {
     if (witness === null) this.#services.set(target, state);
     else if (state === "up") this.#seenBy.delete(`${witness} ${target}`);
     else this.#seenBy.set(`${witness} ${target}`, state);
-    // Whatever else happens to a service ends its connections, also a reload that leaves it up.
+    // Any other change closes the service's connections, even a reload that leaves it up.
     if (state === "silent" || state === "slow") return;
     for (const id of witness === null ? (this.#kept.get(target)?.keys() ?? []) : [witness]) {
       this.#kept.get(target)?.get(id)?.();
@@ -140,7 +140,7 @@ export class Outside {
     else kept.set(witness, onClosed);
   }
 
-  /** The target gives these answers by turns, to `witness` alone or to everybody; returns what ends that. */
+  /** The target cycles through these answers, for `witness` alone or for all; returns a function that ends this. */
   setHostile(target: TargetKey, answers: readonly Answer[], witness: string | null): () => void {
     const name = `${witness ?? EVERYBODY} ${target}`;
     const script = { answers, given: new Map() };
@@ -151,20 +151,20 @@ export class Outside {
   }
 
   /** The server of the group's names is hostile in that way until the returned function is called. */
-  spoilNames(group: string, state: NamesState): () => void {
-    this.#spoilt.set(group, state);
+  makeNamesHostile(group: string, state: NamesState): () => void {
+    this.#hostileNames.set(group, state);
     return () => {
-      if (this.#spoilt.get(group) === state) this.#spoilt.delete(group);
+      if (this.#hostileNames.get(group) === state) this.#hostileNames.delete(group);
     };
   }
 
   /** What is wrong with the server of the group's names; null: nothing. */
   namesState(group: string): NamesState | null {
-    return this.#spoilt.get(group) ?? null;
+    return this.#hostileNames.get(group) ?? null;
   }
 
   /**
-   * True when nothing is wrong with a target, as that witness would see it: an answer that is not judged is no fault.
+   * True if the target is healthy as seen by that witness. An answer that cannot be evaluated is not a fault.
    */
   isUp(target: TargetKey, witness: string): boolean {
     const isFailing = this.#scriptOf(target, witness)?.answers.some(
@@ -175,10 +175,10 @@ export class Outside {
     );
   }
 
-  /** Whether somebody answers at `WRONG_PORT`. */
+  /** Whether anything listens at `WRONG_PORT`. */
   isWrongPortOpen = true;
 
-  /** What a probe finds that took `rttMs` on the network. */
+  /** The result of a probe that took `rttMs` on the network. */
   probe(target: TargetKey, witness: string, rttMs: number, nowMs: number): ProbeResult {
     const script = this.#scriptOf(target, witness);
     if (script !== undefined) return hostileResult(script, witness, rttMs);
@@ -191,10 +191,10 @@ export class Outside {
     return { kind: "ok", rttMs, text: "200" };
   }
 
-  /** How much longer than its timeout the last probe takes, of which nothing could be judged. Unit: ms. */
-  judgeMs(target: TargetKey, witness: string): number {
+  /** The time beyond its timeout taken by the last probe, whose answer could not be evaluated. Unit: ms. */
+  evaluationMs(target: TargetKey, witness: string): number {
     const { answers, given } = this.#scriptOf(target, witness) ?? { answers: [], given: new Map() };
-    return answers[((given.get(witness) ?? 1) - 1) % answers.length] === "late" ? JUDGE_MS : 0;
+    return answers[((given.get(witness) ?? 1) - 1) % answers.length] === "late" ? EVALUATION_MS : 0;
   }
 
   #scriptOf(target: TargetKey, witness: string): Script | undefined {
@@ -202,7 +202,7 @@ export class Outside {
     return this.#scripts.get(`${witness} ${target}`) ?? this.#scripts.get(`${EVERYBODY} ${target}`);
   }
 
-  /** Before anybody was asked, people have pointed the group's names there. */
+  /** Points the group's names at the site, as if set by hand before the cluster started. */
   serve(group: string, site: SiteId): void {
     this.#names.set(group, { site, epoch: 0 });
   }
@@ -240,8 +240,8 @@ export class Outside {
   }
 
   /**
-   * What a witness makes of the answer `result` of a hostile server: whatever is no answer, or contradicts the last
-   * one, counts as one that disagrees and is asked for again, until the step's time is up.
+   * How a witness interprets the answer `result` from a hostile server: a malformed or contradictory answer counts as a
+   * disagreement, and the request is repeated until the step's deadline.
    */
   heard({ group, step }: StepKey, result: StepOutcome): StepOutcome {
     const state = this.namesState(group);

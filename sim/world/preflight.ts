@@ -1,4 +1,4 @@
-/** What a witness's preflight check finds in the simulated world: the same faults that its steps would meet. */
+/** What a witness's preflight check finds in the simulated world: the same faults that its steps would hit. */
 import type { Fault } from "../../src/core/model/readiness.js";
 import type { StepName } from "../../src/core/model/state.js";
 import type { Effect } from "../../src/core/witness/contract.js";

@@ -1,6 +1,6 @@
 /**
- * The receivers of notifications. In a simulated document each has a fault of its own: `chat` is unreliable for a
- * while, no leader can reach `pager`, and `gone` never answers. Those of any other document accept everything.
+ * The receivers of notifications. In a simulated configuration each has a fault of its own: `chat` is unreliable for a
+ * while, no leader can reach `pager`, and `gone` never answers. Those of any other configuration accept everything.
  */
 import {
   type DeliveryResult,

@@ -1,7 +1,7 @@
 /**
  * One step of a switch: the witness's order travels to the outside, is carried out, and the answer travels back. An
- * order without an answer is sent again until the step's time is up; then its outcome is unknown. A witness that dies
- * or abandons the step sends no more, but what it sent may still arrive.
+ * unanswered order is resent until the step's deadline; then its outcome is unknown. A witness that dies or abandons
+ * the step stops sending, but what it already sent may still arrive.
  */
 import type { StepOutcome } from "../../src/core/model/state.js";
 import type { Effect } from "../../src/core/witness/contract.js";
@@ -11,18 +11,18 @@ import { type Contents, contentOf, NAMES, type Outside, outcome } from "./outsid
 
 type Order = Extract<Effect, { kind: "actuate" | "update_records" }>;
 
-/** An order without an answer is sent again after so long. */
+/** The interval at which an unanswered order is resent. */
 const AGAIN_MS = 300;
-/** A hook takes so long. */
+/** The default duration of a hook. */
 const HOOK_MS = 20;
 
-/** A hostile server answers so long before the step's time is up: the answer still has to travel. */
+/** How long before the step's deadline a hostile server answers, leaving time for the answer to travel. */
 const JUST_BEFORE_MS = 100;
 
-/** A step that is stopped ends after so long. */
+/** The time that a step takes to stop. */
 const STOP_MS = 10;
 
-/** What the order writes, and what it takes for its own where the names point at a site. */
+/** What the order writes, and which existing records of a site it recognizes as its own. */
 function contentsOf({ group, plan, routed, formerRecords = [] }: Order): Contents {
   return {
     ...contentOf(group, plan.to),

@@ -1,4 +1,4 @@
-/** The first start of a cluster, and witnesses that come back with nothing. */
+/** The first start of a cluster, and witnesses that come back with an empty disk. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { World } from "../../sim/world.js";
@@ -26,7 +26,7 @@ function warningsOf(w: World): string[] {
   return said;
 }
 
-test("two witnesses that lost their disks together begin no second cluster beside the third", () => {
+test("two witnesses that lost their disks together do not start a second cluster beside the third", () => {
   for (const seed of seeds(5)) {
     const w = world(seed);
     assert.ok(w.runUntil(() => isDecided(w), 20_000));
@@ -35,7 +35,7 @@ test("two witnesses that lost their disks together begin no second cluster besid
       w.crash(w.process(id));
       w.wipe(w.process(id));
     }
-    // The survivor may be away meanwhile: nobody tells them what they were.
+    // The survivor may be down in the meantime, so nobody tells them that they were members.
     if (seed % 2 === 0) w.crash(w.process("w-a"));
     for (const id of ["w-b", "w-c"]) w.start(w.process(id));
     w.run(20_000);
@@ -49,7 +49,7 @@ test("two witnesses that lost their disks together begin no second cluster besid
   }
 });
 
-test("a first start waits for the last witness and says for whom, and begins when it is there", () => {
+test("a first start waits for the last witness, names it, and begins when it arrives", () => {
   const w = world(7);
   const late = w.process("w-c");
   w.crash(late);
@@ -65,11 +65,11 @@ test("a first start waits for the last witness and says for whom, and begins whe
   assert.deepEqual(
     state?.members.map(({ disk }) => disk),
     w.processes.map(({ disk }) => disk.id),
-    "all disks are bound from the first document on",
+    "all disks are bound from the first configuration on",
   );
 });
 
-test("a witness that is not there for the first start can be taken out of the document", () => {
+test("a witness that is missing at the first start can be removed from the configuration", () => {
   const w = world(8);
   const [a, b, c] = w.processes;
   assert.ok(a && b && c);

@@ -1,6 +1,6 @@
 /**
- * Disks that stand still while their processes live: a leader hands over, a follower keeps silent, and nothing that
- * was taken is lost when the disks go on.
+ * Disks that stall while their processes keep running: a leader hands over, a follower stays silent, and no accepted
+ * write is lost when the disks recover.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -65,7 +65,7 @@ function statusOf(w: World, process: Process): StatusReport {
   return answer.status;
 }
 
-/** The codes of what a witness warned of from now on. */
+/** The codes of a witness's warnings from now on. */
 function warnings(w: World, process: Process): string[] {
   const codes: string[] = [];
   w.watch({
@@ -89,7 +89,7 @@ function sentAtOnce(w: World, process: Process): Message[] {
   return messages;
 }
 
-/** When a witness next hands out a write, in virtual time; filled in when it does. */
+/** When a witness next issues a write, in virtual time; filled in when it does. */
 function nextWrite(w: World, process: Process): { atMs: number | null } {
   const seen: { atMs: number | null } = { atMs: null };
   w.watch({
@@ -100,10 +100,10 @@ function nextWrite(w: World, process: Process): { atMs: number | null } {
   return seen;
 }
 
-/** Nothing is stalled any more: a leader, one state, and every checker is content. */
+/** After the stalls: there is a leader and one state, and every checker passes. */
 function endsWell({ w, audit }: Scene): void {
   w.run(8000);
-  // The lead may be on its way to a preferred witness just then: nobody has it, or an entry is applied here only.
+  // A transfer to a preferred witness may be in progress: there is no leader, or only one witness applied an entry.
   assert.ok(
     w.runUntil(() => w.processes.some(leads), 3000),
     "somebody leads",
@@ -147,23 +147,23 @@ test("a leader whose disk stands still hands over within two election timeouts, 
       w.processes.every(
         (process) => process === first || process.witness?.state.groups["shop"]?.plan?.status === "done",
       ),
-      "the plan is finished while the disk still stands still",
+      "the plan is finished while the disk is still stalled",
     );
     const raft = statusOf(w, first).raft;
     const now = statusOf(w, leader(w)).raft;
     assert.ok(now.term > term && now.commit > raft.applied, "the group goes on without it");
     w.unstallDisk(first);
     endsWell(scenery);
-    // Stalled before the switchover was on its disk, the first leader cannot say what became of it.
+    // If it stalled before the switchover was on its disk, the first leader cannot know the outcome.
     const told = answer?.kind === "refused" ? answer.code : answer?.kind;
     assert.ok(told === "accepted" || (delayMs < 10 && told === "unknown_outcome"), `${delayMs} ms: ${told}`);
     assert.ok(isAt(w, "b"));
     assert.ok(scenery.orders.count > 0);
   }
-  assert.ok(tookMsMax > ELECTION_MS, "sooner than a stall can be known");
+  assert.ok(tookMsMax > ELECTION_MS, "sooner than a stall can be detected");
 });
 
-test("a follower whose disk stands still acknowledges nothing, and its vote is missing when the leader is lost", () => {
+test("a follower whose disk stalls acknowledges nothing, and its vote is missing when the leader is lost", () => {
   for (const seed of seeds(6)) {
     const scenery = scene(seed);
     const { w } = scenery;
@@ -205,7 +205,7 @@ test("a follower whose disk stands still acknowledges nothing, and its vote is m
   }
 });
 
-test("all disks stand still at once and come back: nothing is decided meanwhile, and nothing is lost", () => {
+test("all disks stall at once and recover: nothing is decided meanwhile, and nothing is lost", () => {
   for (const seed of seeds(10)) {
     const scenery = scene(300 + seed);
     const { w } = scenery;

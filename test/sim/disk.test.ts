@@ -1,6 +1,6 @@
 /**
- * One contract for two disks: whatever is written, cut, installed and read back, the simulated disk gives back what the
- * real storage does, on LevelDB and files.
+ * One contract for two disks: after any writes, compactions and installs, the simulated disk returns the same as the
+ * real storage on LevelDB and files.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,7 +14,7 @@ import type { StartupState } from "../../src/format/startup-state.js";
 import type { AppendWrite } from "../../src/witness/storage/batch-writer.js";
 import { entries, hardState, open, privateDirectory, snapshotAt } from "../witness/storage/disk.js";
 
-/** What both can do. */
+/** The interface that both implement. */
 interface OpenDisk {
   readonly restored: StartupState;
   append(write: AppendWrite): Promise<void>;
@@ -66,12 +66,12 @@ async function openSimulated(disk: Disk): Promise<OpenDisk> {
   };
 }
 
-/** What a witness is told of either; the names of the disks differ. */
+/** What a witness gets from either disk, without the disk IDs, which differ. */
 function told({ hardState: state, entries: log, base, snapshot, adopted, recovering }: StartupState) {
   return { state, log, base: { index: base.index, term: base.term }, snapshot, adopted, recovering };
 }
 
-test("a simulated disk gives back what LevelDB gives back, after any writes, cuts, installs and restarts", async (t) => {
+test("a simulated disk returns the same as LevelDB after any writes, compactions, installs and restarts", async (t) => {
   for (let history = 1; history <= 4; history++) {
     const directory = privateDirectory(t, "fast");
     const disk = new Disk("acme", witnessId("w1"), 0);

@@ -1,4 +1,4 @@
-/** Moves away from a site that is down, in virtual time: steps that fail, and who is told. */
+/** Moves away from a site that is down, in virtual time: failing steps, and notifications. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { watchDecisions } from "../../sim/checks/decisions.js";

@@ -8,7 +8,7 @@ import { leads, World } from "../../sim/world.js";
 import { siteId } from "../../src/core/base/ids.js";
 import type { ClusterConfig, GroupConfig } from "../../src/core/model/config.js";
 
-/** Longer than an election, a switch, and the pause between two looks at DNS. */
+/** Longer than an election, a switch, and the interval between two DNS lookups. */
 const SETTLE_MS = 12_000;
 
 function configOf(mode: GroupConfig["mode"], version: number): ClusterConfig {

@@ -13,10 +13,10 @@ test("every third beat, at one witness, is enough for all of them", () => {
   }
 });
 
-test("after a restart of all witnesses, nothing is known of a heartbeat until its next beat", () => {
+test("after a restart of all witnesses, a heartbeat is unknown until its next beat", () => {
   const world = settled();
   for (const process of world.processes) world.crash(process);
-  // What was on its way is lost by then.
+  // By then no beat is still in flight.
   world.run(2500);
   for (const process of world.processes) world.start(process);
   world.run(5000);

@@ -1,4 +1,4 @@
-/** What services, name servers, strangers and clients can do to a cluster in which nothing else is wrong: nothing. */
+/** Hostile services, name servers, unauthenticated connections and clients cannot harm a healthy cluster. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SMALL_CLUSTER } from "../../sim/document.js";
@@ -21,7 +21,7 @@ const CALM: Plan = {
   ending: { kind: "none" },
 };
 
-/** Plays on a cluster at rest; `of` tells what the run shall be judged by, at its end. */
+/** Plays faults against an idle cluster; `of` extracts the values to check at the end of the run. */
 function play<T>(
   faults: readonly Fault[],
   of: (world: World) => T,
@@ -42,14 +42,14 @@ function siteOf(world: World, group: string): string | null | undefined {
   return world.processes[0]?.witness?.state.groups[group]?.ticket.site;
 }
 
-test("hostile services, name servers, strangers and clients cost no election, no lease and no other group's plan", () => {
+test("hostile services, name servers, connections and clients cost no election, no lease and no other group's plan", () => {
   for (const seed of seeds(12)) {
     const { violation } = runSimulation({ plan: drawHostilePlan(seed) });
     assert.equal(violation, null, `seed ${seed}: ${violation?.what}`);
   }
 });
 
-test("a primary of which nobody can judge an answer stays primary, and its log comes to rest", () => {
+test("a primary whose answers nobody can evaluate stays primary, and the log stops growing", () => {
   const faults = ["web", "api", "db"].map((name): Fault => {
     return { atMs: 3000, kind: "hostile_service", target: `shop/a/${name}`, answers: ["unjudged"] };
   });
@@ -57,11 +57,11 @@ test("a primary of which nobody can judge an answer stays primary, and its log c
   const { seen } = play(faults, (world) => [siteOf(world, "shop"), indexOf(world)] as const);
   const { seen: calm } = play([], indexOf);
   assert.equal(seen[0], "a");
-  // Each of three witnesses says once of each target that it judges it no longer, and the leader notes why it stays.
+  // Each of three witnesses reports once per target that it cannot evaluate it, and the leader notes why it stays.
   assert.ok(seen[1] - calm <= 12, `${seen[1] - calm} entries more than at rest`);
 });
 
-test("a service that refuses is left, whatever cannot be judged beside it", () => {
+test("a service that refuses is left, even if other targets cannot be evaluated", () => {
   const unjudged = { atMs: 3000, kind: "hostile_service", answers: ["unjudged"] } as const;
   const { seen } = play(
     [
@@ -105,7 +105,7 @@ test("a name server that answers nothing usable ends its own group's plan, and d
   }
 });
 
-test("more clients than may wait are refused, and those who go away leave nothing behind", () => {
+test("clients beyond the limit are refused, and those that hang up leave nothing behind", () => {
   const { result } = play(
     [{ atMs: 4000, forMs: 3000, kind: "flood", witness: "w-b", everyMs: 500, clients: 1100, ms: 50 }],
     () => null,

@@ -1,7 +1,7 @@
 /**
- * Short storms over leases alone: the primary's service fails while its agents are stopped, killed, asleep or cut off,
- * and the leader may go too. So nearly every run has leases that must end by themselves; a run of the whole simulator
- * has one.
+ * Short storms that focus on leases: the primary's service fails while its agents are stopped, killed, asleep or cut
+ * off, and the leader may fail too. Nearly every run therefore has several leases that must expire; a run of the whole
+ * simulator has one.
  */
 import { watchOnePrimary } from "../../sim/checks/one-primary.js";
 import { Clients } from "../../sim/clients.js";
@@ -57,7 +57,7 @@ function drawFaults(dice: Dice): Fault[] {
     .sort((a, b) => a.atMs - b.atMs);
 }
 
-/** The site and one witness, perhaps the leader, are alone together. */
+/** Isolates the site together with one witness, possibly the leader. */
 function alone(
   witness: string,
   site: string,
@@ -72,7 +72,7 @@ function alone(
   );
 }
 
-/** Plays one; null: no two sites served at once, and every agent kept its word. */
+/** Plays one storm; null: no two sites served at once, and every agent kept its guarantees. */
 export function playLeaseStorm(seed: number): { readonly checker: string; readonly what: string } | null {
   const dice = new Dice(seed, "lease storm");
   const plan: Plan = {

@@ -6,7 +6,7 @@ import type { Hosts } from "../../sim/hosts/hosts.js";
 import { runSimulation } from "../../sim/run.js";
 import type { World } from "../../sim/world.js";
 
-/** A calm cluster with one agent a site; the first grant is done after three seconds or so. */
+/** A calm cluster with one agent per site; the first grant is done after about three seconds. */
 function plan(faults: readonly Fault[], more: Partial<Plan["cluster"]>, stormMs: number): Plan {
   return {
     format: 1,

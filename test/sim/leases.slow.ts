@@ -1,4 +1,4 @@
-/** Leases in long simulated runs: storms, every single cut line, and clocks that jump. */
+/** Leases in long simulated runs: storms, every single cut link, and clocks that jump. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Fault } from "../../sim/faults/faults.js";
@@ -7,7 +7,7 @@ import { playLeaseStorm } from "./lease-storms.js";
 import { play } from "./leases-fixture.js";
 import { seeds } from "./seeds.js";
 
-test("one line that is cut, in either direction, between any two, moves nothing and interrupts nobody", () => {
+test("one cut link, in either direction between any two places, moves nothing and interrupts nobody", () => {
   const places = ["w-a", "w-b", "w-c", "site a"];
   const lines = places.flatMap((from) => places.filter((to) => to !== from).map((to) => ({ from, to })));
   const cuts = lines.map((line, i): Fault => ({ atMs: 5000 + 2500 * i, forMs: 2300, kind: "cut", ...line }));
@@ -24,9 +24,9 @@ test("storms in which leases must end by themselves never make two primaries", (
   for (const seed of seeds(8)) assert.equal(playLeaseStorm(seed), null, `seed ${seed}`);
 });
 
-test("a witness that takes its machine's sleep for longer than it was waits for leases all the same", () => {
+test("a witness that overestimates its machine's sleep still waits for leases", () => {
   const { step } = Witness.prototype;
-  // As if each machine dozed off again and again, and half of its time were too much.
+  // As if each machine kept dozing off, and half of the time that it reports had not passed.
   Witness.prototype.step = function (...inputs) {
     const dazed = inputs.map((input) =>
       input.kind === "tick" || input.kind === "restored"

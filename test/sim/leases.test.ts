@@ -1,13 +1,13 @@
 /**
- * Tickets that agents hold as leases, in the simulator: two sites never let traffic in at once (S1), judged in real
- * time by the hosts' own gates, whatever happens to networks, processes, machines and clocks.
+ * Tickets that agents hold as leases, in the simulator: two sites never admit traffic at once (S1), checked in real
+ * time at the hosts' own gates, whatever happens to networks, processes, machines and clocks.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Fault } from "../../sim/faults/faults.js";
 import { play } from "./leases-fixture.js";
 
-/** Of the document that `play` runs under. */
+/** In the configuration that `play` uses. */
 const LEASE_MS = 1000;
 const ISOLATED: Fault = { atMs: 6000, forMs: 12_000, kind: "isolate", place: "site a" };
 
@@ -33,7 +33,7 @@ test("without a majority of the witnesses nobody serves after a lease, and the s
   assert.ok((log[2]?.atMs ?? 0) < 6000 + LEASE_MS, JSON.stringify(log));
 });
 
-test("clocks that are wrong beyond the limit are seen to make two primaries: the checker works", () => {
+test("clocks that drift beyond the limit are caught causing two primaries: the checker works", () => {
   const { violation } = play([{ atMs: 5000, kind: "host_rate", agent: "a-1", rate: 0.2 }, ISOLATED]);
   assert.match(violation?.checker ?? "", /^S1/);
 });

@@ -1,4 +1,4 @@
-/** The judge of histories agrees with trying every order, and knows a stale read when it sees one. */
+/** The linearizability checker agrees with a brute-force search, and detects stale reads. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -12,7 +12,7 @@ const read = (value: number, calledMs: number, answeredMs: number): Operation<nu
   return { calledMs, answeredMs, kind: "read", value };
 };
 
-test("a read that misses a write which was answered before it is found out", () => {
+test("a read that misses an earlier completed write is detected", () => {
   assert.equal(isLinearizable(0, [write(1, 0, 10), read(0, 20, 30)]), false);
   assert.equal(isLinearizable(0, [write(1, 0, 25), read(0, 20, 30)]), true);
   assert.equal(isLinearizable(0, [write(1, 0, 25), read(1, 5, 10), read(0, 11, 30)]), false);
@@ -25,7 +25,7 @@ test("a write without an answer may have happened at any time since, or never", 
   assert.equal(isLinearizable(0, [lost, read(1, 20, 30), read(0, 40, 50)]), false);
 });
 
-test("sixty who wait at once are judged in no time", () => {
+test("sixty concurrent operations are checked quickly", () => {
   const all = Array.from({ length: 60 }, (_, i) =>
     write(i % 40, i, i % 7 === 0 ? Number.POSITIVE_INFINITY : 1000 + i),
   );
@@ -52,7 +52,7 @@ function bySearch(operations: readonly Operation<number>[]): boolean {
   });
 }
 
-test("on small histories it says what trying every order says", () => {
+test("on small histories it agrees with trying every order", () => {
   const operation = fc
     .tuple(
       fc.boolean(),

@@ -7,7 +7,7 @@ import { LOG_ADDITIONS, type Release, releaseWith, THIS_RELEASE } from "../../sr
 import { twoSites } from "./two-sites.js";
 
 export const FIRST: Release = { ...THIS_RELEASE, logVersion: 0 };
-/** A release to come, in which a hold is something new, preferred leaders are, and the code of a refusal. */
+/** A future release that introduces holds, preferred leaders and one refusal code. */
 export const COMING = releaseWith([
   ...LOG_ADDITIONS,
   ["hold", "configure.config.leaders", "refuse.code=not_held"],

@@ -1,4 +1,4 @@
-/** Log versions in long simulated runs: documents and empty disks that wait for an upgrade. */
+/** Log versions in long simulated runs: configurations and empty disks that wait for an upgrade. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Process } from "../../sim/world.js";
@@ -39,7 +39,7 @@ test("an empty disk with an older release is told what to do, takes nothing, and
   );
 });
 
-/** Two sites whose services are asked by monitoring plugins. */
+/** Two sites whose services are probed by monitoring plugins. */
 function withPlugins(): ClusterConfig {
   const probe = { kind: "exec", command: ["/bin/check"], expectExit: 0, alsoExpectExit: [1] } as const;
   const [group] = twoSites().groups;
@@ -54,7 +54,7 @@ const WAITING: readonly (readonly [string, ClusterConfig, Release, Release])[] =
   ["with several exit codes of a probe", withPlugins(), FIRST, THIS_RELEASE],
 ];
 for (const [what, changed, older, newer] of WAITING) {
-  test(`a document ${what} waits for whoever could not read it, and people are told for whom`, () => {
+  test(`a configuration ${what} waits for the witnesses that could not read it, and a warning names them`, () => {
     const document = { ...changed, version: 2 };
     const w = begun(6, [newer, newer, older]);
     const told: string[] = [];
@@ -65,7 +65,7 @@ for (const [what, changed, older, newer] of WAITING) {
     });
     const inForce = (): boolean => w.processes.every(({ witness }) => witness?.state.config?.version === 2);
     const [a, b, c] = w.processes as [Process, Process, Process];
-    // The last one gets the document with its release: the older one would not start with it.
+    // The last one gets the configuration with its release: the older one would not start with it.
     for (const process of [a, b]) process.config = document;
     for (const process of [a, b, c]) {
       install(w, process, process.release);

@@ -1,6 +1,6 @@
 /**
- * Witnesses of different releases in one cluster: what the log may hold grows when every member can read it, and a
- * witness that cannot is told so and keeps what it has.
+ * Witnesses of different releases in one cluster: the log version advances when every member can read it, and a witness
+ * that cannot is told so and keeps its data.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ import { LOG_VERSION, THIS_RELEASE } from "../../src/core/model/log-version.js";
 import { ask, begun, COMING, FIRST, install } from "./log-version-fixture.js";
 import { twoSites } from "./two-sites.js";
 
-/** The log versions of three witnesses that all have what this release brings, and what the coming one does. */
+/** The log versions of three witnesses that are all on this release, and all on the next one. */
 const [NEWEST, NEXT] = [LOG_VERSION, LOG_VERSION + 1].map((version) => [version, version, version].join());
 const HOLD = { kind: "hold", group: "shop", by: "ann", reason: "" } as const;
 
@@ -26,8 +26,8 @@ function holdsUp(w: World): string[] {
   );
 }
 
-test("a new cluster has the newest log version with its first document", () => {
-  // The members stand in the state as soon as the document does.
+test("a new cluster has the newest log version with its first configuration", () => {
+  // The members appear in the state together with the configuration.
   const w = begun(1, []);
   assert.equal(versions(w), NEWEST);
 });
@@ -80,7 +80,7 @@ test("what not every member can read is refused with the names of those that can
   const early = ask(w, HOLD);
   assert.ok(early.kind === "refused" && early.code === "older_release", JSON.stringify(early));
   assert.match(early.message, /an older release runs at w-c: upgrade it there/);
-  // That a group is not on hold is no matter of releases, though its code could not be written down.
+  // Refusing because a group is not on hold does not depend on the release, although the code could not be logged.
   const named = ask(w, { kind: "resume", group: "shop", by: "ann", session: { id: "s", sequence: 1 } });
   assert.ok(named.kind === "refused" && named.code === "not_held", JSON.stringify(named));
   w.crash(c);

@@ -1,4 +1,4 @@
-/** Documents with many groups, in virtual time: what travels, what is judged, and who goes first. */
+/** Configurations with many groups, in virtual time: what is sent, what is evaluated, and which group goes first. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { watchCost } from "../../sim/checks/cost.js";
@@ -8,7 +8,7 @@ import { leads, World } from "../../sim/world.js";
 import { allTargets, type GroupConfig } from "../../src/core/model/config.js";
 import type { GroupState } from "../../src/core/model/state.js";
 
-/** A cluster whose groups all rest at site a, under the checkers of cost. */
+/** A cluster whose groups are all settled at site a, with the cost checkers attached. */
 function settled(shape: Partial<ClusterShape>) {
   const config = documentOf({ ...SMALL_CLUSTER, tickMs: 50, ...shape });
   const world = new World({ seed: 3, config, loss: 0, delayMs: [5, 15] });
@@ -33,7 +33,7 @@ function settled(shape: Partial<ClusterShape>) {
 
 test("forty groups wait for a name server that takes two: the important ones first, each with one attempt", () => {
   const { world, groups, restAt, setSite, config } = settled({ groups: 40, concurrency: 2 });
-  // So slow that all wait.
+  // Slow enough that all groups have to queue.
   world.network.delayMs = [40, 50];
   setSite("a", "refused");
   restAt("b");
@@ -78,7 +78,7 @@ test("after a stall the probes of many targets start over several ticks, and the
   assert.deepEqual([abstaining.includes(true), abstaining.at(-1)], [true, false]);
 });
 
-test("a new cluster looks at the names of many groups a few at a time, and at each of them", () => {
+test("a new cluster looks up the names of all its groups, a few at a time", () => {
   const world = new World({
     seed: 3,
     config: documentOf({ ...SMALL_CLUSTER, groups: 40 }),
@@ -98,7 +98,7 @@ test("a new cluster looks at the names of many groups a few at a time, and at ea
   assert.equal(new Set([...looks.values()].flat()).size, 40);
 });
 
-test("a group that waits for its failback is judged although nothing happens to it", () => {
+test("a group that waits for its failback is evaluated although nothing happens to it", () => {
   const { restAt, setSite } = settled({ groups: 3, failbackMs: 5000 });
   setSite("a", "refused");
   restAt("b");

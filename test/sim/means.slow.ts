@@ -1,6 +1,6 @@
 /**
- * One means is broken at the leading witness alone: the lead goes to a witness that has it, and the switch succeeds.
- * What the step ends with is what the drivers make of the server's answer.
+ * The leader alone lacks one prerequisite: leadership moves to a witness that has it, and the switch succeeds. The
+ * step's outcome is the one that the drivers derive from the server's answer.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -28,28 +28,28 @@ const api = (status: number): StepOutcome => {
   return outcomeOf(error);
 };
 
-/** Steps before which a witness looks at its programs and keys. */
+/** Steps before which a witness checks its programs and keys. */
 const CHECKED: readonly StepName[] = ["drain", "fence", "promote", "route"];
 
 const BROKEN: readonly (readonly [what: string, steps: readonly StepName[], outcome: StepOutcome])[] = [
   ["a wrong TSIG secret", ["route"], tsig(16)],
   ["a TSIG key that the server does not know", ["route"], tsig(17)],
   ["a clock that is wrong", ["route"], tsig(18)],
-  ["a key that may not be used so", ["route"], tsig(19)],
+  ["a key that may not be used this way", ["route"], tsig(19)],
   ["a signature that is too short", ["route"], tsig(22)],
   ["an address that the server refuses", ["route"], rcode(5)],
   ["an address to which the server shows another zone", ["route"], rcode(9)],
-  ["a middlebox that spoils requests", ["route"], rcode(1)],
-  ["no line to the name server", ["route", "verify"], failed("dns_unreachable", "no route", true)],
+  ["a middlebox that corrupts requests", ["route"], rcode(1)],
+  ["no link to the name server", ["route", "verify"], failed("dns_unreachable", "no route", true)],
   ["silence from the name server", ["route"], unknown("dns_timeout", "no answer")],
-  ["a key of PowerDNS that is wrong", ["route"], api(401)],
-  ["a token of Cloudflare without the right", ["route"], api(403)],
-  ["a token of Cloudflare that does not see the zone", ["route"], api(404)],
+  ["a wrong PowerDNS key", ["route"], api(401)],
+  ["a Cloudflare token without permission", ["route"], api(403)],
+  ["a Cloudflare token that cannot see the zone", ["route"], api(404)],
   ["no client for Route 53", ["route"], failed("api_client_missing", "npm install", false)],
   ["a certificate store that is too old", ["route"], failed("api_tls", "no valid certificate", false)],
-  ["no line to the provider", ["route"], failed("api_unreachable", "no route", true)],
-  ["a stats socket without the right", ["route"], failed("haproxy_refused", "permission denied", false)],
-  ["no line to HAProxy", ["route"], failed("haproxy_unreachable", "no route", true)],
+  ["no link to the provider", ["route"], failed("api_unreachable", "no route", true)],
+  ["a stats socket without permission", ["route"], failed("haproxy_refused", "permission denied", false)],
+  ["no link to HAProxy", ["route"], failed("haproxy_unreachable", "no route", true)],
   ["a hook that is not installed", CHECKED, failed("hook_missing", "not a program", true)],
   ["a hook that cannot be started", ["promote"], failed("hook_not_started", "ENOEXEC", false)],
   ["a secret file that is not there", CHECKED, failed("secret_unreadable", "ENOENT", true)],
@@ -62,7 +62,7 @@ function leaderOf(w: World): Process {
   return leader;
 }
 
-/** The group's plan as the leader has it, or whoever knows most. */
+/** The group's plan according to the leader, or else the most up-to-date witness. */
 function planOf(w: World): Plan | null {
   const states = w.processes.flatMap(({ witness }) => (witness === null ? [] : [witness.state]));
   return states.sort((x, y) => y.appliedIndex - x.appliedIndex)[0]?.groups["shop"]?.plan ?? null;
@@ -82,7 +82,7 @@ function atRest(change: Partial<GroupConfig> = {}): { readonly w: World; readonl
   return { w, leader: leaderOf(w) };
 }
 
-/** The names lead to that site, and its plan is done at every witness. */
+/** The names point to that site, and its plan is done at every witness. */
 function isAt(w: World, site: string): boolean {
   const isDone = w.processes.every(({ witness }) => {
     const group = witness?.state.groups["shop"];
@@ -127,7 +127,7 @@ test("nor a switchover, nor the way back from one that failed", () => {
   }
 });
 
-test("what every witness is refused ends a switchover soon, and is tried again as long as the old site is down", () => {
+test("a refusal at every witness soon ends a switchover, and is retried as long as the old site is down", () => {
   const { w } = atRest();
   const refuseAll = (): void => {
     for (const { id } of w.processes) w.outside.lacks.set(id, { steps: ["route"], outcome: rcode(5) });
@@ -141,7 +141,7 @@ test("what every witness is refused ends a switchover soon, and is tried again a
 
   refuseAll();
   w.outside.set("shop/a/web", "refused");
-  // Far longer than all attempts take that a step usually has.
+  // Far longer than the usual attempts of a step take.
   w.run(60_000);
   assert.equal(w.outside.name("shop")?.site, "a");
   w.outside.lacks.clear();

@@ -1,6 +1,6 @@
 /**
- * Members that come and go in the world of virtual time: an emptied disk, a replaced witness, a new one, and
- * logs that are cut behind snapshots meanwhile.
+ * Membership changes in virtual time: a wiped disk, a replaced witness and a new one, while logs are compacted behind
+ * snapshots.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import type { ClusterConfig } from "../../src/core/model/config.js";
 import { seeds } from "./seeds.js";
 import { twoSites } from "./two-sites.js";
 
-/** A world whose witnesses cut their logs after a few entries. */
+/** A world whose witnesses compact their logs after a few entries. */
 function cutting(seed: number): World {
   const limits = { snapshotBytes: 6000, keepEntries: 3 };
   const w = new World({ seed, config: twoSites(), loss: 0.02, delayMs: [5, 15], limits });
@@ -24,7 +24,7 @@ function cutting(seed: number): World {
   return w;
 }
 
-/** Asks whoever leads, again and again, until a write is decided. */
+/** Keeps asking the current leader until a write is decided. */
 function write(w: World, request: AdminRequest): Extract<AdminResponse, { kind: "accepted" }> {
   let answer: AdminResponse | null = null;
   for (let tries = 0; tries < 40; tries++) {
@@ -69,7 +69,7 @@ function busy(w: World, count: number): void {
 const nodesOf = ({ witness }: Process): string =>
   (witness?.state.members ?? []).map(({ witness: id, node, role }) => `${id}=${node}:${role}`).join(" ");
 
-/** Everybody who runs has applied the same. */
+/** All running witnesses have applied the same entries. */
 function agreed(w: World, members: string): boolean {
   const running = w.processes.filter(({ witness }) => witness !== null);
   const applied = new Set(running.map(({ witness }) => witness?.state.appliedIndex));
@@ -87,7 +87,7 @@ function warningsOf(w: World): string[] {
   return codes;
 }
 
-/** The document with one more witness. */
+/** The configuration with one more witness. */
 function withWitness(id: WitnessId): ClusterConfig {
   const config = twoSites();
   const added = { id, site: null, peers: ["192.0.2.9:7400"], admin: "192.0.2.9:7401", dns: null };
@@ -116,7 +116,7 @@ test("an emptied disk under its old id is refused with the way out, and replaced
     w.processes.map(nodesOf).join(" | "),
   );
   assert.equal(lost.disk.adopted?.node, 4);
-  assert.ok(lost.disk.base.index > 0, "it caught up by a snapshot: the others had cut their logs");
+  assert.ok(lost.disk.base.index > 0, "it caught up by a snapshot: the others had compacted their logs");
   // It counts now, and the joint configuration is left: with it, one of the others may go.
   w.run(2000);
   w.crash(w.process("w-a"));
@@ -130,7 +130,7 @@ test("a replaced witness that comes back on its old disk takes its own place, an
   w.run(3000);
   const back = w.process("w-c");
   w.crash(back);
-  // Longer than the leader takes to hold it for dead.
+  // Longer than the leader takes to consider it dead.
   w.run(5000);
   replace(w, "w-c");
   const told: AdminResponse[] = [];
@@ -156,7 +156,7 @@ test("a replaced witness that comes back on its old disk takes its own place, an
   busy(w, 1);
 });
 
-test("who asks for a write while most voters are down is told how many have to run", () => {
+test("a client that writes while most voters are down is told how many have to run", () => {
   const w = cutting(4);
   w.crash(w.process("w-a"));
   w.crash(w.process("w-b"));
@@ -169,7 +169,7 @@ test("who asks for a write while most voters are down is told how many have to r
   assert.match(JSON.stringify(answer), /2 of the voters w-a, w-b, w-c have to run/);
 });
 
-test("a new witness learns all by a snapshot, is promoted, and may then stand in for another that is removed", () => {
+test("a new witness catches up from a snapshot, is promoted, and can then replace another that is removed", () => {
   const w = cutting(2);
   busy(w, 12);
   const d = witnessId("w-d");
@@ -199,7 +199,7 @@ test("a new witness learns all by a snapshot, is promoted, and may then stand in
     ["w-a", "w-c", "w-d"],
     "verdicts count the voters",
   );
-  // The others' documents do not name it; as a leader it hears what they see all the same.
+  // The others' configurations do not list it, but as leader it still receives their views.
   const leads = (): boolean => joined.witness?.leaderContactAgeMs(1e15) === 0;
   for (let i = 0; i < 20 && !leads(); i++) {
     w.request(w.process("w-a"), { kind: "transfer", to: d }, () => undefined);
@@ -228,7 +228,7 @@ test("a leader that is removed makes room, and the rest goes on", () => {
   assert.ok(others.every((process) => !nodesOf(process).includes(`${leads.id}=`)));
 });
 
-test("members are replaced while witnesses crash and the log is cut, and all end with one state", () => {
+test("members are replaced while witnesses crash and the log is compacted, and all end with one state", () => {
   for (const seed of seeds(6, 10)) {
     const w = cutting(seed);
     w.run(2000);

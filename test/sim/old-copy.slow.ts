@@ -1,5 +1,5 @@
 /**
- * A whole data directory that is put back from an older copy: nothing in it tells (docs/decisions.md, "The disk"). The
+ * A whole data directory restored from an older copy, which nothing in it reveals (docs/decisions.md, "The disk"). The
  * others protect what was decided, as long as the old copy is not needed for a majority.
  */
 import assert from "node:assert/strict";

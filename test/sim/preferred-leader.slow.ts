@@ -1,5 +1,5 @@
 /**
- * The lead goes to a preferred witness in a calm moment, and stays with whoever has it when that one is away.
+ * Leadership moves to a preferred witness at a quiet moment, and stays where it is while that witness is away.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

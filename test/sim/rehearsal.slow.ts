@@ -8,7 +8,7 @@ import type { GroupConfig } from "../../src/core/model/config.js";
 import { document, EXAMPLES } from "./rehearsal-fixture.js";
 import { seeds } from "./seeds.js";
 
-test("the example's disaster ends as its file expects, and the same luck tells the same timeline", async () => {
+test("the example's disaster ends as its file expects, and the same seed gives the same timeline", async () => {
   const config = await document("three-sites/topology.yaml");
   const lines = parseScenario(readFileSync(`${EXAMPLES}three-sites/isolate-primary.txt`, "utf8"), config);
   const run = rehearse(config, lines, 1);
@@ -55,13 +55,13 @@ test("where agents fence, a site is primary only once its agents let traffic in,
   }
 });
 
-test("a request that is refused is not lost in silence", async () => {
+test("a refused request is reported", async () => {
   const config = await document("three-sites/topology.yaml");
   const run = rehearse(config, parseScenario("switchover a", config), 1);
   assert.match(run.remarks.join(), /^switchover: .*a is primary already|already/);
 });
 
-test("a line that mends nothing is told", async () => {
+test("a line that repairs nothing is reported", async () => {
   const config = await document("three-sites/topology.yaml");
   const remarks = (text: string) => rehearse(config, parseScenario(text, config), 1).remarks.join();
   assert.match(remarks("kill web@a\nheal"), /^heal: .*`restore`/);

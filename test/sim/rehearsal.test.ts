@@ -1,4 +1,4 @@
-/** Rehearsals: an operator's own document against a disaster in a few words. */
+/** Rehearsals: an operator's own configuration against a short disaster scenario. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rehearsalPage, replayPage } from "../../sim/page/page.js";
@@ -10,7 +10,7 @@ import { Violation } from "../../sim/violation.js";
 import { STEP_ORDER } from "../../src/core/model/step.js";
 import { document } from "./rehearsal-fixture.js";
 
-test("what was expected and did not come true is told with what was the case instead", async () => {
+test("an unmet expectation is reported with what happened instead", async () => {
   const config = await document("three-sites/topology.yaml");
   const run = rehearse(
     config,
@@ -25,31 +25,31 @@ test("what was expected and did not come true is told with what was the case ins
   assert.match(run.verdicts[1]?.instead ?? "", /^b is primary at the end/);
 });
 
-test("each mistake is told with its line and the remedy", async () => {
+test("each mistake is reported with its line and the remedy", async () => {
   const config = await document("three-sites/topology.yaml");
   const mistakes: readonly (readonly [string, RegExp])[] = [
     ["", /line 1: the scenario is empty/],
     ["at 10s explode a", /line 1: there is no verb explode; there are isolate, /],
     ["at soon isolate a", /line 1: soon is not a time; write 500ms, 10s/],
-    ["at 99999999999999h end", /line 1: 99999999999999h is too long; a scenario takes 168h/],
+    ["at 99999999999999h end", /line 1: 99999999999999h is too long; a scenario lasts at most 168h/],
     [`at ${"9".repeat(400)}h end`, /line 1: 9{79}… is too long/],
     ["at 1s heal\nexpect stays 9999h", /line 2: 9999h is too long/],
     ["10s isolate a", /line 1: .*write: at 10s isolate a/],
     ["At 1 min 30 s heal # old Mac\rat 1d heal\rat 4\u00a0s heal", /line 3: 4 s is before the line above/],
-    ["at 1s \u001b[31mheal", /line 1: the line has colour codes/],
+    ["at 1s \u001b[31mheal", /line 1: the line has terminal colour codes/],
     ["```\nheal", /line 1: ``` belongs to a chat/],
     ["at 5s heal\nat 4s heal", /line 2: 4s is before the line above/],
     ["isolate x", /line 1: there is no witness or site x; there are w-a, w-b, w-c, a, b, c/],
     ["isolate", /line 1: witness or site is missing/],
-    ["isolate a b", /line 1: "b" is too much/],
+    ["isolate a b", /line 1: "b" is unexpected/],
     ["loss 300%", /line 1: 300% is not a share; write 30%/],
     ["kill db@a", /line 1: there is no .* db@a; there are .*shop\/a\/web/],
     ["expect primary z", /line 1: z is not a site of shop; there are a, b, c/],
     ["hook vanish works", /line 1: vanish is not a step; there are precheck/],
     ["at 1s serving b", /line 1: serving says how the run begins; put it at the top/],
     ["kill a\nserving b", /line 2: serving says how the run begins/],
-    ["serving b\nserving a", /line 2: a line above says already which site serves shop/],
-    ["cut a a", /line 1: the two places are one/],
+    ["serving b\nserving a", /line 2: a line above already says which site serves shop/],
+    ["cut a a", /line 1: the two places are the same/],
     ["end\nisolate a", /line 2: the run has ended/],
     ...STEP_ORDER.map(
       (step) => [`hook ${step} fails`, /line 1: the line would do nothing: no group has a command/] as const,
@@ -63,12 +63,12 @@ test("each mistake is told with its line and the remedy", async () => {
     );
 });
 
-test("a hook that the document has can be rehearsed, and the steps without one are told", async () => {
+test("a configured hook can be rehearsed, and a step without one is reported", async () => {
   const config = await document("three-sites/pointsman.yaml");
   assert.equal(parseScenario("hook promote fails", config).length, 1);
   assert.throws(
     () => parseScenario("hook verify fails", config),
-    /command for verify.*; there are some for .*promote/,
+    /command for verify.*; commands exist for .*promote/,
   );
 });
 

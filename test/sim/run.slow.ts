@@ -32,7 +32,7 @@ test("a plan that fails shrinks to what is needed for it", () => {
   assert.deepEqual([small.cluster.witnesses, small.ending.kind], [3, "none"]);
 });
 
-test("a leader that counts by its former voters until it next looks at its quorum is caught", () => {
+test("a leader that uses its former voters until its next quorum check is caught", () => {
   const { committed, resetActive, switchTo } = Tracker.prototype;
   const former = new WeakMap<Tracker, Tracker["config"]>();
   Tracker.prototype.switchTo = function (...args) {
@@ -72,7 +72,7 @@ test("a leader that counts by its former voters until it next looks at its quoru
   }
 });
 
-test("a run is played again to the byte from its seed, and from the file of its plan", () => {
+test("a run is reproduced exactly from its seed, and from its plan file", () => {
   const first = runSimulation({ seed: 3 });
   assert.ok(first.events > 1000);
   assert.equal(runSimulation({ seed: 3 }).hash, first.hash);

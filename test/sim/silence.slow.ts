@@ -54,7 +54,7 @@ function silentFor(world: World): number {
   return decidedAfter(world);
 }
 
-/** The lines from the two other witnesses to site a. */
+/** The links from the two other witnesses to site a. */
 function beginBursts(world: World): void {
   for (const witness of ["w-b", "w-c"]) loseInBursts(world, witness, "site a", 0.3);
 }
@@ -68,14 +68,14 @@ test("a silent service is left 2.5 s after the first unanswered probe", () => {
 
 for (const [what, change] of [
   ["with a `confirm` of two intervals", { confirmMs: 2000 }],
-  ["that is asked by a program", { probe: { kind: "exec", command: ["/bin/true"], expectExit: 0 } }],
+  ["that is probed by a program", { probe: { kind: "exec", command: ["/bin/true"], expectExit: 0 } }],
 ] as const)
   test(`a target ${what} is probed at its interval while it is silent`, () => {
     const ms = silentFor(settled(1, change).world);
     assert.ok(ms >= 6000 && ms <= 9000, `${ms} ms`);
   });
 
-test("a silence of just under 2 s moves nothing, even if `falseAlarm` would be content with three probes", () => {
+test("a silence of just under 2 s moves nothing, even if `falseAlarm` would allow three probes", () => {
   for (const seed of SEEDS) {
     const { world } = settled(seed, { falseAlarm: 0.01 });
     world.outside.set("shop/a/web", "silent");

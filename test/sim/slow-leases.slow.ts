@@ -1,6 +1,6 @@
 /**
- * Leases that are got slowly, in the simulator: by long lines, where the site serves all the same, and by a host that
- * changes its gate too slowly to serve at all, which is left for a site that can.
+ * Slowly acquired leases, in the simulator: over slow links, where the site still serves, and on a host whose gate is
+ * too slow to serve at all, so that the group moves to a site that can.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -28,7 +28,7 @@ function served(profile: ClusterConfig["timings"]["profile"], agents = 1) {
   return { world, hosts, serving };
 }
 
-/** For how long nobody served in so much virtual time, in all. Unit: ms. */
+/** The total time without a serving site during `forMs` of virtual time. Unit: ms. */
 function shutMs(world: World, serving: () => string, forMs: number): number {
   let shut = 0;
   for (let ms = 0; ms < forMs; ms += 5) {
@@ -41,14 +41,14 @@ function shutMs(world: World, serving: () => string, forMs: number): number {
 for (const agents of [1, 2])
   test(`with 300 ms each way between all places a site serves without a gap, agents: ${agents}`, () => {
     const { world, serving } = served("wan", agents);
-    // No probe waits for so long an answer.
+    // No probe waits this long for an answer.
     new Clients(world).ask({ wish: "hold", group: "shop", at: "w-a", patient: true });
     world.run(2000);
     world.network.delayMs = [300, 300];
     assert.equal(shutMs(world, serving, 60_000), 0);
   });
 
-/** Runs for so long, and gives the sites that served, in order, and what moved the group. */
+/** Runs for `forMs`, and returns the sites that served, in order, and what moved the group. */
 function watchMoves(world: World, serving: () => string, forMs: number) {
   const sites: string[] = [serving()];
   const reasons: string[] = [];
@@ -71,7 +71,7 @@ for (const profile of ["fast", "wan"] as const)
     const { world, hosts, serving } = served(profile);
     hosts.host("a-1").tools = "too slow";
     const { sites, reasons } = watchMoves(world, serving, 15_000);
-    // The agent may find its gate open when it takes the lease for over, and shuts it.
+    // The agent may find its gate open when it considers the lease expired, and closes it.
     assert.deepEqual([...new Set(sites)], ["a", "", "b"]);
     assert.equal(sites.at(-1), "b");
     assert.match(reasons.join("; "), /^[^;]*failover[^;]* to b/);

@@ -1,5 +1,5 @@
 /**
- * A witness that was stopped says nothing wrong when it goes on.
+ * A witness that was paused does nothing wrong when it resumes.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -16,7 +16,7 @@ function leader(w: World): Process {
   return found;
 }
 
-test("a leader that stood still orders nothing on the strength of what lay in its socket", () => {
+test("a leader that was paused orders nothing based on messages queued in its socket", () => {
   let orders = 0;
   for (const delayMs of sample(Array.from({ length: 72 }, (_, i) => 7 * i))) {
     const w = new World({ seed: 20 + delayMs, config: twoSites(), loss: 0, delayMs: [5, 15] });
@@ -31,7 +31,7 @@ test("a leader that stood still orders nothing on the strength of what lay in it
     const to = siteId("b");
     w.request(first, { kind: "switchover", group: "shop", to, by: "test", reason: "" }, () => undefined);
     w.run(delayMs);
-    // For so long that another one leads, and goes on with the plan, when this one wakes up.
+    // Long enough that another witness leads and continues the plan when this one resumes.
     w.pause(first);
     w.run(5000);
     w.resume(first);

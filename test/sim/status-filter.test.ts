@@ -6,7 +6,7 @@ import type { AdminRequest, AdminResponse } from "../../src/core/model/admin.js"
 import { ensureFiltered } from "../../src/core/model/status-filter.js";
 import { twoSites } from "./two-sites.js";
 
-test("a witness filters its status as the command would, also when a majority confirms it, and tells of moves", () => {
+test("a witness filters its status as the command would, also when a majority confirms it, and reports moves", () => {
   const config = twoSites();
   const groups = ["shop", "shop-eu", "mail"].flatMap((id) =>
     config.groups.map((group) => ({ ...group, id })),

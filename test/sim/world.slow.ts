@@ -1,4 +1,4 @@
-/** The cluster over long stretches of virtual time: cut lines, loss, hold-downs and refused documents. */
+/** The cluster over long stretches of virtual time: cut lines, loss, hold-downs and refused configurations. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { siteId } from "../../src/core/base/ids.js";
@@ -27,7 +27,7 @@ test("when every site looks down nothing moves, and the log says why", () => {
   );
 });
 
-test("a newer document that is refused: each witness that has it says why, the log does not grow, and in the end it comes", () => {
+test("a refused newer configuration: each witness that has it says why, the log does not grow, and it is applied later", () => {
   const w = begun(world(13));
   const codes: string[] = [];
   w.watch({
@@ -38,7 +38,7 @@ test("a newer document that is refused: each witness that has it says why, the l
   const config = twoSites();
   const other = w.process("w-c");
   w.crash(other);
-  // Without the site that is primary: no document may take that away.
+  // Without the site that is primary: no configuration may take that away.
   const groups = config.groups.map((group) => ({ ...group, sites: group.sites.slice(1) }));
   w.start(other, { ...config, version: 2, groups });
   w.run(5000);
@@ -76,7 +76,7 @@ test("what a witness sees reaches a leader that it cannot reach, through one tha
   const w = begun(world(14));
   w.request(leader(w), { kind: "transfer", to: w.process("w-a").id }, () => undefined);
   assert.ok(w.runUntil(() => w.process("w-a").witness?.leaderContactAgeMs(1e15) === 0, 5000));
-  // The line between the sites is cut; the tie-breaker reaches both, and the leader stands at the primary's site.
+  // The link between the sites is cut; the tie-breaker reaches both, and the leader is at the primary's site.
   for (const [from, to] of [
     ["w-a", "w-b"],
     ["w-b", "w-a"],
@@ -121,7 +121,7 @@ test("thirty per cent loss for five minutes moves nothing, and a killed service 
   );
 });
 
-test("a hold-down outlasts the leader in whose time it began", () => {
+test("a hold-down outlasts the leader under which it began", () => {
   const w = begun(world(21, { group: { holdDownMs: 30_000 } }));
   w.outside.set("shop/a/web", "refused");
   assert.ok(w.runUntil(() => settled(w, "b"), 20_000));
@@ -132,6 +132,6 @@ test("a hold-down outlasts the leader in whose time it began", () => {
   w.outside.set("shop/b/web", "refused");
   w.run(10_000);
   assert.ok(w.agenda.nowMs - switchedMs < 30_000);
-  assert.equal(shop(leader(w))?.ticket.site, "b", "the last switch was too short ago");
+  assert.equal(shop(leader(w))?.ticket.site, "b", "the last switch was too recent");
   assert.ok(w.runUntil(() => shop(leader(w))?.ticket.site === "a", 40_000));
 });

@@ -132,7 +132,7 @@ test("what was seen before a power cut moves nothing after it", () => {
   // The decision that follows from it is on no disk yet.
   for (const process of w.processes) w.stallDisk(process);
   for (const process of w.processes) w.crash(process);
-  // What was on its way when the power went finds nobody.
+  // Packets in flight when the power failed reach nobody.
   w.run(100);
   for (const process of w.processes) w.unstallDisk(process);
   w.outside.set("shop/a/web", "up");
@@ -166,7 +166,7 @@ test("a leader that is deposed in the midst of a step cancels what it still runs
   const first = leader(w);
   w.outside.set("shop/a/web", "refused");
   assert.ok(w.runUntil(() => ordered.length > 0, 20_000));
-  // Nothing reaches it any more, the name server's answer neither.
+  // Nothing reaches it any more, not even the name server's answer.
   w.network.impose("*", first.id, { cut: true });
   w.run(5000);
   assert.ok(cancelled.includes(first.id), `${first.id} goes on with ${ordered.join()}`);

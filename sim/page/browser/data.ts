@@ -1,6 +1,6 @@
 /**
- * What the page of a run is drawn from: plain data that stands in the page itself. Times are the world's, in ms;
- * `zeroMs` is where the clock that people read begins. Lists are in order of time.
+ * The data that the page of a run is drawn from, embedded in the page itself. Times are virtual, in ms; `zeroMs` is the
+ * zero of the displayed clock. Lists are sorted by time.
  */
 export interface PageData {
   readonly title: string;
@@ -14,7 +14,7 @@ export interface PageData {
   readonly groups: readonly { readonly id: string; readonly sites: readonly string[] }[];
   /** What was done to the cluster. */
   readonly faults: readonly { readonly fromMs: number; readonly toMs: number; readonly text: string }[];
-  /** `role` holds until the next of that witness. */
+  /** `role` lasts until the next entry for that witness. */
   readonly roles: readonly {
     readonly atMs: number;
     readonly witness: string;
@@ -53,7 +53,7 @@ export interface PageData {
     readonly outcome: string;
   }[];
   readonly applied: readonly { readonly atMs: number; readonly witness: string; readonly index: number }[];
-  /** Sent, arrived (-1: never), from and to as places in `witnesses`, name as a place in `names`. */
+  /** Sent, arrived (-1: never), sender and receiver as indexes into `witnesses`, name as an index into `names`. */
   readonly messages: readonly (readonly [number, number, number, number, number])[];
   readonly names: readonly string[];
   readonly timeline: readonly {
@@ -62,6 +62,6 @@ export interface PageData {
     readonly text: string;
     readonly detail: readonly string[];
   }[];
-  /** Where a promise was broken. */
+  /** Where an invariant was violated. */
   readonly broken: { readonly atMs: number; readonly text: string } | null;
 }

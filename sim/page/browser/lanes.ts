@@ -1,5 +1,5 @@
 /**
- * The picture's order: which lanes there are, how high each one is, and how time becomes a place on the screen.
+ * The layout: which lanes there are, how high each one is, and how time maps to a position on the screen.
  *
  * From top to bottom: what was done to the cluster, then each group with a lane for each of its sites and one for the
  * steps of its switches, then the witnesses.
@@ -8,7 +8,7 @@ import type { PageData } from "./data.js";
 
 export interface Lane {
   readonly kind: "faults" | "site" | "steps" | "witness";
-  /** What stands at its left. */
+  /** The text at its left. */
   readonly label: string;
   /** Smaller, beside or below it. */
   readonly note: string;
@@ -24,15 +24,15 @@ export const AXIS_HEIGHT = 28;
 const GAP = 10;
 export const FAULT_HEIGHT = 18;
 const FAULT_ROWS_MAX = 6;
-/** Of a whole run that is as wide as a small screen. */
-const LETTERS_WIDE = 120;
+/** The number of characters that span a whole run on a small screen. */
+const CHARACTERS_WIDE = 120;
 
-/** In which row each fault stands, so that none covers another while there are rows enough. */
+/** The row of each fault, chosen so that none overlap while there are enough rows. */
 export function faultRows(data: PageData): readonly number[] {
   const ends: number[] = [];
   return data.faults.map(({ fromMs, toMs, text }) => {
-    // A short fault has a name that needs room as well.
-    const room = ((data.toMs - data.fromMs) * (text.length + 2)) / LETTERS_WIDE;
+    // The label of a short fault needs room too.
+    const room = ((data.toMs - data.fromMs) * (text.length + 2)) / CHARACTERS_WIDE;
     const free = ends.findIndex((end) => end <= fromMs);
     const row =
       free >= 0 ? free : ends.length < FAULT_ROWS_MAX ? ends.length : ends.indexOf(Math.min(...ends));
@@ -61,7 +61,7 @@ export function lanesOf(data: PageData): readonly Lane[] {
   return lanes;
 }
 
-/** The part of time that is on the screen. */
+/** The time range on the screen. */
 export interface View {
   readonly fromMs: number;
   readonly toMs: number;
@@ -77,14 +77,14 @@ export function timeAt(view: View, x: number): number {
   return view.fromMs + (x / view.width) * (view.toMs - view.fromMs);
 }
 
-/** A round distance between two marks of the axis. Unit: ms. */
+/** A round interval between two ticks of the axis. Unit: ms. */
 export function gridMs(view: View): number {
   const wanted = ((view.toMs - view.fromMs) / view.width) * 90;
   const decade = 10 ** Math.floor(Math.log10(wanted));
   return ([1, 2, 5, 10].find((factor) => factor * decade >= wanted) ?? 10) * decade;
 }
 
-/** "12.3 s" since the clock began; with milliseconds where the marks are close. */
+/** "12.3 s" since time zero; with milliseconds when the ticks are close together. */
 export function clock(ms: number, stepMs = 100): string {
   const places = stepMs >= 1000 ? 0 : stepMs >= 100 ? 1 : stepMs >= 10 ? 2 : 3;
   return `${(ms / 1000).toFixed(places).replace("-", "−")} s`;

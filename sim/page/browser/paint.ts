@@ -1,4 +1,4 @@
-/** Draws the lanes of a run on a canvas. All colours come from the page's style sheet, which knows light and dark. */
+/** Draws the lanes of a run on a canvas. All colours come from the page's style sheet, with light and dark themes. */
 import type { PageData } from "./data.js";
 import {
   AXIS_HEIGHT,
@@ -21,7 +21,7 @@ export interface Scene {
   readonly shown: ReadonlySet<string>;
 }
 
-/** With less room for each arrow nothing could be told apart: zoom in to see them. Unit: CSS pixels. */
+/** Minimum room per arrow; when they are denser, they are hidden until the user zooms in. Unit: CSS pixels. */
 const ARROW_ROOM = 3;
 const FONT = "12px system-ui, sans-serif";
 const SMALL = "11px system-ui, sans-serif";
@@ -34,7 +34,7 @@ export class Painter {
   constructor(canvas: HTMLCanvasElement) {
     this.#canvas = canvas;
     const context = canvas.getContext("2d");
-    if (context === null) throw new Error("this browser draws no canvas");
+    if (context === null) throw new Error("this browser does not support canvas");
     this.#context = context;
   }
 
@@ -46,7 +46,7 @@ export class Painter {
     return value;
   }
 
-  /** Light or dark has changed. */
+  /** Call when the colour scheme has changed. */
   forgetColours(): void {
     this.#colours = new Map();
   }
@@ -96,7 +96,7 @@ export class Painter {
     context.textAlign = "left";
   }
 
-  /** A bar; text in it when there is room. */
+  /** Draws a bar, with its text if that fits. */
   #bar(x: number, to: number, top: number, height: number, fill: string, text = "", ink = "on-fill"): void {
     const { width: whole } = this.#canvas.getBoundingClientRect();
     const left = Math.max(x, -4);
@@ -113,7 +113,7 @@ export class Painter {
     context.fillText(text, Math.max(left, 0) + 5, top + height / 2 + 0.5);
   }
 
-  /** As much of a text as there is room for. Unit: CSS pixels. */
+  /** Truncates a text to fit `room`. Unit: CSS pixels. */
   #fitted(text: string, room: number): string {
     const isIn = (part: string): boolean => this.#context.measureText(part).width <= room;
     if (isIn(text)) return text;
@@ -139,7 +139,7 @@ export class Painter {
     }
   }
 
-  /** What the site is judged to be, and on it whether it is primary. */
+  /** The site's health, overlaid with whether it is primary. */
   #site({ data, view }: Scene, { top, height, group, name }: Lane): void {
     const isHere = (one: { readonly group: string; readonly site: string | null }): boolean =>
       one.group === group && one.site === name;
@@ -156,7 +156,7 @@ export class Painter {
     }
   }
 
-  /** Where agents stand before the clients: a line as long as traffic passes. */
+  /** For sites with agents: a line for as long as traffic passes. */
   #gates({ data, view }: Scene, { top, height, group, name }: Lane): void {
     const here = data.gates.filter((one) => one.group === group && one.site === name);
     for (const agent of new Set(here.map((one) => one.agent))) {
@@ -217,7 +217,7 @@ export class Painter {
       const isLost = arrivedMs < 0;
       const [y, end] = [(tops[from] ?? 0) + 15, (tops[to] ?? 0) + 15];
       const x = xOf(view, sentMs);
-      // What was lost goes a part of its way.
+      // A lost message is drawn part of the way.
       const far = isLost ? x + 8 : xOf(view, arrivedMs);
       const low = isLost ? y + (end - y) * 0.3 : end;
       context.strokeStyle = this.#colour(isLost ? "lost" : "message");

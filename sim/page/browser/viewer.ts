@@ -1,12 +1,12 @@
 /**
- * The page itself: a cursor in time that moves with the mouse, the keys and the list of what happened; zooming and
- * dragging; messages by kind.
+ * The interactive page: a time cursor that follows the mouse, the keys and the event list; zooming and dragging;
+ * message filters.
  */
 import type { PageData } from "./data.js";
 import { clock, type Lane, lanesOf, timeAt, type View } from "./lanes.js";
 import { Painter } from "./paint.js";
 
-/** Kinds of messages that a person thinks of as one; heartbeats and views come all the time, and are off at first. */
+/** Message kinds, grouped for filtering. Heartbeats and views are constant, so they are initially hidden. */
 const FAMILIES: readonly { readonly name: string; readonly of: RegExp; readonly on: boolean }[] = [
   { name: "elections", of: /Vote|Timeout|Transfer/, on: true },
   { name: "log", of: /^(App|AppResp|Snap|Prop)$/, on: true },
@@ -14,9 +14,9 @@ const FAMILIES: readonly { readonly name: string; readonly of: RegExp; readonly 
   { name: "heartbeats", of: /Heartbeat|ReadIndex/, on: false },
   { name: "views and agents", of: /^(view|agent)/, on: false },
 ];
-/** To each side of a moment that is named in the page's address. */
+/** The range shown on each side of a time given in the page's URL. */
 const NEAR_MS = 500;
-/** The least time that fits on the screen. */
+/** The shortest time range that the screen can show. */
 const SPAN_MS_MIN = 20;
 
 function element<T extends HTMLElement>(id: string): T {
@@ -44,16 +44,16 @@ class Viewer {
     outcome.textContent = data.outcome;
     outcome.className = data.ok ? "good" : "bad";
     this.#writeLabels();
-    this.#writeStory();
+    this.#writeTimeline();
     this.#writeFamilies();
     this.#listen();
     this.#paint();
     this.#follow();
-    this.#goToAddress();
+    this.#goToUrlTime();
   }
 
-  /** `page.html#13.7` opens the page at that time, near enough to see messages. */
-  #goToAddress(): void {
+  /** `page.html#13.7` opens the page at that time, zoomed in far enough to show messages. */
+  #goToUrlTime(): void {
     const seconds = Number.parseFloat(location.hash.slice(1));
     if (Number.isNaN(seconds)) return;
     const atMs = this.#data.zeroMs + seconds * 1000;
@@ -74,7 +74,7 @@ class Viewer {
     }
   }
 
-  #writeStory(): void {
+  #writeTimeline(): void {
     const list = element("timeline");
     const entries = [
       ...this.#data.faults.map(({ fromMs, text }) => ({ atMs: fromMs, kind: "fault", text, detail: [] })),
@@ -178,7 +178,7 @@ class Viewer {
     act();
   }
 
-  /** To the next thing that happened, or the one before. */
+  /** Moves to the next or previous event. */
   #stepBy(direction: 1 | -1): void {
     const times = this.#rows.map(({ dataset }) => Number(dataset["at"]));
     const next =
@@ -203,7 +203,7 @@ class Viewer {
     this.#show(aroundMs - (aroundMs - fromMs) * factor, aroundMs + (toMs - aroundMs) * factor);
   }
 
-  /** Shows that part of time, or as much of it as there is. */
+  /** Shows that time range, clamped to the run. */
   #show(fromMs: number, toMs: number): void {
     const data = this.#data;
     const span = Math.min(toMs - fromMs, data.toMs - data.fromMs);
@@ -212,13 +212,13 @@ class Viewer {
     this.#paint();
   }
 
-  /** Marks in the list what has happened last. */
+  /** Highlights the latest event in the list. */
   #follow(): void {
     element("now").textContent = clock(this.#cursorMs - this.#data.zeroMs, 1);
     const last = this.#rows.findLast(({ dataset }) => Number(dataset["at"]) <= this.#cursorMs);
     for (const row of this.#rows) row.classList.toggle("now", row === last);
     if (last === undefined) return;
-    // The list alone moves: where it stands below the picture, the picture stays in sight.
+    // Scroll only the list, so that the picture stays in view when the list is below it.
     const list = element("timeline");
     const [row, frame] = [last.getBoundingClientRect(), list.getBoundingClientRect()];
     list.scrollTop += Math.min(0, row.top - frame.top) + Math.max(0, row.bottom - frame.bottom);
