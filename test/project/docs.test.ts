@@ -99,7 +99,7 @@ test("every verb and flag of pointsman that a document names exists", () => {
 });
 
 test("every path that a document names exists", () => {
-  const bases = ["", "src", "src/core", "src/drivers", "docs"];
+  const bases = ["", "src", "src/core", "docs"];
   const paths = found(
     DOCUMENTS,
     /`([\w@-][\w./@-]*\.(?:ts|md|json|proto|service|yml)|[\w-]+(?:\/[\w-]+)+\/?)`/g,
@@ -133,7 +133,7 @@ test("the tree in ARCHITECTURE.md is the tree of the project, with every folder"
     [],
   );
   const listed = new Set(paths.map((path) => path.replace(/\/$/, "")));
-  const folders = ["src/core", "src/drivers"].flatMap((parent) =>
+  const folders = ["src", "src/core", "src/kinds"].flatMap((parent) =>
     readdirSync(join(ROOT, parent), { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
       .map((entry) => join(parent, entry.name)),
