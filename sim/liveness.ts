@@ -106,7 +106,7 @@ function heal(
     world,
     "S2 AllAreTold",
     TOLD_WITHIN_MS,
-    "everybody who insists was told",
+    "every patient client has an answer",
     () =>
       clients.regretsAhead === 0 &&
       clients.asked.every(({ wish, answeredAtMs }) => !wish.patient || answeredAtMs !== null),

@@ -37,7 +37,7 @@ export function playReadiness(scene: Scene, rounds: readonly ReadinessRound[]): 
   const isOver = (): boolean =>
     clients.regretsAhead === 0 &&
     clients.asked.every(({ wish, answeredAtMs }) => !wish.patient || answeredAtMs !== null);
-  demand(world, "S2 AllAreTold", READY_WITHIN_MS, "everybody who insists was told", isOver);
+  demand(world, "S2 AllAreTold", READY_WITHIN_MS, "every patient client has an answer", isOver);
   for (const round of rounds) playRound(scene, round);
 }
 

@@ -24,7 +24,7 @@ export function watchHooks(world: World): void {
         if (group.fence.kind === "exec" && plan.from !== null && !has("fence"))
           throw new Violation(
             "S1 FencedByCommand",
-            `${plan.kind} of ${id} from ${plan.from} to ${plan.to}, epoch ${plan.epoch}: granted, and no fence ended well`,
+            `${plan.kind} of ${id} from ${plan.from} to ${plan.to}, epoch ${plan.epoch}: granted without a successful fence`,
           );
         if (plan.status !== "done") continue;
         checked.set(id, plan.epoch);

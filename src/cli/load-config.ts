@@ -3,7 +3,7 @@ import type { ClusterConfig } from "../core/model/config.js";
 import { CliError, EXIT } from "./exit-codes.js";
 
 /** Throws `CliError` with everything that is wrong with the file. */
-export async function loadConfigOrEnd(file: string): Promise<ClusterConfig> {
+export async function loadConfigOrThrow(file: string): Promise<ClusterConfig> {
   const { loadConfig } = await import("../config/config.js");
   const { formatProblem } = await import("../schema/problem.js");
   const loaded = await loadConfig(file, "start");

@@ -5,7 +5,7 @@
  */
 import { CallCredentials, ChannelCredentials, type experimental } from "@grpc/grpc-js";
 import type { ClientTrust } from "../io/tls/credentials.js";
-import { type Handshake, shakeHands } from "../io/tls/handshake.js";
+import { type Handshake, startHandshake } from "../io/tls/handshake.js";
 
 /** How a client logs in: by the certificate in `trust`, or by a token. */
 export interface Login {
@@ -35,7 +35,7 @@ export class WitnessCredentials extends ChannelCredentials {
     return {
       connect: (tcp) =>
         new Promise((resolve, reject) => {
-          const socket = shakeHands(tcp, this.#trust, (result) => {
+          const socket = startHandshake(tcp, this.#trust, (result) => {
             this.handshake = result;
             if (result.kind === "verified") return resolve({ socket, secure: true });
             socket.destroy();

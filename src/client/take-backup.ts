@@ -33,7 +33,7 @@ export async function takeBackup(
     new AdminError(
       "unreachable",
       "backup_broken",
-      `the backup from ${connection.address} did not arrive whole (${what}); no file was written. Try again`,
+      `the backup from ${connection.address} did not arrive intact (${what}); no file was written. Try again`,
     );
   const digest = createHash("sha256");
   let writer: BackupWriter | null = null;

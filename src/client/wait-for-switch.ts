@@ -62,7 +62,7 @@ export async function waitForSwitch(
     const poll = await pollPlan(group, epoch, index, { ...settings, timeout }).catch((error: unknown) => {
       if (!(error instanceof AdminError) || error.kind !== "unreachable") throw error;
       // The plan continues without us, so one note is enough.
-      if (!isUnreachable) settings.note(`${error.message}. The switch goes on meanwhile; asking again`);
+      if (!isUnreachable) settings.note(`${error.message}. The switch continues; retrying`);
       isUnreachable = true;
       return null;
     });

@@ -25,7 +25,7 @@ import {
   type YAMLError,
   type YAMLMap,
 } from "yaml";
-import { ALIASES_MAX, DOCUMENT_BYTES_MAX, EXPANDED_LENGTH_MAX, NESTING_MAX } from "../io/limits/files.js";
+import { ALIASES_MAX, CONFIG_BYTES_MAX, EXPANDED_LENGTH_MAX, NESTING_MAX } from "../io/limits/files.js";
 import { withoutSecrets } from "../io/secrets/detect.js";
 import { characterName, plainText } from "../schema/plain-text.js";
 import {
@@ -79,8 +79,8 @@ export function readDocument(
   meaningOf?: (value: unknown) => unknown,
 ): Reading {
   const bytes = Buffer.byteLength(written);
-  if (bytes > DOCUMENT_BYTES_MAX) {
-    const message = `is ${bytes} bytes long, more than ${DOCUMENT_BYTES_MAX} (1 MiB)`;
+  if (bytes > CONFIG_BYTES_MAX) {
+    const message = `is ${bytes} bytes long, more than ${CONFIG_BYTES_MAX} (1 MiB)`;
     return { problems: [problemAt(file, 0, 0, "syntax", message, TOO_LONG_REMEDY)] };
   }
   const text = written.replace(/^\ufeff/, "");

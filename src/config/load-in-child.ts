@@ -10,10 +10,10 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { deserialize } from "node:v8";
 import {
-  JUDGE_ANSWER_BYTES_MAX,
-  JUDGE_CPU_S_MAX,
-  JUDGE_HEAP_MIB_MAX,
-  JUDGE_MS_MAX,
+  VALIDATION_CPU_S_MAX,
+  VALIDATION_HEAP_MIB_MAX,
+  VALIDATION_MS_MAX,
+  VALIDATION_RESULT_BYTES_MAX,
 } from "../io/limits/files.js";
 import type { ConfigProblem } from "../schema/problem.js";
 import type { AgentConfigResult } from "./agent-file.js";
@@ -32,7 +32,7 @@ export interface ConfigFiles {
 
 const CHILD = fileURLToPath(new URL("./child.js", import.meta.url));
 /** The limit ends the process with SIGXCPU. A shell that cannot set it goes on without. */
-const LIMITED = `ulimit -S -t ${JUDGE_CPU_S_MAX} 2>/dev/null; exec "$0" "$@"`;
+const LIMITED = `ulimit -S -t ${VALIDATION_CPU_S_MAX} 2>/dev/null; exec "$0" "$@"`;
 
 /**
  * What `loadConfig` ("cluster") or `loadAgentConfig` ("agent") makes of the file at `path` for a start. Never rejects.
@@ -41,7 +41,7 @@ const LIMITED = `ulimit -S -t ${JUDGE_CPU_S_MAX} 2>/dev/null; exec "$0" "$@"`;
 export async function loadInChild<K extends keyof ConfigFiles>(
   kind: K,
   path: string,
-  patienceMs: readonly number[] = JUDGE_MS_MAX,
+  patienceMs: readonly number[] = VALIDATION_MS_MAX,
 ): Promise<ConfigFiles[K]> {
   const text = await readConfigText(path);
   if (typeof text !== "string") return { kind: "refused", errors: [text] };
@@ -54,7 +54,7 @@ export async function parseInChild<K extends keyof ConfigFiles>(
   text: string,
   path: string,
   {
-    patienceMs = JUDGE_MS_MAX,
+    patienceMs = VALIDATION_MS_MAX,
     version = 1,
   }: { readonly patienceMs?: readonly number[]; readonly version?: number } = {},
 ): Promise<ConfigFiles[K]> {
@@ -95,11 +95,11 @@ function askChild<K extends keyof ConfigFiles>(
       encoding: "buffer",
       timeout: timeoutMs,
       killSignal: "SIGKILL",
-      maxBuffer: JUDGE_ANSWER_BYTES_MAX,
+      maxBuffer: VALIDATION_RESULT_BYTES_MAX,
       // What the operator has Node load or open for a witness is not for two, and may write where the answer belongs.
       env: {
         ...process.env,
-        NODE_OPTIONS: `--max-old-space-size=${JUDGE_HEAP_MIB_MAX}`,
+        NODE_OPTIONS: `--max-old-space-size=${VALIDATION_HEAP_MIB_MAX}`,
         // Node reads them at its start, which can take a tenth of a second; the child connects to nothing.
         NODE_EXTRA_CA_CERTS: undefined,
       },
@@ -120,10 +120,10 @@ function askChild<K extends keyof ConfigFiles>(
 
 function endOf({ signal, code }: { signal?: string | null; code?: unknown }): End<never> {
   if (signal === "SIGXCPU")
-    return { kind: "too_costly", what: `takes more than ${JUDGE_CPU_S_MAX} s of a processor to check` };
+    return { kind: "too_costly", what: `takes more than ${VALIDATION_CPU_S_MAX} s of a processor to check` };
   // How Node ends when its memory is used up.
   if (signal === "SIGABRT" || code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER")
-    return { kind: "too_costly", what: `takes more than ${JUDGE_HEAP_MIB_MAX} MiB of memory to check` };
+    return { kind: "too_costly", what: `takes more than ${VALIDATION_HEAP_MIB_MAX} MiB of memory to check` };
   return signal === null || signal === undefined ? { kind: "absent" } : { kind: "late" };
 }
 

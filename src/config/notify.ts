@@ -9,6 +9,7 @@ import { keysOfKinds, writtenKind } from "../kinds/config.js";
 import { NOTIFIER_CONFIGS } from "../kinds/notifiers/configs.js";
 import { always, exactlyOne, named, oneOrMore } from "../schema/combine.js";
 import { DEFAULTS } from "../schema/defaults.js";
+import { describe, durationDefault } from "../schema/describe.js";
 import { parseSection } from "../schema/finding.js";
 import type { Finding } from "../schema/problem.js";
 import { duration, text, word } from "../schema/values.js";
@@ -24,11 +25,31 @@ const channels = Object.fromEntries(
 const receiverSchema = z
   .strictObject({
     ...keysOfKinds(channels),
-    events: oneOrMore(word(NOTIFY_EVENTS)).optional(),
-    groups: oneOrMore(text("the name of a group, or a pattern such as shop-*")).optional(),
-    timeout: duration({ minMs: 100, maxMs: 60_000 }).optional(),
-    gather: duration({ minMs: 100, maxMs: 600_000 }).optional(),
-    flapWindow: duration({ minMs: 1000, maxMs: 86_400_000 }).optional(),
+    events: describe(
+      oneOrMore(word(NOTIFY_EVENTS)).optional(),
+      "Which [events](notify.md#events) the receiver gets.",
+      { defaultText: "all; for `pagerduty` and `opsgenie`, only critical events" },
+    ),
+    groups: describe(
+      oneOrMore(text("the name of a group, or a pattern such as shop-*")).optional(),
+      "The groups to report on, as names or as patterns with `*` and `?`. Events that belong to no group are always sent.",
+      { defaultText: "all" },
+    ),
+    timeout: describe(
+      duration({ minMs: 100, maxMs: 60_000 }).optional(),
+      "The time limit for one delivery attempt.",
+      durationDefault(DEFAULTS.notify.timeoutMs),
+    ),
+    gather: describe(
+      duration({ minMs: 100, maxMs: 600_000 }).optional(),
+      "How long to wait for more events, so that they go in one message.",
+      durationDefault(DEFAULTS.notify.gatherMs),
+    ),
+    flapWindow: describe(
+      duration({ minMs: 1000, maxMs: 86_400_000 }).optional(),
+      "How often a summary is sent for something that [keeps changing state](notify.md#many-events-few-messages).",
+      durationDefault(DEFAULTS.notify.flapWindowMs),
+    ),
   })
   .superRefine(exactlyOne(Object.keys(channels)), always);
 

@@ -5,6 +5,7 @@ import { COMBINED_PARTS_MAX } from "../io/limits/probes.js";
 import { CHECK_CONFIGS } from "../kinds/checks/configs.js";
 import { keysOfKinds } from "../kinds/config.js";
 import { always, exactlyOne, oneOrMore, report } from "../schema/combine.js";
+import { describe } from "../schema/describe.js";
 import { duration, id, integer, Refused } from "../schema/values.js";
 
 const singleKinds = keysOfKinds(CHECK_CONFIGS);
@@ -27,14 +28,38 @@ const plainParts = partsOf(z.strictObject(singleKinds));
 /** A target has exactly one of these keys. */
 export const probeKinds = {
   ...singleKinds,
-  heartbeat: z.strictObject({ name: id, every: duration({ minMs: 100, maxMs: 86_400_000 }) }).optional(),
-  any: plainParts.optional(),
-  all: plainParts.optional(),
-  of: partsOf(z.strictObject({ ...singleKinds, weight: integer(1, 255).optional() })).optional(),
+  heartbeat: describe(
+    z
+      .strictObject({
+        name: describe(id, "The name under which the job sends its beats. Each site needs its own."),
+        every: describe(duration({ minMs: 100, maxMs: 86_400_000 }), "How often the job sends a beat."),
+      })
+      .optional(),
+    "Up while a job [sends beats](configuration.md#a-heartbeat).",
+  ),
+  any: describe(
+    plainParts.optional(),
+    "Up when [one of these checks](configuration.md#several-checks-as-one) passes.",
+  ),
+  all: describe(plainParts.optional(), "Up when each of these checks passes."),
+  of: describe(
+    partsOf(
+      z.strictObject({
+        ...singleKinds,
+        weight: describe(integer(1, 255).optional(), "How much this check counts towards `atLeast`.", {
+          default: 1,
+        }),
+      }),
+    ).optional(),
+    "Up when the total weight of the passing checks reaches `atLeast`.",
+  ),
 };
 
 /** What goes with `of`. */
-export const atLeastSchema = integer(1, 10_000);
+export const atLeastSchema = describe(
+  integer(1, 10_000),
+  "The minimum total weight of the passing checks in `of`.",
+);
 
 /** Refuses `atLeast` without `of`, `of` without it, and more than all checks together can give. */
 export function checkAtLeast({ of, atLeast }: ProbeSection, context: z.core.$RefinementCtx): void {

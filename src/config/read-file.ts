@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { createReadStream } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
-import { DOCUMENT_BYTES_MAX } from "../io/limits/files.js";
+import { CONFIG_BYTES_MAX } from "../io/limits/files.js";
 import { type ConfigProblem, TOO_LONG_REMEDY } from "../schema/problem.js";
 
 /** `-`, and the names that shells give to standard input and to `<(envsubst < file)`. */
@@ -32,11 +32,11 @@ export async function readConfigText(path: string): Promise<string | ConfigProbl
   let bytes: Buffer;
   try {
     if (STREAM.test(path)) {
-      const reading = streams.get(path) ?? readUpTo(path, DOCUMENT_BYTES_MAX);
+      const reading = streams.get(path) ?? readUpTo(path, CONFIG_BYTES_MAX);
       streams.set(path, reading);
       const read = await reading;
       if (read === null)
-        return refusedFile(path, `is longer than ${DOCUMENT_BYTES_MAX} bytes (1 MiB)`, TOO_LONG_REMEDY);
+        return refusedFile(path, `is longer than ${CONFIG_BYTES_MAX} bytes (1 MiB)`, TOO_LONG_REMEDY);
       bytes = read;
     } else {
       const info = await stat(path);
@@ -47,8 +47,8 @@ export async function readConfigText(path: string): Promise<string | ConfigProbl
           "is not a regular file",
           "Give the path of the configuration file, or - for standard input.",
         );
-      if (info.size > DOCUMENT_BYTES_MAX) {
-        const message = `is ${info.size} bytes long, more than ${DOCUMENT_BYTES_MAX} (1 MiB)`;
+      if (info.size > CONFIG_BYTES_MAX) {
+        const message = `is ${info.size} bytes long, more than ${CONFIG_BYTES_MAX} (1 MiB)`;
         return refusedFile(path, message, TOO_LONG_REMEDY);
       }
       bytes = await readFile(path);

@@ -18,8 +18,8 @@ import {
   section,
   shortOr,
 } from "../schema/combine.js";
-import {DEFAULTS} from "../schema/defaults.js";
-import {describe, durationDefault, profileDefault} from "../schema/describe.js";
+import { DEFAULTS } from "../schema/defaults.js";
+import { describe, durationDefault, profileDefault } from "../schema/describe.js";
 import {
   clockDrift,
   command,

@@ -1,6 +1,6 @@
 /** The text of a document as the replicated state keeps it: compressed, since twenty versions are kept. */
 import { deflateSync, inflateSync } from "node:zlib";
-import { DOCUMENT_BYTES_MAX } from "../io/limits/files.js";
+import { CONFIG_BYTES_MAX } from "../io/limits/files.js";
 
 export function packText(text: string): string {
   return deflateSync(text).toString("base64");
@@ -10,7 +10,7 @@ export function packText(text: string): string {
 export function unpackText(packed: string | null): string | null {
   try {
     const bytes = Buffer.from(packed ?? "", "base64");
-    return inflateSync(bytes, { maxOutputLength: DOCUMENT_BYTES_MAX }).toString("utf8");
+    return inflateSync(bytes, { maxOutputLength: CONFIG_BYTES_MAX }).toString("utf8");
   } catch {
     return null;
   }

@@ -89,7 +89,7 @@ export function clusterWarnings(status: StatusReport): string[] {
   for (const { receiver, owed, failing } of status.receivers ?? []) {
     if (failing !== null)
       warnings.push(
-        `receiver ${receiver} has not been notified since ${instant(failing.sinceWallMs)}, and ${owed === 1 ? "1 event waits" : `${owed} events wait`} for it (${failing.error}). The witnesses keep trying; test it with \`pointsman notify test ${receiver}\``,
+        `receiver ${receiver} has not been notified since ${instant(failing.sinceWallMs)}, and ${owed === 1 ? "1 event is waiting" : `${owed} events are waiting`} for it (${failing.error}). The witnesses keep trying; test it with \`pointsman notify test ${receiver}\``,
       );
   }
   return [...warnings, ...tlsWarnings(status.tls)];

@@ -40,7 +40,14 @@ it("explains a code at each place where it means something", () => {
 it("has every code that the drivers spell out", () => {
   // Codes that are types and not lists, found by the prefixes that each driver gives its own.
   const pattern = /"((?:dns|secret|hook|webhook|haproxy|api)_[a-z][a-z_]*|(?:STORAGE|TRANSPORT)_[A-Z_]+)"/g;
-  const spelled = new Set([...sources("src/drivers").matchAll(pattern)].map((match) => match[1] ?? ""));
+  const spelled = new Set(
+    [
+      ...["io", "kinds", "protocol", "witness"]
+        .map((folder) => sources(`src/${folder}`))
+        .join("\n")
+        .matchAll(pattern),
+    ].map((match) => match[1] ?? ""),
+  );
   assert.ok(spelled.size > 40, `only ${spelled.size} codes found: did the drivers move?`);
   assert.deepEqual(
     [...spelled].filter((code) => !LISTED.has(code)),

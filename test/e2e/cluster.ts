@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
-import { loadConfigOrEnd } from "../../src/cli/load-config.js";
+import { loadConfigOrThrow } from "../../src/cli/load-config.js";
 import { createFolder } from "../../src/cli/setup/tls-folder.js";
 import { type AdminConnection, connectAdmin } from "../../src/client/connection.js";
 import type { AdminRequest, AdminResponse, StatusReport } from "../../src/core/model/admin.js";
@@ -148,7 +148,7 @@ export class Cluster {
   }
 
   async makeCertificates(): Promise<void> {
-    await createFolder(this.tlsFolder, await loadConfigOrEnd(this.configFile), "e2e");
+    await createFolder(this.tlsFolder, await loadConfigOrThrow(this.configFile), "e2e");
   }
 
   /** Changes `tls` in the document and raises its version, for the next start of each witness. Null: no TLS. */

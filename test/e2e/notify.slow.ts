@@ -142,7 +142,7 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
         const { stdout } = await ask(other, "status");
         assert.match(
           stdout.replace(/\s+/g, " "),
-          /receiver silent has not been notified since .* 1 event waits/,
+          /receiver silent has not been notified since .* 1 event is waiting/,
         );
         assert.match(stdout.replace(/\s+/g, " "), /token ci expires on /);
         await until(

@@ -24,7 +24,7 @@ import {
 import { parseAgentConfig } from "../../src/config/agent-file.js";
 import { parseConfig } from "../../src/config/config.js";
 import { ipv6Hex } from "../../src/core/base/ipv6.js";
-import { DOCUMENT_BYTES_MAX } from "../../src/io/limits/files.js";
+import { CONFIG_BYTES_MAX } from "../../src/io/limits/files.js";
 import { createLog, type Log } from "../../src/io/log/log.js";
 import { protectedSecrets, protectSecret, sanitize, scrubLine } from "../../src/io/log/redact.js";
 import { metricsText } from "../../src/io/metrics-text.js";
@@ -250,7 +250,7 @@ export const readers = [
       if (result.kind === "refused") areFindings(result.errors, text);
     },
     worst: worstYaml,
-    limit: DOCUMENT_BYTES_MAX,
+    limit: CONFIG_BYTES_MAX,
     withinMs: DOCUMENT_MS,
   }),
   reader({
@@ -271,7 +271,7 @@ export const readers = [
       else areRules(result.config.groups);
     },
     worst: worstYaml,
-    limit: DOCUMENT_BYTES_MAX,
+    limit: CONFIG_BYTES_MAX,
     withinMs: DOCUMENT_MS,
   }),
   reader({
@@ -416,7 +416,7 @@ export const readers = [
       blanks: (size) => run(" ", size),
       digits: (size) => `at ${run("1", size)}`,
     },
-    limit: DOCUMENT_BYTES_MAX,
+    limit: CONFIG_BYTES_MAX,
     withinMs: DOCUMENT_MS,
   }),
   reader({

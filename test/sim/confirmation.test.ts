@@ -78,7 +78,7 @@ for (const [what, change, downMs] of [
     }
   });
 
-test("a service that refuses and then falls silent before `confirm` is over is down all the same", () => {
+test("a service that refuses and then falls silent before `confirm` is over is still down", () => {
   const world = settled(1, { confirmMs: 6000 });
   world.outside.set("shop/a/web", "refused");
   world.run(4500);
@@ -118,7 +118,7 @@ function probesOf(world: World, witness: string): { count: number } {
   return probes;
 }
 
-test("a refusal that only one witness gets makes the others look, and moves nothing", () => {
+test("a refusal that only one witness gets makes the others probe, and moves nothing", () => {
   for (const seed of SEEDS) {
     const world = settled(seed);
     let isTold = false;

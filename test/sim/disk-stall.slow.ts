@@ -115,7 +115,7 @@ function endsWell({ w, audit }: Scene): void {
   audit.finish();
 }
 
-test("a leader whose disk stands still hands over within two election timeouts, and its plan is finished by the next", () => {
+test("a leader whose disk stalls hands over within two election timeouts, and its plan is finished by the next", () => {
   let tookMsMax = 0;
   for (const delayMs of sample(Array.from({ length: 14 }, (_, i) => 29 * i))) {
     const scenery = scene(100 + delayMs);

@@ -32,7 +32,7 @@ test("a new cluster has the newest log version with its first configuration", ()
   assert.equal(versions(w), NEWEST);
 });
 
-test("an upgrade one by one can be taken back until the last member has it, also by one that is down", () => {
+test("a rolling upgrade can be reverted until the last member has it, also by one that is down", () => {
   const w = begun(2, [FIRST, FIRST, FIRST]);
   const [a, b, c] = w.processes as [Process, Process, Process];
   install(w, a, THIS_RELEASE);
@@ -94,7 +94,7 @@ test("what not every member can read is refused with the names of those that can
   assert.equal(ask(w, HOLD).kind, "accepted");
 });
 
-test("a new cluster may begin with a document that needs the newest log version", () => {
+test("a new cluster may begin with a configuration that needs the newest log version", () => {
   const document = { ...twoSites(), leaders: [witnessId("w-a")] };
   const w = new World({ seed: 7, config: document, loss: 0.02, delayMs: [5, 15] });
   for (const process of w.processes) install(w, process, COMING);

@@ -63,7 +63,7 @@ test("a leader that came back with nothing in memory has every view again long b
   restAt("b", 6000);
 });
 
-test("after a stall the probes of many targets start over several ticks, and the witness judges again", () => {
+test("after a stall the probes of many targets start over several ticks, and the witness has opinions again", () => {
   const { world } = settled({ groups: 60 });
   const stalled = world.processes.find((one) => !leads(one));
   assert.ok(stalled !== undefined);
@@ -182,7 +182,7 @@ test("after a small change of the configuration only its groups travel; after a 
   assert.equal(viewsAfter(150, changing(140)).sent, 150);
 });
 
-test("after a large change of the configuration views wait six ticks, and a hundred groups are judged in a tick", () => {
+test("after a large change of the configuration views wait six ticks, and a hundred groups are evaluated per tick", () => {
   const failback = { kind: "automatic", afterMs: 0 } as const;
   const preferringB = (groups: readonly GroupConfig[]) =>
     groups.map((group) => ({ ...group, sites: group.sites.toReversed(), holdDownMs: 0, failback }));

@@ -91,7 +91,7 @@ function isAt(w: World, site: string): boolean {
   return isDone && w.outside.name("shop")?.site === site;
 }
 
-test("a means that the leader alone lacks costs no failover, not even with one attempt a step", () => {
+test("a prerequisite that only the leader lacks does not break a failover, even with one attempt per step", () => {
   for (const [what, steps, outcome] of sample(BROKEN, 3)) {
     const { w, leader } = atRest({ retry: { limit: 1, backoffMs: 500, backoffMaxMs: 10_000 } });
     w.outside.lacks.set(leader.id, { steps, outcome });

@@ -109,7 +109,7 @@ test("bursts of loss move nothing, and a service that then falls silent is still
   assert.ok(ms > 4000 && ms < 32_000, `${ms} ms`);
 });
 
-test("a silent agent is given its lease on a clean line, and longer after bursts of loss", () => {
+test("a silent agent is given its lease on a clean link, and longer after bursts of loss", () => {
   for (const [hasBursts, leastMs, mostMs] of [
     [false, 2500, 3400],
     [true, 5000, 12_000],

@@ -153,7 +153,7 @@ test("one seed gives one run, to the byte", () => {
   assert.equal(hash(), hash());
 });
 
-test("a leader that is deposed in the midst of a step cancels what it still runs", () => {
+test("a leader that is deposed in the middle of a step cancels what it still runs", () => {
   const w = begun(world(22));
   const cancelled: string[] = [];
   const ordered: string[] = [];

@@ -73,7 +73,7 @@ export class TestAuthority {
       [
         "for the wrong usage",
         await this.issue(name, VALID, { usages: [usage === "client" ? USAGE.server : USAGE.client] }),
-        /not made for/,
+        /not issued for/,
       ],
     ];
   }

@@ -11,7 +11,7 @@ import type { ClusterConfig } from "../../core/model/config.js";
 import type { State } from "../../core/model/state.js";
 import { type RestoreOptions, restoredState, SKIPPED_EPOCHS } from "../../core/state-machine/restore.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { loadConfigOrEnd } from "../load-config.js";
+import { loadConfigOrThrow } from "../load-config.js";
 import { recoveryError } from "./recovery-codes.js";
 
 /** The option of both verbs, with its text and default. */
@@ -32,7 +32,7 @@ export async function loadNewConfig(
   file: string,
   witness: string,
 ): Promise<{ readonly config: ClusterConfig; readonly position: number }> {
-  const config = await loadConfigOrEnd(file);
+  const config = await loadConfigOrThrow(file);
   const position = config.witnesses.findIndex(({ id }) => id === witness);
   if (position < 0) {
     const known = config.witnesses.map(({ id }) => id).join(", ");

@@ -32,7 +32,7 @@ export interface DrillResult {
 }
 
 export function formatHoldDown(group: string): string {
-  return `The hold-down has started: until \`holdDown\` has passed, ${group} does not fail over by itself. A switchover by hand stays possible`;
+  return `The hold-down has started: until \`holdDown\` has passed, ${group} does not fail over automatically. A manual switchover is still possible`;
 }
 
 export function renderDrill(result: DrillResult, paint: Paint): string {

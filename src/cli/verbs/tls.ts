@@ -7,7 +7,7 @@ import { isMachine } from "../../io/tls/verify.js";
 import type { Cli } from "../../text/terminal.js";
 import { renderTlsCheck } from "../../text/tls.js";
 import { CliError, EXIT } from "../exit-codes.js";
-import { loadConfigOrEnd } from "../load-config.js";
+import { loadConfigOrThrow } from "../load-config.js";
 import { type ClientOptions, daysOption, parseName, withClientOptions } from "../request/options.js";
 import { copyLines, keepSafe } from "../setup/copy-lines.js";
 import { adminOption, parseHost, TLS_FOLDER } from "../setup/options.js";
@@ -39,7 +39,7 @@ export function registerTls(program: Command, cli: Cli, user: string): void {
     .argument("<file>", "the configuration file")
     .addOption(adminOption(user))
     .action(async (file: string, options: FolderOptions & { admin: string }) => {
-      const config = await loadConfigOrEnd(file);
+      const config = await loadConfigOrThrow(file);
       print(
         await (await folder()).createFolder(options.dir, config, options.admin),
         options,

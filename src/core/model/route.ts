@@ -22,7 +22,7 @@ export type ExternalZoneRoute = Exclude<ZoneRoute, EmbeddedRoute>;
 export type ProviderRoute = Extract<RouteConfig, ProviderZone>;
 
 /** How many switches a server takes at once, unless a route says otherwise. */
-const DEFAULT_CONCURRENCY = 32;
+export const DEFAULT_CONCURRENCY = 32;
 
 /** True for routes that move records. */
 export function isZoneRoute(route: RouteConfig): route is ZoneRoute {

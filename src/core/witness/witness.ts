@@ -350,7 +350,7 @@ export class Witness {
 
   private onStalled(gapMs: number): void {
     const { context } = this;
-    const message = `this witness stood still for ${Math.round(gapMs)} ms: it abstains until it has fresh results`;
+    const message = `this witness was paused for ${Math.round(gapMs)} ms: it abstains until it has fresh results`;
     context.warn("stalled", message);
     context.raft.node.voidLease();
     this.leadershipTransfer.onStalled();

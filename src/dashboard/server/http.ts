@@ -6,7 +6,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { refuse } from "../../core/model/admin.js";
 import { DASHBOARD_CONNECTIONS_MAX, DASHBOARD_REQUESTS_MAX } from "../../io/limits/dashboard.js";
-import { closeIfBodyIsLong, httpFront, remoteOf } from "../../io/listener/http.js";
+import { closeIfBodyIsLong, httpListener, remoteOf } from "../../io/listener/http.js";
 import type { AcceptorOptions } from "../../io/tls/acceptor.js";
 import { Access } from "./access.js";
 import { Api, sendRefusal } from "./api.js";
@@ -77,7 +77,7 @@ export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: Htt
       .finally(() => open--);
   }
 
-  const front = httpFront(
+  const front = httpListener(
     {
       port: "dashboard",
       connectionsMax: DASHBOARD_CONNECTIONS_MAX,

@@ -1,7 +1,7 @@
 /** What the main thread (start-thread.ts) and the dashboard's thread (worker.ts) send each other. */
 import type { Role } from "../../core/model/access.js";
 import type { AdminRequest, AdminResponse, Refusal } from "../../core/model/admin.js";
-import type { AdminLog } from "../../io/log/levels.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import type { ServerCredentials } from "../../io/tls/acceptor.js";
 import type { Caller, Presented } from "../../io/tls/logins.js";
 import type { Change } from "./thread-copy.js";
@@ -27,7 +27,7 @@ export interface Calls {
   request(request: AdminRequest): AdminResponse;
   /** Adds connections that the port has closed to the metrics. */
   countRefused(connections: number): void;
-  log(level: keyof AdminLog, fields: object, message: string): void;
+  log(level: keyof StructuredLog, fields: object, message: string): void;
 }
 
 /** Makes one of the calls. Rejects with what it throws. */

@@ -13,7 +13,7 @@ import type { State } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
 import type { Present } from "../../core/witness/policy-input.js";
 import { countRefused } from "../../io/listener/refusals.js";
-import type { AdminLog } from "../../io/log/levels.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import type { Logins } from "../../io/tls/logins.js";
 import type { ClusterInput } from "./cluster-view.js";
 import type { Call, Calls, ToWorker } from "./messages.js";
@@ -51,7 +51,7 @@ export interface WitnessParts {
   readonly logins: Logins;
   /** Gets the length of each slice of work. */
   readonly sliceTimes: SliceTimes;
-  readonly log: AdminLog;
+  readonly log: StructuredLog;
 }
 
 type Handlers = {

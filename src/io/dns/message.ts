@@ -246,7 +246,7 @@ function readRdata(type: number, recordClass: number, { bytes, start, end, known
       const length = type === TYPE.A ? 4 : 16;
       // In classes other than IN an address has a different form (RFC 1035 section 3.4.1).
       if (recordClass === CLASS.IN && end - start !== length)
-        throw new DnsFormatError(`an address of ${end - start} bytes in place of ${length}`);
+        throw new DnsFormatError(`an address of ${end - start} bytes instead of ${length}`);
       return rest(start);
     }
     case TYPE.TXT: {

@@ -11,7 +11,12 @@ import { request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import { HEADER_BYTES_MAX, INTERIM_ANSWERS_MAX } from "../limits/http.js";
-import { LIST_BYTES_MAX, LIST_HERE_MAX, LIST_MEMORY_MB, WORDS_BYTES_MAX } from "../limits/providers.js";
+import {
+  LIST_BYTES_MAX,
+  LIST_INLINE_MAX,
+  LIST_MEMORY_MB,
+  TEXT_RESPONSE_BYTES_MAX,
+} from "../limits/providers.js";
 import { BoundedBytes } from "../net/bounded-bytes.js";
 import { httpConnection } from "../net/http-connection.js";
 import { CaFileError, isTlsCode } from "../net/trust.js";
@@ -127,7 +132,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
         return;
       }
       const pick = status >= 200 && status < 300 ? request.pick : undefined;
-      readUpTo(pick === undefined ? WORDS_BYTES_MAX : LIST_BYTES_MAX, response).then(
+      readUpTo(pick === undefined ? TEXT_RESPONSE_BYTES_MAX : LIST_BYTES_MAX, response).then(
         ({ bytes, isAll }) => {
           if (pick !== undefined && !isAll) {
             fail(
@@ -139,7 +144,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
           }
           if (!end()) return;
           sent.destroy();
-          if (pick === undefined || bytes.length <= LIST_HERE_MAX) {
+          if (pick === undefined || bytes.length <= LIST_INLINE_MAX) {
             resolve({ status, text: bytes.toString("utf8"), retryAfterMs });
             return;
           }
@@ -262,7 +267,7 @@ async function filterList(
     const isLate = failure.why === "late" || failure.why === "waited";
     throw error(isLate ? "api_timeout" : "api_rejected", what, isLate);
   }
-  if (text !== null && text.length > WORDS_BYTES_MAX)
+  if (text !== null && text.length > TEXT_RESPONSE_BYTES_MAX)
     throw error("api_rejected", "has too many records at the names that are moved", false);
   // An empty string, which is not valid JSON.
   return text ?? "";

@@ -6,7 +6,7 @@
  */
 
 /** Size of a configuration or an agent's file. A cluster of 200 groups takes 200 KB. Unit: bytes. */
-export const DOCUMENT_BYTES_MAX = 1024 * 1024;
+export const CONFIG_BYTES_MAX = 1024 * 1024;
 
 /** Levels of nested lists and mappings. A complete configuration has ten. */
 export const NESTING_MAX = 100;
@@ -30,22 +30,22 @@ export const NAMES_SHOWN_MAX = 50;
  * CPU time of the validation process. However busy the machine is, the worst 1 MiB input takes 19 s, a valid file with
  * 6,500 groups 4 s, and an ordinary file a third of a second. Unit: s.
  */
-export const JUDGE_CPU_S_MAX = 60;
+export const VALIDATION_CPU_S_MAX = 60;
 
 /**
  * Memory of the validation process. A valid 1 MiB configuration needs a quarter of this, and 1 MiB of brackets nearly
  * all of it. Unit: MiB.
  */
-export const JUDGE_HEAP_MIB_MAX = 1024;
+export const VALIDATION_HEAP_MIB_MAX = 1024;
 
 /**
  * Elapsed time of the validation process, on the first and the second attempt. A machine that is booting after a power
  * cut can be a hundred times slower than usual. Unit: ms.
  */
-export const JUDGE_MS_MAX: readonly number[] = [30_000, 600_000];
+export const VALIDATION_MS_MAX: readonly number[] = [30_000, 600_000];
 
 /** Size of the validation result: the configuration, or its problems. Unit: bytes. */
-export const JUDGE_ANSWER_BYTES_MAX = 64 * 1024 * 1024;
+export const VALIDATION_RESULT_BYTES_MAX = 64 * 1024 * 1024;
 
 /** Size of a scenario, or of a recorded run (fault plan) of the simulator, which writes a few KB. Unit: bytes. */
 export const SCENARIO_BYTES_MAX = 16 * 1024 * 1024;

@@ -5,7 +5,7 @@
  */
 
 /** The part of a text response that is read. It is normally one line, or a gateway's error page. Unit: bytes. */
-export const WORDS_BYTES_MAX = 64 * 1024;
+export const TEXT_RESPONSE_BYTES_MAX = 64 * 1024;
 
 /**
  * Size of a list of records. PowerDNS releases that cannot filter by name return the whole zone: 137 bytes per name, or
@@ -17,7 +17,7 @@ export const LIST_BYTES_MAX = 16 * 1024 * 1024;
  * Longest list that is parsed in the main thread, which takes at most 1 ms. One name takes a few hundred bytes.
  * Unit: bytes.
  */
-export const LIST_HERE_MAX = 16 * 1024;
+export const LIST_INLINE_MAX = 16 * 1024;
 
 /** Memory of the thread that parses longer lists. A 16 MiB zone needs 100 MB. Unit: MB. */
 export const LIST_MEMORY_MB = 256;

@@ -14,7 +14,7 @@
 export const FIRST_FRAME_BYTES = 4096;
 
 /** Streams that an unauthenticated connection can open. A witness or an agent opens one. */
-export const STRANGER_STREAMS_MAX = 8;
+export const UNAUTHENTICATED_STREAMS_MAX = 8;
 
 /**
  * Headers of a stream on the peer port: normally seven, plus a few from a proxy. Node's HTTP/2 library accepts 64 KB of
@@ -32,13 +32,13 @@ export const SESSION_MB = 16;
 export const FRAME_FIELDS_MAX = 200_000;
 
 /** Unauthenticated connections at each port. A legitimate client identifies itself within milliseconds. */
-export const STRANGERS_MAX = 64;
+export const UNAUTHENTICATED_MAX = 64;
 
 /** Unauthenticated connections from one address (IPv6: one /64). */
-export const STRANGERS_A_SOURCE_MAX = 8;
+export const UNAUTHENTICATED_PER_SOURCE_MAX = 8;
 
 /** Rate limit for unknown addresses. A TLS handshake takes about 5 ms of the thread that runs Raft. */
-export const STRANGER_RATE = {
+export const UNAUTHENTICATED_RATE = {
   /** New connections per second from unknown addresses. */
   perSecond: 20,
   /** Burst of new connections from unknown addresses after a quiet period. */
@@ -49,7 +49,7 @@ export const STRANGER_RATE = {
  * Minimum time an unauthenticated connection keeps its slot, even if others are waiting. This covers several round
  * trips on the slowest link. Unit: ms.
  */
-export const STRANGER_LEAST_MS = 1500;
+export const UNAUTHENTICATED_GRACE_MS = 1500;
 
 /** Connections waiting for a slot. */
 export const CONNECTIONS_WAITING_MAX = 256;
@@ -58,7 +58,7 @@ export const CONNECTIONS_WAITING_MAX = 256;
 export const CONNECTION_WAIT_MS = 5000;
 
 /** Slots reserved for each known address and for the local machine. A whole site can be behind one address. */
-export const RESERVED_PLACES = 64;
+export const RESERVED_SLOTS = 64;
 
 /** Rate limit for each known address. */
 export const RESERVED_RATE = {
@@ -75,7 +75,7 @@ export const KNOWN_SOURCES_MAX = 4096;
  * Data that an unauthenticated connection can send. This covers a stream's initial window or the largest admin request
  * (64 KiB each), plus overhead. Unit: bytes.
  */
-export const STRANGER_BYTES_MAX = 96 * 1024;
+export const UNAUTHENTICATED_BYTES_MAX = 96 * 1024;
 
 /** Connections to the peer port in total. Each witness and agent opens two or more. */
 export const PEER_CONNECTIONS_MAX = 4096;
@@ -132,7 +132,7 @@ export const EXERCISES_MAX = 64;
  * Concurrent reads waiting for a majority; further reads queue. Each waits only briefly, and all are answered in one
  * step.
  */
-export const QUESTIONS_MAX = 8;
+export const MAJORITY_READS_MAX = 8;
 
 /** Duration of a unary admin call, whatever deadline the client set. Unit: ms. */
 export const CALL_TIMEOUT_MS = 60_000;

@@ -7,19 +7,19 @@
  * wait with the others.
  *
  * Invariants: the numbers of unauthenticated, waiting and total connections never exceed their limits; an admitted
- * connection has at least `STRANGER_LEAST_MS` to identify itself.
+ * connection has at least `UNAUTHENTICATED_GRACE_MS` to identify itself.
  */
 import {
   CONNECTION_WAIT_MS,
   CONNECTIONS_WAITING_MAX,
   KNOWN_SOURCES_MAX,
-  RESERVED_PLACES,
   RESERVED_RATE,
-  STRANGER_BYTES_MAX,
-  STRANGER_LEAST_MS,
-  STRANGER_RATE,
-  STRANGERS_A_SOURCE_MAX,
-  STRANGERS_MAX,
+  RESERVED_SLOTS,
+  UNAUTHENTICATED_BYTES_MAX,
+  UNAUTHENTICATED_GRACE_MS,
+  UNAUTHENTICATED_MAX,
+  UNAUTHENTICATED_PER_SOURCE_MAX,
+  UNAUTHENTICATED_RATE,
 } from "../limits/tcp-ports.js";
 import { LOOPBACK } from "./source.js";
 
@@ -43,7 +43,7 @@ export interface AdmissionOptions {
   /** Maximum number of connections, authenticated or not. */
   readonly connectionsMax: number;
   /** Time after which an unauthenticated connection is closed. Unit: ms. */
-  readonly strangerMs: number;
+  readonly authTimeoutMs: number;
   /** Whether slots are reserved for a source once a connection from there was identified. */
   readonly remembers: boolean;
 }
@@ -82,7 +82,7 @@ export class Admission {
   /** Unauthenticated connections in reserved slots. */
   private readonly reserved = new Map<Connection, number>();
   private readonly accepted = new Set<Connection>();
-  private readonly bucket = new TokenBucket(STRANGER_RATE);
+  private readonly bucket = new TokenBucket(UNAUTHENTICATED_RATE);
   /** Sources for which slots are reserved. */
   private readonly known = new Map<string, TokenBucket>();
   private listed: ReadonlySet<string> = new Set();
@@ -130,8 +130,8 @@ export class Admission {
   sweep(nowMs: number): void {
     for (const place of [this.unauthenticated, this.reserved])
       for (const [connection, sinceMs] of place)
-        if (connection.bytes > STRANGER_BYTES_MAX) this.drop(connection, "flood");
-        else if (nowMs - sinceMs > this.options.strangerMs) this.drop(connection, "silent");
+        if (connection.bytes > UNAUTHENTICATED_BYTES_MAX) this.drop(connection, "flood");
+        else if (nowMs - sinceMs > this.options.authTimeoutMs) this.drop(connection, "silent");
     for (const [connection, sinceMs] of this.waiting)
       if (nowMs - sinceMs > CONNECTION_WAIT_MS) this.drop(connection, "full");
     for (const [source, atMs] of this.served)
@@ -159,13 +159,13 @@ export class Admission {
     for (const one of this.unauthenticated.keys())
       places.set(one.source, [...(places.get(one.source) ?? []), one]);
     const [oldest] = this.unauthenticated.keys();
-    const isFull = this.unauthenticated.size >= STRANGERS_MAX;
+    const isFull = this.unauthenticated.size >= UNAUTHENTICATED_MAX;
     let best: { connection: Connection; evicts: Connection | null; servedMs: number } | null = null;
     for (const connection of this.waiting.keys()) {
       const servedMs = this.served.get(connection.source) ?? Number.NEGATIVE_INFINITY;
       if (best !== null && servedMs > best.servedMs) continue;
       const same = places.get(connection.source) ?? [];
-      const evicts = same.length >= STRANGERS_A_SOURCE_MAX ? same[0] : isFull ? oldest : null;
+      const evicts = same.length >= UNAUTHENTICATED_PER_SOURCE_MAX ? same[0] : isFull ? oldest : null;
       if (evicts === null || isEvictable(this.unauthenticated, evicts, nowMs))
         best = { connection, evicts, servedMs };
     }
@@ -195,7 +195,7 @@ export class Admission {
     const bucket = this.known.get(source);
     if (source !== LOOPBACK && bucket === undefined) return false;
     const others = [...this.reserved.keys()].filter((one) => one.source === source);
-    const evicts = others.length < RESERVED_PLACES ? null : others[0];
+    const evicts = others.length < RESERVED_SLOTS ? null : others[0];
     if (evicts !== null && !isEvictable(this.reserved, evicts, nowMs)) return false;
     if (bucket?.take(nowMs) === false) return false;
     this.drop(evicts, "crowded");
@@ -223,7 +223,7 @@ function isEvictable(
   connection: Connection | undefined,
   nowMs: number,
 ): connection is Connection {
-  return connection !== undefined && nowMs - (place.get(connection) ?? nowMs) >= STRANGER_LEAST_MS;
+  return connection !== undefined && nowMs - (place.get(connection) ?? nowMs) >= UNAUTHENTICATED_GRACE_MS;
 }
 
 /**

@@ -2,7 +2,7 @@
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from "node:http";
 import { FIRST_REQUEST_MS, IGNORED_BODY_BYTES } from "../limits/tcp-ports.js";
 import type { AcceptorOptions } from "../tls/acceptor.js";
-import { Front, type TcpListenerOptions } from "./listener.js";
+import { TcpListener, type TcpListenerOptions } from "./listener.js";
 
 export interface HttpListenerOptions extends Pick<TcpListenerOptions, "port" | "connectionsMax" | "log"> {
   /** Undefined: the port has no TLS. */
@@ -12,17 +12,17 @@ export interface HttpListenerOptions extends Pick<TcpListenerOptions, "port" | "
 }
 
 /** A listener that passes each request to `answer`, once it listens. */
-export function httpFront(options: HttpListenerOptions, answer: RequestListener): Front {
+export function httpListener(options: HttpListenerOptions, answer: RequestListener): TcpListener {
   const { port, connectionsMax, log, tlsFiles: files, idleMs = 0 } = options;
   const server = createServer((request, response) => {
     listener.identified(remoteOf(request));
     answer(request, response);
   });
   server.timeout = idleMs;
-  const listener = new Front({
+  const listener = new TcpListener({
     port,
     connectionsMax,
-    strangerMs: FIRST_REQUEST_MS,
+    authTimeoutMs: FIRST_REQUEST_MS,
     // Anybody can make a request.
     remembers: false,
     log,

@@ -11,13 +11,13 @@ import { createServer, type Server, type Socket } from "node:net";
 import { type AcceptorOptions, TlsAcceptor } from "../tls/acceptor.js";
 import type { Proof } from "../tls/certificate-policy.js";
 import { Admission, type AdmissionOptions, type Connection, type Reason } from "./admission.js";
-import { type FrontLog, Refusals } from "./refusals.js";
+import { type ListenerLog, Refusals } from "./refusals.js";
 import { sourceOf } from "./source.js";
 
 export interface TcpListenerOptions extends AdmissionOptions {
   /** Which port this is, for messages: `peer`, `admin`, `metrics` or `dashboard`. */
   readonly port: string;
-  readonly log: FrontLog;
+  readonly log: ListenerLog;
   /** Monotonic clock. Unit: ms. */
   readonly nowMs: () => number;
   /** Absent: the port has no TLS. */
@@ -31,7 +31,7 @@ const SWEEP_MS = 50;
 /** A sweep that is this late means that this process was paused. Unit: ms. */
 const PAUSED_MS = 150;
 
-export class Front {
+export class TcpListener {
   private readonly options: TcpListenerOptions;
   private readonly admission: Admission;
   readonly refusals: Refusals;

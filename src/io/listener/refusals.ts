@@ -6,7 +6,7 @@ import type { Reason } from "./admission.js";
 import { sourceOf } from "./source.js";
 
 /** The logger that the listener needs. */
-export interface FrontLog {
+export interface ListenerLog {
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;
 }
@@ -39,7 +39,7 @@ export function countRefused(port: string, connections: number): void {
 
 /** Logs one line a minute for each source, and for few sources. */
 export class SourceLog {
-  private readonly log: FrontLog;
+  private readonly log: ListenerLog;
   private readonly nowMs: () => number;
   private readonly onSuppressed: (count: number) => void;
   private readonly named = new Set<string>();
@@ -47,14 +47,14 @@ export class SourceLog {
   private sinceMs = Number.NEGATIVE_INFINITY;
 
   /** `onSuppressed` receives the number of lines suppressed in the last minute. */
-  constructor(log: FrontLog, nowMs: () => number, onSuppressed: (count: number) => void) {
+  constructor(log: ListenerLog, nowMs: () => number, onSuppressed: (count: number) => void) {
     this.log = log;
     this.nowMs = nowMs;
     this.onSuppressed = onSuppressed;
   }
 
   /** `address`: the IP address that the line is about. */
-  write(address: string, level: keyof FrontLog, fields: object, message: string): void {
+  write(address: string, level: keyof ListenerLog, fields: object, message: string): void {
     const nowMs = this.nowMs();
     if (nowMs - this.sinceMs >= QUIET_MS) {
       if (this.suppressed > 0) this.onSuppressed(this.suppressed);
@@ -75,7 +75,7 @@ export class Refusals {
   private readonly port: string;
   private readonly log: SourceLog;
 
-  constructor(port: string, log: FrontLog, nowMs: () => number) {
+  constructor(port: string, log: ListenerLog, nowMs: () => number) {
     this.port = port;
     this.log = new SourceLog(log, nowMs, (connections) =>
       log.warn(

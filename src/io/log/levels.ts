@@ -10,7 +10,7 @@ export const LOG_FORMATS = ["auto", "json", "pretty"] as const;
 export type LogFormat = (typeof LOG_FORMATS)[number];
 
 /** A minimal structured logger, for modules that do not need pino's full interface. */
-export interface AdminLog {
+export interface StructuredLog {
   debug(fields: object, message: string): void;
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;

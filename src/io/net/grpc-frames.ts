@@ -15,7 +15,7 @@ export function frameMessage(message: Uint8Array): Buffer {
 }
 
 /** Why a stream cannot be read any further. */
-export type FrameFlaw = "compressed" | "too_large";
+export type FrameError = "compressed" | "too_large";
 
 /**
  * Reassembles messages from the chunks in which they arrive. Invariant: the memory kept for an incomplete message is
@@ -23,7 +23,7 @@ export type FrameFlaw = "compressed" | "too_large";
  */
 export class MessageReader {
   /** The first thing that was wrong; nothing is read after it. */
-  flaw: FrameFlaw | null = null;
+  flaw: FrameError | null = null;
   /** The largest message accepted; may be changed between messages. Unit: bytes. */
   limit: number;
   /** The message that has begun to arrive, or the prefix of one, and how much of it is here. */

@@ -14,7 +14,11 @@ export type Handshake =
  * Begins TLS on a connected socket, and calls `done` once. Nothing may be written to the returned socket unless it was
  * `verified`. Closing it is the caller's job.
  */
-export function shakeHands(tcp: Socket, trust: ClientTrust, done: (result: Handshake) => void): TLSSocket {
+export function startHandshake(
+  tcp: Socket,
+  trust: ClientTrust,
+  done: (result: Handshake) => void,
+): TLSSocket {
   const socket = connect({
     socket: tcp,
     secureContext: trust.context,

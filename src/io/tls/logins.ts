@@ -8,7 +8,7 @@ import { createHash, timingSafeEqual } from "node:crypto";
 import { type CallerRole, isAllowed, type TlsReport } from "../../core/model/access.js";
 import { type Refusal, refuse } from "../../core/model/admin.js";
 import { UNPROVEN_CALLERS_MAX } from "../limits/tcp-ports.js";
-import { type FrontLog, SourceLog } from "../listener/refusals.js";
+import { type ListenerLog, SourceLog } from "../listener/refusals.js";
 import { Tally } from "../metrics-text.js";
 import { type Proof, refusalOfIdentity, type TlsEndpoint } from "./certificate-policy.js";
 import { DAY_MS, formatDate, isMachine } from "./verify.js";
@@ -53,7 +53,7 @@ export class Logins {
   /** When each was last seen, the oldest first. Unit: ms, monotonic. */
   readonly #unproven = new Map<string, number>();
 
-  constructor(endpoint: TlsEndpoint | null, log: FrontLog) {
+  constructor(endpoint: TlsEndpoint | null, log: ListenerLog) {
     this.endpoint = endpoint;
     this.#log = new SourceLog(
       log,

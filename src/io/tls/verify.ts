@@ -58,7 +58,8 @@ export function verifyCertificate(
   if (named === null) return "does not name exactly one identity of the form spiffe://DOMAIN/KIND/NAME";
   if (trust.domain !== null && named.domain !== trust.domain)
     return `is for the domain ${named.domain}, not for ${trust.domain}`;
-  if (!certificate.keyUsage?.includes(USAGE[usage])) return `of ${named.name} is not made for a TLS ${usage}`;
+  if (!certificate.keyUsage?.includes(USAGE[usage]))
+    return `of ${named.name} is not issued for a TLS ${usage}`;
   const issuedWallMs = Date.parse(certificate.validFrom);
   const authorityEndMs = Math.max(...issuers.map(({ validTo }) => Date.parse(validTo)));
   const expiresWallMs = Math.min(Date.parse(certificate.validTo), authorityEndMs);

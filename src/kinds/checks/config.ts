@@ -4,6 +4,7 @@ import { type HostPort, readHostPort } from "../../io/net/host-port.js";
 import { isSecretName } from "../../io/secrets/detect.js";
 import type { Warn } from "../../schema/advice-codes.js";
 import { report, shortOr } from "../../schema/combine.js";
+import { describe } from "../../schema/describe.js";
 import type { Path } from "../../schema/problem.js";
 import { dnsName, filePath, flag, httpUrl, Refused, text } from "../../schema/values.js";
 import type { Monitor, ProbeTls } from "./spec.js";
@@ -45,22 +46,32 @@ export const headersSchema = z
   });
 
 export const trustSchema = z.strictObject({
-  verify: flag.optional(),
-  caFile: filePath.optional(),
-  serverName: dnsName.optional(),
+  verify: describe(flag.optional(), "Whether the certificate is checked.", { default: true }),
+  caFile: describe(filePath.optional(), "The CA certificates to trust (PEM), at every witness.", {
+    defaultText: "the system's",
+  }),
+  serverName: describe(dnsName.optional(), "The name to send (SNI) and to expect in the certificate.", {
+    defaultText: "the host that is checked",
+  }),
 });
 
 /** Where no URL says whether TLS is used. */
 export const tlsSchema = shortOr(flag, trustSchema, "{ caFile: /etc/ssl/ca.pem }");
 
 export const monitorShape = {
-  url: httpUrl.superRefine((url, context) => {
-    if (!/[?#]|\/api\/v[12](\/|$)/.test(url)) return;
-    const remedy = "Write it without /api/… and without parameters, such as http://10.1.0.9:9090.";
-    report(context, url, new Refused("is not the root of the server", remedy));
-  }),
-  headers: headersSchema.optional(),
-  tls: trustSchema.optional(),
+  url: describe(
+    httpUrl.superRefine((url, context) => {
+      if (!/[?#]|\/api\/v[12](\/|$)/.test(url)) return;
+      const remedy = "Write it without /api/… and without parameters, such as http://10.1.0.9:9090.";
+      report(context, url, new Refused("is not the root of the server", remedy));
+    }),
+    "The server's base URL.",
+  ),
+  headers: describe(
+    headersSchema.optional(),
+    "Header names and values. Headers that carry credentials are refused.",
+  ),
+  tls: describe(trustSchema.optional(), "How to check the server's certificate."),
 };
 
 export function addressOf(written: string): HostPort {

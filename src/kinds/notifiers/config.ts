@@ -1,6 +1,7 @@
 /** How a kind of notifier is read from the configuration. */
 import type { z } from "zod";
 import type { NotifyEvent } from "../../core/model/notify.js";
+import { describe } from "../../schema/describe.js";
 import { secretPlaces } from "../../schema/secret-place.js";
 import { filePath } from "../../schema/values.js";
 
@@ -13,4 +14,9 @@ export interface NotifierConfig<C, Written = unknown> {
 }
 
 /** The keys for a secret and for whom to trust. */
-export const access = { ...secretPlaces, caFile: filePath.optional() };
+export const access = {
+  ...secretPlaces,
+  caFile: describe(filePath.optional(), "The CA certificates to trust (PEM), at every witness.", {
+    defaultText: "the system's",
+  }),
+};

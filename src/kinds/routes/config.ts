@@ -1,9 +1,11 @@
 /** How a kind of route is read from the configuration, and the parts that several kinds share. */
 import { z } from "zod";
 import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
+import { DEFAULT_CONCURRENCY } from "../../core/model/route.js";
 import type { Warn } from "../../schema/advice-codes.js";
 import { shortOr } from "../../schema/combine.js";
 import type { Profile } from "../../schema/defaults.js";
+import { describe } from "../../schema/describe.js";
 import type { Draft, Find } from "../../schema/draft.js";
 import type { Path } from "../../schema/problem.js";
 import { duration, httpUrl, integer, leaf, Refused, TEXT } from "../../schema/values.js";
@@ -32,7 +34,11 @@ export interface RouteKindConfig<R, Schema extends z.ZodType = z.ZodType> {
 
 export const limitKeys = {
   timeout: duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
-  concurrency: integer(1, 10_000).optional(),
+  concurrency: describe(
+    integer(1, 10_000).optional(),
+    "How many groups may [change their route at this server](configuration.md#many-groups-on-one-server) at once.",
+    { default: DEFAULT_CONCURRENCY },
+  ),
 };
 
 export function buildLimits(
@@ -44,10 +50,20 @@ export function buildLimits(
 
 const drainTime = duration({ minMs: 100, maxMs: 3_600_000 });
 
-export const drain = shortOr(
-  drainTime.transform((limit) => ({ timeout: limit })),
-  z.strictObject({ timeout: drainTime, sessions: integer(0, 1_000_000).optional() }),
-).optional();
+export const drain = describe(
+  shortOr(
+    drainTime.transform((limit) => ({ timeout: limit })),
+    z.strictObject({
+      timeout: describe(drainTime, "The longest wait."),
+      sessions: describe(
+        integer(0, 1_000_000).optional(),
+        "Stop waiting when at most this many sessions remain.",
+        { default: 0 },
+      ),
+    }),
+  ).optional(),
+  "Before a switchover or failback: how long to wait for the old site's sessions to end. That site gets no new sessions meanwhile.",
+);
 
 export function buildDrain(
   written: { readonly timeout: number; readonly sessions?: number | undefined } | undefined,

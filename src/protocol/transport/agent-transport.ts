@@ -269,7 +269,7 @@ class WitnessLink {
     } else
       log.warn(
         { peer, silentMs, trouble: this.trouble },
-        `witness ${peer} is out of reach: ${this.trouble ?? "no answer"}`,
+        `witness ${peer} is unreachable: ${this.trouble ?? "no answer"}`,
       );
     this.wasUp = isUp;
   }

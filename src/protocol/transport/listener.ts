@@ -7,7 +7,7 @@
  */
 import { isIP, type LookupFunction, type Socket } from "node:net";
 import { PEER_CONNECTIONS_MAX } from "../../io/limits/tcp-ports.js";
-import { Front } from "../../io/listener/listener.js";
+import { TcpListener } from "../../io/listener/listener.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import {
   type Proof,
@@ -56,7 +56,7 @@ export interface ListenerOptions {
 
 export class Listener {
   private readonly options: ListenerOptions;
-  private readonly listener: Front;
+  private readonly listener: TcpListener;
   private readonly incoming = new Map<string, Incoming>();
   private readonly listening: number[] = [];
   /** The last resolved addresses of each witness host. */
@@ -76,10 +76,10 @@ export class Listener {
           `data from ${remote} could not be processed, and its stream was ended: ${String(thrown)}`,
         ),
     });
-    this.listener = new Front({
+    this.listener = new TcpListener({
       port: "peer",
       connectionsMax: PEER_CONNECTIONS_MAX,
-      strangerMs: timing.helloMs,
+      authTimeoutMs: timing.helloMs,
       remembers: true,
       log,
       nowMs,

@@ -411,7 +411,7 @@ export class PeerLink {
     else
       this.options.log.warn(
         { peer, silentMs, trouble: this.lastTrouble },
-        `witness ${peer} is out of reach: ${this.lastTrouble ?? "no answer"}`,
+        `witness ${peer} is unreachable: ${this.lastTrouble ?? "no answer"}`,
       );
   }
 }

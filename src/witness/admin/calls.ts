@@ -30,11 +30,11 @@ import type { PublishedEvent } from "../../core/witness/contract.js";
 import {
   CALL_TIMEOUT_MS,
   EXERCISES_MAX,
-  QUESTIONS_MAX,
+  MAJORITY_READS_MAX,
   UNARY_CALLS_MAX,
   WATCHES_MAX,
 } from "../../io/limits/tcp-ports.js";
-import type { AdminLog } from "../../io/log/levels.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
 import { formatDate } from "../../io/tls/verify.js";
 import { beatReceipt, type TakeBeat } from "../../protocol/admin/beat.js";
@@ -105,7 +105,7 @@ const STOPPING: Refusal = {
 export class AdminCalls {
   readonly handlers: Handlers;
   private readonly backend: AdminBackend;
-  private readonly log: AdminLog;
+  private readonly log: StructuredLog;
   private readonly hasTls: boolean;
   private readonly watches = new Set<Watch>();
   private readonly exercises = new Set<Exercise>();
@@ -116,7 +116,7 @@ export class AdminCalls {
 
   constructor(
     backend: AdminBackend,
-    log: AdminLog,
+    log: StructuredLog,
     version: string,
     tlsMode: TlsEndpoint["mode"] | null = null,
   ) {
@@ -357,7 +357,7 @@ function withTime(request: Extract<AdminRequest, { kind: "access_revoke" }>): Ad
  */
 function limitLinearizableReads(backend: AdminBackend): AdminBackend {
   const waiting: (() => void)[] = [];
-  let slots = QUESTIONS_MAX;
+  let slots = MAJORITY_READS_MAX;
   return {
     request: async (request, signal) => {
       if (request.kind !== "status" || !request.linearizable) return await backend.request(request, signal);

@@ -1,7 +1,7 @@
 /** The configuration calls. The text arrives as a stream, because a single request is limited to 64 KiB. */
 import { isUtf8 } from "node:buffer";
 import { type AdminResponse, type Refusal, refuse } from "../../core/model/admin.js";
-import { DOCUMENT_BYTES_MAX } from "../../io/limits/files.js";
+import { CONFIG_BYTES_MAX } from "../../io/limits/files.js";
 import { isRefusal, readQuery } from "../../protocol/admin/requests.js";
 import { answerCodec } from "../../protocol/admin/wire.js";
 import {
@@ -94,15 +94,15 @@ async function readProposal(
   for (;;) {
     // A cancelled stream ends too, and a partial configuration must not be mistaken for a complete one.
     const next = await Promise.race([messages.next().catch(() => null), gone]);
-    if (next === null || signal.aborted) return refuse("invalid", "the configuration did not arrive whole");
+    if (next === null || signal.aborted) return refuse("invalid", "the configuration did not arrive intact");
     if (next.done === true) break;
     first ??= next.value;
     const piece = readQuery(documentPiece, next.value);
     if (isRefusal(piece)) return piece;
     // Empty pieces count too, so that an endless stream of them hits the limit.
     length += piece.document?.length || 1024;
-    if (length > DOCUMENT_BYTES_MAX)
-      return refuse("invalid", `document is longer than ${DOCUMENT_BYTES_MAX} bytes`);
+    if (length > CONFIG_BYTES_MAX)
+      return refuse("invalid", `document is longer than ${CONFIG_BYTES_MAX} bytes`);
     pieces.push(piece.document ?? new Uint8Array());
   }
   const document = Buffer.concat(pieces);

@@ -29,8 +29,8 @@ import {
   ADMIN_REQUEST_BYTES,
   FIRST_REQUEST_MS,
 } from "../../io/limits/tcp-ports.js";
-import { Front } from "../../io/listener/listener.js";
-import type { AdminLog } from "../../io/log/levels.js";
+import { TcpListener } from "../../io/listener/listener.js";
+import type { StructuredLog } from "../../io/log/levels.js";
 import { Logins } from "../../io/tls/logins.js";
 import { ADMIN_SERVICE, adminPackage, adminService } from "../../protocol/admin/proto.js";
 import { parseAddress } from "../../protocol/transport/address.js";
@@ -41,7 +41,7 @@ import { listenError } from "./error.js";
 import { listenLocally } from "./local-socket.js";
 import { describedFiles } from "./reflection.js";
 
-export type { AdminLog } from "../../io/log/levels.js";
+export type { StructuredLog } from "../../io/log/levels.js";
 export type { AdminBackend } from "./calls.js";
 
 const OPTIONS: ServerOptions = {
@@ -72,7 +72,7 @@ export interface AdminServer {
 export async function startAdminServer(options: {
   readonly address: string;
   readonly backend: AdminBackend;
-  readonly log: AdminLog;
+  readonly log: StructuredLog;
   readonly version: string;
   /** Absent: there is no TLS, and everybody may do everything. */
   readonly logins?: Logins;
@@ -82,10 +82,10 @@ export async function startAdminServer(options: {
   const { address, backend, log, version, local, logins = new Logins(null, log) } = options;
   const { endpoint } = logins;
   quietGrpc();
-  const listener: Front = new Front({
+  const listener: TcpListener = new TcpListener({
     port: "admin",
     connectionsMax: ADMIN_CONNECTIONS_MAX,
-    strangerMs: FIRST_REQUEST_MS,
+    authTimeoutMs: FIRST_REQUEST_MS,
     // Anybody can make a request.
     remembers: false,
     log,
@@ -225,7 +225,7 @@ function addWith<Call>(
 }
 
 /** Listens on every address that the host has, as a client may try any of them; resolves with the port. */
-async function listenAt(listener: Front, address: string): Promise<number> {
+async function listenAt(listener: TcpListener, address: string): Promise<number> {
   try {
     const { host, port } = parseAddress(address, "admin", true);
     let chosen = port;

@@ -52,8 +52,8 @@ export function acceptConfigChanges(
     setTimeout(() => {
       rules.warnOfForbidden();
       tuneEngineForProbes(witnessCost(config));
-    }, LOOK_AFTER_MS).unref();
-    // The step that needs a provider tells if it cannot be loaded.
+    }, DEFER_MS).unref();
+    // If a provider cannot be loaded, the step that needs it reports the error.
     void loadRouteDrivers(config).catch(() => undefined);
   });
   const trials = new Trials({

@@ -23,8 +23,8 @@ import type { StepKey, StepOutcome } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
 import { METRICS_CONNECTIONS_MAX } from "../../io/limits/tcp-ports.js";
-import { closeIfBodyIsLong, httpFront, remoteOf } from "../../io/listener/http.js";
-import type { FrontLog } from "../../io/listener/refusals.js";
+import { closeIfBodyIsLong, httpListener, remoteOf } from "../../io/listener/http.js";
+import type { ListenerLog } from "../../io/listener/refusals.js";
 import { metricsText, Tally } from "../../io/metrics-text.js";
 import { type Caller, Logins } from "../../io/tls/logins.js";
 import type { TakeBeat } from "../../protocol/admin/beat.js";
@@ -83,7 +83,7 @@ export interface MetricsOptions {
   readonly lateness: Histogram;
   readonly tallies: Tallies;
   /** Logs refused connections; if absent, they are not logged. */
-  readonly log?: FrontLog;
+  readonly log?: ListenerLog;
   /** Absent: there is no TLS. */
   readonly logins?: Logins;
   /** True: /metrics needs no login, although there is TLS. */
@@ -144,7 +144,7 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
         : { code: 200, text: metricsText(witnessFamilies(figuresOf(options, status))) };
     }),
   };
-  const front = httpFront(
+  const front = httpListener(
     { port: "metrics", connectionsMax: METRICS_CONNECTIONS_MAX, log, tlsFiles: logins.endpoint?.files },
     (request, response) =>
       void answer(handlers, request, response).catch((error: unknown) =>

@@ -9,7 +9,7 @@
 import type { DnsRecordSet, EmbeddedZoneConfig, GroupConfig } from "../../core/model/config.js";
 import type { State } from "../../core/model/state.js";
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
-import { type DnsZoneData, type EmbeddedRecordSet, type EmbeddedZone, takeIndexOver } from "./zone.js";
+import { type DnsZoneData, type EmbeddedRecordSet, type EmbeddedZone, reuseIndex } from "./zone.js";
 
 /** Zone refresh numbers of the SOA; there are no secondaries to transfer it, so they only have to be sane. */
 const SOA_TIMES = { refreshSeconds: 3600, retrySeconds: 600, expireSeconds: 86_400 };

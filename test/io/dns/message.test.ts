@@ -251,9 +251,9 @@ test("data that are none of their type are found where the sender is known", () 
     decodeMessage(bytes);
   };
   for (const [type, data, reason] of [
-    [TYPE.A, "\x7f\0\0", /address of 3 bytes in place of 4/],
+    [TYPE.A, "\x7f\0\0", /address of 3 bytes instead of 4/],
     [TYPE.A, "", /address of 0 bytes/],
-    [TYPE.AAAA, "\x7f\0\0\x01", /address of 4 bytes in place of 16/],
+    [TYPE.AAAA, "\x7f\0\0\x01", /address of 4 bytes instead of 16/],
     [TYPE.TXT, "\x09\x01", /runs past its end/],
     [TYPE.TXT, "", /without a string/],
     [TYPE.NS, "", /past/],

@@ -4,11 +4,11 @@ import { test } from "node:test";
 import fc from "fast-check";
 import {
   CONNECTIONS_WAITING_MAX,
-  STRANGER_BYTES_MAX,
-  STRANGER_LEAST_MS,
-  STRANGER_RATE,
-  STRANGERS_A_SOURCE_MAX,
-  STRANGERS_MAX,
+  UNAUTHENTICATED_BYTES_MAX,
+  UNAUTHENTICATED_GRACE_MS,
+  UNAUTHENTICATED_MAX,
+  UNAUTHENTICATED_PER_SOURCE_MAX,
+  UNAUTHENTICATED_RATE,
 } from "../../../src/io/limits/tcp-ports.js";
 import { Admission, type Connection, type Reason } from "../../../src/io/listener/admission.js";
 import { LOOPBACK } from "../../../src/io/listener/source.js";
@@ -23,7 +23,7 @@ class Port {
   readonly connections: Client[] = [];
 
   constructor(more: object = {}) {
-    this.admission = new Admission({ connectionsMax: 1000, strangerMs: 5000, remembers: true, ...more });
+    this.admission = new Admission({ connectionsMax: 1000, authTimeoutMs: 5000, remembers: true, ...more });
   }
 
   connect(source: string): Client {
@@ -80,7 +80,7 @@ test("one address that opens silent connections holds eight places, and nobody e
     for (let i = 0; i < 25; i++) port.connect("198.51.100.1");
   };
   port.pass(10_000, flood);
-  assert.equal(port.count("inside"), STRANGERS_A_SOURCE_MAX);
+  assert.equal(port.count("inside"), UNAUTHENTICATED_PER_SOURCE_MAX);
   assert.ok(port.count("waiting") <= CONNECTIONS_WAITING_MAX);
   const agent = port.connect("192.0.2.7");
   port.pass(100, flood);
@@ -92,14 +92,14 @@ test("a flood from everywhere comes in at its pace, and each has time for a hand
   let next = 0;
   port.pass(20_000, () => {
     for (let i = 0; i < 25; i++) port.connect(`10.${next % 250}.${(next++ / 250) | 0}.1`);
-    assert.ok(port.count("inside") <= STRANGERS_MAX);
+    assert.ok(port.count("inside") <= UNAUTHENTICATED_MAX);
   });
   const served = port.connections.filter(({ insideMs }) => insideMs > 0);
   assert.ok(
-    served.length <= STRANGER_RATE.burst + 20 * STRANGER_RATE.perSecond + 1,
+    served.length <= UNAUTHENTICATED_RATE.burst + 20 * UNAUTHENTICATED_RATE.perSecond + 1,
     `${served.length} came in`,
   );
-  assert.ok(served.length >= 20 * STRANGER_RATE.perSecond - 1, `only ${served.length} came in`);
+  assert.ok(served.length >= 20 * UNAUTHENTICATED_RATE.perSecond - 1, `only ${served.length} came in`);
 });
 
 test("witnesses and agents that were there before come in at once, whatever flood there is", () => {
@@ -122,7 +122,7 @@ test("witnesses and agents that were there before come in at once, whatever floo
 test("a site of two hundred agents behind one address is back within a second of the first", () => {
   const port = new Port();
   const agents = Array.from({ length: 200 }, () => port.connect("192.0.2.9"));
-  assert.equal(port.count("inside"), STRANGERS_A_SOURCE_MAX);
+  assert.equal(port.count("inside"), UNAUTHENTICATED_PER_SOURCE_MAX);
   port.pass(1000, () => {
     for (const agent of agents) if (agent.state === "inside") port.identified(agent);
   });
@@ -155,7 +155,7 @@ test("an unauthenticated connection that sends nothing, or too much, is closed",
   const port = new Port();
   const silent = port.connect("192.0.2.1");
   const loud = port.connect("192.0.2.2");
-  loud.bytes = STRANGER_BYTES_MAX + 1;
+  loud.bytes = UNAUTHENTICATED_BYTES_MAX + 1;
   port.pass(SWEEP_MS);
   assert.equal(loud.state, "flood");
   port.pass(5000);
@@ -188,7 +188,7 @@ test("whatever comes, the limits hold, and nobody is pushed out by other address
   const port = new Port();
   const stays = port.connect("192.0.2.1");
   let next = 0;
-  port.pass(STRANGER_LEAST_MS - SWEEP_MS, () => {
+  port.pass(UNAUTHENTICATED_GRACE_MS - SWEEP_MS, () => {
     for (let i = 0; i < 50; i++) port.connect(`10.0.${(next / 250) | 0}.${next++ % 250}`);
     assert.equal(stays.state, "inside");
   });

@@ -5,23 +5,23 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
-import { Front } from "../../../src/io/listener/listener.js";
+import { TcpListener } from "../../../src/io/listener/listener.js";
 import { refusedConnections } from "../../../src/io/listener/refusals.js";
 import { clock } from "../../protocol/transport/clock.js";
 import { MemoryLog } from "../../protocol/transport/memory-log.js";
 import { until } from "../../support/until.js";
 
 /** An HTTP server behind a listener, and its port. */
-async function served(t: TestContext, strangerMs: number) {
+async function served(t: TestContext, authTimeoutMs: number) {
   const log = new MemoryLog();
   const server = createServer((request, response) => {
     listener.identified(`${request.socket.remoteAddress}:${request.socket.remotePort}`);
     response.end("served");
   });
-  const listener: Front = new Front({
+  const listener: TcpListener = new TcpListener({
     port: "metrics",
     connectionsMax: 100,
-    strangerMs,
+    authTimeoutMs,
     remembers: false,
     log,
     nowMs: clock.nowMs,

@@ -186,7 +186,7 @@ test("after a silent cut the newest report arrives, and nothing that waited out 
   await until("first reports", () => one.reports.length > 3);
   cut(true);
   // Its own word, which comes with its next look; from then on it has something to come back from.
-  const isTold = (): boolean => a.log.lines.some(({ message }) => /out of reach/.test(message));
+  const isTold = (): boolean => a.log.lines.some(({ message }) => /is unreachable/.test(message));
   await until("the agent notices", isTold);
   assert.equal(a.transport.contacts()[0]?.isUp, false);
   const cutEnds = seq;

@@ -105,7 +105,7 @@ test("a peer that is silent for long is told once, and so is its return; a short
   b = await peer();
   await until("it is back soon", reached);
   const [silent, back, ...others] = told();
-  assert.match(silent ?? "", /^warn witness w2 is out of reach: /);
+  assert.match(silent ?? "", /^warn witness w2 is unreachable: /);
   assert.deepEqual([back, ...others], ["info witness w2 is reachable"]);
   await b.transport.close();
   await until("its long silence is told", () => told().length === 3);

@@ -9,8 +9,8 @@ import { witnessId } from "../../../src/core/base/ids.js";
 import type { PeerMessage } from "../../../src/core/witness/contract.js";
 import {
   FIRST_FRAME_BYTES,
-  RESERVED_PLACES,
-  STRANGERS_A_SOURCE_MAX,
+  RESERVED_SLOTS,
+  UNAUTHENTICATED_PER_SOURCE_MAX,
 } from "../../../src/io/limits/tcp-ports.js";
 import { encodeFrame, STREAM_PATH } from "../../../src/protocol/transport/wire/frame.js";
 import { freePort } from "../../support/ports.js";
@@ -205,7 +205,7 @@ test("silent unauthenticated connections are limited and do not keep peers out",
   const excess = 30;
   const fromMs = clock.nowMs();
   let closed = 0;
-  const sockets = Array.from({ length: RESERVED_PLACES + STRANGERS_A_SOURCE_MAX + excess }, () => {
+  const sockets = Array.from({ length: RESERVED_SLOTS + UNAUTHENTICATED_PER_SOURCE_MAX + excess }, () => {
     const socket = connect(port, "127.0.0.1");
     socket.on("error", () => {});
     socket.on("close", () => {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { constants } from "node:http2";
 import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
-import { QUESTIONS_MAX } from "../../../src/io/limits/tcp-ports.js";
+import { MAJORITY_READS_MAX } from "../../../src/io/limits/tcp-ports.js";
 import { until } from "../../support/until.js";
 import { backend, call, client, isServed } from "./flood-fixture.js";
 import type { SampleBackend } from "./samples.js";
@@ -50,13 +50,13 @@ test("few reads wait for a majority at once, and one that is given up leaves its
   const reads = Array.from({ length: 20 }, () => call(session, "/pointsman.v1.Admin/Status", [linearizable]));
   const asked = (): number =>
     backend.requests.filter((one) => one.kind === "status" && one.linearizable).length;
-  await until("every place is taken", () => asked() >= QUESTIONS_MAX);
+  await until("every place is taken", () => asked() >= MAJORITY_READS_MAX);
   await isServedLocally(answer);
-  assert.equal(asked(), QUESTIONS_MAX);
+  assert.equal(asked(), MAJORITY_READS_MAX);
   backend.answer = answer;
-  for (const read of reads.slice(0, QUESTIONS_MAX)) read.close(constants.NGHTTP2_CANCEL);
+  for (const read of reads.slice(0, MAJORITY_READS_MAX)) read.close(constants.NGHTTP2_CANCEL);
   await Promise.all(
-    reads.slice(QUESTIONS_MAX).map((read) => new Promise((resolve) => read.once("close", resolve))),
+    reads.slice(MAJORITY_READS_MAX).map((read) => new Promise((resolve) => read.once("close", resolve))),
   );
   assert.equal(asked(), 20);
 });

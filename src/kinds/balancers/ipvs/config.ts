@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { formatHostPort } from "../../../io/net/host-port.js";
 import { always, exactlyOne } from "../../../schema/combine.js";
+import { describe } from "../../../schema/describe.js";
 import { integer, leaf, Refused, TEXT } from "../../../schema/values.js";
 import { type BalancerKindConfig, buildServers, readAddress, serversSchema } from "../config.js";
 import type { IpvsConfig } from "./driver.js";
@@ -19,14 +20,23 @@ const service = leaf(
   TEXT,
 );
 
-const schema = z
-  .strictObject({
-    tcp: service.optional(),
-    udp: service.optional(),
-    fwmark: integer(1, 2 ** 32 - 1).optional(),
-    servers: serversSchema(/^weight=[1-9]\d{0,3}$/, "weight=2"),
-  })
-  .superRefine(exactlyOne(["tcp", "udp", "fwmark"]), always);
+const schema = describe(
+  z
+    .strictObject({
+      tcp: describe(
+        service.optional(),
+        "The virtual service, if it uses TCP. Write exactly one of `tcp`, `udp` and `fwmark`.",
+      ),
+      udp: describe(service.optional(), "The virtual service, if it uses UDP."),
+      fwmark: describe(integer(1, 2 ** 32 - 1).optional(), "The virtual service's firewall mark."),
+      servers: describe(
+        serversSchema(/^weight=[1-9]\d{0,3}$/, "weight=2"),
+        "For each site, its servers: IP address and port, then optionally `weight=N`.",
+      ),
+    })
+    .superRefine(exactlyOne(["tcp", "udp", "fwmark"]), always),
+  "Switches [IPVS](balancers.md#ipvs) by changing weights.",
+);
 
 export const ipvs: BalancerKindConfig<IpvsConfig, typeof schema> = {
   schema,

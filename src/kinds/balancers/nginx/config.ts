@@ -1,22 +1,35 @@
 /** The keys of an `nginx` balancer. */
 import { z } from "zod";
+import { describe } from "../../../schema/describe.js";
 import { filePath } from "../../../schema/values.js";
 import { type BalancerKindConfig, buildServers, serversSchema } from "../config.js";
 import type { NginxConfig } from "./driver.js";
 
-const schema = z.strictObject({
-  file: filePath,
-  config: filePath.optional(),
-  pidFile: filePath.optional(),
-  servers: serversSchema(
-    /^(backup|weight=[1-9]\d{0,4}|(max_fails|max_conns)=\d{1,6}|fail_timeout=\d{1,6}[smh]?)$/,
-    "backup, weight=2, max_fails=3, max_conns=100 or fail_timeout=10s",
-  ),
-});
+const PID_FILE = "/run/nginx.pid";
+
+const schema = describe(
+  z.strictObject({
+    file: describe(filePath, "The file that the agent writes. Include it in an `upstream` block."),
+    config: describe(filePath.optional(), "nginx's main configuration file, if nginx runs with `-c`.", {
+      defaultText: "nginx's own",
+    }),
+    pidFile: describe(filePath.optional(), "Where nginx writes the PID of its master process.", {
+      default: PID_FILE,
+    }),
+    servers: describe(
+      serversSchema(
+        /^(backup|weight=[1-9]\d{0,4}|(max_fails|max_conns)=\d{1,6}|fail_timeout=\d{1,6}[smh]?)$/,
+        "backup, weight=2, max_fails=3, max_conns=100 or fail_timeout=10s",
+      ),
+      "For each site, its servers: IP address and port, then any of `backup`, `weight=N`, `max_fails=N`, `max_conns=N` and `fail_timeout=TIME`.",
+    ),
+  }),
+  "Switches [nginx](balancers.md#nginx) by rewriting an included file.",
+);
 
 export const nginx: BalancerKindConfig<NginxConfig, typeof schema> = {
   schema,
-  build: ({ file, config = null, pidFile = "/run/nginx.pid", servers }, group) => ({
+  build: ({ file, config = null, pidFile = PID_FILE, servers }, group) => ({
     kind: "nginx",
     group,
     servers: buildServers(servers),

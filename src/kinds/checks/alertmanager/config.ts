@@ -1,5 +1,6 @@
 /** The keys of an `alertmanager` check. */
 import { z } from "zod";
+import { describe } from "../../../schema/describe.js";
 import { leaf, Refused, TEXT, text } from "../../../schema/values.js";
 import { buildMonitor, type CheckConfig, monitorShape } from "../config.js";
 import type { AlertmanagerProbe } from "./spec.js";
@@ -13,11 +14,20 @@ const labelName = leaf(
   TEXT,
 );
 
-const schema = z.strictObject({
-  ...monitorShape,
-  alert: text("the name of an alert"),
-  labels: z.record(labelName as z.ZodType<string, string>, text("the label's value")).optional(),
-});
+const schema = describe(
+  z.strictObject({
+    ...monitorShape,
+    alert: describe(
+      text("the name of an alert"),
+      "The alert's name. A misspelt name never fires, so the check always passes.",
+    ),
+    labels: describe(
+      z.record(labelName as z.ZodType<string, string>, text("the label's value")).optional(),
+      "Only alerts with all these labels count.",
+    ),
+  }),
+  "Down while an [alert](configuration.md#an-alert-in-alertmanager) fires.",
+);
 
 export const alertmanager: CheckConfig<AlertmanagerProbe, typeof schema> = {
   schema,

@@ -3,36 +3,47 @@
 import { isIP } from "node:net";
 import { z } from "zod";
 import { oneOrMore, report } from "../../../schema/combine.js";
+import { describe } from "../../../schema/describe.js";
 import { dnsName, hostPort, leaf, Refused, TEXT, text, word } from "../../../schema/values.js";
 import { addressOf, type CheckConfig } from "../config.js";
 import type { DnsProbe } from "./spec.js";
 import { QUESTION_TYPES } from "./spec.js";
 
-const schema = z
-  .strictObject({
-    server: hostPort(53),
-    name: leaf(
-      "a domain name such as www.example.com",
-      (value) =>
-        value === "."
-          ? value
-          : (dnsName.safeParse(value).data ??
-            new Refused(
-              "is not a domain name",
-              'Write a full name such as www.example.com, or "." for the root.',
-            )),
-      TEXT,
-    ),
-    type: word(QUESTION_TYPES).optional(),
-    expect: oneOrMore(text("a value of the record")).optional(),
-  })
-  .superRefine(({ type = "A", expect = [] }, context) => {
-    for (const [at, value] of expect.entries()) {
-      const remedy = impossibleAnswer(type, value);
-      if (remedy !== null)
-        report(context, value, new Refused(`cannot be an answer of type ${type}`, remedy), ["expect", at]);
-    }
-  });
+const schema = describe(
+  z
+    .strictObject({
+      server: describe(hostPort(53), "A resolver or an authoritative server."),
+      name: describe(
+        leaf(
+          "a domain name such as www.example.com",
+          (value) =>
+            value === "."
+              ? value
+              : (dnsName.safeParse(value).data ??
+                new Refused(
+                  "is not a domain name",
+                  'Write a full name such as www.example.com, or "." for the root.',
+                )),
+          TEXT,
+        ),
+        "The name to look up.",
+      ),
+      type: describe(word(QUESTION_TYPES).optional(), "The record type to ask for.", { default: "A" }),
+      expect: describe(
+        oneOrMore(text("a value of the record")).optional(),
+        "Values that the answer must contain.",
+        { defaultText: "any value" },
+      ),
+    })
+    .superRefine(({ type = "A", expect = [] }, context) => {
+      for (const [at, value] of expect.entries()) {
+        const remedy = impossibleAnswer(type, value);
+        if (remedy !== null)
+          report(context, value, new Refused(`cannot be an answer of type ${type}`, remedy), ["expect", at]);
+      }
+    }),
+  "Up when the [name server](configuration.md#a-name-server) answers a query.",
+);
 
 /** The remedy for a value that no answer of that type can hold, or null. */
 function impossibleAnswer(type: (typeof QUESTION_TYPES)[number], value: string): string | null {

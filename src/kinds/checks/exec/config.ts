@@ -1,6 +1,7 @@
 /** The keys of an `exec` check. */
 import { z } from "zod";
 import { oneOrMore, shortOr } from "../../../schema/combine.js";
+import { describe } from "../../../schema/describe.js";
 import { command, integer } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
 import type { CheckConfig } from "../config.js";
@@ -9,9 +10,17 @@ import type { ExecProbe } from "./spec.js";
 /** Where packages put the plugins of Nagios, Icinga and others. */
 const PLUGIN = /\/(nagios|monitoring-plugins)\/.*check_[^/]+$/;
 
-const schema = shortOr(
-  command.transform((parts) => ({ command: parts })),
-  z.strictObject({ command, expectExit: oneOrMore(integer(0, 255)).optional() }),
+const schema = describe(
+  shortOr(
+    command.transform((parts) => ({ command: parts })),
+    z.strictObject({
+      command: describe(command, "The command, run by every witness."),
+      expectExit: describe(oneOrMore(integer(0, 255)).optional(), "The exit codes that mean up.", {
+        default: 0,
+      }),
+    }),
+  ),
+  "Up when the command's [exit code](configuration.md#exit-codes) is as expected.",
 );
 
 export const exec: CheckConfig<ExecProbe, typeof schema> = {

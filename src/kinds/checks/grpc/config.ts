@@ -1,22 +1,34 @@
 /** The keys of a `grpc` check. */
 import { z } from "zod";
 import { shortOr } from "../../../schema/combine.js";
+import { describe } from "../../../schema/describe.js";
 import { hostPort, leaf, Refused, TEXT } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
 import { addressOf, buildTls, type CheckConfig, tlsSchema } from "../config.js";
 import type { GrpcProbe } from "./spec.js";
 
-const schema = shortOr(
-  hostPort().transform((address) => ({ address })),
-  z.strictObject({
-    address: hostPort(),
-    service: leaf(
-      "the name of a service, such as shop.v1.Orders",
-      (value) => (typeof value === "string" ? value : new Refused("is not text", "Put it in quotes.")),
-      TEXT,
-    ).optional(),
-    tls: tlsSchema.optional(),
-  }),
+const schema = describe(
+  shortOr(
+    hostPort().transform((address) => ({ address })),
+    z.strictObject({
+      address: describe(hostPort(), "A server with the service `grpc.health.v1.Health`."),
+      service: describe(
+        leaf(
+          "the name of a service, such as shop.v1.Orders",
+          (value) => (typeof value === "string" ? value : new Refused("is not text", "Put it in quotes.")),
+          TEXT,
+        ).optional(),
+        "The service to ask about.",
+        { defaultText: "the whole server" },
+      ),
+      tls: describe(
+        tlsSchema.optional(),
+        "TLS from the first byte. STARTTLS and client certificates are not supported.",
+        { default: false },
+      ),
+    }),
+  ),
+  "Up when the [gRPC health service](configuration.md#grpc) says `SERVING`.",
 );
 
 export const grpc: CheckConfig<GrpcProbe, typeof schema> = {

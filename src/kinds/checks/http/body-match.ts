@@ -7,12 +7,12 @@
  * easy.
  */
 import {
-  JSON_HERE_MAX,
-  JUDGE_MEMORY_MB,
-  JUDGE_MS,
-  JUDGE_WAIT_MS,
-  PART_HERE_MAX,
-  SLOW_REST_MS,
+  JSON_INLINE_MAX,
+  MATCH_MEMORY_MB,
+  MATCH_TIMEOUT_MS,
+  MATCH_WAIT_MS,
+  SEARCH_TEXT_INLINE_MAX,
+  SLOW_PATTERN_PAUSE_MS,
 } from "../../../io/limits/probes.js";
 import { type Found, type Queried, tasks } from "../../../io/worker/tasks.js";
 import { TaskError, TaskThread } from "../../../io/worker/thread.js";
@@ -23,8 +23,8 @@ const IDLE_MS = 60_000;
 /** What was slow so long ago is tried as if it were new. Unit: ms. */
 const FORGOTTEN_MS = 600_000;
 /** One for all probes of the process. */
-const thread = new TaskThread({ memoryMb: JUDGE_MEMORY_MB, idleMs: IDLE_MS });
-const BUDGET = { timeMs: JUDGE_MS, waitMs: JUDGE_WAIT_MS };
+const thread = new TaskThread({ memoryMb: MATCH_MEMORY_MB, idleMs: IDLE_MS });
+const BUDGET = { timeMs: MATCH_TIMEOUT_MS, waitMs: MATCH_WAIT_MS };
 
 interface Slow {
   /** How often in a row it did not end. */
@@ -39,20 +39,20 @@ interface Slow {
 const slow = new Map<string, Slow>();
 
 export async function contains(body: string, part: string): Promise<boolean> {
-  return part.length <= PART_HERE_MAX
+  return part.length <= SEARCH_TEXT_INLINE_MAX
     ? tasks.contains(part, body)
     : thread.run("contains", [part, body], BUDGET);
 }
 
 export async function valueAt(body: string, steps: readonly (string | number)[]): Promise<Found> {
-  return body.length <= JSON_HERE_MAX
+  return body.length <= JSON_INLINE_MAX
     ? tasks.valueAt(body, steps)
     : thread.run("valueAt", [body, steps], BUDGET);
 }
 
 /** What an answer of Prometheus holds. Rejects with `TaskError`. */
 export async function queried(body: string): Promise<Queried> {
-  return body.length <= JSON_HERE_MAX ? tasks.queried(body) : thread.run("queried", [body], BUDGET);
+  return body.length <= JSON_INLINE_MAX ? tasks.queried(body) : thread.run("queried", [body], BUDGET);
 }
 
 /**
@@ -65,7 +65,7 @@ export async function matches(body: string, pattern: string, target: string): Pr
   const isKnown = known !== undefined && body.length > known.length / 2;
   const ageMs = ({ atMs }: Slow): number => performance.now() - atMs;
   // Once may be our own machine's fault.
-  if (isKnown && known.times > 1 && ageMs(known) < SLOW_REST_MS)
+  if (isKnown && known.times > 1 && ageMs(known) < SLOW_PATTERN_PAUSE_MS)
     throw new TaskError("late", "it took too long before");
   try {
     const quick = withoutFirstLoop(pattern);

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { withoutSecrets } from "../../../io/secrets/detect.js";
 import { always, exactlyOne, oneOrMore, report, shortOr } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
+import { describe } from "../../../schema/describe.js";
 import { Doubted, httpUrl, leaf, Refused, scalarText, TEXT, text, word } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
 import { buildTls, type CheckConfig, headersSchema, trustSchema } from "../config.js";
@@ -74,10 +75,19 @@ const scalarOrNull = z.custom<string | number | boolean | null>(
 
 const bodySchema = z
   .strictObject({
-    contains: text("the text to look for").optional(),
-    matches: pattern.optional(),
-    json: jsonPath.optional(),
-    equals: scalarOrNull.optional(),
+    contains: describe(text("the text to look for").optional(), "Text that the body must contain."),
+    matches: describe(
+      pattern.optional(),
+      "JavaScript syntax with the `u` flag; use single quotes. If matching takes longer than 200 ms, the probe does not count (warning `slow_pattern`).",
+    ),
+    json: describe(
+      jsonPath.optional(),
+      "The place in a JSON body to compare with `equals`, such as `checks[0].state`.",
+    ),
+    equals: describe(
+      scalarOrNull.optional(),
+      "The value expected at that place: text, a number, `true`, `false` or `null`.",
+    ),
   })
   .superRefine(exactlyOne(["contains", "matches", "json"]), always)
   .superRefine((body, context) => {
@@ -86,16 +96,29 @@ const bodySchema = z
     report(context, body, new Refused("has only one of json and equals", remedy, { code: "contradiction" }));
   });
 
-const schema = shortOr(
-  httpUrl.transform((url) => ({ url })),
-  z.strictObject({
-    url: httpUrl,
-    method: word(["GET", "HEAD", "OPTIONS", "POST"]).optional(),
-    headers: headersSchema.optional(),
-    expectStatus: oneOrMore(statusRange).optional(),
-    expectBody: bodySchema.optional(),
-    tls: trustSchema.optional(),
-  }),
+const schema = describe(
+  shortOr(
+    httpUrl.transform((url) => ({ url })),
+    z.strictObject({
+      url: describe(httpUrl, "An `http:` or `https:` URL. Redirects are not followed."),
+      method: describe(word(["GET", "HEAD", "OPTIONS", "POST"]).optional(), "The request's method.", {
+        default: DEFAULTS.http.method,
+      }),
+      headers: describe(
+        headersSchema.optional(),
+        "Header names and values. Headers that carry credentials are refused.",
+      ),
+      expectStatus: describe(oneOrMore(statusRange).optional(), "The status codes that mean up.", {
+        default: DEFAULTS.http.expectStatus[0].join("-"),
+      }),
+      expectBody: describe(
+        bodySchema.optional(),
+        "What the body must hold: exactly one of `contains`, `matches` and `json`.",
+      ),
+      tls: describe(trustSchema.optional(), "How to check the server's certificate."),
+    }),
+  ),
+  "Up when the [response](configuration.md#what-counts-as-an-answer-over-http) is as expected.",
 );
 
 export const http: CheckConfig<HttpProbe, typeof schema> = {

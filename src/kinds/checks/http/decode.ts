@@ -7,7 +7,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Transform } from "node:stream";
 import { constants, createBrotliDecompress, createGunzip, createInflate, createInflateRaw } from "node:zlib";
-import { BODY_MAX, JUDGE_WAIT_MS } from "../../../io/limits/probes.js";
+import { BODY_MAX, MATCH_WAIT_MS } from "../../../io/limits/probes.js";
 import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
 
 /** A body that was cut off is unpacked as far as it goes. */
@@ -42,7 +42,7 @@ export async function decode(
   if (decoder === undefined) return null;
   const text = new BoundedBytes(BODY_MAX);
   // Node's threads may be busy with other work.
-  const timer = setTimeout(() => decoder.destroy(new Error("it took too long")), JUDGE_WAIT_MS);
+  const timer = setTimeout(() => decoder.destroy(new Error("it took too long")), MATCH_WAIT_MS);
   try {
     decoder.end(bytes);
     for await (const piece of decoder) if (!text.add(piece)) return { bytes: text.bytes, cut: true };

@@ -2,7 +2,7 @@
  * What makes patterns of `expectBody.matches` slow on long pages: taken away where it changes nothing, found where not.
  */
 import { createContext, Script } from "node:vm";
-import { BODY_MAX, JUDGE_MS } from "../../../io/limits/probes.js";
+import { BODY_MAX, MATCH_TIMEOUT_MS } from "../../../io/limits/probes.js";
 
 /** A class of characters, repeated, at the start of a pattern. */
 const FIRST_LOOP = /^(\.|\\[dDsSwW]|\[(?:[^\]\\]|\\.)+\])([*+])\??/u;
@@ -38,7 +38,7 @@ export function slowLine(pattern: string): string | null {
   const script = new Script("regExp.test(line)");
   const isSlow = (line: string): boolean => {
     try {
-      script.runInContext(createContext({ regExp, line }), { timeout: JUDGE_MS });
+      script.runInContext(createContext({ regExp, line }), { timeout: MATCH_TIMEOUT_MS });
       return false;
     } catch {
       return true;

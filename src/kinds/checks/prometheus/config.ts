@@ -1,6 +1,7 @@
 /** The keys of a `prometheus` check. */
 import { z } from "zod";
 import { report } from "../../../schema/combine.js";
+import { describe } from "../../../schema/describe.js";
 import { duration, leaf, Refused, TEXT, text } from "../../../schema/values.js";
 import { buildMonitor, type CheckConfig, monitorShape } from "../config.js";
 import type { PrometheusProbe } from "./spec.js";
@@ -14,29 +15,38 @@ const threshold = leaf(
   { anyOf: [{ type: "number" }, TEXT] },
 );
 
-const schema = z
-  .strictObject({
-    ...monitorShape,
-    query: text("a PromQL expression"),
-    above: threshold.optional(),
-    below: threshold.optional(),
-    for: duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
-  })
-  .superRefine((section, context) => {
-    const { above, below } = section;
-    const remedy = "Write the limit apart from the query: { query: error_rate, above: 0.05 }.";
-    if (/([=!<>]=|[<>])\s*-?[\d.]+\s*$/.test(section.query)) {
-      const refused = new Refused("ends with a comparison, which gives no data while it is false", remedy);
-      report(context, section.query, refused, ["query"]);
-    } else if (above === undefined && below === undefined) {
-      report(context, section, new Refused("has neither above nor below", remedy, { code: "missing" }));
-    } else if (above !== undefined && below !== undefined && below > above) {
-      const swap = "The check fails above `above` and below `below`, so it could never pass: swap them.";
-      report(context, below, new Refused("is greater than above", swap, { code: "contradiction" }), [
-        "below",
-      ]);
-    }
-  });
+const schema = describe(
+  z
+    .strictObject({
+      ...monitorShape,
+      query: describe(text("a PromQL expression"), "A PromQL query that returns one or more numbers."),
+      above: describe(
+        threshold.optional(),
+        "The check fails if any of the numbers is above this limit. Either `above` or `below` is required.",
+      ),
+      below: describe(threshold.optional(), "The check fails if any of the numbers is below this limit."),
+      for: describe(
+        duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
+        "The check fails only if a number has been beyond the limit for this long. The failover time that `config check` prints does not include this wait.",
+      ),
+    })
+    .superRefine((section, context) => {
+      const { above, below } = section;
+      const remedy = "Write the limit apart from the query: { query: error_rate, above: 0.05 }.";
+      if (/([=!<>]=|[<>])\s*-?[\d.]+\s*$/.test(section.query)) {
+        const refused = new Refused("ends with a comparison, which gives no data while it is false", remedy);
+        report(context, section.query, refused, ["query"]);
+      } else if (above === undefined && below === undefined) {
+        report(context, section, new Refused("has neither above nor below", remedy, { code: "missing" }));
+      } else if (above !== undefined && below !== undefined && below > above) {
+        const swap = "The check fails above `above` and below `below`, so it could never pass: swap them.";
+        report(context, below, new Refused("is greater than above", swap, { code: "contradiction" }), [
+          "below",
+        ]);
+      }
+    }),
+  "Down while a [query's value](configuration.md#a-value-from-prometheus) is beyond a limit. Any server with Prometheus's HTTP API works.",
+);
 
 export const prometheus: CheckConfig<PrometheusProbe, typeof schema> = {
   schema,

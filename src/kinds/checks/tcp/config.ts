@@ -1,7 +1,8 @@
 /** The keys of a `tcp` check. */
 import { z } from "zod";
-import { PART_HERE_MAX } from "../../../io/limits/probes.js";
+import { SEARCH_TEXT_INLINE_MAX } from "../../../io/limits/probes.js";
 import { report, shortOr } from "../../../schema/combine.js";
+import { describe } from "../../../schema/describe.js";
 import { hostPort, Refused, text } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
 import { addressOf, buildTls, type CheckConfig, tlsSchema } from "../config.js";
@@ -36,20 +37,33 @@ function flawOfSend(value: string): Refused | null {
 
 const SEND_MAX = 1000;
 
-const schema = shortOr(
-  hostPort().transform((address) => ({ address })),
-  z
-    .strictObject({
-      address: hostPort(),
-      send: wireText("the text to send, such as PING", SEND_MAX, flawOfSend).optional(),
-      expect: wireText("the text to wait for, such as PONG", PART_HERE_MAX).optional(),
-      tls: tlsSchema.optional(),
-    })
-    .superRefine(({ send, expect }, context) => {
-      if (send === undefined || expect !== undefined) return;
-      const remedy = "Add the text to wait for: { send: PING, expect: PONG }.";
-      report(context, send, new Refused("needs expect", remedy, { code: "contradiction" }), ["send"]);
-    }),
+const schema = describe(
+  shortOr(
+    hostPort().transform((address) => ({ address })),
+    z
+      .strictObject({
+        address: describe(hostPort(), "Where to connect."),
+        send: describe(
+          wireText("the text to send, such as PING", SEND_MAX, flawOfSend).optional(),
+          "Sent as UTF-8 after connecting. CR LF is added unless the text ends with a line break.",
+        ),
+        expect: describe(
+          wireText("the text to wait for, such as PONG", SEARCH_TEXT_INLINE_MAX).optional(),
+          "Text that the answer must contain.",
+        ),
+        tls: describe(
+          tlsSchema.optional(),
+          "TLS from the first byte. STARTTLS and client certificates are not supported.",
+          { default: false },
+        ),
+      })
+      .superRefine(({ send, expect }, context) => {
+        if (send === undefined || expect !== undefined) return;
+        const remedy = "Add the text to wait for: { send: PING, expect: PONG }.";
+        report(context, send, new Refused("needs expect", remedy, { code: "contradiction" }), ["send"]);
+      }),
+  ),
+  "Up when a connection can be made, or when [the answer is as expected](configuration.md#a-question-and-an-answer-over-tcp).",
 );
 
 export const tcp: CheckConfig<TcpProbe, typeof schema> = {

@@ -2,6 +2,7 @@
 import { z } from "zod";
 import { isHostName, readHostPort } from "../../../io/net/host-port.js";
 import { exactlyOne, oneOrMore, report } from "../../../schema/combine.js";
+import { describe } from "../../../schema/describe.js";
 import { buildOptionalSecret, SECRET_PLACES } from "../../../schema/secret-place.js";
 import { leaf, Refused, text, word } from "../../../schema/values.js";
 import { access, type NotifierConfig } from "../config.js";
@@ -25,27 +26,39 @@ const mailServer = leaf("a mail server such as smtp.example.com", (value) =>
     : new Refused("is not a host or host:port", "Write smtp.example.com or smtp.example.com:587."),
 );
 
-const schema = z
-  .strictObject({
-    server: mailServer,
-    security: word(MAIL_SECURITIES).optional(),
-    from: address,
-    to: oneOrMore(address),
-    user: text("the name to log in with").optional(),
-    ...access,
-  })
-  .superRefine((section, context) => {
-    const { user, security } = section;
-    if (user !== undefined) exactlyOne(SECRET_PLACES)(section, context);
-    else if (buildOptionalSecret(section) !== null) {
-      const remedy = "Write the name that the password belongs to.";
-      report(context, user, new Refused("is missing", remedy, { code: "missing" }), ["user"]);
-    }
-    if (user === undefined || security !== "none") return;
-    const remedy = "Write starttls or tls, or use a relay that needs no login.";
-    const refused = new Refused("would send the password unencrypted", remedy, { code: "contradiction" });
-    report(context, security, refused, ["security"]);
-  });
+const schema = describe(
+  z
+    .strictObject({
+      server: describe(
+        mailServer,
+        `The mail server, as host or host:port. The default port is ${PORTS.starttls} with starttls, ${PORTS.tls} with tls and ${PORTS.none} with none.`,
+      ),
+      security: describe(
+        word(MAIL_SECURITIES).optional(),
+        "With `starttls`, mail is sent only if the server offers STARTTLS. `none` is for a relay without a login.",
+        { defaultText: `\`starttls\`; \`tls\` on port ${PORTS.tls}` },
+      ),
+      from: describe(address, "The sender's plain address, without a display name."),
+      to: describe(oneOrMore(address), "The recipients' plain addresses."),
+      user: describe(text("the name to log in with").optional(), "The user name for the login.", {
+        defaultText: "no login",
+      }),
+      ...access,
+    })
+    .superRefine((section, context) => {
+      const { user, security } = section;
+      if (user !== undefined) exactlyOne(SECRET_PLACES)(section, context);
+      else if (buildOptionalSecret(section) !== null) {
+        const remedy = "Write the name that the password belongs to.";
+        report(context, user, new Refused("is missing", remedy, { code: "missing" }), ["user"]);
+      }
+      if (user === undefined || security !== "none") return;
+      const remedy = "Write starttls or tls, or use a relay that needs no login.";
+      const refused = new Refused("would send the password unencrypted", remedy, { code: "contradiction" });
+      report(context, security, refused, ["security"]);
+    }),
+  "Sends [mail](notify.md#mail). The secret is the password of `user`.",
+);
 
 export const mail: NotifierConfig<MailChannel, z.output<typeof schema>> = {
   schemas: { mail: schema },

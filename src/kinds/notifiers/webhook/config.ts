@@ -2,6 +2,7 @@
 import { z } from "zod";
 import type { NotifyEvent } from "../../../core/model/notify.js";
 import { always, exactlyOne, shortOr } from "../../../schema/combine.js";
+import { describe } from "../../../schema/describe.js";
 import { buildOptionalSecret, SECRET_PLACES } from "../../../schema/secret-place.js";
 import { httpUrl, leaf, Refused } from "../../../schema/values.js";
 import { access, type NotifierConfig } from "../config.js";
@@ -37,7 +38,12 @@ function withSecret<Shape extends z.ZodRawShape>(shape: Shape) {
 /** Its URL is the secret. */
 const chat = withSecret(access);
 
-const serviceShape = { ...access, url: httpUrl.optional() };
+const serviceShape = {
+  ...access,
+  url: describe(httpUrl.optional(), "Where messages are sent.", {
+    defaultText: "the service's own; for a `webhook`, the secret is the URL",
+  }),
+};
 
 const service = withSecret(serviceShape);
 
@@ -47,23 +53,35 @@ const chatId = leaf("the id of the chat", (value) =>
     : new Refused("is not the id of a chat", 'Write its number, such as -1001234567890, or "@channelname".'),
 );
 
-const plain = shortOr(
-  httpUrl.transform((url) => ({ url })),
-  z.strictObject(serviceShape).superRefine((section, context) => {
-    if (section.url === undefined || buildOptionalSecret(section) !== null)
-      exactlyOne(SECRET_PLACES)(section, context);
-  }),
+const plain = describe(
+  shortOr(
+    httpUrl.transform((url) => ({ url })),
+    z.strictObject(serviceShape).superRefine((section, context) => {
+      if (section.url === undefined || buildOptionalSecret(section) !== null)
+        exactlyOne(SECRET_PLACES)(section, context);
+    }),
+  ),
+  "Posts each message as [JSON](notify.md#webhook-and-exec). With `url`, the optional secret is sent as a bearer token.",
 );
 
 const services = {
-  slack: chat,
-  mattermost: chat,
-  teams: chat,
-  discord: chat,
-  googlechat: chat,
-  telegram: withSecret({ ...serviceShape, chat: chatId }),
-  pagerduty: service,
-  opsgenie: service,
+  slack: describe(chat, "Posts to Slack. The secret is the URL of the incoming webhook."),
+  mattermost: describe(chat, "Posts to Mattermost. The secret is the URL of the incoming webhook."),
+  teams: describe(chat, "Posts to Microsoft Teams. The secret is the URL of a Workflows webhook."),
+  discord: describe(chat, "Posts to Discord. The secret is the URL of the incoming webhook."),
+  googlechat: describe(chat, "Posts to Google Chat. The secret is the URL of the incoming webhook."),
+  telegram: describe(
+    withSecret({ ...serviceShape, chat: describe(chatId, "The chat id.") }),
+    "Posts to Telegram. The secret is the bot token.",
+  ),
+  pagerduty: describe(
+    service,
+    "Opens a PagerDuty incident. The secret is the integration key (Events API v2). For the EU, set `url` to `https://events.eu.pagerduty.com/v2/enqueue`.",
+  ),
+  opsgenie: describe(
+    service,
+    "Opens an Opsgenie alert. The secret is the API key. For the EU, set `url` to `https://api.eu.opsgenie.com/v2/alerts`.",
+  ),
 } satisfies Record<Exclude<WebhookFormat, "json">, unknown>;
 
 type Written = z.output<z.ZodObject<typeof serviceShape>> & { readonly chat?: string };

@@ -2,12 +2,25 @@
 import { z } from "zod";
 import { oneOrMore } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
+import { describe, durationDefault } from "../../../schema/describe.js";
 import { repeated } from "../../../schema/problem.js";
 import { id } from "../../../schema/values.js";
 import { buildDrain, buildLimits, drain, limitKeys, type RouteKindConfig } from "../config.js";
 import type { BalancerRoute } from "./spec.js";
 
-const schema = z.strictObject({ agents: oneOrMore(id), drain, ...limitKeys });
+const schema = describe(
+  z.strictObject({
+    agents: describe(oneOrMore(id), "The agent on each balancer's host."),
+    drain,
+    ...limitKeys,
+    timeout: describe(
+      limitKeys.timeout,
+      "The time limit for changing all hosts.",
+      durationDefault(DEFAULTS.routeTimeoutMs),
+    ),
+  }),
+  "Switches [nginx or IPVS](balancers.md) through agents.",
+);
 
 export const balancer: RouteKindConfig<BalancerRoute, typeof schema> = {
   schema,

@@ -1,5 +1,5 @@
 /**
- * A group's balancers that agents change (nginx, IPVS): drained, switched and verified as HAProxy is (haproxy/steps.ts).
+ * Balancers that agents change (nginx, IPVS): drained, switched and verified like HAProxy (haproxy/steps.ts).
  * The agents compare the epochs.
  */
 

@@ -1,15 +1,19 @@
 /** The keys of an `embedded` route. */
 import { z } from "zod";
 import { shortOr } from "../../../schema/combine.js";
+import { describe } from "../../../schema/describe.js";
 import type { Draft, Find } from "../../../schema/draft.js";
 import { nearest, type Path } from "../../../schema/problem.js";
 import { dnsName } from "../../../schema/values.js";
 import type { RouteKindConfig } from "../config.js";
 import type { EmbeddedRoute } from "./spec.js";
 
-const schema = shortOr(
-  dnsName.transform((zone) => ({ zone })),
-  z.strictObject({ zone: dnsName }),
+const schema = describe(
+  shortOr(
+    dnsName.transform((zone) => ({ zone })),
+    z.strictObject({ zone: describe(dnsName, "A zone listed in `dns.zones`.") }),
+  ),
+  "Moves the group's names in a zone that the witnesses serve themselves.",
 );
 
 export const embedded: RouteKindConfig<EmbeddedRoute, typeof schema> = {

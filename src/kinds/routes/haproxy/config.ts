@@ -5,6 +5,7 @@ import type { GroupConfig } from "../../../core/model/config.js";
 import { formatHostPort, readHostPort } from "../../../io/net/host-port.js";
 import { named, oneOrMore } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
+import { describe, durationDefault } from "../../../schema/describe.js";
 import type { Find } from "../../../schema/draft.js";
 import { type Path, repeated } from "../../../schema/problem.js";
 import { leaf, plainHost, Refused, siteName, TEXT } from "../../../schema/values.js";
@@ -48,13 +49,27 @@ const haproxySocket = leaf(
   TEXT,
 );
 
-const schema = z.strictObject({
-  socket: oneOrMore(haproxySocket),
-  backend: haproxyName,
-  servers: named("site", oneOrMore(haproxyName), siteName),
-  drain,
-  ...limitKeys,
-});
+const schema = describe(
+  z.strictObject({
+    socket: describe(
+      oneOrMore(haproxySocket),
+      "The stats socket of each instance (host:port or an absolute path), with `level admin`. Every witness must reach them all.",
+    ),
+    backend: describe(haproxyName, "The backend's name in haproxy.cfg. No other group may use this backend."),
+    servers: describe(
+      named("site", oneOrMore(haproxyName), siteName),
+      "For each site, its servers in the backend.",
+    ),
+    drain,
+    ...limitKeys,
+    timeout: describe(
+      limitKeys.timeout,
+      "The time limit for changing all instances.",
+      durationDefault(DEFAULTS.routeTimeoutMs),
+    ),
+  }),
+  "Enables the primary site's servers in a HAProxy backend.",
+);
 
 export const haproxy: RouteKindConfig<HaproxyRoute, typeof schema> = {
   schema,

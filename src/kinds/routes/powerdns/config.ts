@@ -2,6 +2,7 @@
 import { z } from "zod";
 import { always, exactlyOne } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
+import { describe, durationDefault, profileDefault } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
 import { Doubted, dnsName, filePath, leaf, ttl } from "../../../schema/values.js";
 import { adviseClearText, buildLimits, limitKeys, type RouteKindConfig, url } from "../config.js";
@@ -18,16 +19,30 @@ const powerdnsUrl = url.pipe(
   }) as unknown as z.ZodType<string, string>,
 );
 
-const schema = z
-  .strictObject({
-    zone: dnsName,
-    url: powerdnsUrl,
-    caFile: filePath.optional(),
-    ...secretPlaces,
-    ttl: ttl.optional(),
-    ...limitKeys,
-  })
-  .superRefine(exactlyOne(SECRET_PLACES), always);
+const schema = describe(
+  z
+    .strictObject({
+      zone: describe(dnsName, "This route moves the group's names in this zone."),
+      url: describe(powerdnsUrl, "The API's URL, without a path."),
+      caFile: describe(filePath.optional(), "The CA certificates to trust (PEM), at every witness.", {
+        defaultText: "the system's",
+      }),
+      ...secretPlaces,
+      ttl: describe(
+        ttl.optional(),
+        "How long caches may keep the old answer, in whole seconds.",
+        profileDefault(({ ttlSeconds }) => ttlSeconds * 1000),
+      ),
+      ...limitKeys,
+      timeout: describe(
+        limitKeys.timeout,
+        "The time limit for the whole change.",
+        durationDefault(DEFAULTS.routeTimeoutMs),
+      ),
+    })
+    .superRefine(exactlyOne(SECRET_PLACES), always),
+  "Changes records through the PowerDNS API. The secret is the API key.",
+);
 
 export const powerdns: RouteKindConfig<PowerdnsRoute, typeof schema> = {
   schema,

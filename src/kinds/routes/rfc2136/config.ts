@@ -6,6 +6,7 @@ import type { ClusterConfig, DnsRecordSet } from "../../../core/model/config.js"
 import type { Warn } from "../../../schema/advice-codes.js";
 import { always, exactlyOne, oneOrMore } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
+import { describe, durationDefault, profileDefault } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
 import { dnsName, hostPort, ttl, word } from "../../../schema/values.js";
 import { buildLimits, limitKeys, type RouteKindConfig, type RouteUse } from "../config.js";
@@ -14,19 +15,39 @@ import type { Rfc2136Route } from "./spec.js";
 
 const keySchema = z
   .strictObject({
-    name: dnsName,
-    algorithm: word(["hmac-sha256", "hmac-sha512"]).optional(),
+    name: describe(dnsName, "The key's name on the server."),
+    algorithm: describe(word(["hmac-sha256", "hmac-sha512"]).optional(), "The key's algorithm.", {
+      default: "hmac-sha256",
+    }),
     ...secretPlaces,
   })
   .superRefine(exactlyOne(SECRET_PLACES), always);
 
-const schema = z.strictObject({
-  zone: dnsName,
-  server: oneOrMore(hostPort(53)),
-  key: keySchema.optional(),
-  ttl: ttl.optional(),
-  ...limitKeys,
-});
+const schema = describe(
+  z.strictObject({
+    zone: describe(dnsName, "This route moves the group's names in this zone."),
+    server: describe(
+      oneOrMore(hostPort(53)),
+      "The zone's primary server. Additional servers are tried in order.",
+    ),
+    key: describe(
+      keySchema.optional(),
+      "The TSIG key. Without it, the server has to allow updates by IP address.",
+    ),
+    ttl: describe(
+      ttl.optional(),
+      "How long caches may keep the old answer, in whole seconds.",
+      profileDefault(({ ttlSeconds }) => ttlSeconds * 1000),
+    ),
+    ...limitKeys,
+    timeout: describe(
+      limitKeys.timeout,
+      "The time limit for each server.",
+      durationDefault(DEFAULTS.routeTimeoutMs),
+    ),
+  }),
+  "Sends dynamic updates (RFC 2136) to your name server.",
+);
 
 export const rfc2136: RouteKindConfig<Rfc2136Route, typeof schema> = {
   schema,
@@ -54,7 +75,7 @@ export const rfc2136: RouteKindConfig<Rfc2136Route, typeof schema> = {
   },
 };
 
-/** Tells the names that this route is in charge of. Where several routes of the kind share one, only the first counts. */
+/** Whether this route is in charge of a name. Of several such routes for one zone, only the first counts. */
 function ownNames({ route, group }: RouteUse<Rfc2136Route>): (name: string) => boolean {
   const inCharge = routeFinder(group.route);
   return (name) => inCharge(name).find(({ kind }) => kind === route.kind) === route;

@@ -2,22 +2,39 @@
 import { z } from "zod";
 import { always, exactlyOne } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
+import { describe, durationDefault, profileDefault } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
 import { dnsName, text, ttl } from "../../../schema/values.js";
 import { buildLimits, limitKeys, type RouteKindConfig, url, zoneId } from "../config.js";
 import type { Route53Route } from "./spec.js";
 
-const schema = z.strictObject({
-  zone: dnsName,
-  hostedZoneId: zoneId,
-  key: z
-    .strictObject({ id: text("the access key's id"), ...secretPlaces })
-    .superRefine(exactlyOne(SECRET_PLACES), always)
-    .optional(),
-  url: url.optional(),
-  ttl: ttl.optional(),
-  ...limitKeys,
-});
+const schema = describe(
+  z.strictObject({
+    zone: describe(dnsName, "This route moves the group's names in this zone."),
+    hostedZoneId: describe(zoneId, "The id of the hosted zone, such as `Z0123456789ABCDEFGHIJ`."),
+    key: describe(
+      z
+        .strictObject({ id: describe(text("the access key's id"), "The access key's id."), ...secretPlaces })
+        .superRefine(exactlyOne(SECRET_PLACES), always)
+        .optional(),
+      "An access key; the secret is its secret access key.",
+      { defaultText: "found by the AWS client: environment, shared files, the machine's role" },
+    ),
+    url: describe(url.optional(), "The API's URL.", { defaultText: "AWS's own" }),
+    ttl: describe(
+      ttl.optional(),
+      "How long caches may keep the old answer, in whole seconds.",
+      profileDefault(({ ttlSeconds }) => ttlSeconds * 1000),
+    ),
+    ...limitKeys,
+    timeout: describe(
+      limitKeys.timeout,
+      "The time limit until all name servers of the zone have the change.",
+      durationDefault(DEFAULTS.route53TimeoutMs),
+    ),
+  }),
+  "Changes records in Amazon Route 53.",
+);
 
 export const route53: RouteKindConfig<Route53Route, typeof schema> = {
   schema,

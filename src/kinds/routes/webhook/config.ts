@@ -2,23 +2,42 @@
 import { z } from "zod";
 import { report, shortOr } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
+import { describe, durationDefault } from "../../../schema/describe.js";
 import { buildOptionalSecret, secretPlaces } from "../../../schema/secret-place.js";
 import { filePath, httpUrl, Refused } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
 import { adviseClearText, adviseLateOrder, buildLimits, limitKeys, type RouteKindConfig } from "../config.js";
 import type { WebhookRoute } from "./spec.js";
 
-const schema = shortOr(
-  httpUrl.transform((address) => ({ url: address })),
-  z
-    .strictObject({ url: httpUrl, caFile: filePath.optional(), ...secretPlaces, ...limitKeys })
-    .superRefine(({ secretFile, secretEnv }, context) => {
-      if (secretFile === undefined || secretEnv === undefined) return;
-      const refused = new Refused("has both secretFile and secretEnv", "Write one of them.", {
-        code: "contradiction",
-      });
-      report(context, secretEnv, refused, ["secretEnv"]);
-    }),
+const schema = describe(
+  shortOr(
+    httpUrl.transform((address) => ({ url: address })),
+    z
+      .strictObject({
+        url: describe(
+          httpUrl,
+          "Receives a POST with the [hook JSON](configuration.md#hooks-fence-drain-promote) and the new site's `records`. Return 2xx when done, or 409 to refuse an outdated request.",
+        ),
+        caFile: describe(filePath.optional(), "The CA certificates to trust (PEM), at every witness.", {
+          defaultText: "the system's",
+        }),
+        ...secretPlaces,
+        ...limitKeys,
+        timeout: describe(
+          limitKeys.timeout,
+          "The time limit for the request.",
+          durationDefault(DEFAULTS.webhookTimeoutMs),
+        ),
+      })
+      .superRefine(({ secretFile, secretEnv }, context) => {
+        if (secretFile === undefined || secretEnv === undefined) return;
+        const refused = new Refused("has both secretFile and secretEnv", "Write one of them.", {
+          code: "contradiction",
+        });
+        report(context, secretEnv, refused, ["secretEnv"]);
+      }),
+  ),
+  "Calls your own endpoint. The optional secret is sent as a bearer token.",
 );
 
 export const webhook: RouteKindConfig<WebhookRoute, typeof schema> = {

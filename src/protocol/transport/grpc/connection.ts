@@ -23,7 +23,7 @@ import type { HostPort } from "../../../io/net/host-port.js";
 import type { Proof } from "../../../io/tls/certificate-policy.js";
 import type { Credentials } from "../../../io/tls/credentials.js";
 import type { TlsDialer } from "../../../io/tls/dialer.js";
-import { shakeHands } from "../../../io/tls/handshake.js";
+import { startHandshake } from "../../../io/tls/handshake.js";
 import { refusalReason } from "../errors.js";
 import type { Outgoing } from "../queue.js";
 import type { RoundTrips } from "../statistics.js";
@@ -179,7 +179,7 @@ export class Connection {
     this.socket = tcp;
     if (this.credentials === null) return this.open(tcp, { kind: "plain" });
     this.stageMs = nowMs();
-    const socket = shakeHands(tcp, this.credentials, (result) => {
+    const socket = startHandshake(tcp, this.credentials, (result) => {
       if (this.state === "closed") return;
       this.stageMs = nowMs();
       if (result.kind !== "failed") return this.open(socket, result);

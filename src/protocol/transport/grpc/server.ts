@@ -13,9 +13,9 @@ import {
   FIRST_FRAME_BYTES,
   HEADERS_MAX,
   SESSION_MB,
-  STRANGER_STREAMS_MAX,
+  UNAUTHENTICATED_STREAMS_MAX,
 } from "../../../io/limits/tcp-ports.js";
-import { type FrameFlaw, frameMessage, MessageReader } from "../../../io/net/grpc-frames.js";
+import { type FrameError, frameMessage, MessageReader } from "../../../io/net/grpc-frames.js";
 
 /** The status codes that we send (grpc.io, "Status codes"). */
 export const GRPC_STATUS = {
@@ -116,7 +116,8 @@ export class GrpcServer {
     const { session } = stream;
     if (session === undefined) return;
     // A client's streams have odd numbers, each higher than the last.
-    if ((stream.id ?? 0) >= 2 * STRANGER_STREAMS_MAX && !this.known.has(session)) return session.destroy();
+    if ((stream.id ?? 0) >= 2 * UNAUTHENTICATED_STREAMS_MAX && !this.known.has(session))
+      return session.destroy();
     const path = headers[":path"] ?? "";
     const method = Object.hasOwn(this.options.methods, path) ? this.options.methods[path] : undefined;
     if (!headers["content-type"]?.startsWith("application/grpc")) {
@@ -229,7 +230,7 @@ function remoteOf({ session }: ServerHttp2Stream): string {
   return `${session?.socket?.remoteAddress}:${session?.socket?.remotePort}`;
 }
 
-function statusOf(flaw: FrameFlaw): StreamStatus {
+function statusOf(flaw: FrameError): StreamStatus {
   return flaw === "too_large"
     ? { code: GRPC_STATUS.resourceExhausted, details: "the message is larger than max" }
     : {

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { ProbeResult } from "../../../../src/core/model/observation.js";
-import { JUDGE_MS } from "../../../../src/io/limits/probes.js";
+import { MATCH_TIMEOUT_MS } from "../../../../src/io/limits/probes.js";
 import { withoutFirstLoop } from "../../../../src/kinds/checks/http/pattern.js";
 import { judgeBody } from "../../../../src/kinds/checks/http/response.js";
 import type { HttpProbe } from "../../../../src/kinds/checks/http/spec.js";
@@ -68,8 +68,8 @@ test("a pattern that takes too long on a page says nothing of that target, and c
   for (const url of [undefined, neighbour, undefined, neighbour]) {
     const judging = judge(pattern, page, url);
     // The match would never end, so this thread gets further only if another one runs it.
-    await until("the match has begun", () => clock.nextMs === JUDGE_MS);
-    clock.jump(JUDGE_MS);
+    await until("the match has begun", () => clock.nextMs === MATCH_TIMEOUT_MS);
+    clock.jump(MATCH_TIMEOUT_MS);
     const result = await judging;
     assert.equal(result.kind, "failed");
     assert.match(result.text, /^5000 characters from 10\.1\.0\.10:80 were not checked: the pattern "\(/);

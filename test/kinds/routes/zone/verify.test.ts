@@ -359,7 +359,7 @@ test("an answer that cannot be read counts as one that disagrees, and its server
     if (report.server === bad) seen.push(report.answer);
   });
   assert.equal(outcome.kind, "done", outcome.message);
-  assert.match(seen[0] ?? "", /cannot be read: an address of 3 bytes in place of 4/);
+  assert.match(seen[0] ?? "", /cannot be read: an address of 3 bytes instead of 4/);
   asked = -1e9;
   const never2 = await verifyDns(request({ authoritative: [good.address, bad], timeoutMs: 1500 }), never);
   assert.deepEqual([never2.code, never2.retriable], ["dns_not_converged", true]);
