@@ -13,7 +13,7 @@ import type {
   TargetConfig,
 } from "../core/model/config.js";
 import { isObject } from "../core/model/shape.js";
-import { checkSpecOf } from "../kinds/checks/specs.js";
+import { CHECK_SPECS, checkSpecOf } from "../kinds/checks/specs.js";
 
 export interface Difference {
   /** Null: it concerns no single group. */
@@ -104,7 +104,9 @@ function ofRecords(before: readonly DnsRecordSet[], after: readonly DnsRecordSet
 
 function probeText({ probe }: Pick<TargetConfig, "probe">): string {
   if (probe.kind === "heartbeat") return `heartbeat ${probe.name}`;
-  if (probe.kind !== "combined") return checkSpecOf(probe).describe(probe);
+  // A newer release may have kinds that this one lacks.
+  if (probe.kind !== "combined")
+    return probe.kind in CHECK_SPECS ? checkSpecOf(probe).describe(probe) : probe.kind;
   return `${probe.listedAs === "of" ? `at least ${probe.atLeast}` : probe.listedAs} of ${probe.parts.map(probeText).join(", ")}`;
 }
 

@@ -1,4 +1,5 @@
 /** What every kind must do. The samples are those of test/golden, which must have each kind in the registries. */
+
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -13,6 +14,7 @@ import { openBalancer } from "../../src/kinds/balancers/drivers.js";
 import { checkDriverOf } from "../../src/kinds/checks/drivers.js";
 import { CHECK_SPECS, checkSpecOf, VERIFY_SPECS } from "../../src/kinds/checks/specs.js";
 import { NOTIFIER_SPECS, notifierSpecOf } from "../../src/kinds/notifiers/specs.js";
+import { WEBHOOK_FORMATS } from "../../src/kinds/notifiers/webhook/spec.js";
 import { routeDriverOf } from "../../src/kinds/routes/drivers.js";
 import { isEmbedded } from "../../src/kinds/routes/embedded/spec.js";
 import { ROUTE_SPECS, routeSpecOf } from "../../src/kinds/routes/specs.js";
@@ -113,4 +115,11 @@ eachKind(
 eachKind("balancer", BALANCER_CONFIGS, agent.config.balancers ?? [], (balancer) => {
   assert.deepEqual([...new Set(balancer.servers.map(({ site }) => site))], ["a", "b"]);
   assert.equal(openBalancer(balancer).isTcp, balancer.group !== "udp");
+});
+
+test("every webhook format can be configured", () => {
+  const formats = (config.notify ?? []).flatMap(({ channel }) =>
+    "format" in channel ? [channel.format] : [],
+  );
+  assert.deepEqual(new Set(formats), new Set(WEBHOOK_FORMATS));
 });

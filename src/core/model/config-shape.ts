@@ -1,3 +1,4 @@
+/** What a well-formed configuration looks like. It is checked whole, because the core reads it without checks. */
 import { CHECK_SPECS, VERIFY_SPECS } from "../../kinds/checks/specs.js";
 import { NOTIFIER_SPECS } from "../../kinds/notifiers/specs.js";
 import type { ExecHook } from "../../kinds/routes/spec.js";

@@ -1,3 +1,4 @@
+/** How a `balancer` route is stored. */
 import { list, name } from "../../../core/model/shape.js";
 import { type Drain, drain, type LimitedRoute, limitFields, type RouteSpec } from "../spec.js";
 

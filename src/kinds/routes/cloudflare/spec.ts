@@ -1,3 +1,4 @@
+/** How a `cloudflare` route is stored. */
 import { count, flag, text } from "../../../core/model/shape.js";
 import { type SecretRef, secretRef } from "../../spec.js";
 import { limitFields, originOf, type ProviderZone, type RouteSpec } from "../spec.js";

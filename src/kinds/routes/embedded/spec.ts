@@ -1,3 +1,4 @@
+/** How an `embedded` route is stored. */
 import { text } from "../../../core/model/shape.js";
 import type { RouteSpec } from "../spec.js";
 

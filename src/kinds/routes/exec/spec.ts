@@ -1,3 +1,4 @@
+/** How an `exec` route is stored. */
 import { list, optional, since, text } from "../../../core/model/shape.js";
 import { type LimitedRoute, limitFields, type RouteSpec } from "../spec.js";
 

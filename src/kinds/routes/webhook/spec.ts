@@ -1,3 +1,4 @@
+/** How a `webhook` route is stored. */
 import { optional, orNull, since, text } from "../../../core/model/shape.js";
 import { type SecretRef, secretRef } from "../../spec.js";
 import { type LimitedRoute, limitFields, originOf, type RouteSpec } from "../spec.js";
