@@ -2,7 +2,7 @@
  * Exec hooks of a plan: drain, fence, promote, and announcements by command.
  *
  * The hook gets the facts as environment and as one line of JSON on its standard input. Its exit code is its
- * word: 0 is done, 75 (EX_TEMPFAIL) is "ask me again", anything else failed. A hook that was stopped, by its
+ * result: 0 is done, 75 (EX_TEMPFAIL) is "ask me again", anything else failed. A hook that was stopped, by its
  * timeout or by a signal, may have done its work: unknown. It must be idempotent by
  * POINTSMAN_IDEMPOTENCY_KEY, because a step is run again after a lost leader.
  */
@@ -18,14 +18,14 @@ import { describeStep, type StepContext, type StepDescription } from "./step-con
 
 /** EX_TEMPFAIL of sysexits.h. */
 const EXIT_TEMPFAIL = 75;
-/** The clock of its own lets this process end the hook first, which knows more of it. Unit: ms. */
+/** The hook's own timer is delayed so that this process, which knows more, stops it first. Unit: ms. */
 const SLACK_MS = 500;
 /** 128 and SIGKILL. */
 const EXIT_KILLED = 137;
 /** Failures to start that time may cure: out of processes, memory or descriptors, or the program is being replaced. */
 const PASSING_SPAWN_ERRORS: readonly string[] = ["EAGAIN", "ENOMEM", "EMFILE", "ENFILE", "ETXTBSY"];
 
-/** Runs the hook of a witness. `more` stands beside the facts in its JSON, `result` in both. Never rejects. */
+/** Runs the hook of a witness. `more` is added to the facts in its JSON, `result` in both. Never rejects. */
 export function runHook(
   hook: ExecHook,
   context: StepContext,
@@ -79,7 +79,7 @@ export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<St
 }
 
 /**
- * The command under a clock of its own, so that its time also ends when whoever started it was killed or stands still:
+ * Wraps the command in its own timer, so that it times out even if its parent was killed or is paused:
  * the next leader counts on that. Without coreutils' `timeout` it is as it was.
  */
 async function bounded(command: readonly string[], timeoutMs: number): Promise<readonly string[]> {
@@ -122,7 +122,7 @@ function judgeHook(
         : `${fault.message} (${spawnError.code}): ${fault.remedy}, on ${whose}`;
     return failed("hook_not_started", message, PASSING_SPAWN_ERRORS.includes(spawnError.code), detail);
   }
-  // Whatever code a command gives that was told to end, it was told in the midst of its work.
+  // A command that was told to stop was interrupted mid-work, whatever its exit code.
   if (result.timedOut) {
     return unknown(
       "hook_timeout",
@@ -140,7 +140,7 @@ function judgeHook(
   if (exitCode === EXIT_TEMPFAIL) {
     return unknown("hook_tempfail", `${program} asks to be run again (exit code ${EXIT_TEMPFAIL})`, detail);
   }
-  // By its own clock, or for want of memory: a shell tells it so of what it ran.
+  // Killed by its own timer or for lack of memory: this is how a shell reports that for a child.
   if (exitCode === EXIT_KILLED)
     return unknown(
       "hook_killed",

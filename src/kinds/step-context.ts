@@ -1,5 +1,5 @@
 /**
- * What one running of a step knows: the plan, the group, and how long it may take.
+ * What one attempt of a step knows: the plan, the group, and how long it may take.
  *
  * `describeStep` is what hooks and webhooks are told. Names are stable; new ones may be added.
  */

@@ -22,7 +22,7 @@ export interface ProbeOptions {
 /** What an attempt may call; all calls after the first ending are ignored. */
 export interface Attempt {
   /**
-   * Ends the attempt. A promise: the target has said all, and its word is judged; that is no longer the target's time.
+   * Ends the attempt. With a promise, the answer is complete and being evaluated, outside the target's time limit.
    */
   end(result: ProbeResult | Promise<ProbeResult>): void;
   /** What `listener` throws ends the attempt. */
@@ -56,7 +56,7 @@ const attemptsOf = memoize((signal: AbortSignal) => {
 
 /**
  * Runs `start` within the time. Never rejects.
- * Answers that already lie in the kernel when the timer fires are read first: the timer of a busy process is no judge.
+ * Answers already in the kernel when the timer fires are read first: a busy process's timer is unreliable.
  */
 export function attempt(
   { where, timeoutMs, signal, stage }: AttemptOptions,

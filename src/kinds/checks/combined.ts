@@ -1,7 +1,7 @@
 /**
  * One result of several checks. A check without an opinion never makes the target fail.
  *
- * On a lossy line some check is silent nearly every time, but each time another one. So while the result is silence,
+ * On a lossy link some check is silent nearly every time, but each time another one. So while the result is silence,
  * the answers of the other checks are kept, and the silence lasts only as long as the same checks stay silent.
  */
 import type { CombinedProbe, SingleProbe } from "../../core/model/config.js";

@@ -35,7 +35,7 @@ export interface Prober {
   close(): void;
 }
 
-/** A silence that comes so much later than its timeout is our own fault. Covers the killing of a command (400 ms). */
+/** A timeout that fires this much too late is our own fault. Allows for killing a command (400 ms). */
 const LATE_MS = 500;
 
 /** A prober with its own caches of names and certificates. */

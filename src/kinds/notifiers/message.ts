@@ -41,7 +41,7 @@ const HEADINGS: Readonly<Record<NotifyEvent, string>> = {
   witness_back: "witness back",
 };
 
-/** So many kinds of event stand in a title, each with so many subjects. */
+/** Maximum number of event kinds in a title, and of subjects for each. */
 const TITLE = { events: 3, subjects: 3 } as const;
 /** Unit: characters. */
 const LINE_MAX = 600;

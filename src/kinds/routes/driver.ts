@@ -43,7 +43,7 @@ export interface ZoneDriver<R> {
   key?(route: R, secrets: Secrets): Promise<TsigKey | null>;
   /** False if the provider answers with its own addresses. Absent: true. */
   isVisible?(route: R): boolean;
-  /** Whether only resolvers in the provider's network answer for the zone. Never rejects for what the world does. */
+  /** Whether only resolvers in the provider's network answer for the zone. Never rejects for external failures. */
   isPrivate?(route: R, secrets: Secrets, signal: AbortSignal): Promise<boolean>;
   /** What name servers may answer for these records. Absent: exactly the records. */
   expect?(records: readonly DnsRecordSet[], mark: EpochMark): readonly ExpectedSet[];

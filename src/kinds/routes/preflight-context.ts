@@ -43,7 +43,7 @@ export interface Check extends Subject {
   readonly signal: AbortSignal;
 }
 
-/** A server has so long for one exchange: as long as a step waits before it passes over a silent one. Unit: ms. */
+/** Timeout for one exchange with a server: as long as a step waits before skipping a silent one. Unit: ms. */
 export const EXCHANGE_MS = 3000;
 
 /** A result that the groups share, or that is renewed in each round of about 30 s. */
@@ -58,7 +58,7 @@ export function standbysOf({ group, primary }: Subject): readonly GroupSite[] {
   return group.sites.filter(({ site }) => site !== primary);
 }
 
-/** A failure of a server, a line or a key, as the route step would report it. Throws any other error again. */
+/** A failure of a server, a link or a key, as the route step would report it. Throws any other error again. */
 export function findingOf(error: unknown, where = ""): Fault {
   const isKnown =
     error instanceof DnsError ||

@@ -6,7 +6,7 @@
 import type { ProviderError } from "../../io/http/error.js";
 import type { Throttle } from "./zone/provider-route.js";
 
-/** Routine checks send so many requests at once, and then one in each interval. Unit: ms. */
+/** Routine checks send a burst of this many requests, then one per interval. Unit: ms. */
 const BURST = 30;
 export const REQUEST_INTERVAL_MS = 5000;
 /** The longest `Retry-After` that is obeyed. Unit: ms. */

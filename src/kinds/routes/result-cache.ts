@@ -31,7 +31,7 @@ export interface Question<T> {
 
 /** A lost packet may cause a first failure, so the check that confirms it must not get the same result. Unit: ms. */
 const FIRST_FAILURE_MS = 1000;
-/** Results of groups and servers that left the configuration are dropped so long after they expired. Unit: ms. */
+/** Results of groups and servers that left the configuration are dropped this long after expiry. Unit: ms. */
 const SWEEP_MS = 3_600_000;
 
 export class ResultCache {

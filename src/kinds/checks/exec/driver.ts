@@ -1,10 +1,10 @@
 /**
- * Exec probe: the operator's own check. The exit code is the target's word; a check that does not end in time
+ * Exec probe: the operator's own check. The exit code is the target's verdict; a check that does not end in time
  * is silence.
  *
  * A check that could not run says nothing of the target: no such program, a crash by a signal, or the exit codes 126
  * and 127 by which shells say the same. Monitoring plugins say it with 3 (UNKNOWN), and with 1 (WARNING) that the
- * service works, but badly. Many a plain script and `systemctl is-active` mean "not running" by these codes, so they
+ * service works, but badly. Many plain scripts and `systemctl is-active` mean "not running" by these codes, so they
  * are read so only where the first line of the output has that word, as a plugin's does, or where the operator expects
  * both 0 and 1. It sees PATH, HOME and the like, POINTSMAN_TARGET and POINTSMAN_TIMEOUT_MS, and nothing else of the
  * witness's environment. What it leaves running is killed.

@@ -20,7 +20,7 @@ import { withoutFirstLoop } from "./pattern.js";
 
 /** Longer than any interval at which health is usually asked. Unit: ms. */
 const IDLE_MS = 60_000;
-/** What was slow so long ago is tried as if it were new. Unit: ms. */
+/** After this time, a slow pattern is tried as if it were new. Unit: ms. */
 const FORGOTTEN_MS = 600_000;
 /** One for all probes of the process. */
 const thread = new TaskThread({ memoryMb: MATCH_MEMORY_MB, idleMs: IDLE_MS });

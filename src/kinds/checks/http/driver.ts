@@ -2,7 +2,7 @@
  * HTTP probe: one request on a connection of its own, one budget over lookup, connect, TLS, headers and body.
  *
  * Redirects are judged by their status and not followed: the probe is about this target. Certificates are
- * verified unless the operator says otherwise; a bad one is the target's word and definite.
+ * verified unless the operator says otherwise; a bad one is the target's answer and definite.
  *
  * An answer that is whole counts, however its connection ends. A body that stops midway is silence if the connection
  * stays (loss can do that), and definite if the target hung up.

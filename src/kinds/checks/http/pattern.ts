@@ -1,5 +1,5 @@
 /**
- * What makes patterns of `expectBody.matches` slow on long pages: taken away where it changes nothing, found where not.
+ * Finds what makes `expectBody.matches` patterns slow on long pages, and removes it where that changes nothing.
  */
 import { createContext, Script } from "node:vm";
 import { BODY_MAX, MATCH_TIMEOUT_MS } from "../../../io/limits/probes.js";

@@ -1,8 +1,8 @@
 /**
- * Judges an HTTP response against what the operator expects: status ranges, and what the body must say.
+ * Evaluates an HTTP response against what the operator expects: status ranges, and what the body must say.
  *
  * At most 64 KiB of a body are read. A text that is searched for is searched in that much, and the evidence
- * says so. JSON that was cut cannot be judged, nor can a body in a coding that we cannot undo: that is our limit
+ * says so. JSON that was cut cannot be evaluated, nor can a body in a coding that we cannot undo: that is our limit
  * and not the target's fault.
  */
 
@@ -102,7 +102,7 @@ export async function judgeBody(spec: HttpProbe, response: Response): Promise<Pr
   }
 }
 
-/** The target has answered, and this witness cannot say what: no word for it, and none against it. */
+/** The target answered, but this witness cannot evaluate the answer: no evidence either way. */
 function notJudged({ expectBody }: HttpProbe, { body, where }: Response, error: TaskError): ProbeResult {
   const page = `${body.length} characters from ${where} were not checked`;
   if (expectBody?.kind !== "matches" || error.why !== "late") {

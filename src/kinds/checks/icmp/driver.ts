@@ -11,7 +11,7 @@ import { resolve } from "../connect.js";
 import type { CheckDriver } from "../driver.js";
 import type { IcmpProbe } from "./spec.js";
 
-/** So much longer than its timeout `ping` may take, with its own start. Unit: ms. */
+/** How far `ping` may exceed its timeout, including its startup. Unit: ms. */
 const START_MS = 1000;
 
 /** Pings once. Never rejects. `ping` itself times the silence, so its slow start on a busy witness does not count. */

@@ -9,7 +9,7 @@ import { type Answer, quote } from "../http/response.js";
 import { type Get, getFrom, noOpinion, notThat } from "../monitors.js";
 import type { PrometheusProbe } from "./spec.js";
 
-/** Into so many steps `for` is divided, unless they would be shorter than a second. */
+/** Number of steps that `for` is divided into, unless they would be shorter than a second. */
 const STEPS = 30;
 
 /** Thanos and VictoriaMetrics would else answer without the data of a store that is down. Prometheus ignores these. */

@@ -8,7 +8,7 @@ export interface PrometheusProbe extends Monitor {
   readonly query: string;
   readonly above: number | null;
   readonly below: number | null;
-  /** A series must have been beyond the limit for so long; 0: its present value is enough. */
+  /** How long a series must have been beyond the limit; 0: its current value is enough. */
   readonly forMs: number;
 }
 

@@ -8,7 +8,7 @@ import type { Long } from "../../config.js";
 import { addressOf, buildTls, type CheckConfig, tlsSchema } from "../config.js";
 import type { TcpProbe } from "./spec.js";
 
-/** What is sent or expected on a TCP connection. `flaw`: what else may speak against it. */
+/** What is sent or expected on a TCP connection. `flaw`: what else may be wrong with it. */
 function wireText(what: string, lengthMax: number, flaw?: (value: string) => Refused | null) {
   return text(what).superRefine((value, context) => {
     const tooLong = new Refused("is too long", `Write at most ${lengthMax} characters.`, {

@@ -13,7 +13,7 @@ import { joinInstances, SILENCE_MS } from "../haproxy/steps.js";
 import type { BalancerRoute } from "./spec.js";
 
 const INTERVAL_MS = 200;
-/** After its time is over, a drain may take so long for its last count. Unit: ms. */
+/** Extra time for a drain's last session count after its deadline. Unit: ms. */
 const LAST_COUNT_MS = 800;
 
 /** What an answer means; null: ask again. */

@@ -2,7 +2,7 @@
  * The runtime API of one HAProxy: text over a socket, one connection a line, the server closes when it has answered.
  *
  * All that one call asks for goes as one line of commands, so it arrives whole or not at all, and its last commands
- * show what stands after it. HAProxy has no codes: success is an empty line, anything else is a complaint in words.
+ * show the resulting state. HAProxy has no codes: success is an empty line, anything else is a complaint in words.
  *
  * A process variable carries the mark of whoever changed the backend last (`get var proc.pointsman_BACKEND`). HAProxy
  * forgets it at a restart together with the servers' states, which is how a restart is noticed.
@@ -18,7 +18,7 @@ import { dial } from "../../../io/net/dial.js";
 
 /** A server of a backend. */
 export interface HaproxyServer {
-  /** What the runtime API or haproxy.cfg ordered. What HAProxy concluded by itself stands in `status` alone. */
+  /** What the runtime API or haproxy.cfg ordered. What HAProxy concluded by itself appears in `status` alone. */
   readonly ordered: "ready" | "drain" | "maint";
   /**
    * `UP`, `DOWN`, `MAINT`, `DRAIN`, `no check`, and what HAProxy adds to them: `UP 1/3` while not every check of late
@@ -29,13 +29,13 @@ export interface HaproxyServer {
   readonly statusAgeS: number;
   /** What its last health check found, such as `L7OK`; empty without checks, `INI` before the first. */
   readonly check: string;
-  /** So many failed checks make it DOWN; 0 without checks. */
+  /** Number of failed checks that make it DOWN; 0 without checks. */
   readonly fall: number;
   /** Sessions at this moment. */
   readonly sessions: number;
 }
 
-/** What stands at one instance. */
+/** The state of one instance. */
 export interface HaproxyView {
   /** The mark of the last change, or null: never changed, or restarted since. */
   readonly mark: string | null;
@@ -62,7 +62,7 @@ const STATE_VERSION = "1";
 /** Of one word in its answer; what is longer is not HAProxy's. Unit: characters. */
 const WORD_MAX = 300;
 
-/** Carries out the order (an empty one only looks) and tells what stands after it. Rejects with `ProviderError`. */
+/** Carries out the order (an empty one only reads) and returns the resulting state. Rejects with `ProviderError`. */
 export async function askHaproxy(
   socket: string,
   backend: string,

@@ -7,7 +7,7 @@ import { askHaproxy, type HaproxyServer, type HaproxyView } from "./api.js";
 import type { HaproxyRoute } from "./spec.js";
 import { judgeBackend } from "./steps.js";
 
-/** Never rejects for what the world does. */
+/** Never rejects for external failures. */
 export async function checkBalancers(route: HaproxyRoute, check: Check): Promise<Fault[]> {
   const views = await Promise.all(route.sockets.map((socket) => look(socket, route, check)));
   const isSilent = (view: HaproxyView | ProviderError): boolean =>

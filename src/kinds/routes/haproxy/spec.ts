@@ -9,7 +9,7 @@ export interface HaproxyRoute extends LimitedRoute {
   /** `host:port`, or the absolute path of a unix socket, of each instance. */
   readonly sockets: readonly string[];
   readonly backend: string;
-  /** Which servers of the backend stand at which site; each site of the group has at least one. */
+  /** Which servers of the backend are at which site; each site of the group has at least one. */
   readonly servers: readonly { readonly site: SiteId; readonly names: readonly string[] }[];
   readonly drain: Drain | null;
 }

@@ -23,22 +23,22 @@ import type { HaproxyRoute } from "./spec.js";
 
 /** One exchange; a lost packet costs a try, not the step. Unit: ms. */
 const EXCHANGE_MS = 1500;
-/** Of a backend's servers so much stands in a message. Unit: characters. */
+/** Maximum length of a backend's server list in a message. Unit: characters. */
 const SHOWN_MAX = 1000;
-/** What was read longer ago is no ground for a change. Unit: ms. */
+/** Maximum age of a read that a change may be based on. Unit: ms. */
 const FRESH_MS = 500;
 const INTERVAL_MS = 200;
 /** HAProxy checks a server that became ready within its `inter`, which is 2 s unless haproxy.cfg says otherwise. */
 const FIRST_CHECK_S = 3;
 /** With less time than this no answer means nothing. Unit: ms. */
 const FAIR_MS = 1000;
-/** How long an instance may give no word before it counts as dead. Unit: ms. */
+/** How long an instance may be silent before it counts as dead. Unit: ms. */
 export const SILENCE_MS = 3000;
 
 /** The end of the work at one instance. */
 interface InstanceOutcome {
   readonly outcome: StepOutcome;
-  /** It never gave a word, so nothing was changed there. */
+  /** It never answered, so nothing was changed there. */
   readonly isSilent: boolean;
 }
 

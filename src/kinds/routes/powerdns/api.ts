@@ -45,7 +45,7 @@ export interface PowerdnsOptions {
   readonly caFile?: string | undefined;
 }
 
-/** An order to notify takes a moment; who does not take it has other troubles. Unit: ms. */
+/** A notify request is quick; a server that does not accept it has other problems. Unit: ms. */
 const NOTIFY_MS = 1000;
 
 /** How one zone is spoken of and asked for. */
@@ -94,7 +94,7 @@ export async function findSerialFault(options: PowerdnsOptions, budget: Budget):
 export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
   const { product, place, request, get } = talkTo(options);
 
-  /** What stands at `names`, as far as PowerDNS tells when it is asked for `name`. */
+  /** The records at `names`, as far as PowerDNS tells when it is asked for `name`. */
   const ask = async (name: string, names: readonly string[], budget: Budget) => {
     const { rrsets, isTransferred } = await get(name, names, budget);
     const sets = names.flatMap((wanted) =>
@@ -107,7 +107,7 @@ export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
     return { sets, isTransferred, isAll: rrsets.some((set) => !isNamed(set.name, name)) };
   };
 
-  /** Sends the secondaries for the change. That none could be told is no reason to call the change failed. */
+  /** Notifies the secondaries. Failing to do so does not fail the change. */
   const notify = async ({ signal }: Budget): Promise<void> => {
     const order = request({ method: "PUT", url: `${place}/notify` });
     try {
@@ -125,7 +125,7 @@ export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
       changetype: rdata.length === 0 ? "DELETE" : "REPLACE",
       records: rdata.map((one) => ({ content: contentOf(type, one), disabled: false })),
     }));
-    // Deletions first: a CNAME is refused while an address stands beside it.
+    // Deletions first: a CNAME is refused while an address exists at the same name.
     rrsets.sort((a, b) => a.records.length - b.records.length);
     const answer = await exchangeHttp(request({ method: "PATCH", url: place, body: { rrsets } }), budget);
     const refusal = refusalOf(product, answer, true, answer.text);

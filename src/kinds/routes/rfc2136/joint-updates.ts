@@ -14,7 +14,7 @@ import { Deadline } from "../../../io/net/deadline.js";
 
 /** What a new TCP connection sends without waiting for an answer; some 40 groups of one name. Unit: bytes. */
 const JOINT_BYTES_MAX = 14_000;
-/** So long updates wait for the one before them, which may have lost a packet. Unit: ms. */
+/** Maximum wait for the previous update, which may have lost a packet. Unit: ms. */
 const GATHER_MS = 50;
 /** Then the parts go alone: they fit into UDP packets, which may pass where a long message does not. Unit: ms. */
 const JOINT_MS = 1000;

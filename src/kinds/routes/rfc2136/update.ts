@@ -1,11 +1,11 @@
 /**
- * The route step by RFC 2136: read, judge, and change the names of a group by one compare-and-swap at the
+ * The route step by RFC 2136: read, evaluate, and change the names of a group by one compare-and-swap at the
  * primary server.
  *
  * Read and write go to the same server over the same connection, signed with the same key. The update asserts what was
  * read (epoch record and every owned set), so it is idempotent, safe to repeat after a silence, and refused by the
  * server when it comes from the past; see `zone/switch.ts`. When the server says that the state changed meanwhile,
- * it is read and judged again.
+ * it is read and evaluated again.
  *
  * The outcome is honest about silence: `failed` only when nothing was changed for sure, `unknown` when an
  * update may still be on its way. A "no" to one of several copies does not speak for the others. A signed
@@ -54,9 +54,9 @@ export interface DnsRouteRequest {
   readonly servers: readonly string[];
   readonly key: TsigKey | null;
   readonly ttlSeconds: number;
-  /** What must stand for `site`; a set without values must not exist. */
+  /** The required records for `site`; a set without values must not exist. */
   readonly records: readonly DnsRecordSet[];
-  /** What stands for each site of the group, to tell own records from a stranger's. A site may come twice. */
+  /** The records of each site of the group, to tell our records from foreign ones. A site may appear twice. */
   readonly knownValues: readonly SiteRecords[];
   /** As in `Switch`; absent: false. */
   readonly adopts?: boolean;
@@ -74,11 +74,11 @@ export interface DnsRouteOptions {
   readonly joint?: JointUpdates;
 }
 
-/** How often a state that changed under our hands is read again before the step is given back. */
+/** Maximum number of rereads after concurrent changes before the step gives up. */
 const ROUNDS_MAX = 3;
 
 /**
- * How long a server may be without a word before the next of the list has its turn; it has another at the
+ * How long a server may be silent before the next of the list has its turn; it has another at the
  * end. Unit: ms.
  */
 const FIRST_WORD_MS = 1000;
@@ -124,7 +124,7 @@ async function readState(order: Switch, context: AskContext): Promise<NameState[
 
 /**
  * Reads until it makes sense: the sets are read one by one, so what another order changes meanwhile can look like a
- * stranger's hand. That is believed when it stands still. Throws `DnsError`.
+ * foreign change. That is believed only once the readings are stable. Throws `DnsError`.
  */
 async function readSettled(order: Switch, context: AskContext, first: AskContext): Promise<NameState[]> {
   let states = await readState(order, first);
@@ -136,7 +136,7 @@ async function readSettled(order: Switch, context: AskContext, first: AskContext
   return states;
 }
 
-/** What stands at the order's names, by the first server that tells. Throws `DnsError`, or `DnsFormatError`. */
+/** Reads the order's names from the first server that answers. Throws `DnsError`, or `DnsFormatError`. */
 export async function readNames(
   order: Switch,
   { servers, key, timeoutMs }: Pick<DnsRouteRequest, "servers" | "key" | "timeoutMs">,
@@ -160,7 +160,7 @@ export async function readNames(
   throw first ?? new DnsFormatError("no name server is configured");
 }
 
-/** One line a name: what stood there and what stands there now. */
+/** One line per name: the records before and after. */
 function describeChange(order: Switch, before: readonly NameState[], server: Endpoint): string {
   return before
     .map((state) => {
@@ -170,7 +170,7 @@ function describeChange(order: Switch, before: readonly NameState[], server: End
     .join("\n");
 }
 
-/** What the judgement means as an outcome, or null when there is something to change. */
+/** What the evaluation means as an outcome, or null when there is something to change. */
 function outcomeWithoutUpdate(
   order: Switch,
   states: readonly NameState[],
@@ -237,7 +237,7 @@ interface PendingUpdate {
   maybeDone: DnsError | null;
 }
 
-/** Read, judge, update at one server, again while the state changes under our hands. Throws `DnsError`. */
+/** Reads, evaluates and updates at one server, retrying after concurrent changes. Throws `DnsError`. */
 async function switchAt(
   order: Switch,
   context: AskContext,
@@ -252,7 +252,7 @@ async function switchAt(
     const states = await readSettled(order, context, first);
     const outcome = outcomeWithoutUpdate(order, states, context.channel.server);
     if (outcome !== null) return outcome;
-    // The server answered that it failed, and what stands there now shows that it told the truth.
+    // The server reported a failure, and the current records confirm it.
     if (last?.code === "dns_servfail" && last.copies === 1) {
       pending.maybeDone = earlier;
       throw last;
@@ -283,7 +283,7 @@ async function switchAt(
 }
 
 /**
- * Points the names of a group at a site. Never throws for what the world does: every end is an outcome, with the codes
+ * Points the names of a group at a site. Never throws for external failures: every end is an outcome, with the codes
  * of `io/dns/rcode.ts` and `io/dns/error.ts`, and `stale_epoch`, `foreign_change`, `dns_contended`, `dns_not_applied`,
  * `dns_not_visible`, `dns_invalid_request`.
  */

@@ -65,7 +65,7 @@ function judgeStatus(product: string, { status, text }: HttpAnswer, epoch: numbe
       false,
       words,
     );
-  // A gateway in front may have given up on what goes on behind it.
+  // A gateway may have timed out while the server behind it is still working.
   if (status >= 500) return unknown(code, message, words);
   return failed(code, message, status === 408 || status === 429, words);
 }

@@ -5,7 +5,7 @@ import { showUrl } from "../../../io/http/webhook.js";
 import { type Check, EXCHANGE_MS, findingOf, ONE_ROUND } from "../preflight-context.js";
 import type { WebhookRoute } from "./spec.js";
 
-/** Never rejects for what the world does. */
+/** Never rejects for external failures. */
 export async function checkWebhook({ url, caFile }: WebhookRoute, check: Check): Promise<Fault[]> {
   const { cache, maxAgeMs, signal } = check;
   const product = `webhook ${showUrl(url)}`;

@@ -1,7 +1,7 @@
 /**
  * The epoch record: the fencing token, written where the names are.
  *
- * Beside each name that a group moves stands `_pointsman.<name> TXT "epoch=41 site=a group=shop"`. Every change of the
+ * Each name that a group moves has a record `_pointsman.<name> TXT "epoch=41 site=a group=shop"`. Every change of the
  * name asserts the old epoch record and writes the new one in the same update, so the server itself refuses what a
  * deposed leader sends late. It also tells a person with `dig` who pointed the name where.
  */

@@ -50,7 +50,7 @@ export function judgeNames(route: ExternalZoneRoute, check: Check, states: reado
     );
   }
   const configured = group.sites.find(({ site }) => site === routed?.site);
-  // With former records the names are being brought up to a new document.
+  // With former records the names are being brought up to a new configuration.
   if (routed === null || configured === undefined || formerRecords.length > 0) return [];
   const written = nextOrder(route, check, { ...configured, ...routed });
   const state = findDifference(written, states);

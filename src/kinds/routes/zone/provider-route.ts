@@ -1,7 +1,7 @@
 /**
  * The route step through the API of a product that keeps the zone: read, judge as for every zone, change, read again.
  *
- * The judgement is that of switch.ts: the epoch record beside each name says who moved it last. Some products make
+ * The evaluation is that of switch.ts: the epoch record beside each name says who moved it last. Some products make
  * the change only when everything is as it was read; for the others the time between reading and changing is all that
  * an order from the past has, and it is kept short: what was read longer ago is read again.
  *
@@ -19,7 +19,7 @@ import { encodeEpochMark, epochRecordName, formatEpochMark, staleSwitch } from "
 import { describeSwitch, isSameState, judgeState, type NameState, type Switch, showSets } from "./switch.js";
 import { isMovedType, type ZoneApi, type ZoneSet } from "./zone-api.js";
 
-/** What was asked for longer ago is no ground for a change where nothing compares. Unit: ms. */
+/** Maximum age of a read that a change may be based on, without compare-and-swap. Unit: ms. */
 const FRESH_MS = 2000;
 /** After the first failure; doubled while the provider answers and still does not do it. Unit: ms. */
 const PAUSE_MS = 250;
@@ -28,7 +28,7 @@ const PAUSE_MAX_MS = 4000;
 const LEAST_MS = 10;
 /** With less time than this no answer means nothing. Unit: ms. */
 const FAIR_MS = 1000;
-/** Of what others wrote into the zone so much stands in a message. Unit: characters. */
+/** Maximum length of foreign zone content quoted in a message. Unit: characters. */
 const SHOWN_MAX = 1000;
 /** One exchange; a provider whose changes take their time has all that is left, and limits its exchanges itself. */
 const EXCHANGE_MS = 5000;
@@ -41,7 +41,7 @@ export interface Throttle {
   asked?: { readonly until: Deadline; readonly error: ProviderError };
 }
 
-/** Points the names of the order at its site. Never rejects for what the world does. */
+/** Points the names of the order at its site. Never rejects for external failures. */
 export async function routeByProvider(
   order: Switch,
   api: ZoneApi,
@@ -61,7 +61,7 @@ export async function routeByProvider(
   let suspect: readonly NameState[] | null = null;
   // The last change was answered with a yes, and nothing was read since.
   let isAccepted = false;
-  // What stood when the provider refused the change because something else stands.
+  // The records at the time the provider refused the change because they differed.
   let refusedAt: readonly NameState[] | null = null;
   let pauseMs = PAUSE_MS;
   const rest = async (error?: ProviderError): Promise<void> => {
@@ -84,7 +84,7 @@ export async function routeByProvider(
       const judgement = judgeState(order, states);
       if (judgement.kind === "stale") return staleSwitch(judgement.name, judgement.found, order.mark);
       if (judgement.kind === "foreign") {
-        // Where names are read one by one, what another order changes meanwhile can look like a stranger's hand.
+        // Where names are read one by one, what another order changes meanwhile can look like a foreign change.
         if (api.compares || (suspect !== null && isSameState(suspect, states)))
           return failed("foreign_change", shorten(judgement.message), false);
         suspect = states;
@@ -93,7 +93,7 @@ export async function routeByProvider(
       if (judgement.kind === "already" && !api.settles) return switched(order, before, api);
       before ??= states;
       if (isAccepted) {
-        // What was accepted does not stand: not yet, or somebody else writes there too.
+        // The accepted change is not visible: not yet, or someone else writes there too.
         isAccepted = false;
         await rest();
         continue;
@@ -137,14 +137,14 @@ export async function routeByProvider(
   );
 }
 
-/** A message that repeats what others wrote: of a long one the beginning, and the end, where the remedy stands. */
+/** Shortens a message that quotes foreign content, keeping the start and the end, which has the remedy. */
 function shorten(message: string): string {
   if (message.length <= SHOWN_MAX) return oneLine(message, SHOWN_MAX);
   const [start, end] = [message.slice(0, SHOWN_MAX / 2), message.slice(-SHOWN_MAX / 2)];
   return `${oneLine(start, SHOWN_MAX)} … ${oneLine(end, SHOWN_MAX)}`;
 }
 
-/** What stands at each name, in the form that the judgement needs. */
+/** The records at each name, in the form that the evaluation needs. */
 export function statesOf(order: Switch, sets: readonly ZoneSet[]): NameState[] {
   const find = (name: string, type: number): readonly Buffer[] =>
     sets.find((set) => set.name === name && TYPE[set.type] === type)?.rdata ?? [];

@@ -6,7 +6,7 @@ import type { StepContext } from "../../step-context.js";
 import type { SiteRecords } from "./switch.js";
 import { routesOf } from "./zone-names.js";
 
-/** What may stand at the names and be ours: any site's records, and what a former configuration had for one. */
+/** The records at the names that may be ours: any site's, including those from a former configuration. */
 export function knownRecords(
   route: ZoneRoute,
   { group, routed, formerRecords = [] }: Pick<StepContext, "group" | "routed" | "formerRecords">,

@@ -1,10 +1,10 @@
 /**
- * What a route step has to do at a name server, as pure functions: which sets it owns, what stands there, what that
+ * What a route step has to do at a name server, as pure functions: which sets it owns, what is there, what that
  * means, and the one update that changes it.
  *
  * A group owns, at each of its names, every record type that any of its sites uses there. A, AAAA and CNAME are owned
  * together: a CNAME excludes the others, and a forgotten AAAA would send half the clients to the other site. Other
- * types at the name (MX, a stranger's TXT) are not touched.
+ * types at the name (MX, someone else's TXT) are not touched.
  *
  * Invariant: the update asserts exactly what was judged. Whatever happened between reading and writing, either nothing
  * changed or the server refuses.
@@ -35,7 +35,7 @@ export interface OwnedName {
   readonly types: readonly number[];
 }
 
-/** The whole order, checked: what is owned, what must stand, what may stand now. */
+/** The whole validated order: what is owned, what must be there, and what may be there now. */
 export interface Switch {
   readonly zone: string;
   readonly ttlSeconds: number;
@@ -44,11 +44,11 @@ export interface Switch {
   readonly wanted: ReadonlyMap<string, Sets>;
   /** Sites may appear more than once: old and new values of a site whose addresses were changed. */
   readonly known: readonly { readonly site: string; readonly sets: ReadonlyMap<string, Sets> }[];
-  /** Whatever stands at a name without an epoch record may be replaced. */
+  /** Any record at a name without an epoch record may be replaced. */
   readonly adopts?: boolean;
 }
 
-/** What stands at one name: the epoch record's data, and the owned sets. */
+/** The state of one name: the epoch record's data, and the owned sets. */
 export interface NameState {
   readonly name: string;
   readonly epochData: readonly Buffer[];
@@ -57,11 +57,11 @@ export interface NameState {
 
 /** What the state of the zone means for the order. */
 export type Judgement =
-  /** Everything stands as ordered. */
+  /** Everything is as ordered. */
   | { readonly kind: "already" }
   /** A newer epoch was here: this order is from the past. */
   | { readonly kind: "stale"; readonly name: string; readonly found: EpochMark }
-  /** Something stands that no epoch of this group wrote. `message` says what and what to do. */
+  /** Records exist that no epoch of this group wrote. `message` names them and the remedy. */
   | { readonly kind: "foreign"; readonly message: string }
   | { readonly kind: "update" };
 
@@ -92,7 +92,7 @@ function byName(records: readonly DnsRecordSet[]): Map<string, Map<number, Buffe
   return names;
 }
 
-/** Checks an order and works out what it owns. Throws `DnsFormatError` for values that cannot stand in a zone. */
+/** Checks an order and works out what it owns. Throws `DnsFormatError` for values that cannot be stored in a zone. */
 export function planSwitch(order: {
   readonly zone: string;
   readonly ttlSeconds: number;
@@ -159,7 +159,7 @@ export function showSets(sets: Sets | undefined): string {
   return parts.length === 0 ? "nothing" : parts.join("; ");
 }
 
-/** So much of what somebody else wrote into the zone is repeated in a message. Unit: characters. */
+/** Maximum length of foreign zone content quoted in a message. Unit: characters. */
 const FOUND_SHOWN_MAX = 1000;
 
 /** What was found at a name, in one line that does not grow with it. */
@@ -178,7 +178,7 @@ function foreign(order: Switch, state: NameState, expected: string): Judgement {
   };
 }
 
-/** Judges one name apart from the question of "already". */
+/** Classifies one name apart from the question of "already". */
 function judgeName(order: Switch, owned: OwnedName, state: NameState): Judgement {
   const { mark } = order;
   const epochName = epochRecordName(owned.name);
@@ -253,7 +253,7 @@ function withStates(order: Switch, states: readonly NameState[]): { owned: Owned
   });
 }
 
-/** What the state of all names means; a newer epoch anywhere outranks everything, a stranger comes second. */
+/** What the state of all names means; a newer epoch anywhere outranks everything, a foreign change comes second. */
 export function judgeState(order: Switch, states: readonly NameState[]): Judgement {
   const judged = withStates(order, states).map(({ owned, state }) => ({
     owned,
@@ -278,7 +278,7 @@ export function findDifference(order: Switch, states: readonly NameState[]): Nam
   return differing?.state ?? null;
 }
 
-/** True when the epoch record of this very order stands at the name. */
+/** True when the epoch record of this very order is at the name. */
 export function isMarked(order: Switch, state: NameState): boolean {
   const [only] = state.epochData;
   const wanted = encodeEpochMark(order.mark);

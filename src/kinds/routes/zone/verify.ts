@@ -69,9 +69,9 @@ export interface DnsVerifyOutcome extends StepOutcome {
 
 /** TTLs are whole seconds, and a resolver may be slow to ask anew. Unit: ms. */
 const CACHE_SLACK_MS = 2_000;
-/** So much of a server's answer is repeated in a report. Unit: characters. */
+/** Maximum length of a server's answer quoted in a report. Unit: characters. */
 const ANSWER_SHOWN_MAX = 500;
-/** So many servers are named in an outcome, those that disagree first. */
+/** Maximum number of servers named in an outcome; those that disagree come first. */
 const REPORTS_SHOWN_MAX = 50;
 
 interface Expectation {
@@ -266,7 +266,7 @@ async function pauseAmongOthers(
 /**
  * Asks all servers until they agree. `onProgress` is told of each change of what a server says. The outcome
  * is `done`, or `failed` with `dns_not_converged`, `dns_resolver_cached`, `dns_aborted` or
- * `dns_invalid_request`; never throws for what the world does.
+ * `dns_invalid_request`; never throws for external failures.
  */
 export async function verifyDns(
   request: DnsVerifyRequest,

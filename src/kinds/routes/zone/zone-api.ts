@@ -24,7 +24,7 @@ export interface ZoneSet {
   readonly isMark?: boolean;
 }
 
-/** What stood in the zone at one moment. */
+/** A snapshot of the zone. */
 export interface ZoneReading {
   /** All sets of the names that were asked for, of the types that Pointsman moves. */
   readonly sets: readonly ZoneSet[];
@@ -151,7 +151,7 @@ function digitAt(bytes: Buffer, at: number): number {
   return digit > 9 ? -1 : digit;
 }
 
-/** Why an API said no, as an error; null for a yes. `said` is its own word. */
+/** Why an API refused, as an error; null on success. `said` is the API's own message. */
 export function refusalOf(
   product: string,
   answer: HttpAnswer,
@@ -181,7 +181,7 @@ export function refusalOf(
     const wait = retryAfterMs === 0 ? "" : ` and asks to wait ${Math.ceil(retryAfterMs / 1000)} s`;
     return error("api_busy", `it gets too many requests${wait}; find out what else uses this key`, true);
   }
-  // A gateway in front may have given up on what goes on behind it.
+  // A gateway may have timed out while the server behind it is still working.
   if (status >= 500)
     return error("api_busy", "it has an internal problem; read its log if this goes on", true, true);
   return error("api_rejected", "it does not accept the request", false);
