@@ -22,7 +22,7 @@ const EXIT_TEMPFAIL = 75;
 const SLACK_MS = 500;
 /** 128 and SIGKILL. */
 const EXIT_KILLED = 137;
-/** Failures to start that time may cure: out of processes, memory or descriptors, or the program is being replaced. */
+/** Transient failures to start: out of processes, memory or descriptors, or the program is being replaced. */
 const PASSING_SPAWN_ERRORS: readonly string[] = ["EAGAIN", "ENOMEM", "EMFILE", "ENFILE", "ETXTBSY"];
 
 /** Runs the hook of a witness. `more` is added to the facts in its JSON, `result` in both. Never rejects. */
@@ -51,13 +51,13 @@ export interface HookCall {
   readonly environment: Readonly<Record<string, string>>;
   /** Where it has to be installed, for the message when it is not. */
   readonly whose: string;
-  /** It comes from an agent's own file, which needs no allowance. */
+  /** It comes from an agent's own file, which needs no allowlist entry. */
   readonly isOfAgent?: true;
   readonly deadlineMs: number;
   readonly signal: AbortSignal;
 }
 
-/** Runs a hook of a witness or an agent, and says what its end means. Never rejects. */
+/** Runs a hook of a witness or an agent, and interprets how it ended. Never rejects. */
 export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<StepOutcome> {
   const timeoutMs = Math.max(1, Math.min(hook.timeoutMs, call.deadlineMs));
   const result = await runCommand({

@@ -12,9 +12,9 @@ export interface StepContext {
   readonly key: StepKey;
   readonly plan: Plan;
   readonly group: GroupConfig;
-  /** What the group's names say until now. */
+  /** The current records of the group's names. */
   readonly routed: Routed | null;
-  /** What else they may say, from earlier configurations. */
+  /** Other records that they may have, from earlier configurations. */
   readonly formerRecords?: readonly FormerRecords[];
   /** The configuration of this witness now: cluster name, embedded zones, witnesses. */
   readonly config: ClusterConfig;

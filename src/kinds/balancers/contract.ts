@@ -1,6 +1,6 @@
 /** What a witness asks of the agent on a balancer's host, what that answers, and what the agent's file says. */
 
-/** One question or change. Each may be repeated. */
+/** One query or change. Each may be repeated. */
 export interface BalancerOrder {
   /**
    * `check`: could a switch to `site` under `epoch` be made? `drain`: no new session goes anywhere. `switch`: sessions

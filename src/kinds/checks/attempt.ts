@@ -1,8 +1,8 @@
 /**
- * One budget, one ending: what all network probes share. Whoever settles first wins; time, shutdown and errors compete
+ * Shared by all network probes: one timeout, one result. The first to settle wins; timeout, shutdown and errors race
  * with the answer, and the socket is torn down in any case.
  *
- * What a target sends decides which of our lines run, so any of them may throw. Wherever it happens, while the attempt
+ * A target's response decides which code runs, so any of it may throw. Wherever that happens, while the attempt
  * starts or in one of its events, it ends that attempt as `failed` and nothing else: a probe listens through `on` and
  * `guard` alone.
  */
@@ -27,9 +27,9 @@ export interface Attempt {
   end(result: ProbeResult | Promise<ProbeResult>): void;
   /** What `listener` throws ends the attempt. */
   guard<Args extends unknown[]>(listener: (...args: Args) => void): (...args: Args) => void;
-  /** Listens, guarded. */
+  /** Adds a guarded listener. */
   on<Args extends unknown[]>(emitter: EventEmitter, event: string, listener: (...args: Args) => void): void;
-  /** Registers what tears it down; called at once when it has ended already. */
+  /** Registers a cleanup function; it is called at once if the attempt has already ended. */
   onEnd(cleanup: () => void): void;
   readonly ended: boolean;
   /** Time since the start. Unit: ms. */
@@ -41,11 +41,11 @@ export interface AttemptOptions {
   readonly where: string;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
-  /** How far it came, when time runs out: the text of the silence. */
+  /** How far the attempt got; used as the message if it times out. */
   readonly stage: () => string;
 }
 
-/** What ends each attempt under way. One listener for all: a signal looks through its listeners for each new one. */
+/** Aborts each running attempt. They share one listener, since a signal scans its listeners whenever one is added. */
 const attemptsOf = memoize((signal: AbortSignal) => {
   const ends = new Set<() => void>();
   signal.addEventListener("abort", () => {
@@ -85,8 +85,8 @@ export function attempt(
         clearTimeout(timer);
         underWay.delete(onAbort);
         resolve(result instanceof Promise ? result.catch(brokenBy) : result);
-        // Taken out, not only called: V8 keeps some of what has ended until its next full collection, and each request
-        // that hung on it was 10 KB.
+        // Removed, not just called: V8 keeps some finished objects until its next full collection, and each request
+        // retained that way took 10 KB.
         for (const cleanup of cleanups.splice(0)) guarded(cleanup);
       },
       guard: (listener) => {

@@ -1,5 +1,5 @@
 /**
- * The one funnel for errors of sockets, names and TLS: what each says about the target.
+ * Classifies all socket, name lookup and TLS errors by what they say about the target.
  *
  *   definite   someone at the target's address answered: refused, reset, spoke no TLS or HTTP, showed a bad certificate
  *   ambiguous  nobody did: timeouts, no route, a name server that does not answer (the site's own may be down with it)
@@ -46,10 +46,10 @@ const WORDS: Readonly<Record<string, string>> = {
   ENETDOWN: "this machine's network is down, so it cannot probe",
 };
 
-/** How a probe of `where` (host and port, for people) ended that raised `error` after `rttMs`. */
+/** The result of a probe of `where` (host and port, for display) that raised `error` after `rttMs`. */
 export function classify(error: unknown, where: string, rttMs: number): ProbeResult {
-  // Several addresses were tried. Where one is silent, a refusal by another says nothing of it; an address to which no
-  // way leads from here (IPv6, as a rule) is not one of the target's for us.
+  // Several addresses were tried. If one is silent, a refusal by another says nothing about it. An address with no
+  // route from here (usually IPv6) is not counted as one of the target's.
   if (error instanceof AggregateError && error.errors.length > 0) {
     const hasWay = (inner: NodeJS.ErrnoException): boolean => inner.code !== "ENETUNREACH";
     const errors = error.errors.some(hasWay) ? error.errors.filter(hasWay) : error.errors;

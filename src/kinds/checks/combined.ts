@@ -15,7 +15,7 @@ export class CombinedProber {
   /** The results of the parts, for each target whose last result was silence. */
   readonly #kept = new WeakMap<CombinedProbe, readonly ProbeResult[]>();
 
-  /** Runs all parts side by side, and waits for each. `run` must not reject. */
+  /** Runs all parts concurrently, and waits for each. `run` must not reject. */
   async run(spec: CombinedProbe, run: (probe: SingleProbe) => Promise<ProbeResult>): Promise<ProbeResult> {
     const fresh = await Promise.all(spec.parts.map(({ probe }) => run(probe)));
     const kept = this.#kept.get(spec) ?? [];

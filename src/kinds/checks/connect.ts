@@ -1,4 +1,4 @@
-/** How a probe that is no HTTP request gets to its target: a connection, with TLS if wanted, or just an address. */
+/** How a non-HTTP probe reaches its target: a connection, optionally with TLS, or just an address. */
 import { ADDRCONFIG, type LookupAddress } from "node:dns";
 import { isIP, type LookupFunction, type Socket } from "node:net";
 import { dial } from "../../io/net/dial.js";

@@ -1,5 +1,5 @@
 /**
- * Runs one probe and says how it ended. It has no memory and no opinion; the detector has.
+ * Runs one probe and reports how it ended. State and decisions belong to the detector.
  *
  * Every probe ends within its one budget, from name lookup to the last byte, and its end is one of four:
  *

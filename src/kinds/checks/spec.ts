@@ -3,7 +3,7 @@ import { flag, list, orNull, pair, shape, text } from "../../core/model/shape.js
 import type { Spec } from "../spec.js";
 
 export interface CheckSpec<C> extends Spec<C> {
-  /** A few words for people, such as `tcp 10.1.0.10:80`. */
+  /** A short description, such as `tcp 10.1.0.10:80`. */
   describe(check: C): string;
   /** The host that it asks, in lower case; checks of one host share their loss statistics. Absent: no single one. */
   host?(check: C): string;

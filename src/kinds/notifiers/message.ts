@@ -1,4 +1,4 @@
-/** A notification in words and as JSON, the same for every channel. docs/notify.md shows it. */
+/** A notification as text and as JSON, the same for every channel. docs/notify.md shows it. */
 import { shortened } from "../../core/base/shortened.js";
 import {
   type Digest,
@@ -16,7 +16,7 @@ export interface Message extends Digest {
   readonly id: string;
   readonly cluster: string;
   readonly receiver: string;
-  /** That of its gravest event. */
+  /** The severity of its most severe event. */
   readonly severity: Severity;
   /** One line, made of names and fixed words only. */
   readonly title: string;

@@ -15,7 +15,7 @@ import type { NameState, Switch } from "./zone/switch.js";
 import type { ExpectedSet } from "./zone/verify.js";
 
 export interface RouteDriver<R> {
-  /** The route as people know it. */
+  /** The route's display name. */
   label(route: R): string;
   /** Points the route at `target`. It may be repeated, and must refuse an older epoch where the server lets it. */
   move(route: R, target: GroupSite, context: StepContext, tools: RouteTools): Promise<StepOutcome>;
@@ -47,7 +47,7 @@ export interface ZoneDriver<R> {
   isPrivate?(route: R, secrets: Secrets, signal: AbortSignal): Promise<boolean>;
   /** What name servers may answer for these records. Absent: exactly the records. */
   expect?(records: readonly DnsRecordSet[], mark: EpochMark): readonly ExpectedSet[];
-  /** Why secondaries will not follow a change, with the remedy; null if nothing speaks against it. */
+  /** Why secondaries will not follow a change, with the remedy; null if no obstacle is known. */
   findSecondariesFault?(
     route: R,
     group: GroupConfig,
@@ -68,6 +68,6 @@ export interface RouteTools {
   readonly throttles: Map<string, Throttle>;
   /** Absent: no agent can be reached. */
   readonly askBalancer?: AskBalancer | undefined;
-  /** Told of an error that no route may have. */
+  /** Called with an error that no route should raise. */
   readonly onBug: (error: unknown) => void;
 }

@@ -30,7 +30,7 @@ export function routeDriverOf({ kind }: RouteConfig): RouteDriver<RouteConfig> {
   return ROUTE_DRIVERS[kind];
 }
 
-/** The route as people know it. */
+/** The route's display name. */
 export function labelOf(route: RouteConfig): string {
   return routeDriverOf(route).label(route);
 }

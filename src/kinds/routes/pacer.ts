@@ -1,7 +1,7 @@
 /**
- * Work that many groups have at the same moment for the same server, begun a few at a time.
+ * Limits concurrency when many groups have work for the same server at the same moment.
  *
- * Work that takes long gives its place up and goes on: behind a dead server the last of a thousand groups would
+ * Slow work releases its slot and continues: behind a dead server the last of a thousand groups would
  * otherwise wait for the timeouts of all the others.
  */
 
@@ -9,7 +9,7 @@ import { type RouteConfig, serverLimitsOf } from "../../core/model/route.js";
 
 interface Line {
   running: number;
-  /** In the order of their coming. */
+  /** In order of arrival. */
   readonly waiting: Set<() => void>;
 }
 
@@ -18,19 +18,19 @@ export class Pacer {
   readonly #limit: number;
   readonly #holdMs: number;
 
-  /** At most `limit` have a place at one server, each for at most `holdMs`. */
+  /** At most `limit` hold a slot at one server, each for at most `holdMs`. */
   constructor(limit: number, holdMs: number) {
     this.#limit = limit;
     this.#holdMs = holdMs;
   }
 
-  /** Does the work when it has a place at the route's first server. */
+  /** Does the work when it has a slot at the route's first server. */
   runAt<T>(route: RouteConfig, work: () => Promise<T>): Promise<T> {
     const [first] = serverLimitsOf({ route: [route] });
     return first === undefined ? work() : this.run(first.server, work, first.limit);
   }
 
-  /** Does the work when it has a place at `server`, which may take fewer than others: `limit`. */
+  /** Does the work when it has a slot at `server`, which may take fewer than others: `limit`. */
   async run<T>(server: string, work: () => Promise<T>, limit = this.#limit): Promise<T> {
     const line = this.#lines.get(server) ?? { running: 0, waiting: new Set() };
     this.#lines.set(server, line);
@@ -44,7 +44,7 @@ export class Pacer {
       const [next] = line.waiting;
       if (next !== undefined) {
         line.waiting.delete(next);
-        // In a later turn: work that ends at once must not keep the event loop for the whole line.
+        // In a later turn: work that ends at once must not block the event loop for the whole queue.
         setImmediate(next);
       } else if (--line.running === 0) this.#lines.delete(server);
     };

@@ -20,9 +20,9 @@ export interface Subject {
   readonly group: GroupConfig;
   /** The site that a switch would leave. */
   readonly primary: SiteId | null;
-  /** What the group's names should say. */
+  /** The expected records of the group's names. */
   readonly routed: Routed | null;
-  /** What else they may say, from earlier configurations. */
+  /** Other records that they may have, from earlier configurations. */
   readonly formerRecords?: readonly FormerRecords[];
   /** The group's last epoch; the next switch gets the one after it. */
   readonly epoch: Epoch;

@@ -85,7 +85,7 @@ export class Nginx implements Balancer {
     return `${settingLine(setting)}\n${this.#serverLines(setting.site)}`;
   }
 
-  /** Other sites are `down` and never `backup`: else nginx would fail over to them by itself. */
+  /** Other sites are `down` and never `backup`: otherwise nginx would fail over to them by itself. */
   #serverLines(site: string | null): string {
     const lines = this.#config.servers.map((server) => {
       const words = [formatHostPort(server), ...server.parameters, ...(server.site === site ? [] : ["down"])];
@@ -119,7 +119,7 @@ export class Nginx implements Balancer {
   async #master(): Promise<number> {
     const { pidFile } = this.#config;
     const pid = Number(await readText(pidFile));
-    // The file may be left over, and its number another program's by now.
+    // The file may be stale, and its pid may now belong to another process.
     if (!(await titleOf(pid)).startsWith("nginx: master process"))
       throw new BalancerError(
         `nginx is not running, or its pid is not in ${pidFile}: start it, or correct \`pidFile\``,

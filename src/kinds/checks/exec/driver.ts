@@ -57,7 +57,7 @@ async function probeExec(spec: ExecProbe, options: CheckContext): Promise<ProbeR
   return { kind: "definite", rttMs, text };
 }
 
-/** Why the check's end says nothing of the target; null: it says that the target is down. */
+/** Why the way the check ended says nothing about the target; null: the target is down. */
 function problemOf(exitCode: number, output: string, expected: readonly number[]): string | null {
   if (NOT_RUN.includes(exitCode)) return "could not run";
   const [firstLine = ""] = output.split("\n", 1);

@@ -8,7 +8,7 @@ export interface ExecProbe {
   readonly command: readonly string[];
   /** The exit code of a target that is up. */
   readonly expectExit: number;
-  /** Others that say the same. Absent: none. */
+  /** Other exit codes that also mean up. Absent: none. */
   readonly alsoExpectExit?: readonly number[];
 }
 

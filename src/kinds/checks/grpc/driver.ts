@@ -25,7 +25,7 @@ type Check = MethodDefinition<{ readonly service: string }, object, object, { re
 
 let check: Check | undefined;
 
-/** Asks once. Never rejects. */
+/** Makes one call. Never rejects. */
 function probeGrpc(spec: GrpcProbe, options: ProbeOptions): Promise<ProbeResult> {
   const where = formatHostPort(spec);
   let stage = `no ${spec.tls === null ? "" : "TLS "}connection to ${where}`;

@@ -1,6 +1,6 @@
 /**
- * Asks of an answer what the operator wants to know, in a time that the target does not decide: what may take longer
- * than some milliseconds is asked in a thread that can be ended.
+ * Matches a response against the operator's expectations in a time that the target cannot control: work that may take
+ * more than a few milliseconds runs in a thread that can be terminated.
  *
  * A pattern that takes long on one target's page is tried seldom there and waits behind the others, so that neither
  * they nor the processor suffer. It is remembered by target: the page of another one, or a much shorter one, may be
@@ -27,11 +27,11 @@ const thread = new TaskThread({ memoryMb: MATCH_MEMORY_MB, idleMs: IDLE_MS });
 const BUDGET = { timeMs: MATCH_TIMEOUT_MS, waitMs: MATCH_WAIT_MS };
 
 interface Slow {
-  /** How often in a row it did not end. */
+  /** Number of consecutive timeouts. */
   readonly times: number;
   /** Of the page. Unit: characters. */
   readonly length: number;
-  /** When it last did not. */
+  /** Time of the last timeout. */
   readonly atMs: number;
 }
 
@@ -50,7 +50,7 @@ export async function valueAt(body: string, steps: readonly (string | number)[])
     : thread.run("valueAt", [body, steps], BUDGET);
 }
 
-/** What an answer of Prometheus holds. Rejects with `TaskError`. */
+/** Parses a Prometheus response. Rejects with `TaskError`. */
 export async function queried(body: string): Promise<Queried> {
   return body.length <= JSON_INLINE_MAX ? tasks.queried(body) : thread.run("queried", [body], BUDGET);
 }
@@ -61,10 +61,10 @@ export async function queried(body: string): Promise<Queried> {
 export async function matches(body: string, pattern: string, target: string): Promise<boolean> {
   const key = `${target} ${pattern}`;
   const known = slow.get(key);
-  // Much shorter than the page on which it was slow: nothing is known of that.
+  // The page is much shorter than the one on which the pattern was slow, so its speed here is unknown.
   const isKnown = known !== undefined && body.length > known.length / 2;
   const ageMs = ({ atMs }: Slow): number => performance.now() - atMs;
-  // Once may be our own machine's fault.
+  // A single timeout may be this machine's fault.
   if (isKnown && known.times > 1 && ageMs(known) < SLOW_PATTERN_PAUSE_MS)
     throw new TaskError("late", "it took too long before");
   try {
@@ -74,7 +74,7 @@ export async function matches(body: string, pattern: string, target: string): Pr
     return found;
   } catch (error) {
     if (error instanceof TaskError && error.why === "late") {
-      // Some are asked no more, or have another pattern.
+      // Some targets are no longer probed, or have a different pattern.
       for (const [old, one] of slow) if (ageMs(one) > FORGOTTEN_MS) slow.delete(old);
       const times = isKnown ? known.times + 1 : 1;
       slow.set(key, { times, length: body.length, atMs: performance.now() });

@@ -1,5 +1,5 @@
 /**
- * Undoes the compression of a body. The probe asks for none, and some servers and proxies compress all the same.
+ * Decompresses a body. The probe asks for no compression, but some servers and proxies compress anyway.
  *
  * Node does it outside the thread that votes, piece by piece, and no more of it than is read of a plain body: a small
  * answer that would unpack to gigabytes costs as much as a page of 64 KiB.
@@ -23,7 +23,7 @@ const DECODERS: Readonly<Record<string, (bytes: Buffer) => Transform>> = {
   br: () => createBrotliDecompress({ finishFlush: constants.BROTLI_OPERATION_FLUSH }),
 };
 
-/** How the body is coded, as its server names it; "" for a plain one. */
+/** The body's content encoding, as the server names it; "" for none. */
 export function codingOf(headers: IncomingHttpHeaders): string {
   return `${headers["content-encoding"] ?? ""},${headers["transfer-encoding"] ?? ""}`
     .toLowerCase()
@@ -33,7 +33,7 @@ export function codingOf(headers: IncomingHttpHeaders): string {
     .join(", ");
 }
 
-/** The first `BODY_MAX` bytes of what was coded; null: the coding is unknown, or the bytes are not in it. */
+/** The first `BODY_MAX` decoded bytes; null: the encoding is unknown, or the bytes are not valid in it. */
 export async function decode(
   bytes: Buffer,
   coding: string,

@@ -25,7 +25,7 @@ import { codingOf } from "./decode.js";
 import { type Answer, isExpectedStatus, judgeAnswer, wrongStatus } from "./response.js";
 import type { HttpProbe } from "./spec.js";
 
-/** Unless the operator says otherwise. Without the last one a server may compress as it likes. */
+/** Defaults that the operator can override. Without the last one, a server may use any compression. */
 const HEADERS: readonly (readonly [string, string[]])[] = [
   ["user-agent", ["pointsman"]],
   ["accept", ["*/*"]],
@@ -91,8 +91,8 @@ function requestOptions(spec: HttpProbe, url: URL, keepsAlive: boolean): plain.R
     path: `${url.pathname}${url.search}`,
     method: spec.method,
     headers: joinSingles(new Map([...HEADERS, ...(keepsAlive ? [KEEP_ALIVE] : []), ...own])),
-    // Scripts that answer with bare line feeds, and the like: other clients take that, too. What is strict protects
-    // those that pass answers on, or read a second one from the connection.
+    // Like other clients, accept bare line feeds and similar output from scripts. Strict parsing only protects
+    // clients that forward responses or read a second one from the connection.
     insecureHTTPParser: true,
   };
 }
@@ -104,7 +104,7 @@ function serverNameOf(spec: HttpProbe, url: URL): string {
   return isIP(name) === 0 || host === undefined || host.startsWith("[") ? name : (host.split(":")[0] ?? name);
 }
 
-/** One value as such: node joins lists for most names, but would send `host` twice. */
+/** A single value is passed as a string: Node joins lists for most headers, but would send `host` twice. */
 function joinSingles(headers: ReadonlyMap<string, string[]>): plain.OutgoingHttpHeaders {
   const entries = [...headers].map(([name, values]) => [name, values.length === 1 ? values[0] : values]);
   return Object.fromEntries(entries) as plain.OutgoingHttpHeaders;
@@ -123,7 +123,7 @@ function exchange(
   let hasAnswer = false;
   const fail = (error: Error): void => self.end(classify(broken ?? error, where, self.elapsedMs()));
   self.on(request, "error", (error: Error) => {
-    // An answer that has begun ends as a whole one, or with an error of its own that knows less.
+    // Once a response has begun, it either completes or ends with its own, less specific error.
     if (hasAnswer) broken = error;
     else fail(error);
   });

@@ -1,5 +1,5 @@
 /**
- * A small own subset of JSONPath (RFC 9535): names and indexes, one value. `$.checks[0].status`, `checks.db`,
+ * A small subset of JSONPath (RFC 9535): names and indexes, one value. `$.checks[0].status`, `checks.db`,
  * `$["odd.name"]`. No wildcards, no filters: a probe asks one question.
  */
 

@@ -8,7 +8,7 @@ import { BODY_MAX, MATCH_TIMEOUT_MS } from "../../../io/limits/probes.js";
 const FIRST_LOOP = /^(\.|\\[dDsSwW]|\[(?:[^\]\\]|\\.)+\])([*+])\??/u;
 
 /**
- * A pattern that is found in just the same texts. `.*ready` is found where `ready` is, but tries each character of a
+ * An equivalent pattern. `.*ready` matches wherever `ready` does, but tries each character of a
  * long line as the start of a match that runs to the line's end: a page of 64 KiB without `ready` takes seconds.
  */
 export function withoutFirstLoop(pattern: string): string {
@@ -21,7 +21,7 @@ export function withoutFirstLoop(pattern: string): string {
   }
 }
 
-/** Long lines as pages have them: most patterns that are slow anywhere are slow on one of these. */
+/** Long lines typical of real pages: most slow patterns are slow on one of these. */
 const LONG_LINES: Readonly<Record<string, string>> = {
   "one long word": "x".repeat(BODY_MAX),
   blanks: " ".repeat(BODY_MAX),
@@ -30,8 +30,8 @@ const LONG_LINES: Readonly<Record<string, string>> = {
 };
 
 /**
- * The kind of line on which a probe with this pattern would fail for want of time; null: none was found. Takes some
- * milliseconds for a sound pattern, half a second for another: it is for processes that have nothing else to do.
+ * The kind of line on which a probe with this pattern would time out; null: none was found. Takes some
+ * milliseconds for a good pattern and half a second for a slow one, so it is only for otherwise idle processes.
  */
 export function slowLine(pattern: string): string | null {
   const regExp = new RegExp(withoutFirstLoop(pattern), "u");
@@ -44,7 +44,7 @@ export function slowLine(pattern: string): string | null {
       return true;
     }
   };
-  // Once may be this machine's fault.
+  // A single slow run may be this machine's fault.
   const found = Object.entries(LONG_LINES).find(([, line]) => isSlow(line) && isSlow(line));
   return found?.[0] ?? null;
 }

@@ -38,7 +38,7 @@ export function wrongStatus(spec: HttpProbe, status: number, where: string, rttM
   return { kind: "definite", rttMs, text: `HTTP ${status} from ${where}, expected ${ranges}` };
 }
 
-/** An answer as it came: its body, or the first `BODY_MAX` bytes, still in that coding ("" for none). */
+/** A raw response: its body, or the first `BODY_MAX` bytes, still in that encoding ("" for none). */
 export interface Answer extends Omit<Response, "body"> {
   readonly bytes: Buffer;
   readonly coding: string;
@@ -53,7 +53,7 @@ export async function judgeAnswer(spec: HttpProbe, answer: Answer): Promise<Prob
   const body = (decoded?.bytes ?? bytes).toString("utf8").replace(/^\uFEFF/, "");
   const result = await judgeBody(spec, { ...rest, body, cut: rest.cut || decoded?.cut === true });
   if (isPlain || decoded !== null || result.kind !== "definite") return result;
-  // Some servers name a coding and send plain text, in which what was looked for may well be found.
+  // Some servers declare an encoding but send plain text, which may still contain the expected text.
   const text = `HTTP ${rest.status} from ${rest.where}, but its body was not checked: it cannot be read as ${quote(coding)}, its Content-Encoding`;
   return { kind: "failed", text, ran: true };
 }

@@ -40,7 +40,7 @@ async function askPrometheus(spec: PrometheusProbe, get: Get): Promise<ProbeResu
   if (beyond === null)
     return { kind: "ok", rttMs, text: `${asked} is ${low === high ? low : `${low} to ${high}`}` };
   if (forMs === 0) return { kind: "definite", rttMs, text: `${asked} is ${beyond}` };
-  // The server remembers the past, so a restart of this witness does not begin the count again.
+  // The server remembers the past, so a restart of this witness does not reset the duration.
   const step = Math.ceil(forMs / 1000 / STEPS);
   const [steps, end] = [Math.ceil(forMs / 1000 / step), Math.floor(atSeconds)];
   const range = { query, start: `${end - steps * step}`, end: `${end}`, step: `${step}`, ...WHOLE };

@@ -16,7 +16,7 @@ import type { CheckDriver } from "../driver.js";
 import { quote } from "../http/response.js";
 import type { TcpProbe } from "./spec.js";
 
-/** Connects, talks if it is told to, and hangs up. Never rejects. */
+/** Connects, exchanges data if configured, and hangs up. Never rejects. */
 export function probeTcp(spec: TcpProbe, options: ProbeOptions): Promise<ProbeResult> {
   const where = formatHostPort(spec);
   let stage = (): string => `no ${spec.tls === undefined ? "" : "TLS "}connection to ${where}`;

@@ -14,7 +14,7 @@ const SERVICE_URLS: Readonly<Partial<Record<WebhookFormat, string>>> = {
   opsgenie: "https://api.opsgenie.com/v2/alerts",
 };
 
-/** A pager wakes somebody, so by default it hears only of what needs a person now. */
+/** A pager wakes someone up, so by default it gets only events that need immediate attention. */
 const PAGER_EVENTS: readonly NotifyEvent[] = ["switch_failed", "switch_blocked", "proposal"];
 
 /** A service's URL or key in the place of its mapping is a secret, and must not be shown. */

@@ -38,7 +38,7 @@ export async function checkAgentBalancers({ agents }: BalancerRoute, check: Chec
         message: unreachableText(agent),
       },
     ];
-    // A failover passes over a balancer that is away, if there is another one.
+    // A failover skips an unreachable balancer, if there is another one.
     if (!isAway(own) || found.every(isAway)) return faults;
     return faults.map((fault): Fault => ({ ...fault, stops: "nobody", stopsPlannedMove: true }));
   });

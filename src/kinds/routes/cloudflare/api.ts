@@ -95,7 +95,7 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
     });
   };
 
-  /** One question for all names, unless too many others lie beside them. */
+  /** One request for all names, unless too many other names match too. */
   const readRecords = async (names: readonly string[], budget: Budget): Promise<FoundRecord[]> => {
     const endAt = performance.now() + budget.timeoutMs;
     const suffix = encodeURIComponent(commonParent(names));
@@ -138,7 +138,7 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
           const body = batchOf(wanted, records, { ttl, proxied: options.proxied });
           const answer = await exchangeHttp(request({ method: "POST", url: `${place}/batch`, body }), part);
           const words = wordsOf(answer);
-          // Whether a refusal lasts, or the records are not what was read, only another look tells.
+          // Only another read shows whether the refusal is permanent or the records have changed.
           if (REFUSED_BATCH.includes(answer.status)) {
             const message = `${product} refused the change, perhaps because the records had changed (${words})`;
             throw new ProviderError("api_changed", message, { maybeDone: false, retriable: true, words });
@@ -203,7 +203,7 @@ function batchOf(
   return batch;
 }
 
-/** Why Cloudflare refuses something, in its own words; the reason itself may stand one level further down. */
+/** Cloudflare's own message for a refusal; the actual reason may be nested one level deeper. */
 function wordsOf(answer: HttpAnswer): string {
   try {
     const { errors } = readJson("", answer, errorsSchema);

@@ -57,9 +57,9 @@ export interface HaproxyOrder {
 /** In `srv_admin_state`: forced into maintenance, and forced to drain. */
 const FORCED_MAINT = 0x01;
 const FORCED_DRAIN = 0x08;
-/** Stands before the table of `show servers state`. */
+/** Precedes the table of `show servers state`. */
 const STATE_VERSION = "1";
-/** Of one word in its answer; what is longer is not HAProxy's. Unit: characters. */
+/** Maximum length of a word in the answer; anything longer is not from HAProxy. Unit: characters. */
 const WORD_MAX = 300;
 
 /** Carries out the order (an empty one only reads) and returns the resulting state. Rejects with `ProviderError`. */
@@ -73,7 +73,7 @@ export async function askHaproxy(
   const set = (names: readonly string[] = [], state: string): string[] =>
     names.map((name) => `set server ${backend}/${name} state ${state}`);
   const changes = [
-    // First the mark, then what takes away, then what gives: cut short anywhere, no two sites serve.
+    // The mark first, then disable, then enable: wherever the line is cut short, two sites never serve at once.
     ...(order.mark === undefined
       ? []
       : // HAProxy 2.4 knows no other form of a text.

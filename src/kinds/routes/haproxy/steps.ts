@@ -6,7 +6,7 @@
  * from the past. Between look and change lie milliseconds; what was read longer ago is read again, because a process
  * that was frozen in between may have slept through a switch.
  *
- * An instance may be as dead as its site. After an unplanned switch one that gives no word at all is named and passed
+ * An instance may be as dead as its site. After an unplanned switch one that never answers is named and passed
  * over, provided that another one was told; a planned move has time and needs them all.
  */
 
@@ -30,7 +30,7 @@ const FRESH_MS = 500;
 const INTERVAL_MS = 200;
 /** HAProxy checks a server that became ready within its `inter`, which is 2 s unless haproxy.cfg says otherwise. */
 const FIRST_CHECK_S = 3;
-/** With less time than this no answer means nothing. Unit: ms. */
+/** With less time left than this, a missing answer proves nothing. Unit: ms. */
 const FAIR_MS = 1000;
 /** How long an instance may be silent before it counts as dead. Unit: ms. */
 export const SILENCE_MS = 3000;
@@ -42,7 +42,7 @@ interface InstanceOutcome {
   readonly isSilent: boolean;
 }
 
-/** What one look means: an outcome that ends the work, a change to make, or null to look again. */
+/** What one read means: an outcome that ends the work, a change to make, or null to look again. */
 type Judge = (view: HaproxyView) => StepOutcome | HaproxyOrder | null;
 
 /** Sends the backend's sessions to the plan's target, and to nobody else. Never rejects. */
@@ -191,7 +191,7 @@ function show(names: readonly string[], view: HaproxyView): string {
   return names.map((name) => `${name} ${view.servers.get(name)?.status ?? "is missing"}`).join(", ");
 }
 
-/** The work at each instance, side by side, and what the whole of it means. */
+/** Runs the work at all instances concurrently and combines the outcomes. */
 async function runAtEach(
   route: HaproxyRoute,
   context: StepContext,
@@ -255,7 +255,7 @@ async function runAtOne(
       last = null;
     } catch (error) {
       if (!(error instanceof ProviderError)) throw error;
-      // A question that is cut short by the end of time says nothing; what was seen before it does.
+      // A request cut short by the deadline says nothing; the previous observation does.
       if (view === null || leftMs > FAIR_MS) last = error;
       if (error.maybeDone) maybeDone = error;
       // Of a line of commands some may have been taken before one was refused.

@@ -48,7 +48,7 @@ export interface PowerdnsOptions {
 /** A notify request is quick; a server that does not accept it has other problems. Unit: ms. */
 const NOTIFY_MS = 1000;
 
-/** How one zone is spoken of and asked for. */
+/** How one zone is named in messages and addressed in requests. */
 function talkTo({ url, zone, key, caFile }: PowerdnsOptions) {
   const product = `PowerDNS at ${url}`;
   const place = `${url}/api/v1/servers/localhost/zones/${zone}.`;

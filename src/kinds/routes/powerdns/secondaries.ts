@@ -15,7 +15,7 @@ import type { PowerdnsRoute } from "./spec.js";
 /** Name servers that share the primary's database have what it has, at once. Unit: ms. */
 const SHARED_MS = 800;
 
-/** Why they will not, with the remedy; null: nothing speaks against it. Rejects with `SecretError`. */
+/** Why they will not, with the remedy; null: no obstacle is known. Rejects with `SecretError`. */
 export async function findSecondariesFault(
   route: PowerdnsRoute,
   group: GroupConfig,

@@ -63,7 +63,7 @@ export class JointUpdates {
       await sendUpdate(update, context);
     } catch (error) {
       if (result === "alone" || !result.maybeDone || !(error instanceof DnsError)) throw error;
-      // The caller looks whether a SERVFAIL told the truth, which settles both.
+      // The caller checks whether the SERVFAIL really left the zone unchanged, which settles both.
       if (result.code === "dns_servfail" && result.copies === 1 && error.code === result.code) throw error;
       throw error.about({ maybeDone: true, copies: error.copies + result.copies });
     }

@@ -7,7 +7,7 @@
  * server when it comes from the past; see `zone/switch.ts`. When the server says that the state changed meanwhile,
  * it is read and evaluated again.
  *
- * The outcome is honest about silence: `failed` only when nothing was changed for sure, `unknown` when an
+ * The outcome reflects uncertainty: `failed` only when nothing was changed for sure, `unknown` when an
  * update may still be on its way. A "no" to one of several copies does not speak for the others. A signed
  * "yes" is enough where the server has no reason to leave something out; else it is read back.
  */
@@ -109,7 +109,7 @@ async function readState(order: Switch, context: AskContext): Promise<NameState[
     }
     return recordSet(answer, name, type).map((record) => record.rdata);
   };
-  // Side by side: over TCP this costs one round trip, however many sets there are.
+  // Concurrently: over TCP this costs one round trip, however many sets there are.
   return mapInBatches(order.names, async ({ name, types }) => {
     const [marks, wildcardTexts, ...sets] = await Promise.all([
       read(epochRecordName(name), TYPE.TXT),
@@ -193,8 +193,8 @@ function outcomeWithoutUpdate(
 }
 
 /**
- * The server said yes, but cannot be held to it: look once whether it is so. Silence here does not take the
- * yes back.
+ * The server accepted the update but may have omitted parts, so read it back once. A timeout here does not undo
+ * the acceptance.
  */
 async function confirm(
   order: Switch,
@@ -325,7 +325,7 @@ export async function routeDns(
         options.joint,
       );
     } catch (error) {
-      // What servers send was checked when it was read: this is of the order itself.
+      // Server responses were validated when read, so this error comes from the order itself.
       if (error instanceof DnsFormatError && pending.maybeDone === null) return invalid(error);
       if (!(error instanceof DnsError)) throw error;
       errors.set(server.text, error);

@@ -1,12 +1,12 @@
 /**
- * A hosted zone of Amazon Route 53 through the official client, which is loaded when it is first used: who has no such
- * route needs neither its 18 MB on disk nor its time at the start.
+ * A hosted zone of Amazon Route 53 through the official client, which is loaded on first use: without such a
+ * route, neither its 18 MB on disk nor its startup time is needed.
  *
  * A change is one batch that deletes each record set exactly as it was read and creates the new ones. Route 53 makes
  * all or none of it, and refuses to delete what is not exactly so: that is compare-and-swap. It is over when all name
  * servers of the zone have it (INSYNC).
  *
- * The client's own types are not imported, so that the project builds without it; what is used of it stands below.
+ * The client's own types are not imported, so that the project builds without it; the parts used are declared below.
  */
 import { Agent } from "node:https";
 import { pipeline, type Readable, Transform } from "node:stream";
@@ -38,7 +38,7 @@ export interface Route53Options {
   readonly url: string | null;
 }
 
-/** Reads `import("@aws-sdk/client-route-53")`; replaced where a test plays its absence. */
+/** Reads `import("@aws-sdk/client-route-53")`; replaced where a test simulates its absence. */
 export type LoadClient = () => Promise<unknown>;
 
 type Middleware = (
@@ -95,7 +95,7 @@ const CONNECT_MS = 3000;
 const LOOK_EVERY_MS = 2000;
 /**
  * AWS allows five requests a second for a whole account, and all groups of a lost site move at once. So this process
- * sends four at once and then one each quarter of a second; who needs the account besides has the rest.
+ * sends four at once and then one each quarter of a second; the rest is left for the account's other users.
  */
 const EVERY_MS = 250;
 const AT_ONCE = 4;
@@ -113,7 +113,7 @@ const looks = new Set<() => void>();
 const checks = new Set<() => void>();
 let wakeUp: NodeJS.Timeout | null = null;
 
-/** Lets go whom the rate allows, and comes back for the others. */
+/** Releases the requests that the rate allows, and schedules the rest. */
 function letLeave(): void {
   wakeUp = null;
   for (;;) {
@@ -162,7 +162,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
     });
     const settings = {
       region: signingRegion(process.env["AWS_REGION"] ?? ""),
-      // What is tried again, and when, is decided here: a client of its own mind would hide an unknown outcome.
+      // Retries are decided here: the client's own retries would hide an unknown outcome.
       maxAttempts: 1,
       requestHandler: { connectionTimeout: CONNECT_MS, httpsAgent },
       ...(credentials === null ? {} : { credentials }),
@@ -411,7 +411,7 @@ const limitAnswers: Middleware = (next) => async (request) => {
       else done(null, chunk);
     },
   });
-  // Whoever reads the end of the line hears of errors.
+  // Errors are reported to whoever reads the end of the pipeline.
   answer.response.body = pipeline(answer.response.body, limit, () => {});
   return answer;
 };
@@ -475,7 +475,7 @@ function errorOf(product: string, error: unknown, hasLeft: boolean, isLate: bool
     );
   if (name === "NoSuchHostedZone")
     return make("api_not_found", `has no such zone (${words}): correct hostedZoneId`, false);
-  // A yes that cannot be read is one all the same.
+  // An unreadable success response is still a success.
   const isBroken = status === undefined || status < 300;
   if (!isBroken && status < 500) return make("api_rejected", `does not accept the request (${words})`, false);
   // Connection failures have no status: they may have struck after the request.

@@ -1,7 +1,7 @@
 /**
  * Calls a company's own API with the facts of the step and the new site's records.
  *
- * Only that API can refuse an order from the past: it gets the epoch, and answers 409 to one lower than the highest
+ * Only that API can refuse a stale order: it gets the epoch, and answers 409 to one lower than the highest
  * that it has seen.
  */
 

@@ -1,15 +1,15 @@
 /**
- * Questions to the name servers of a zone, asked as its routes write: signed with their keys.
+ * Queries to the name servers of a zone, signed with the same keys as its routes' updates.
  *
- * A name server may answer nobody without a key, or have several views of the zone and choose one by the key. Then only
- * the key's holder sees what was changed. Who does not know a key is asked without: a secondary need not have it.
+ * A name server may refuse unsigned queries, or have several views of the zone and choose one by key. Then only
+ * the key's holder sees the change. A server that does not know a key is queried unsigned: a secondary may lack it.
  */
 import { DnsError } from "../../../io/dns/error.js";
 import type { TsigKey } from "../../../io/dns/tsig.js";
 import { type QueryAnswer, type QueryType, queryDns } from "../../../io/dns-client/query.js";
 import type { Deadline } from "../../../io/net/deadline.js";
 
-/** The patience with one question: a dead server delays the others no longer. Unit: ms. */
+/** Timeout of one query, and so the longest that a dead server delays the others. Unit: ms. */
 export const QUESTION_TIMEOUT_MS = 1_000;
 
 /** An answer that never came; anything else is an answer, if a bad one. */
@@ -34,7 +34,7 @@ function isContent(answer: QueryAnswer | DnsError): answer is QueryAnswer {
   return !(answer instanceof DnsError) && (answer.rcode === "NOERROR" || answer.rcode === "NXDOMAIN");
 }
 
-/** One question within the budget; no answer, and one that cannot be read, is a value here. */
+/** One query within the budget; a missing or unreadable answer is returned as a value. */
 export async function askOnce(
   server: string,
   name: string,
@@ -52,7 +52,7 @@ export async function askOnce(
     return await queryDns(server, name, type, { timeoutMs, recursion, key, signal });
   } catch (error) {
     if (error instanceof DnsError) return error;
-    // All that was asked for was checked before, so it lies in what came back.
+    // The query was validated earlier, so the fault is in the response.
     const message = `the answer of name server ${server} cannot be read: ${String(error)}`;
     return new DnsError("dns_malformed", message, { server, maybeDone: true, retriable: true, cause: error });
   }
@@ -89,7 +89,7 @@ export class ZoneQuestions {
     }
     const plain = await askWith(null);
     if (isContent(plain)) this.#known.set(server, [null]);
-    // Who answers neither way says more of the key than of the lack of one.
+    // If both signed and unsigned queries fail, the signed query's error is more informative.
     const reason = signed.find(({ answer }) => answer instanceof DnsError && KEY_CODES.includes(answer.code));
     return [isContent(plain) || isSilence(plain) ? plain : (reason?.answer ?? plain)];
   }

@@ -33,7 +33,7 @@ export interface ZoneServersRequest {
   readonly authoritative: readonly string[];
   /** "host:port" of resolvers that must follow too. */
   readonly resolvers: readonly string[];
-  /** Only resolvers answer for the zone, and who keeps it has said that it has the change. */
+  /** Only resolvers answer for the zone, and its provider has confirmed the change. */
   readonly isPrivate?: boolean;
   /** Pause between two questions to one server. Default 250. */
   readonly intervalMs?: number;
@@ -41,10 +41,10 @@ export interface ZoneServersRequest {
   readonly nameServerPort?: number;
 }
 
-/** Asks somebody who may know the address of a name. */
+/** Queries a server that may know the address of a name. */
 type Asker = (name: string, type: QueryType) => Promise<readonly (QueryAnswer | DnsError)[]>;
 
-/** Addresses by their names, as an answer brings them along. */
+/** Addresses by name, as included in an answer. */
 function glueOf(answers: readonly QueryAnswer[]): ReadonlyMap<string, string[]> {
   const glue = new Map<string, string[]>();
   for (const { name, type, value } of answers.flatMap((one) => [...one.additionals, ...one.answers])) {
@@ -57,7 +57,7 @@ function glueOf(answers: readonly QueryAnswer[]): ReadonlyMap<string, string[]> 
   return glue;
 }
 
-/** What looking for a name server's address came to. */
+/** The result of looking up a name server's address. */
 interface Lookup {
   readonly addresses: readonly string[];
   /** Nobody who could have known it gave an answer. */
@@ -72,14 +72,14 @@ async function addressesOf(name: string, askers: readonly Asker[]): Promise<Look
     const found = answers.flatMap((answer) => (answer instanceof DnsError ? [] : answer.answers));
     const addresses = found.filter(({ type }) => type === "A" || type === "AAAA").map(({ value }) => value);
     if (addresses.length > 0) return { addresses: [...new Set(addresses)], isSilent: false };
-    // A server that refuses to speak of other zones than its own has said nothing.
+    // A server that refuses queries for other zones gives no information.
     if (answers.some((answer) => !(answer instanceof DnsError) && answer.rcode !== "REFUSED"))
       isSilent = false;
   }
   return { addresses: [], isSilent };
 }
 
-/** Those to which this host has a way, if there are any. */
+/** The addresses that this host has a route to, if any. */
 async function nearOf(addresses: readonly string[]): Promise<readonly string[]> {
   const isNear = await mapInBatches(addresses, hasRoute);
   const near = addresses.filter((_, at) => isNear[at]);
@@ -123,7 +123,7 @@ async function serversIn(
   });
   const count = new Set(found.flatMap(({ addresses }) => addresses)).size;
   if (count > ZONE_SERVERS_MAX) return tooMany(count);
-  // A server with an IPv6 address is no riddle to a host without IPv6: its other address speaks for it.
+  // A host without IPv6 need not reach a server's IPv6 address: its other address is enough.
   const near = await mapInBatches(found, ({ addresses }) => nearOf(addresses));
   const why =
     "an NS record names this server, but its address was not found: list the servers to check in `verify.servers`, " +
@@ -154,7 +154,7 @@ export async function discover(
   const toResolver =
     (server: string): Asker =>
     async (name, type) => [await askOnce(server, name, type, { recursion: true, deadline, signal })];
-  // What the primary has itself counts before what others say of the same name.
+  // The primary's own data takes precedence over other answers for the same name.
   const askers = [...servers.map(toServer), ...[...new Set([...resolvers, ...finders])].map(toResolver)];
   const sources = servers.length > 0 ? servers : finders;
   const askSource = servers.length > 0 ? toServer : toResolver;
@@ -170,7 +170,7 @@ export async function discover(
         answers.length === 0 ? (failure ?? "it said nothing") : await serversIn(answers, request, askers);
       if (typeof found !== "string")
         return { servers: [...new Set([...servers, ...found.servers])], lost: found.lost };
-      // The last question is cut short by the end of time; the reason before it tells more.
+      // The last query is cut short by the deadline; the previous reason is more informative.
       if (leftMs >= QUESTION_TIMEOUT_MS || !reasons.has(source)) reasons.set(source, found);
     }
     if (signal.aborted || deadline.leftMs === 0) {

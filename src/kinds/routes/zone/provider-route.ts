@@ -1,5 +1,5 @@
 /**
- * The route step through the API of a product that keeps the zone: read, judge as for every zone, change, read again.
+ * The route step through a DNS provider's API: read, evaluate as for every zone, change, read again.
  *
  * The evaluation is that of switch.ts: the epoch record beside each name says who moved it last. Some products make
  * the change only when everything is as it was read; for the others the time between reading and changing is all that
@@ -24,9 +24,9 @@ const FRESH_MS = 2000;
 /** After the first failure; doubled while the provider answers and still does not do it. Unit: ms. */
 const PAUSE_MS = 250;
 const PAUSE_MAX_MS = 4000;
-/** With less time than this nothing is asked any more: a pause until the end may be over a moment early. Unit: ms. */
+/** No request is sent with less time left: a sleep until the deadline may end slightly early. Unit: ms. */
 const LEAST_MS = 10;
-/** With less time than this no answer means nothing. Unit: ms. */
+/** With less time left than this, a missing answer proves nothing. Unit: ms. */
 const FAIR_MS = 1000;
 /** Maximum length of foreign zone content quoted in a message. Unit: characters. */
 const SHOWN_MAX = 1000;
@@ -59,7 +59,7 @@ export async function routeByProvider(
   let last: ProviderError | null = null;
   let before: readonly NameState[] | null = null;
   let suspect: readonly NameState[] | null = null;
-  // The last change was answered with a yes, and nothing was read since.
+  // The last change was accepted, and nothing was read since.
   let isAccepted = false;
   // The records at the time the provider refused the change because they differed.
   let refusedAt: readonly NameState[] | null = null;
@@ -100,13 +100,13 @@ export async function routeByProvider(
       }
       if (!api.compares && performance.now() - askedAt > FRESH_MS) continue;
       await reading.replace(setsOf(order), order.ttlSeconds, budget());
-      // It compared every record, and all servers have the change: a look would only cost the account a request.
+      // It compared every record, and all servers have the change: a read would only cost the account a request.
       if (api.settles) return switched(order, before, api);
       isAccepted = true;
       last = null;
     } catch (error) {
       if (!(error instanceof ProviderError)) throw error;
-      // A question that is cut short by the end of time says nothing; the reason before it does.
+      // A request cut short by the deadline says nothing; the previous reason does.
       if (last === null || !error.retriable || leftMs > FAIR_MS) last = error;
       if (error.maybeDone) maybeDone = error;
       // What is only on its way to all servers has had its time: another change would begin anew.
@@ -122,7 +122,7 @@ export async function routeByProvider(
       await rest(error);
     }
   }
-  // Silence afterwards does not take the yes back.
+  // A later timeout does not undo the acceptance.
   if (isAccepted) return switched(order, before, api, ", but could not be read back");
   if (last !== null && !last.retriable) {
     const outcome = failed(last.code, last.message, false);

@@ -1,4 +1,4 @@
-/** Which of a group's records a zone route is in charge of. */
+/** Which of a group's records a zone route manages. */
 import type { DnsRecordSet } from "../../../core/model/config.js";
 import type { RouteConfig, ZoneRoute } from "../../../core/model/route.js";
 import type { Routed } from "../../../core/model/state.js";

@@ -6,7 +6,7 @@
  * together: a CNAME excludes the others, and a forgotten AAAA would send half the clients to the other site. Other
  * types at the name (MX, someone else's TXT) are not touched.
  *
- * Invariant: the update asserts exactly what was judged. Whatever happened between reading and writing, either nothing
+ * Invariant: the update asserts exactly what was evaluated. Whatever happened between read and write, either nothing
  * changed or the server refuses.
  */
 import { assert } from "../../../core/base/assert.js";
@@ -59,7 +59,7 @@ export interface NameState {
 export type Judgement =
   /** Everything is as ordered. */
   | { readonly kind: "already" }
-  /** A newer epoch was here: this order is from the past. */
+  /** A newer epoch was here: this order is stale. */
   | { readonly kind: "stale"; readonly name: string; readonly found: EpochMark }
   /** Records exist that no epoch of this group wrote. `message` names them and the remedy. */
   | { readonly kind: "foreign"; readonly message: string }
@@ -286,9 +286,9 @@ export function isMarked(order: Switch, state: NameState): boolean {
 }
 
 /**
- * True when a server may accept the update and still leave a part of it out without a word: RFC 2136 (section
+ * True when a server may accept the update and still silently omit part of it: RFC 2136 (section
  * 3.4.2.2) lets it drop a CNAME beside other records, and other records beside a CNAME. Not so where the
- * update itself asserts that no CNAME stands or deletes it, which it does for owned addresses, and where a
+ * update itself asserts that no CNAME exists or deletes it, which it does for owned addresses, and where a
  * TXT was seen at the epoch's name.
  */
 export function mayBeIgnored(order: Switch, states: readonly NameState[]): boolean {

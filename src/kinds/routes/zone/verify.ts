@@ -2,12 +2,12 @@
  * The verify step: ask every authoritative server of the zone, and every resolver that the operator listed,
  * until all say what was ordered or time runs out.
  *
- * Each server is asked on its own, again and again, with short patience a question, so that one dead server neither
+ * Each server is polled separately, with a short timeout per query, so that one dead server neither
  * delays nor hides the others. Authoritative servers are asked for what they have themselves (AA bit, no recursion). A
- * resolver may honestly keep the old record until its TTL ends: that is said with the seconds left, because waiting
+ * resolver may legitimately keep the old record until its TTL ends: that is said with the seconds left, because waiting
  * is the remedy and nothing is broken.
  *
- * What a server sends decides about that server alone: an answer that cannot be read, or judged, is one that disagrees.
+ * A server's answer affects only that server: one that cannot be read or evaluated counts as disagreeing.
  */
 import type { DnsRecordSet } from "../../../core/model/config.js";
 import type { StepOutcome } from "../../../core/model/state.js";
@@ -92,7 +92,7 @@ function expectations(records: readonly ExpectedSet[]): Expectation[] {
   }));
 }
 
-/** One look at one server: true with what it said, or false with what is wrong. */
+/** Queries one server once: true with its answer, or false with what is wrong. */
 interface Look {
   readonly isAgreed: boolean;
   readonly isSilent: boolean;
@@ -158,7 +158,7 @@ function reportOf({ server, why, isSilent }: LostServer): DnsVerifyReport {
   return { server, role: "authoritative", agreedAfterMs: null, answer: why, isSilent, isLost: true, ...old };
 }
 
-/** Of many the first, and how many more there are: what is told goes into the log of every witness. */
+/** The first few and a count of the rest, because the text goes into every witness's log. */
 function few(lines: readonly string[], separator: string): string {
   const more = lines.length - REPORTS_SHOWN_MAX;
   return more <= 0
@@ -264,7 +264,7 @@ async function pauseAmongOthers(
 }
 
 /**
- * Asks all servers until they agree. `onProgress` is told of each change of what a server says. The outcome
+ * Asks all servers until they agree. `onProgress` is called whenever a server's answer changes. The outcome
  * is `done`, or `failed` with `dns_not_converged`, `dns_resolver_cached`, `dns_aborted` or
  * `dns_invalid_request`; never throws for external failures.
  */
@@ -301,8 +301,8 @@ export async function verifyDns(
             ? questions.ask(server, name, type)
             : [await askOnce(server, name, type, { recursion: true, deadline, signal })],
         );
-        // The last question is cut short by the end of time, by a timer that may be a moment early; what the server
-        // said before tells more.
+        // The last query is cut short by the deadline, whose timer may fire slightly early; the server's
+        // previous answer is more informative.
         const isLast = deadline.leftMs === 0 || (seen.isSilent && leftMs < QUESTION_TIMEOUT_MS);
         const isCut = isLast && !seen.isAgreed && report.answer !== "not asked yet";
         if (!isCut) {

@@ -20,7 +20,7 @@ export interface ZoneSet {
   readonly type: DnsRecordType;
   /** Data as in a DNS message. */
   readonly rdata: readonly Buffer[];
-  /** Every change of its name replaces this one: who compares records by their ids compares these. */
+  /** Replaced by every change of its name; providers that compare records by id compare these. */
   readonly isMark?: boolean;
 }
 
@@ -38,7 +38,7 @@ export interface ZoneApi {
   /** `replace` fails as a whole when something has changed since the reading. */
   readonly compares: boolean;
   /**
-   * `replace` ends only when all servers of the provider have the change; what stands already may not have come to all
+   * `replace` ends only when all servers of the provider have the change; existing records may not have reached all
    * of them yet.
    */
   readonly settles: boolean;
@@ -52,7 +52,7 @@ export interface ZoneApi {
   serial?(budget: Budget): Promise<number | null>;
   /** Whether nobody but resolvers in a network of the provider answers for the zone; left out: never. */
   isPrivate?(budget: Budget): Promise<boolean>;
-  /** Lets go of connections that are kept. */
+  /** Closes kept-alive connections. */
   close(): void;
 }
 
