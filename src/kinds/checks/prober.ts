@@ -27,7 +27,7 @@ export interface ProberOptions {
 
 export interface Prober {
   /**
-   * Runs one probe; never rejects. `target` is told to exec probes as POINTSMAN_TARGET. `keepOpen` concerns only HTTP,
+   * Runs one probe; never rejects. `target` goes to exec probes as POINTSMAN_TARGET. `keepOpen` concerns only HTTP,
    * where a server says whether it allows an idle connection.
    */
   run(spec: ProbeSpec, timeoutMs: number, target?: TargetKey, keepOpen?: KeepOpen): Promise<ProbeResult>;

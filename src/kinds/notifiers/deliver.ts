@@ -9,7 +9,7 @@ import type { Delivery, Sender } from "./driver.js";
 import { notifierDriverOf } from "./drivers.js";
 import type { Message } from "./message.js";
 
-/** The channels keep their own time and say more; this much later whatever still hangs is given up. Unit: ms. */
+/** Channels have their own timeouts with better messages; whatever hangs this much longer is abandoned. Unit: ms. */
 const GRACE_MS = 1000;
 
 /** Resolves within the receiver's timeout and a second, and sends nothing after that. Never rejects. */

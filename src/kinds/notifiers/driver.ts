@@ -11,7 +11,7 @@ export interface Sender {
 }
 
 export interface Delivery {
-  /** `partly`: a mail server refused some of the addresses. That counts as delivered, or the others got it twice. */
+  /** `partly`: a mail server refused some addresses. That counts as delivered, or the rest would get it twice. */
   readonly accepted: "yes" | "partly" | "no";
   /** One line for people, without secrets. */
   readonly text: string;

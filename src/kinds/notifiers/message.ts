@@ -92,7 +92,7 @@ function heading(event: NotifyEvent, { notices, omitted }: Digest): string {
 }
 
 /**
- * The events, one a line and in their order, in at most `maxChars` (1200 or more). Where not all fit, the gravest are
+ * The events in order, one per line, in at most `maxChars` (1200 or more). If not all fit, the most severe are
  * kept and a last line counts the others.
  */
 export function linesOf({ notices, omitted, test }: Message, maxChars = Number.POSITIVE_INFINITY): string[] {

@@ -1,5 +1,5 @@
 /**
- * TCP probe: a completed handshake means that somebody listens. With `expect`, the target also has to say that text.
+ * TCP probe: a completed handshake means that the port is open. With `expect`, the target must also send that text.
  *
  * Another answer is definite only when the target hangs up after it. While the connection stays, the expected part may
  * be in a lost packet, so that is silence.

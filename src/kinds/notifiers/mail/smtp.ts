@@ -1,6 +1,6 @@
 /**
- * One notification by SMTP. nodemailer speaks the protocol; the connection is dialled, and its certificate judged, like
- * every other one. STARTTLS is required, never just tried: else whoever hides the server's offer gets the password.
+ * Sends one notification by SMTP with nodemailer. The connection is dialled, and its certificate verified, like
+ * any other. STARTTLS is required, never just tried: otherwise whoever hides the server's offer gets the password.
  */
 import type { Socket } from "node:net";
 import { createTransport } from "nodemailer";
