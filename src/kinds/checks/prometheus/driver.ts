@@ -12,7 +12,7 @@ import type { PrometheusProbe } from "./spec.js";
 /** Number of steps that `for` is divided into, unless they would be shorter than a second. */
 const STEPS = 30;
 
-/** Thanos and VictoriaMetrics would else answer without the data of a store that is down. Prometheus ignores these. */
+/** Thanos and VictoriaMetrics would otherwise omit the data of a store that is down. Prometheus ignores these. */
 const WHOLE = { partial_response: "false", deny_partial_response: "1" };
 
 export const prometheus: CheckDriver<PrometheusProbe> = {
