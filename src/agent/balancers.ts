@@ -19,7 +19,7 @@ import {
 import type { BalancerConfig } from "../kinds/balancers/drivers.js";
 import { openBalancer } from "../kinds/balancers/drivers.js";
 
-/** A server has so long to accept a connection. Unit: ms. */
+/** Timeout for connecting to a server. Unit: ms. */
 const CONNECT_MS = 1000;
 
 type OnChanged = (order: BalancerOrder, message: string) => void;
@@ -28,7 +28,7 @@ export class Balancers {
   readonly #onChanged: OnChanged;
   readonly #configs: readonly BalancerConfig[];
   #queue: Promise<unknown> = Promise.resolve();
-  /** The orders that wait or run, as text: one that is repeated meanwhile gets the same answer. */
+  /** Queued and running orders, as text: a duplicate that arrives meanwhile gets the same answer. */
   readonly #pending = new Map<string, Promise<BalancerAnswer>>();
 
   constructor(configs: readonly BalancerConfig[], onChanged: OnChanged = () => {}) {
@@ -36,7 +36,7 @@ export class Balancers {
     this.#onChanged = onChanged;
   }
 
-  /** Returns what went wrong, in words. Never rejects. */
+  /** Returns a description of what went wrong. Never rejects. */
   async prepare(): Promise<string[]> {
     const results = await Promise.allSettled(this.#configs.map((config) => openBalancer(config).prepare()));
     return results.flatMap((result) =>

@@ -1,8 +1,8 @@
 /**
- * What is legal and unwise: warnings of `config check`, each with a stable code, a path and a remedy.
+ * Valid but unwise settings: warnings of `config check`, each with a stable code, a path and a remedy.
  *
  * Functions of the configuration, and of round trips where somebody measured them; patterns are tried, which takes
- * time. A warning never stops a witness: a laboratory has two sites on one host, and knows it.
+ * time. A warning never stops a witness: a lab may have two sites on one host on purpose.
  */
 
 import type { WitnessId } from "../core/base/ids.js";
@@ -34,10 +34,10 @@ export interface MeasuredRtt {
 
 /** An election needs a round trip, and a heartbeat lost must not start one: ten round trips leave room for both. */
 const ELECTION_RTTS = 10;
-/** An exchange over a WAN takes so long, whatever the interval; overlapping probes are meant below it. Unit: ms. */
+/** Time a WAN exchange needs, whatever the interval; below it, overlapping probes are intended. Unit: ms. */
 const TIMEOUT_SENSIBLE_MS = 250;
 const EXEC_INTERVAL_SENSIBLE_MS = 1000;
-/** Patterns are tried for so long in all; whoever reads a configuration for a witness waits for 5 s. Unit: ms. */
+/** Total time limit for testing patterns; a witness's configuration load waits for 5 s. Unit: ms. */
 const TRIALS_MS = 1000;
 const FALSE_ALARM_SENSIBLE = { min: 1e-12, max: 1e-3 };
 

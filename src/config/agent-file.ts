@@ -50,7 +50,7 @@ import { machineTlsSchema } from "./schema.js";
 /** An agent's file, as the program uses it. */
 export interface AgentConfig extends HostConfig {
   readonly site: SiteId;
-  /** What `agent check` refuses and a start goes on with; left out: nothing. */
+  /** Problems that `agent check` rejects but startup tolerates. Absent: none. */
   readonly warnings?: readonly ConfigProblem[];
   /** Where it keeps the highest epochs that it saw. */
   readonly dataDir: string;
@@ -67,7 +67,7 @@ export type AgentConfigResult =
   | { readonly kind: "refused"; readonly errors: readonly ConfigProblem[] };
 
 /**
- * `192.0.2.10/24`. The whole of an address that stands alone (32 or 128) has to be said, too: it is easy to mean
+ * `192.0.2.10/24`. Even a single address needs its prefix length (32 or 128): it is easy to mean
  * another.
  */
 const addressWithPrefix = leaf("an address with its prefix, such as 192.0.2.10/24", (value) => {
@@ -272,7 +272,7 @@ const groupSchema = z.strictObject({
   ),
 });
 
-/** The top level; each group is judged on its own. */
+/** The top level; each group is validated separately. */
 export const agentFileSchema = z.strictObject({
   cluster: describe(id, "The cluster's name, as in the witnesses' configuration."),
   agent: describe(
@@ -310,13 +310,13 @@ const groupsSchema = named("group", z.unknown());
 
 type GroupSection = z.output<typeof groupSchema>;
 
-/** Reads and judges the file. Never rejects. */
+/** Reads and validates the file. Never rejects. */
 export async function loadAgentConfig(path: string, use: ConfigUse = "check"): Promise<AgentConfigResult> {
   const text = await readConfigText(path);
   return typeof text === "string" ? parseAgentConfig(text, path, use) : { kind: "refused", errors: [text] };
 }
 
-/** Judges the text of a file; `file` is only a name for messages. Never throws. */
+/** Validates the text of a file; `file` is only a name for messages. Never throws. */
 export function parseAgentConfig(text: string, file: string, use: ConfigUse = "check"): AgentConfigResult {
   const document = readDocument(text, file, (value) => readAgentConfig(value, []));
   if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };
@@ -373,7 +373,7 @@ function buildGroup(group: string, section: GroupSection): GroupResources {
   };
 }
 
-/** The schema has seen to it that exactly one kind is there. */
+/** The schema guarantees exactly one kind. */
 function buildWatch(section: z.output<typeof watchSchema>): ProcessWatch[] {
   const rule = {
     confirmMs: section.confirm ?? DEFAULTS.agent.watchConfirmMs,
@@ -398,7 +398,7 @@ function buildPorts(section: NonNullable<GroupSection["ports"]>): PortFence {
 }
 
 function buildRoute({ bird, exabgp }: z.output<typeof routeSchema>): RouteAnnouncement {
-  // The schema has seen to it that exactly one of them is there.
+  // The schema guarantees exactly one of them.
   if (exabgp === undefined)
     return {
       kind: "bird",

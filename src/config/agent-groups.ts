@@ -1,9 +1,9 @@
 /**
- * What an agent's file says of its groups, held against the other groups and against the host: an address or a port
- * belongs to one ticket, a ticket has something to hold, and nftables can write it down.
+ * Checks the groups in an agent's file against each other and against the host: an address or a port
+ * belongs to one ticket, a ticket has something to hold, and nftables can express it.
  *
- * Most of this was accepted once. A start goes on with it as well as can be: the rules of all groups are laid in one
- * piece, so one that nftables cannot read would keep every group of the host from being served.
+ * Most of these errors used to be accepted. Startup tolerates them where it can: all groups' rules are loaded in one
+ * batch, so one that nftables cannot read would keep every group of the host from being served.
  */
 import { isIPv6 } from "node:net";
 import { ipv6Hex } from "../core/base/ipv6.js";
@@ -100,7 +100,7 @@ function checkNetwork(network: string, path: Path): Finding[] {
   return [newly("invalid", path, "is an address inside a network", remedy, network)];
 }
 
-/** One that a start warns of. */
+/** A finding that is only a warning at startup. */
 function newly(code: ProblemCode, path: Path, message: string, remedy: string, value: unknown): Finding {
   return { code, path, message, remedy, value: showValue(path, value), wasAccepted: true };
 }
@@ -124,7 +124,7 @@ function checkAddresses(groups: readonly GroupResources[]): Finding[] {
           "An address can belong to only one group.",
           address,
         );
-        // Written alike it was never accepted.
+        // Identically spelled duplicates were never accepted.
         const { wasAccepted, ...always } = finding;
         findings.push(owner.address === address ? always : finding);
       }
@@ -154,7 +154,7 @@ function checkAddresses(groups: readonly GroupResources[]): Finding[] {
 function addressFault({ address, prefix }: VirtualAddress): readonly [string, string] | null {
   const bits = bitsOf(address);
   const host = bits.slice(prefix);
-  // Of the whole network and of groups, and the host's own for itself.
+  // Network-wide, multicast and loopback addresses.
   if ((isIPv6(address) ? /^(1{8}|0{127})/ : /^(0{8}|1110|1{32})/).test(bits))
     return ["is not the address of a host", "Write the address that clients connect to."];
   if (bits.startsWith(`${"0".repeat(80)}${"1".repeat(16)}`))
@@ -196,7 +196,7 @@ function checkPorts(groups: readonly GroupResources[], protocol: "tcp" | "udp"):
   });
 }
 
-/** What the kernel takes for the name of an interface, without what means something else to nftables. */
+/** Interface names that the kernel accepts, minus characters that are special to nftables. */
 function isInterface(name: string): boolean {
   return Buffer.byteLength(name) <= 15 && !/["*%\\\p{Cc}]/u.test(name);
 }
@@ -205,7 +205,7 @@ function isQuotable(name: string): boolean {
   return !name.includes('"') && name !== "*";
 }
 
-/** Whether the gate can be laid with this group. */
+/** Whether the gate can be installed with this group. */
 export function isWritable({ addresses }: GroupResources): boolean {
   return addresses.every((one) => isQuotable(one.interface));
 }

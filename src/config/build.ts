@@ -1,7 +1,7 @@
 /**
  * From the sections as written to the configuration as the core sees it: names into place, defaults filled in.
  *
- * Judges nothing but what needs two keys at once to be read: a record's value, whose form its type decides. Relations
+ * Validates only what takes two keys to parse: a record's value, whose format depends on its type. Relations
  * between sections are check.ts.
  */
 import { isIPv4, isIPv6 } from "node:net";
@@ -52,7 +52,7 @@ export function buildWitnesses(section: WitnessesSection): WitnessConfig[] {
   }));
 }
 
-/** The profile's timings with what was set alone. */
+/** The profile's timings with individual overrides applied. */
 export function buildTimings(section: TimingsSection): Timings {
   const base = PROFILES[section.profile ?? DEFAULTS.profile].timings;
   return {
@@ -63,14 +63,14 @@ export function buildTimings(section: TimingsSection): Timings {
     electionMaxMs: section.electionMax ?? base.electionMaxMs,
     viewIntervalMs: section.viewInterval ?? base.viewIntervalMs,
     viewTimeoutMs: section.viewTimeout ?? base.viewTimeoutMs,
-    // Left out where nothing is said: core/model/lease.ts has the defaults.
+    // Omitted if not set: core/model/lease.ts has the defaults.
     ...(section.lease === undefined ? {} : { leaseMs: section.lease }),
     ...(section.renewEvery === undefined ? {} : { renewEveryMs: section.renewEvery }),
     ...(section.maxClockDrift === undefined ? {} : { maxClockDrift: section.maxClockDrift }),
   };
 }
 
-/** What stands above a group and decides its defaults. */
+/** The top-level settings that determine a group's defaults. */
 export interface GroupDefaults {
   readonly profile: Profile;
   readonly probes: ProbesSection;
@@ -161,7 +161,7 @@ function buildFence(fence: GroupSection["fence"]): FenceConfig {
   return { kind: "agent", drainMs: agent?.drain ?? null, promoteMs: agent?.promote ?? null };
 }
 
-/** What is not said stays as `usual` has it; the longest pause follows a longer first one. */
+/** Unset values come from `usual`; the maximum pause grows to match a longer initial one. */
 function buildRetry(section: RetrySection, usual: RetryConfig): RetryConfig {
   return {
     limit: section.limit ?? usual.limit,

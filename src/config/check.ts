@@ -1,5 +1,5 @@
 /**
- * What must hold between parts of the configuration: names refer to something, nothing is there twice, timings fit.
+ * Consistency rules for the configuration: references resolve, nothing is duplicated, timings fit.
  *
  * Runs on whatever could be read (`Draft`), so that these problems are reported together with those of form. What is
  * legal and unwise is advise.ts.
@@ -69,10 +69,10 @@ function checkTargetCount({ groups }: Draft, find: Find): void {
   find("out_of_range", ["groups"], message, "Remove targets, or split the groups between clusters.");
 }
 
-/** The document goes to the other witnesses as one entry of the log, with room for what is around it. Unit: bytes. */
+/** The configuration is replicated as one log entry, with room for its envelope. Unit: bytes. */
 const REPLICATED_BYTES_MAX = FRAME_BYTES_MAX - 64 * 1024;
 
-/** With defaults and aliases filled in, a document is several times as long as its file. */
+/** With defaults and aliases filled in, a configuration is several times as long as its file. */
 export function checkReplicatedSize(config: ClusterConfig): Finding[] {
   const bytes = Buffer.byteLength(JSON.stringify(config));
   if (bytes <= REPLICATED_BYTES_MAX) return [];
@@ -128,7 +128,7 @@ function checkWitnesses(draft: Draft, sites: KnownSites, find: Find, findNew: Fi
       if (user !== undefined) {
         const message = `is used by ${user.name} already`;
         const remedy = "Give each its own address or port.";
-        // An address of IPv6 has many spellings, and two of one were not noticed once.
+        // An IPv6 address has many spellings, which can hide a duplicate.
         const report = user.address === address ? find : findNew;
         report("duplicate", path, message, remedy, address);
       }
@@ -297,7 +297,7 @@ function checkHeartbeats(groups: readonly GroupConfig[], find: Find): void {
       }
 }
 
-/** Each site must say the same names: a switch that leaves one name behind is half done. */
+/** Each site must list the same names: a switch that leaves one name behind is half done. */
 function checkRecordsAgree(group: GroupConfig, path: Path, find: Find): void {
   const keysOf = (records: readonly DnsRecordSet[]): string[] => records.map((set) => set.name);
   const all = new Set(group.sites.flatMap((at) => keysOf(at.records)));
@@ -310,7 +310,7 @@ function checkRecordsAgree(group: GroupConfig, path: Path, find: Find): void {
   }
 }
 
-/** Blanks around a URL and line breaks inside are left out when it is called: it would be another one than is shown. */
+/** Spaces around a URL and line breaks in it are dropped on use, so the URL called would not be the one shown. */
 function checkUrls({ id, sites, verify, announce, route }: GroupConfig, findNew: Find): void {
   const group = ["groups", id];
   const urlOf = (one: SingleProbe | RouteConfig, path: Path): [Path, string | null] => [

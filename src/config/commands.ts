@@ -1,5 +1,5 @@
 /**
- * The commands that a configuration names, in one list: whatever judges a command judges them all.
+ * The commands that a configuration names, in one list: every validation covers them all.
  */
 
 import type { ClusterConfig, GroupConfig } from "../core/model/config.js";
@@ -32,7 +32,7 @@ export function commandsOfCluster({
   return [...groups.flatMap(commandsOfGroup), ...commandsOfReceivers(notify)];
 }
 
-/** Those that are told of events. */
+/** The commands that are notified of events. */
 export function commandsOfReceivers(
   receivers: readonly ReceiverConfig[],
 ): Pick<ConfiguredCommand, "path" | "command">[] {
@@ -72,7 +72,7 @@ export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
   ];
 }
 
-/** A hook of a group, and where it stands in the group's part of the document. */
+/** A hook of a group, and its path in the group's configuration. */
 export interface StepHook {
   readonly step: StepName;
   readonly at: Path;
@@ -120,7 +120,7 @@ export function commandsOfAgent({
   );
 }
 
-/** No shell reads a command, so a program and its arguments in one word are the name of a program that nobody has. */
+/** Commands do not run in a shell, so a program and its arguments in one string name a nonexistent program. */
 export function checkCommand([program = ""]: readonly string[], path: Path): Finding[] {
   const list = commandAsList(program);
   if (list === null) return [];
@@ -135,7 +135,7 @@ export async function adviseCommandsHere(
   const programs = new Map<string, Path>();
   for (const { command, path } of commands) {
     const [program = ""] = command;
-    // Those with their arguments in one word are told of wherever the file is read.
+    // Commands with their arguments in one string are reported wherever the file is read.
     if (!programs.has(program) && commandAsList(program) === null) programs.set(program, path);
   }
   const advice: Advice[] = [];

@@ -37,14 +37,14 @@ import {
   witnessesSchema,
 } from "./schema.js";
 
-/** A warning with the line of what it is about. At a start also of what `config check` refuses. */
+/** A warning with the line it refers to. At startup, also used for what `config check` rejects. */
 export interface ConfigWarning extends Omit<Advice, "code"> {
   readonly code: Advice["code"] | ProblemCode;
   readonly file: string;
   readonly line: number;
 }
 
-/** What became of a file. */
+/** The result of loading a file. */
 export type ConfigResult =
   | {
       readonly kind: "accepted";
@@ -56,13 +56,13 @@ export type ConfigResult =
   /** In the order of the file. */
   | { readonly kind: "refused"; readonly errors: readonly ConfigProblem[] };
 
-/** Reads and judges the file. A file that cannot be read is an error like any other; never rejects. */
+/** Reads and validates the file. A file that cannot be read is an error like any other; never rejects. */
 export async function loadConfig(path: string, use: ConfigUse = "check"): Promise<ConfigResult> {
   const text = await readConfigText(path);
   return typeof text === "string" ? parseConfig(text, path, use) : { kind: "refused", errors: [text] };
 }
 
-/** Judges the text of a configuration. `file` is only a name for messages; `version` replaces its own. Never throws. */
+/** Validates configuration text. `file` is only a name for messages; `version` overrides the text's. Never throws. */
 export function parseConfig(
   text: string,
   file: string,
@@ -118,7 +118,7 @@ function readConfig(value: unknown, findings: Finding[]): ClusterConfig | null {
   );
   const dns = raw["dns"] === undefined ? ("absent" as const) : readDns(raw["dns"], findings);
   const tls = raw["tls"] === undefined ? null : parseSection(tlsSchema, raw["tls"], ["tls"], findings);
-  // Where the profile cannot be read, any stands in for it: the configuration is refused anyway.
+  // If the profile is unreadable, any profile will do: the configuration is rejected anyway.
   const defaults = { profile: PROFILES[timings?.profile ?? "wan"], probes: probes ?? {} };
   const groups: GroupConfig[] = [];
   const written = parseSection(groupsSchema, raw["groups"], ["groups"], findings) ?? {};

@@ -18,7 +18,7 @@ export const COSTS = {
   execProbeMs: 2,
   restBytes: 80e6,
   targetBytes: 35e3,
-  /** By how much each further group that moves at the same moment delays the last one, at most. Unit: ms. */
+  /** Maximum delay that each additional group moving at the same time adds to the last one. Unit: ms. */
   moveMs: 30,
 } as const;
 

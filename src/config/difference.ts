@@ -1,5 +1,5 @@
 /**
- * What differs between two configurations, in the words of the document: "shop: one more check at a: api (tcp …)".
+ * What differs between two configurations, in the file's own terms: "shop: one more check at a: api (tcp …)".
  *
  * The comparison follows the data and knows few keys by name, so a new key is never left out. The version is ignored.
  */
@@ -130,7 +130,7 @@ function ofValues(label: string, before: unknown, after: unknown, key = ""): str
   return [was === is ? `${label} is changed` : `${label} ${was} → ${is}`];
 }
 
-/** Keys whose values the document has without them, or under another name. */
+/** Keys that are implicit in the configuration file, or have another name there. */
 const LABELS: Readonly<Record<string, string>> = {
   hook: "",
   probe: "",

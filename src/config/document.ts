@@ -53,9 +53,9 @@ import {
 export interface ConfigDocument {
   /** Plain mappings, lists and scalars. */
   readonly value: unknown;
-  /** What the text may well not mean, although it can be read. A check refuses it, a start warns of it. */
+  /** Text that parses but is probably a mistake. A check rejects it, startup warns about it. */
   readonly doubts: readonly Finding[];
-  /** Adds file, line and column to a finding: those of the nearest part of its path that stands in the text. */
+  /** Adds file, line and column to a finding: those of the nearest part of its path that appears in the text. */
   locate(finding: Finding): ConfigProblem;
   /** The line of a path, or of its nearest ancestor; 1-based. `offset`: that of a finding which has no path. */
   lineOf(path: Path, offset?: number): number;
@@ -125,7 +125,7 @@ export function readThoroughly(text: string, file: string): Reading {
     return problemAt(file, line, col, code, message, remedy);
   };
   try {
-    // The library looks for a key that stands twice by comparing each with each; `repeatedKeys` does not.
+    // The library finds duplicate keys by comparing every pair; `repeatedKeys` does not.
     const tokens = withoutDebugging(() => readTokens(text, lines));
     if (tokens === null) {
       const message = `is nested too deeply, more than ${NESTING_MAX} levels`;
@@ -196,7 +196,7 @@ function documentOf(
       const { steps, shown } = writtenPlace(value, finding.path);
       const { line, col } = at(steps, finding.offset);
       const { code, message, remedy } = finding;
-      // A key that was pasted into the wrong place may stand as a key of a mapping, too.
+      // A key that was pasted into the wrong place may appear as a key of a mapping, too.
       const path = formatPath(shown.map((part) => (typeof part === "string" ? withoutSecrets(part) : part)));
       const found = finding.value === null ? null : withoutSecrets(finding.value);
       return { code, file, line, column: col, path, message, remedy, value: found };
@@ -211,7 +211,7 @@ function expandedLength(
   targets: ReadonlyMap<Alias, Node>,
   anchored: Map<unknown, number>,
 ): number {
-  // An anchor stands before its aliases: one that is not measured yet is still being measured.
+  // An anchor precedes its aliases: one that is not measured yet is still being measured.
   if (isAlias(node)) return anchored.get(targets.get(node)) ?? Number.POSITIVE_INFINITY;
   let length = 3;
   if (isScalar(node)) length += node.source?.length ?? 0;
@@ -227,7 +227,7 @@ function expandedLength(
 type PairsOf = Map<YAMLMap, ReadonlyMap<string | null, Pair>>;
 
 /**
- * Where a path stands: at the key for a mapping's entry, at the item in a list. Parts that the text does not hold
+ * Locates a path: at the key for a mapping's entry, at the item in a list. Parts that the text does not hold
  * (a missing key, the item of a list written as a single value) end the walk.
  */
 function offsetOf(
@@ -268,8 +268,8 @@ function keyText(key: unknown): string | null {
 }
 
 /**
- * What the text is made of; null when lists and mappings lie in each other too deeply for the library's next steps,
- * which call themselves for each level: where the stack ends, Node may end the whole process and not throw.
+ * The text's tokens; null when lists and mappings are nested too deeply for the library's next steps,
+ * which recurse at each level: on stack overflow, Node may kill the whole process instead of throwing.
  */
 function readTokens(text: string, lines: LineCounter): CST.Token[] | null {
   const parser = new Parser(lines.addNewLine);
@@ -277,7 +277,7 @@ function readTokens(text: string, lines: LineCounter): CST.Token[] | null {
   const tokens: CST.Token[] = [];
   for (const lexeme of new Lexer().lex(text)) {
     for (const token of parser.next(lexeme)) tokens.push(token);
-    // The document itself and a value at the end stand there, too.
+    // The document itself and a value at the end also count.
     if (parser.stack.length > NESTING_MAX + 2) return null;
   }
   return [...tokens, ...parser.end()];
@@ -299,7 +299,7 @@ function withoutDebugging<T>(work: () => T): T {
   }
 }
 
-/** Keys that stand in the mapping already. */
+/** Keys already seen in the mapping. */
 function repeatedKeys({ items }: YAMLMap): SyntaxFault[] {
   const faults: SyntaxFault[] = [];
   const seen = new Set<unknown>();
@@ -330,7 +330,7 @@ function refusedParts(
   const refuse = (node: unknown, message: string, remedy: string): void => {
     faults.push({ offset: startOf(node) ?? 0, message, remedy });
   };
-  // An anchor stands before its aliases, so one walk knows them all.
+  // An anchor precedes its aliases, so one walk knows them all.
   const anchors = new Map<string, Node>();
   visit(document, {
     Value(_, node) {

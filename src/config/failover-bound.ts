@@ -2,12 +2,12 @@
  * The published bound: how long a failover of a group takes at most, in parts, computed from its configuration.
  *
  * Detection + one commit + hooks + route step. A killed service is definite evidence: interval x fall + timeout. A dead
- * host is silence, and takes as many probes as `falseAlarm` demands of a clean line; on a line that loses packets,
+ * host is silence, and takes as many probes as `falseAlarm` demands of a clean link; on a link that loses packets,
  * more. The bound says nothing of a plan step that fails and is retried. It holds when all groups move at once, also
  * for the last of them.
  *
  * Where agents hold the ticket as a lease, fencing takes at most as long as the lease lives; the site's own word that
- * it has let go, which it gives when it is reachable, makes it a round trip.
+ * it has released the lease, which it sends when reachable, cuts this to a round trip.
  */
 
 import { memoize } from "../core/base/memoize.js";
@@ -30,7 +30,7 @@ export interface FailoverBound {
    * dead host).
    */
   readonly detectMs: number;
-  /** The same for a service that is gone from a living host, which says so. */
+  /** The same for a dead service on a live host, which reports the failure. */
   readonly detectKilledMs: number;
   /** A majority's opinions are committed: a lost view is re-sent, a lost append is repeated with the heartbeat. */
   readonly agreeMs: number;
@@ -39,7 +39,7 @@ export interface FailoverBound {
   readonly fenceMs: number;
   readonly promoteMs: number;
   /**
-   * With `fence: agent`: until the new site's agents have a lease and let traffic in; one lost message is made good.
+   * With `fence: agent`: until the new site's agents have a lease and let traffic in; one lost message is allowed for.
    */
   readonly openMs: number;
   /** The slowest route; routes run side by side, the servers of one are tried in turn. */
@@ -143,7 +143,7 @@ interface Shared {
 const sharedOf = memoize((config: ClusterConfig): Shared => {
   const zoneUsers = new Map<string, number>();
   for (const zone of config.groups.flatMap(zonesOf)) zoneUsers.set(zone, (zoneUsers.get(zone) ?? 0) + 1);
-  // A place is taken from the commit of the step's beginning to that of its end.
+  // A slot is held from the commit of the step's start to the commit of its end.
   const stepMs = (group: GroupConfig): number =>
     slowestRouteMs(group) + openTimeMs(config, group) + 2 * config.timings.heartbeatMs;
   return { waits: queueWaits(config.groups, stepMs), zoneUsers };

@@ -9,7 +9,7 @@ export interface VirtualAddress {
   readonly address: string;
   /** Bits of the network, as `ip addr` wants them: 32 or 128 for an address that is reached by a route. */
   readonly prefix: number;
-  /** Where it is put on, such as eth0; `lo` or a dummy interface for an address that is reached by a route. */
+  /** The interface, such as eth0; `lo` or a dummy interface for an address that is reached by a route. */
   readonly interface: string;
 }
 
@@ -24,7 +24,7 @@ export interface PortFence {
   /** Addresses or networks (CIDR) that always come through: witnesses that probe, the other site's replication. */
   readonly allow: readonly string[];
   /**
-   * What becomes of connections when the lease is over: `drop`, they hang until their own time is out; `reset`, they
+   * What becomes of connections when the lease is over: `drop`, they hang until they time out; `reset`, they
    * are cut at their next packet, and new ones are refused at once.
    */
   readonly refuse: "drop" | "reset";

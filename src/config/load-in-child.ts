@@ -21,12 +21,12 @@ import type { ConfigResult } from "./config.js";
 import type { LocalConfigResult } from "./local-file.js";
 import { readConfigText } from "./read-file.js";
 
-/** The kinds of file that there are, and what becomes of each. */
+/** The kinds of file, and the result of loading each. */
 export interface ConfigFiles {
   readonly cluster: ConfigResult;
   readonly agent: AgentConfigResult;
   readonly local: LocalConfigResult;
-  /** A document for `config apply`: judged as `config check` does, and given a version. */
+  /** A configuration for `config apply`: validated as by `config check`, and given a version. */
   readonly change: ConfigResult;
 }
 
@@ -77,9 +77,9 @@ function refusal(file: string, message: string): ConfigProblem {
 /** How the child process ended. */
 type End<Result> =
   | { readonly kind: "answer"; readonly result: Result }
-  /** It used up what a text may cost. */
+  /** It exceeded its resource limits. */
   | { readonly kind: "too_costly"; readonly what: string }
-  /** It was ended, by us or by somebody else, before it could say anything. */
+  /** It was killed, by us or by someone else, before it could answer. */
   | { readonly kind: "late" }
   /** It could not be started, or is not what it should be. */
   | { readonly kind: "absent" };
@@ -96,7 +96,7 @@ function askChild<K extends keyof ConfigFiles>(
       timeout: timeoutMs,
       killSignal: "SIGKILL",
       maxBuffer: VALIDATION_RESULT_BYTES_MAX,
-      // What the operator has Node load or open for a witness is not for two, and may write where the answer belongs.
+      // The operator's Node preloads and ports are for the witness alone, and might write into the child's answer.
       env: {
         ...process.env,
         NODE_OPTIONS: `--max-old-space-size=${VALIDATION_HEAP_MIB_MAX}`,
@@ -113,7 +113,7 @@ function askChild<K extends keyof ConfigFiles>(
         resolve({ kind: "absent" });
       }
     });
-    // One that has ended before it read all is told above.
+    // A child that exits before reading all its input is handled above.
     child.stdin?.on("error", () => undefined).end(text);
   });
 }

@@ -12,7 +12,7 @@ import { type ConfigProblem, inOrder } from "../schema/problem.js";
 import { envName, filePath, hostPort, httpUrl, id, leaf, Refused } from "../schema/values.js";
 import { readDocument } from "./document.js";
 
-/** What is absent is as the command line or the configuration has it. */
+/** Absent values come from the command line or the configuration. */
 export interface LocalConfig {
   readonly cluster?: string | undefined;
   readonly witness?: string | undefined;
@@ -111,7 +111,7 @@ export const localFileSchema = z.strictObject({
 
 type LocalFile = z.output<typeof localFileSchema>;
 
-/** Judges the text of a local file. `file` is only a name for messages. Never throws. */
+/** Validates the text of a local file. `file` is only a name for messages. Never throws. */
 export function parseLocalConfig(text: string, file: string): LocalConfigResult {
   const document = readDocument(text, file);
   if ("problems" in document) return { kind: "refused", errors: inOrder(document.problems) };

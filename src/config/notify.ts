@@ -57,7 +57,7 @@ type ReceiverSection = z.output<typeof receiverSchema>;
 
 export const notifySchema = named("receiver", receiverSchema);
 
-/** The receivers in the order of the document; what is wrong goes to `findings`. `groups`: all that it names. */
+/** The receivers in the order of the configuration; what is wrong goes to `findings`. `groups`: all that it names. */
 export function readNotify(
   value: unknown,
   groups: readonly GroupConfig["id"][],

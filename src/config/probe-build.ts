@@ -6,7 +6,7 @@ import { VERIFY_SPECS } from "../kinds/checks/specs.js";
 import { writtenKind } from "../kinds/config.js";
 import type { ProbeSection, SingleSection } from "./probe-schema.js";
 
-/** The schema has seen to it that exactly one kind is there. */
+/** The schema guarantees exactly one kind. */
 export function buildProbe(target: ProbeSection): ProbeSpec {
   if (target.heartbeat !== undefined) return { kind: "heartbeat", name: target.heartbeat.name };
   const listedAs = (["any", "all", "of"] as const).find((key) => target[key] !== undefined);

@@ -27,7 +27,7 @@ export interface QuickDocument {
   offsetOf(path: Path): number;
 }
 
-/** Where a value stands, and its entries by key or its items by number. */
+/** A value's position, and its entries by key or its items by number. */
 interface Place {
   readonly offset: number;
   parts?: Map<string, Place>;
@@ -78,7 +78,7 @@ class EventReader {
     return this.#at === this.#events.length - 1;
   }
 
-  /** Reads the next value, and notes in `place` where its parts stand. */
+  /** Reads the next value, and records the positions of its parts in `place`. */
   value(place: Place): unknown {
     const event = this.#events[this.#at++];
     if (event === undefined || !("tagStart" in event) || event.tagStart >= 0 || event.anchorStart >= 0)

@@ -65,7 +65,7 @@ export async function readConfigText(path: string): Promise<string | ConfigProbl
   return bytes.toString("utf8");
 }
 
-/** Whether nothing stands at that path, as far as this user can see. */
+/** Whether nothing exists at that path, as far as this user can see. */
 export function isMissing(path: string): Promise<boolean> {
   return stat(path).then(
     () => false,

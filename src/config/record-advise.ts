@@ -9,7 +9,7 @@ export function adviseRecords({ groups }: ClusterConfig, warn: Warn): void {
   for (const group of groups) adviseAbsentTypes(group, warn);
 }
 
-/** It may be meant, and it may be forgotten. A CNAME at one site and addresses at another is surely meant. */
+/** This may be intended or an oversight. A CNAME at one site and addresses at another is surely intended. */
 function adviseAbsentTypes({ id, sites }: GroupConfig, warn: Warn): void {
   for (const { site, records } of sites) {
     const aliases = new Set(

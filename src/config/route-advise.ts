@@ -11,7 +11,7 @@ import type { Path } from "../schema/problem.js";
 import { formatDuration } from "../schema/values.js";
 import { cacheSeconds, failoverBound, routeTtlSeconds } from "./failover-bound.js";
 
-/** Below this a time to live buys little: resolvers have minima of their own, and questions cost. Unit: ms. */
+/** Below this a time to live buys little: resolvers have minima of their own, and queries have a cost. Unit: ms. */
 const TTL_SENSIBLE_MS = 10_000;
 
 /** Everything unwise in the routes of one group, and in what is asked after they moved. */

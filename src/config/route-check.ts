@@ -70,7 +70,7 @@ export function checkRouteKinds(draft: Draft, find: Find, findNew: Find): void {
     );
 }
 
-/** Beside each name that a route changes stands its epoch record, at a longer name (kinds/routes/zone/epoch.ts). */
+/** Each name that a route changes has an epoch record, at a longer name (kinds/routes/zone/epoch.ts). */
 export function checkLongNames({ id, sites, route }: GroupConfig, findNew: Find): void {
   const inCharge = routeFinder(route);
   const found = new Map<string, SiteId>();

@@ -51,7 +51,7 @@ import { atLeastSchema, checkAtLeast, probeKinds } from "./probe-schema.js";
 import { routeSchema } from "./route-schema.js";
 import { readWindow } from "./window.js";
 
-/** The top level; `groups` and the rest are judged one by one. */
+/** The top level; `groups` and the rest are validated one by one. */
 export const rootSchema = z.strictObject({
   cluster: describe(id, "The cluster's name. Witnesses and data directories of another cluster are refused."),
   version: describe(
@@ -242,7 +242,7 @@ export const probesSchema = z.strictObject(probeShape);
 
 const recordValues = oneOrMore(text("a value"));
 
-/** Record sets by name, then type; values are judged in build.ts, where the type is known. */
+/** Record sets by name, then type; values are validated in build.ts, where the type is known. */
 const recordsSchema = byName(
   z.strictObject({
     A: describe(recordValues.optional(), "IPv4 addresses."),
@@ -676,7 +676,7 @@ export const dnsSchema = z.strictObject({
   ),
 });
 
-/** The groups by name; each one's inside is judged with `groupSchema`. */
+/** The groups by name; each is validated with `groupSchema`. */
 export const groupsSchema = named("group", z.unknown());
 
 export type WitnessesSection = z.output<typeof witnessesSchema>;

@@ -1,7 +1,7 @@
 /**
  * How long a group's route step may wait for its servers when all groups move at once: part of failover-bound.ts.
  *
- * A step waits only while one of its servers is full, and the leader gives a free place to the highest priority.
+ * A step waits only while one of its servers is full, and the leader gives a free slot to the highest priority.
  */
 import type { GroupConfig } from "../core/model/config.js";
 import { serverLimitsOf } from "../core/model/route.js";
@@ -14,7 +14,7 @@ export interface ServerQueue {
   readonly groups: readonly GroupConfig[];
 }
 
-/** Of all servers, in the order of the document. */
+/** Of all servers, in the order of the configuration. */
 export function serverQueues(groups: readonly GroupConfig[]): ServerQueue[] {
   const queues = new Map<string, { server: string; limit: number; groups: GroupConfig[] }>();
   for (const group of groups)
@@ -27,7 +27,7 @@ export function serverQueues(groups: readonly GroupConfig[]): ServerQueue[] {
   return [...queues.values()];
 }
 
-/** The longest wait by group, for those that may wait. `stepMs`: how long a group may keep its place. Unit: ms. */
+/** The longest wait by group, for those that may wait. `stepMs`: how long a group may keep its slot. Unit: ms. */
 export function queueWaits(
   groups: readonly GroupConfig[],
   stepMs: (group: GroupConfig) => number,
@@ -44,7 +44,7 @@ export function queueWaits(
     const priorities = users.map(({ priority = 0 }) => priority).sort((a, b) => b - a);
     const aheadOf = new Map(priorities.map((priority, at) => [priority, at]));
     for (const { id, priority = 0 } of users) {
-      // One wave more: groups of a lower priority that came first keep their places.
+      // One wave more: groups of a lower priority that came first keep their slots.
       const waves = Math.min(
         Math.floor(others / limit),
         Math.floor((aheadOf.get(priority) ?? others) / limit) + 1,

@@ -1,4 +1,4 @@
-/** The text of a document as the replicated state keeps it: compressed, since twenty versions are kept. */
+/** The text of a configuration as the replicated state keeps it: compressed, since twenty versions are kept. */
 import { deflateSync, inflateSync } from "node:zlib";
 import { CONFIG_BYTES_MAX } from "../io/limits/files.js";
 

@@ -1,8 +1,8 @@
 /**
- * Why a text is not YAML, in the words of what people did wrong.
+ * Explains why a text is not YAML, in terms of the author's mistake.
  *
  * After one mistake the parser stumbles over every word that follows, and often notices the mistake itself only lines
- * later. So one cause is told for all its errors: the text is searched for the usual ones, and only then is the first
+ * later. So one cause is reported for all errors: the text is searched for the usual ones, and only then is the first
  * error taken at its word. No message repeats the text, which may be a secret.
  */
 import { CST, Lexer, type YAMLError } from "yaml";
@@ -53,7 +53,7 @@ export function syntaxFault(text: string, error: Pick<YAMLError, "code" | "messa
   );
 }
 
-/** So much of a line is searched for a cause. Unit: characters. */
+/** Maximum length of a line to search for a cause. Unit: characters. */
 const LINE_MAX = 1000;
 
 /** Chats and mails drop line ends or indentation, and what is left may still be YAML. Null: there is no sign of it. */
@@ -187,7 +187,7 @@ const BY_CODE: Partial<Record<YAMLError["code"], Words>> = {
   BAD_SCALAR_START: ["a value cannot begin with this character", "Put the value in quotes."],
 };
 
-/** What is missing, where the library's sentence tells it. */
+/** What is missing, where the library's message says so. */
 const MISSING: readonly (readonly [RegExp, Words])[] = [
   [/^Missing closing/, ["a quote above is not closed", "Close it."]],
   [

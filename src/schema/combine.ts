@@ -67,7 +67,7 @@ function asMapping(value: unknown, context: z.core.$RefinementCtx): unknown {
         report(context, item, new Refused("is not a mapping with a name", remedy), [at]);
         return [];
       });
-  // A domain name has many spellings, and the later one would replace the earlier without a word.
+  // A domain name has many spellings, and the later one would replace the earlier silently.
   for (const [at] of repeated(entries.map(([name]) => normalHostName(name)))) {
     const refused = new Refused("appears twice", "Keep one of them.", { code: "duplicate", hide: true });
     report(context, value, refused, [entries[at]?.[0] ?? ""]);
@@ -108,12 +108,12 @@ export function shortOr<Short, Long>(
   return withForm(schema, () => ({ anyOf: [jsonSchemaOf(long), jsonSchemaOf(short)] }));
 }
 
-/** Judges a mapping although one of its values was refused: all mistakes show at once. */
+/** Validates a mapping even if one of its values was rejected, so that all mistakes show at once. */
 export const always = {
   when: ({ value }: { value: unknown }) => typeof value === "object" && value !== null,
 };
 
-/** Exactly one of the keys must stand in the mapping. */
+/** Exactly one of the keys must be present in the mapping. */
 export function exactlyOne(keys: readonly string[]) {
   return (value: object, context: z.core.$RefinementCtx): void => {
     const found = keys.filter((key) => (value as Record<string, unknown>)[key] !== undefined);

@@ -24,7 +24,7 @@ import {
 import { acceptingDoubted, type Refused, TEMPLATE_VARIABLE } from "./values.js";
 import { writtenPlace } from "./written-path.js";
 
-/** The section's value, or null; what is wrong with it goes to `findings`. `path` is where the section stands. */
+/** The section's value, or null; what is wrong with it goes to `findings`. `path` is the section's location. */
 export function parseSection<T>(
   schema: z.ZodType<T, unknown>,
   value: unknown,

@@ -78,7 +78,7 @@ function formOf(schema: z.core.$ZodType): JsonSchema {
   return plain;
 }
 
-/** Every key that the schema knows, with the paths at which it may stand: `holdDown` at `groups.NAME.holdDown`. */
+/** Every key that the schema knows, with the paths at which it may appear: `holdDown` at `groups.NAME.holdDown`. */
 export function placesOfKeys(root: JsonSchema): ReadonlyMap<string, readonly string[]> {
   const places = new Map<string, string[]>();
   const walk = (schema: unknown, path: string): void => {

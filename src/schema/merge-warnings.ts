@@ -1,8 +1,8 @@
 /**
- * What is said of many groups, said once: a thousand groups that were written alike have the same warnings.
+ * Merges warnings shared by many groups: a thousand similar groups have the same warnings.
  */
 
-/** Up to so many that are alike are shown one by one. */
+/** Maximum number of similar warnings shown individually. */
 const ALIKE_SHOWN_MAX = 3;
 /** Lines for the warnings of one code, where their messages differ. */
 const CODE_LINES_MAX = 10;

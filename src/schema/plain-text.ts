@@ -8,7 +8,7 @@ const ODD_SPACES = /[\u00a0\u1680\u2000-\u200a\u202f\u205f\u3000]/g;
 /** Soft hyphen, spaces without width, marks of direction, word joiner, and a byte order mark in the middle. */
 const INVISIBLE = /[\u00ad\u200b\u200e\u200f\u2060\ufeff]/g;
 
-/** The YAML text with plain spaces and without invisible characters. What stands in quotes stays as it is. */
+/** The YAML text with plain spaces and without invisible characters. Quoted text is unchanged. */
 export function plainText(written: string): string {
   // Mac OS 9 ended lines with a carriage return, and some spreadsheets still do; DOS ended files with Ctrl-Z.
   const lines = written.includes("\n")

@@ -1,8 +1,8 @@
 /**
  * What is wrong with a configuration, as data: a finding knows the path, a problem knows the line too.
  *
- * A finding is made where a value is judged; document.ts then adds file, line and column. Each names the
- * value and the remedy. The value is shown as it was written, cut short, and never where the path smells of a secret:
+ * A finding is made where a value is validated; document.ts then adds file, line and column. Each names the
+ * value and the remedy. The value is shown as it was written, cut short, and never where the path suggests a secret:
  * an operator who pastes a key in the wrong place must not find it again in a log or a ticket.
  */
 
@@ -24,13 +24,13 @@ export type ProblemCode =
   | "unknown_key"
   /** A required key is absent. */
   | "missing"
-  /** A key stands there without a value. */
+  /** The key is present but has no value. */
   | "empty"
   /** The value has the wrong form. */
   | "invalid"
   /** The form is right and the number out of bounds. */
   | "out_of_range"
-  /** A secret stands in the configuration. */
+  /** A secret is written in the configuration. */
   | "literal_secret"
   /** Two things have one name or one address. */
   | "duplicate"
@@ -38,7 +38,7 @@ export type ProblemCode =
   | "unknown_reference"
   /** Two values contradict each other. */
   | "contradiction"
-  /** Not one of its own: there are more problems than are told. */
+  /** Not a problem itself: there are more problems than are listed. */
   | "more_problems";
 
 /** One thing that is wrong, at a path. */
@@ -51,13 +51,13 @@ export interface Finding {
   readonly remedy: string;
   /** The value as it may be shown, or null. */
   readonly value: string | null;
-  /** Files were accepted with it: only a check refuses it. */
+  /** Such files used to be accepted, so only a check rejects it. */
   readonly wasAccepted?: true;
   /** In the text, in characters from its start, for what has no path. */
   readonly offset?: number;
 }
 
-/** What a file is read for: to be judged, or to start a process, which goes on with what was accepted before. */
+/** Why a file is read: to validate it, or to start a process, which tolerates what used to be accepted. */
 export type ConfigUse = "check" | "start";
 
 /** False: it is a warning. */
@@ -76,11 +76,11 @@ export interface ConfigProblem {
   readonly message: string;
   readonly remedy: string;
   readonly value: string | null;
-  /** So many further groups have the same problem, and are not listed. Absent: none. */
+  /** Number of other groups with the same problem, which are not listed. Absent: none. */
   readonly moreGroups?: number;
 }
 
-/** What helps with a file that is longer than a document may be. */
+/** The remedy for a file that exceeds the configuration size limit. */
 export const TOO_LONG_REMEDY =
   "If this is the right file, make it shorter (write short mappings on one line as { key: value }, and what all targets share in `probes`), or split the groups between clusters.";
 
@@ -149,7 +149,7 @@ export function inOrder(problems: readonly ConfigProblem[]): ConfigProblem[] {
   return [...told, { ...place, ...moreProblems(left.length), path: "" }];
 }
 
-/** What stands for the problems that are not told. */
+/** The placeholder for the problems that are not listed. */
 export function moreProblems(count: number): Omit<Finding, "path"> {
   const message = `${count} more ${count === 1 ? "problem follows" : "problems follow"} from here on`;
   return { code: "more_problems", message, remedy: "Fix those above first.", value: null };
@@ -182,7 +182,7 @@ function cut(text: string, length: number): string {
   return text.length <= length ? text : `${text.slice(0, length - 1)}…`;
 }
 
-/** Those that stood in the list already, with their positions. */
+/** The duplicates in the list, with their positions. */
 export function repeated<T>(list: readonly T[]): (readonly [at: number, one: T])[] {
   const seen = new Set<T>();
   const found: [number, T][] = [];

@@ -136,7 +136,7 @@ export function duration(bounds: { minMs?: number; maxMs?: number } = {}) {
   );
 }
 
-/** A duration in the greatest unit that holds it whole: 90s, 500ms, 2h. */
+/** A duration in the largest unit that divides it evenly: 90s, 500ms, 2h. */
 export function formatDuration(ms: number): string {
   if (ms === 0) return "0s";
   for (const unit of ["d", "h", "m", "s"] as const) {
@@ -249,7 +249,7 @@ export function text(what: string) {
   );
 }
 
-/** One of a few words, in capitals or not. */
+/** One of a few words, case-insensitive. */
 export function word<const Words extends readonly string[]>(words: Words) {
   const list = words.join(", ");
   return leaf(

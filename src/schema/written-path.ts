@@ -59,7 +59,7 @@ export interface WrittenPlace {
   readonly steps: Path;
   /** The path for messages: without positions in lists that are written as their one value. */
   readonly shown: Path;
-  /** Undefined: nothing stands there. */
+  /** Undefined: nothing is there. */
   readonly value: unknown;
 }
 

@@ -1,7 +1,7 @@
 /**
  * Every program that a configuration runs, and every secret that it sends somewhere.
  *
- * They are found by their form wherever they stand, so a new section of the configuration is covered as it is. A test
+ * They are found by their shape wherever they occur, so a new section of the configuration is covered as it is. A test
  * fails when a new key might hold a program in another form.
  */
 
