@@ -303,7 +303,7 @@ function advisePatterns({ groups }: ClusterConfig, warn: Warn): void {
 }
 
 /**
- * The same probe twice is a slip of copy and paste; at two sites it makes both fail together, and no standby
+ * The same probe twice is a copy-and-paste error; at two sites it makes both fail together, and no standby
  * is left.
  */
 function adviseDuplicates(group: GroupConfig, path: Path, warn: Warn): void {

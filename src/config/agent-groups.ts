@@ -17,7 +17,7 @@ interface Range {
   readonly to: number;
 }
 
-/** The same ports, none twice: nftables refuses ranges that overlap. */
+/** The same ports without duplicates: nftables rejects overlapping ranges. */
 export function mergeRanges(ranges: readonly Range[]): Range[] {
   const merged: Range[] = [];
   for (const range of ranges.toSorted((a, b) => a.from - b.from)) {
@@ -92,7 +92,7 @@ function checkHoldings(resources: GroupResources): Finding[] {
   return findings;
 }
 
-/** `192.0.2.10/24` is taken for the whole network, where one address may be meant. */
+/** `192.0.2.10/24` means the whole network, though one address may be intended. */
 function checkNetwork(network: string, path: Path): Finding[] {
   const [address = "", prefix] = network.split("/");
   if (prefix === undefined || !bitsOf(address).slice(Number(prefix)).includes("1")) return [];
@@ -150,7 +150,7 @@ function checkAddresses(groups: readonly GroupResources[]): Finding[] {
   return findings;
 }
 
-/** Why no host can have the address, and what to write; null: one can. */
+/** Why no host can have the address, and what to write; null: it is usable. */
 function addressFault({ address, prefix }: VirtualAddress): readonly [string, string] | null {
   const bits = bitsOf(address);
   const host = bits.slice(prefix);

@@ -1,8 +1,8 @@
 /**
  * Consistency rules for the configuration: references resolve, nothing is duplicated, timings fit.
  *
- * Runs on whatever could be read (`Draft`), so that these problems are reported together with those of form. What is
- * legal and unwise is advise.ts.
+ * Runs on whatever could be read (`Draft`), so that these problems are reported together with shape errors. What is
+ * valid but unwise is in advise.ts.
  */
 
 import type { SiteId } from "../core/base/ids.js";
@@ -281,7 +281,7 @@ function checkGroup(group: GroupConfig, sites: KnownSites, find: Find): void {
   }
 }
 
-/** With one name at two sites, the beats of the standby would hide that the primary is dead. */
+/** With one name at two sites, the heartbeats of the standby would hide that the primary is dead. */
 function checkHeartbeats(groups: readonly GroupConfig[], find: Find): void {
   const sites = new Map<string, string>();
   for (const group of groups)

@@ -1,8 +1,8 @@
 /**
  * Reads a configuration: text in, `ClusterConfig` out, or everything that is wrong with it at once.
  *
- * document.ts reads YAML, schema.ts judges each section's shape, build.ts fills in defaults, check.ts holds the parts
- * against each other, advise.ts warns of what is legal and unwise. Nothing here throws on any text.
+ * document.ts reads YAML, schema.ts checks each section's shape, build.ts fills in defaults, check.ts keeps the parts
+ * consistent, advise.ts warns about valid but unwise settings. Nothing here throws on any text.
  */
 import { createHash } from "node:crypto";
 import type { ClusterConfig, EmbeddedDnsConfig, GroupConfig } from "../core/model/config.js";

@@ -1,7 +1,7 @@
 /**
  * What differs between two configurations, in the file's own terms: "shop: one more check at a: api (tcp …)".
  *
- * The comparison follows the data and knows few keys by name, so a new key is never left out. The version is ignored.
+ * The comparison follows the data and hard-codes few keys, so a new key is never left out. The version is ignored.
  */
 
 import { memoize } from "../core/base/memoize.js";

@@ -61,7 +61,7 @@ export interface ConfigDocument {
   lineOf(path: Path, offset?: number): number;
 }
 
-/** A shorter text is read thoroughly in a few hundredths of a second. Unit: characters. */
+/** Texts shorter than this are fully parsed in a few hundredths of a second. Unit: characters. */
 const QUICK_FROM = 32 * 1024;
 
 type Reading = ConfigDocument | { readonly problems: ConfigProblem[] };
@@ -71,7 +71,7 @@ type Reading = ConfigDocument | { readonly problems: ConfigProblem[] };
  *
  * No-break spaces outside quotes are read as spaces (plain-text.ts). Earlier releases kept them, and a file that they
  * accepted must not change its meaning. For such kinds of file, `meaningOf` gives what a start makes of a value, or
- * null if it refuses it. Where the two readings differ, the earlier one is used, and listed in `doubts`.
+ * null if it rejects it. Where the two readings differ, the earlier one is used, and listed in `doubts`.
  */
 export function readDocument(
   written: string,
@@ -223,7 +223,7 @@ function expandedLength(
   return length;
 }
 
-/** The entries of the mappings that were looked into, by key: a document may have thousands of findings. */
+/** The entries of the mappings that were searched, by key: a document may have thousands of findings. */
 type PairsOf = Map<YAMLMap, ReadonlyMap<string | null, Pair>>;
 
 /**
@@ -284,7 +284,7 @@ function readTokens(text: string, lines: LineCounter): CST.Token[] | null {
 }
 
 /**
- * The library makes an exception with a stack trace of each error, and asks the environment at each token whether to
+ * The library creates an exception with a stack trace per error, and asks the environment at each token whether to
  * print it. With many errors or tokens, either takes most of the time.
  */
 function withoutDebugging<T>(work: () => T): T {
@@ -316,7 +316,7 @@ function repeatedKeys({ items }: YAMLMap): SyntaxFault[] {
 }
 
 /**
- * Repeated keys, and parts of YAML that would surprise: keys that are no text, merge keys, a key that poisons
+ * Repeated keys, and parts of YAML that would surprise: keys that are not strings, merge keys, a key that poisons
  * prototypes. Puts what each alias means into `targets`, and values in typographic quotes into `doubts`.
  */
 function refusedParts(
@@ -373,7 +373,7 @@ function refusedParts(
   return { repeated, faults };
 }
 
-/** Message and remedy for a key that is no text. */
+/** Message and remedy for a key that is not a string. */
 function oddKeyWords({ key, value }: Pair, text: string): readonly [string, string] {
   if (isAlias(key))
     return key.source.startsWith(".")

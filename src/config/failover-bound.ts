@@ -6,7 +6,7 @@
  * more. The bound says nothing of a plan step that fails and is retried. It holds when all groups move at once, also
  * for the last of them.
  *
- * Where agents hold the ticket as a lease, fencing takes at most as long as the lease lives; the site's own word that
+ * Where agents hold the ticket as a lease, fencing takes at most the lease's lifetime; the site's confirmation that
  * it has released the lease, which it sends when reachable, cuts this to a round trip.
  */
 
@@ -133,7 +133,7 @@ function slowestRouteMs({ route }: GroupConfig): number {
   return Math.max(0, ...route.map(routeTimeMs));
 }
 
-/** What the groups of a configuration have in common; worked out once, and not for each of them. */
+/** What the groups of a configuration have in common; computed once, not per group. */
 interface Shared {
   readonly waits: ReadonlyMap<string, number>;
   /** How many groups update each zone. */

@@ -7,7 +7,7 @@ import type { ExecHook } from "../kinds/routes/spec.js";
 export interface VirtualAddress {
   /** IPv4 or IPv6, without prefix. */
   readonly address: string;
-  /** Bits of the network, as `ip addr` wants them: 32 or 128 for an address that is reached by a route. */
+  /** Prefix length, as `ip addr` wants them: 32 or 128 for an address that is reached by a route. */
   readonly prefix: number;
   /** The interface, such as eth0; `lo` or a dummy interface for an address that is reached by a route. */
   readonly interface: string;
@@ -32,7 +32,7 @@ export interface PortFence {
 
 export type RouteAnnouncement =
   /**
-   * A protocol of a BIRD daemon that is enabled while the lease runs. What it announces must hang on the leased
+   * A protocol of a BIRD daemon that is enabled while the lease runs. What it announces must depend on the leased
    * address (protocol `direct` over its interface), so that it also goes when nobody disables it.
    */
   | { readonly kind: "bird"; readonly socket: string; readonly protocol: string }

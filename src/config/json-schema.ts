@@ -22,7 +22,7 @@ function asDocument(title: string, schema: JsonSchema, sections: readonly string
   return { $schema: DRAFT, title, ...withDefinitions({ ...schema, required }) };
 }
 
-/** Each mapping can be written in three ways, which would repeat all that is in it: here it stands once. */
+/** Each mapping can be written in three ways, which would repeat all that is in it: here it is defined once. */
 function withDefinitions(root: JsonSchema): JsonSchema {
   const names = new Map<string, string>();
   const definitions: Record<string, JsonSchema> = {};

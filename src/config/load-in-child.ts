@@ -36,7 +36,7 @@ const LIMITED = `ulimit -S -t ${VALIDATION_CPU_S_MAX} 2>/dev/null; exec "$0" "$@
 
 /**
  * What `loadConfig` ("cluster") or `loadAgentConfig` ("agent") makes of the file at `path` for a start. Never rejects.
- * `patienceMs`: how long each trial may take.
+ * `patienceMs`: how long each attempt may take.
  */
 export async function loadInChild<K extends keyof ConfigFiles>(
   kind: K,
@@ -81,7 +81,7 @@ type End<Result> =
   | { readonly kind: "too_costly"; readonly what: string }
   /** It was killed, by us or by someone else, before it could answer. */
   | { readonly kind: "late" }
-  /** It could not be started, or is not what it should be. */
+  /** It could not be started, or behaved unexpectedly. */
   | { readonly kind: "absent" };
 
 function askChild<K extends keyof ConfigFiles>(

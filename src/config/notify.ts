@@ -1,4 +1,4 @@
-/** The section `notify`: its shape, and the receivers that it means. docs/notify.md describes each key. */
+/** The section `notify`: its shape, and the receivers that it defines. docs/notify.md describes each key. */
 
 import { z } from "zod";
 import { assert } from "../core/base/assert.js";

@@ -1,7 +1,7 @@
 /**
  * Reads ordinary YAML with `js-yaml`, which takes a fraction of the time and memory of `yaml`.
  *
- * It refuses nothing: whatever is wrong or unusual is left to document.ts, which words the errors. Property tests
+ * It refuses nothing: whatever is wrong or unusual is left to document.ts, which reports the errors. Property tests
  * compare the values and places of the two. The one known difference: `yaml` refuses some valid texts that have an
  * unindented comment between brackets, and this reads them.
  */

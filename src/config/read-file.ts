@@ -12,7 +12,7 @@ const STREAM = /^(-|\/dev\/stdin|\/(dev|proc\/self)\/fd\/\d+)$/;
 const streams = new Map<string, Promise<Buffer | null>>();
 
 /**
- * All that a file or pipe holds; `-` is standard input. Null: more than `bytesMax`, for it might never end. Rejects as
+ * The contents of a file or pipe; `-` is standard input. Null: more than `bytesMax`, for it might never end. Rejects as
  * reading a file does.
  */
 export async function readUpTo(path: string, bytesMax: number): Promise<Buffer | null> {
@@ -40,7 +40,7 @@ export async function readConfigText(path: string): Promise<string | ConfigProbl
       bytes = read;
     } else {
       const info = await stat(path);
-      // Nobody may ever write to a named pipe.
+      // A named pipe might never be written to.
       if (!info.isFile())
         return refusedFile(
           path,

@@ -1,5 +1,5 @@
 /**
- * What is legal and unwise in the records of a group: part of advise.ts.
+ * Valid but unwise settings in the records of a group: part of advise.ts.
  */
 import type { ClusterConfig, GroupConfig } from "../core/model/config.js";
 import type { Warn } from "../schema/advice-codes.js";

@@ -1,5 +1,5 @@
 /**
- * What is legal and unwise in the ways that traffic moves: part of advise.ts.
+ * Valid but unwise settings for how traffic moves: part of advise.ts.
  */
 
 import type { ClusterConfig, GroupConfig } from "../core/model/config.js";
@@ -14,7 +14,7 @@ import { cacheSeconds, failoverBound, routeTtlSeconds } from "./failover-bound.j
 /** Below this a time to live buys little: resolvers have minima of their own, and queries have a cost. Unit: ms. */
 const TTL_SENSIBLE_MS = 10_000;
 
-/** Everything unwise in the routes of one group, and in what is asked after they moved. */
+/** Everything unwise in the routes of one group, and in the checks made after they move. */
 export function adviseRoutes(config: ClusterConfig, group: GroupConfig, path: Path, warn: Warn): void {
   if (group.route.length === 0) return;
   const ttlMs = cacheSeconds(config, group) * 1000;

@@ -1,5 +1,5 @@
 /**
- * What a configuration may say about single steps: nothing that would take a plan past a step on which its safety
+ * Allowed settings for individual steps: nothing that would take a plan past a step on which its safety
  * rests, and nothing that could never take effect.
  */
 import type { GroupConfig } from "../core/model/config.js";

@@ -3,7 +3,7 @@
  *
  * After one mistake the parser stumbles over every word that follows, and often notices the mistake itself only lines
  * later. So one cause is reported for all errors: the text is searched for the usual ones, and only then is the first
- * error taken at its word. No message repeats the text, which may be a secret.
+ * error taken literally. No message repeats the text, which may be a secret.
  */
 import { CST, Lexer, type YAMLError } from "yaml";
 import { TYPOGRAPHIC_QUOTES_WORDS, UNFILLED_WORDS } from "../schema/problem.js";
@@ -126,7 +126,7 @@ export const WILDCARD_WORDS: Words = [
 
 const NO_SPACE: Words = ["there is no space after the colon", "Put a space after the colon: `key: value`."];
 
-/** What is wrong with the first line that is no comment; null: it may begin a document. */
+/** What is wrong with the first line that is not a comment; null: it may begin a document. */
 function topLineWords(line: string, code: YAMLError["code"]): Words | null {
   if (/^\s*[\w-]+:[^\s/\\~]/.test(line)) return NO_SPACE;
   if (!/^\[\d+:\d/.test(line) && /^\s*([-{[&!?]|\S+ ?:(\s|$)|\{\{)/.test(line)) return null;

@@ -46,7 +46,7 @@ function checkNames(
 function checkCycle(set: readonly GroupConfig[], find: Find): void {
   const earlierOf = (group: GroupConfig, among: readonly GroupConfig[]): GroupConfig | undefined =>
     among.find((other) => other !== group && group.after?.includes(other.id));
-  // What is left when groups that wait for nobody are taken away leads into a cycle.
+  // Whatever remains after removing the groups that wait for no other leads into a cycle.
   let left = set;
   for (const _ of set) left = left.filter((group, _at, among) => earlierOf(group, among) !== undefined);
   const path: GroupConfig[] = [];

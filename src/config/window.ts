@@ -8,7 +8,7 @@ const DAY_MINUTES = 24 * 60;
 const TEXT_MAX = 200;
 
 export interface Window {
-  /** In one spelling, which the replicated configuration holds. */
+  /** In canonical form, as stored in the replicated configuration. */
   readonly text: string;
   /** The days on which it opens; 0 is Monday. */
   readonly days: readonly number[];

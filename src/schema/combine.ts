@@ -1,5 +1,5 @@
 /**
- * What the sections of the configuration are made with: one or more, named things, short forms, exactly one of some
+ * Building blocks for configuration sections: one or more, named things, short forms, exactly one of some
  * keys.
  */
 import { z } from "zod";

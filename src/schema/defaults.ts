@@ -2,7 +2,7 @@
  * Every default of the configuration: the timings of the profiles `wan` and `fast`, and all other values.
  *
  * `wan` suits sites that are tens of milliseconds apart and a link that loses packets now and then; `fast`
- * suits a metro pair or a laboratory. The numbers of a profile belong together (check.ts holds their
+ * suits a metro pair or a lab. The numbers of a profile belong together (check.ts holds their
  * relations); each can be set alone. The default time to live stays below the time that a failover takes, or
  * clients would wait for their caches longer than for us.
  */

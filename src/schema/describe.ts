@@ -7,7 +7,7 @@ import { PROFILES, type Profile } from "./defaults.js";
 import { withAnnotations } from "./json-form.js";
 import { formatDuration } from "./values.js";
 
-/** What applies if a key is omitted: a value that could be written in its place, or else an explanation. */
+/** The default if a key is omitted: a value that could be written in its place, or else an explanation. */
 type ShownDefault = { readonly default: string | number | boolean } | { readonly defaultText: string };
 
 /**

@@ -1,5 +1,5 @@
 /**
- * From zod's issues to findings: one sentence of what is wrong and one of what to do, for each kind of issue.
+ * Turns zod's issues into findings: one sentence on what is wrong and one on what to do, for each kind of issue.
  *
  * `parseSection` is the only caller of zod's parse. The configuration is parsed section by section (schema.ts), so that
  * a mistake in one group does not hide what is wrong with another.

@@ -1,11 +1,11 @@
 /**
  * What web pages, chats and word processors put into a text that was copied from them, and nobody sees: no-break
- * spaces, characters without width, other line ends.
+ * spaces, zero-width characters, other line ends.
  */
 import { CST, Lexer } from "yaml";
 
 const ODD_SPACES = /[\u00a0\u1680\u2000-\u200a\u202f\u205f\u3000]/g;
-/** Soft hyphen, spaces without width, marks of direction, word joiner, and a byte order mark in the middle. */
+/** Soft hyphen, zero-width spaces, direction marks, word joiner, and a byte order mark in the middle. */
 const INVISIBLE = /[\u00ad\u200b\u200e\u200f\u2060\ufeff]/g;
 
 /** The YAML text with plain spaces and without invisible characters. Quoted text is unchanged. */

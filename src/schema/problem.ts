@@ -49,7 +49,7 @@ export interface Finding {
   readonly message: string;
   /** What to do. */
   readonly remedy: string;
-  /** The value as it may be shown, or null. */
+  /** The value in a form that is safe to show, or null. */
   readonly value: string | null;
   /** Such files used to be accepted, so only a check rejects it. */
   readonly wasAccepted?: true;
@@ -90,7 +90,7 @@ export const UNFILLED_WORDS = [
   "Pointsman fills in nothing: write the value, or give it what helm template, Ansible or envsubst makes of the file.",
 ] as const;
 
-/** Message and remedy for the quotes of a word processor, which YAML takes for a part of the value. */
+/** Message and remedy for typographic quotes, which YAML treats as part of the value. */
 export const TYPOGRAPHIC_QUOTES_WORDS = [
   "has the typographic quotes of a word processor",
   `Type straight quotes (" or '). If these belong to the value, put straight ones around it.`,
@@ -123,9 +123,9 @@ export function sumUpProblems<P extends Omit<ConfigProblem, "code">>(problems: r
   });
 }
 
-/** Each problem once, in the order of the file; of many the first, and how many follow. */
+/** Each problem once, in the order of the file; if there are many, the first ones and a count of the rest. */
 export function inOrder(problems: readonly ConfigProblem[]): ConfigProblem[] {
-  // What else is wrong in a line whose text is in doubt mostly follows from that.
+  // Other problems on a line with suspicious text are usually caused by that text.
   const doubted = new Set(problems.flatMap(({ code, line }) => (code === "syntax" ? [line] : [])));
   const causes = problems.filter(
     ({ code, line }) => (code !== "invalid" && code !== "empty") || !doubted.has(line),

@@ -6,7 +6,7 @@
  * received number" but "write 5s". It reads the value or refuses it with message and remedy; zod carries the refusal to
  * the right path, and finding.ts turns it into a finding.
  *
- * What has one plain meaning is accepted in the spellings that people and their tools write, and comes out in one.
+ * Unambiguous values are accepted in the spellings that people and their tools write, and are normalized.
  */
 import { isIPv4 } from "node:net";
 import { z } from "zod";
@@ -46,7 +46,7 @@ export class Doubted<T> {
 
 let acceptsDoubted = false;
 
-/** Runs `parse` with doubted values accepted. zod passes no context of ours to a schema, and parsing is synchronous. */
+/** Runs `parse`, accepting suspicious values. zod gives schemas no custom context, and parsing is synchronous. */
 export function acceptingDoubted<T>(parse: () => T): T {
   acceptsDoubted = true;
   try {
@@ -80,7 +80,7 @@ export function leaf<T>(
   return withForm(schema, () => ({ title: what, ...form }));
 }
 
-/** The number or truth value that a text spells; null for others, and for "010", which some read as 8. */
+/** The number or boolean that a string represents; null for others, and for "010", which some read as 8. */
 function withoutQuotes(value: unknown): number | boolean | null {
   if (typeof value !== "string" || value.length > 40) return null;
   if (/^(true|false)$/i.test(value)) return value.toLowerCase() === "true";
@@ -201,7 +201,7 @@ export const probability = leaf(
   NUMBER_OR_TEXT,
 );
 
-/** By how much a clock's rate may be wrong: 0.1% to 10%, as a number or a percentage. */
+/** Maximum clock rate error: 0.1% to 10%, as a number or a percentage. */
 export const clockDrift = leaf(
   "a share such as 1%",
   (value) => {
@@ -329,7 +329,7 @@ export const contactName = leaf(
   TEXT,
 );
 
-/** `host:port` in one spelling: a name, an IPv4 address, or an IPv6 address in brackets. */
+/** `host:port` in canonical form: a name, an IPv4 address, or an IPv6 address in brackets. */
 export function hostPort(defaultPort?: number) {
   const example = `10.1.0.5:${defaultPort ?? 7400}`;
   return leaf(
@@ -358,7 +358,7 @@ function withoutLeadingZeros(host: string): string | null {
 /** `$HOST`, `${HOST}`, `{{ host }}`, `<HOST>`. */
 export const TEMPLATE_VARIABLE = /\$\{?[A-Z_][A-Z\d_]+|\$\{\w+\}|\{\{[^{}]{1,200}\}\}|<[A-Za-z][\w -]{1,40}>/;
 
-/** A `host` or `host:port` in the one spelling that it has as part of a URL, to compare it with others. */
+/** A `host` or `host:port` in the canonical form that it has as part of a URL, to compare it with others. */
 export function plainHost(written: string): string {
   return URL.canParse(`http://${written}`) ? new URL(`http://${written}`).host : written;
 }
@@ -388,7 +388,7 @@ export const httpUrl = leaf(
   { ...TEXT, title: "URL" },
 );
 
-/** A URL that is valid and leads somewhere else than it seems to. */
+/** A valid URL that does not lead where it seems to. */
 function doubtUrl(written: string, { hostname }: URL): Doubted<string> | null {
   const host = /^\s*\w+:[/\\]*([^/\\:?#\s]*)/.exec(written)?.[1] ?? "";
   // A path may have a `$` of its own.

@@ -1,5 +1,5 @@
 /**
- * The way from a path of the configuration to the place where it was written.
+ * Maps a configuration path to the place where it was written.
  *
  * They differ where a file may say one thing in several ways: one value for a list of one, a list of named items for a
  * mapping, a domain name with capitals or a final dot.
@@ -20,7 +20,7 @@ function partOf(value: unknown, part: string | number): unknown {
 }
 
 /**
- * An item of a list that stands for an entry of a mapping: `- name: a` with the other keys beside it, or `- a:` with
+ * An item of a list that represents an entry of a mapping: `- name: a` with the other keys beside it, or `- a:` with
  * them below it (`isNested`). Null: it is neither.
  */
 export function namedItem(

@@ -27,7 +27,7 @@ export interface SecretUse {
   readonly place: string;
   /** `host:port`, or scheme and host of a URL. Empty: the secret is itself the URL. */
   readonly destinations: readonly string[];
-  /** The very object by which the drivers ask for it. */
+  /** The same object that the drivers use to request it. */
   readonly ref: object;
 }
 
