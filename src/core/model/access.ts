@@ -59,7 +59,9 @@ export type AccessCommand =
   /** A `name` without a slash is that of a token, for which the time means nothing. */
   | ({ readonly kind: "access_revoke"; readonly by: string } & Revocation);
 
-/** The key `tls` of the document. Each witness follows its own file in this, so that they can change one by one. */
+/**
+ * The key `tls` of the configuration. Each witness follows its own file in this, so that they can change one by one.
+ */
 export interface TlsConfig {
   /** `prefer`: connections without TLS are accepted too, while a running cluster changes over. */
   readonly mode: "require" | "prefer";

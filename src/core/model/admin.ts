@@ -2,7 +2,7 @@
  * What people and programs ask of a witness, and what it answers: the admin API as plain data.
  *
  * Reads are answered by any witness from its applied state, with its age; writes go to the leader. `witness/admin`
- * turns this into gRPC, `cli` into words. Refusals carry one of the closed codes of code.ts.
+ * turns this into gRPC, `cli` into text. Refusals carry one of the closed codes of code.ts.
  */
 
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
@@ -57,7 +57,9 @@ export type AdminRequest =
       readonly reason: string;
     } & OnGroup)
   | ({ readonly kind: "resume"; readonly group: string; readonly by: string } & OnGroup)
-  /** Begin the switch that is proposed; judged again. `to`: only if it is to this site; null: whichever it is. */
+  /**
+   * Begin the switch that is proposed; it is evaluated again. `to`: only if it is to this site; null: whichever it is.
+   */
   | ({
       readonly kind: "approve";
       readonly group: string;
@@ -254,9 +256,9 @@ export interface StatusReport {
       readonly match: LogIndex;
       readonly active: boolean;
       readonly state: string;
-      /** It answers, and for so long, over an election timeout, wrote nothing of what it lacks. Unit: ms. */
+      /** It answers, but has written none of its missing entries for this long (over an election timeout). Unit: ms. */
       readonly slowMs: number | null;
-      /** Nothing was heard of it for so long, more than an election timeout. Unit: ms. */
+      /** How long it has been silent: more than an election timeout. Unit: ms. */
       readonly silentMs: number | null;
     }[];
   };
@@ -264,10 +266,11 @@ export interface StatusReport {
   readonly leaderContactAgeMs: number | null;
   readonly clusterTimeMs: number;
   readonly configVersion: number | null;
-  /** The document of this witness differs from the replicated one. */
+  /** The configuration of this witness differs from the replicated one. */
   readonly configDiffers: boolean;
   /**
-   * Why the cluster does not take the document of this witness, though it is newer, with the remedy; null: it may, or
+   * Why the cluster does not take the configuration of this witness, though it is newer, with the remedy; null: it may,
+   * or
    * there is none. Witnesses of older releases do not say.
    */
   readonly configRefusal: string | null;
@@ -422,7 +425,7 @@ export interface SharePreview extends Pick<PlanPreview, "group" | "from" | "step
 
 export interface StepPreview {
   readonly step: StepName;
-  /** In words: what is run or asked. */
+  /** Description of what is run or asked. */
   readonly what: string;
   /** The longest that one attempt may take. */
   readonly deadlineMs: number;
@@ -451,7 +454,7 @@ export function refuse(code: RefusalCode, message: string, leader: WitnessId | n
   return { kind: "refused", code, message, leader };
 }
 
-/** So many groups are named to whoever asks for one that is not there. */
+/** Maximum number of groups listed when the requested one does not exist. */
 const GROUPS_NAMED_MAX = 20;
 
 /** The message of `unknown_group`. */

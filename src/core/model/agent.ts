@@ -13,7 +13,7 @@ import type { PlanKind, StepKey, StepOutcome } from "./state.js";
 
 /** What an agent holds and wants, whole. */
 export interface AgentReport {
-  /** Its name in the document. */
+  /** Its name in the configuration. */
   readonly agent: string;
   /** Which run of the agent's process this is: a number drawn at random at its start. */
   readonly incarnation: number;

@@ -12,7 +12,7 @@ import { type Release, THIS_RELEASE } from "./log-version.js";
 /** First byte of an entry, before its text: one envelope follows, or a list of them. */
 const FORMAT = { one: 1, many: 2 } as const;
 
-/** All that this release can apply; what is new stands in log-version.ts too. */
+/** All that this release can apply; anything new is listed in log-version.ts too. */
 const KINDS: { readonly [K in Command["kind"]]: true } = {
   configure: true,
   config_adopt: true,
@@ -55,7 +55,7 @@ export function encodeEnvelope(envelope: Envelope): Uint8Array {
   return joinEnvelopes([envelopeText(envelope)]);
 }
 
-/** What stands for one command in an entry, as text. */
+/** The text encoding of one command in an entry. */
 export function envelopeText(envelope: Envelope): string {
   return JSON.stringify(envelope);
 }

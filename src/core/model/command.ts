@@ -43,12 +43,12 @@ export type Command =
   | AccessCommand
   | NotifyCommand
   | ConfigAdopt
-  /** The leader's document, or one that a person applied, replaces an older version. */
+  /** The leader's configuration, or one that a person applied, replaces an older version. */
   | {
       readonly kind: "configure";
       readonly config: ClusterConfig;
       readonly hash: string;
-      /** First document only: the disks that its witnesses began on, in its order; absent or empty: not known. */
+      /** First configuration only: the disks that its witnesses began on, in its order; absent or empty: not known. */
       readonly disks?: readonly string[];
       /** Absent: it is the leader's file. */
       readonly change?: ConfigChange;
@@ -167,7 +167,7 @@ export function isMemberCommand(command: Command): command is MemberCommand {
   return command.kind.startsWith("member_");
 }
 
-/** What stands in a log entry: the command, the leader's stamp, and who waits for it. */
+/** The content of a log entry: the command, the leader's stamp, and who waits for it. */
 export interface Envelope {
   /** Cluster time (docs/decisions.md, "Cluster time"). Unit: ms. */
   readonly atMs: number;

@@ -10,11 +10,11 @@ import type { State } from "./state.js";
 /** `files`: a leader replicates its own file when that is newer. `cluster`: only `config apply` changes it. */
 export type ConfigSource = "files" | "cluster";
 
-/** What a person adds to a document when applying it. */
+/** What a person adds to a configuration when applying it. */
 export interface ConfigChange {
   readonly by: string;
   readonly reason: string;
-  /** The document as it was written, compressed by the drivers; the core does not read it. */
+  /** The configuration as it was written, compressed by the drivers; the core does not read it. */
   readonly text: string;
   /** The first differences from the version before, one line each. */
   readonly summary: readonly string[];

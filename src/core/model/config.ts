@@ -4,7 +4,7 @@
  *
  * The text form (YAML, units, secrets, errors with line numbers) lives in `src/config`; it produces this
  * and nothing else does. Secrets never appear here: a key is a name and the place where each witness finds
- * the secret, so this document may stand in the replicated log and in any answer.
+ * the secret, so this configuration may appear in the replicated log and in any answer.
  */
 
 import type { Checks, VERIFY_SPECS } from "../../kinds/checks/specs.js";
@@ -20,16 +20,16 @@ import type { RetryConfig, StepsConfig } from "./step.js";
 /** Most voting witnesses: above this, Raft's majority costs more than another witness gains. */
 export const WITNESSES_MAX = 15;
 
-/** The whole document. The same text lies at every witness; only the identity flag of the process differs. */
+/** The whole configuration. Every witness has the same text; only the identity flag of the process differs. */
 export interface ClusterConfig {
   /** Name of the cluster; messages and data directories of another one are refused. */
   readonly cluster: string;
   /**
-   * Grows with every edit; the leader replicates its own document when its version is higher than the
+   * Grows with every edit; the leader replicates its own configuration when its version is higher than the
    * replicated one.
    */
   readonly version: number;
-  /** Voting witnesses. Raft's node ids follow this order in the first document only; members.ts has them. */
+  /** Voting witnesses. Raft's node ids follow this order in the first configuration only; members.ts has them. */
   readonly witnesses: readonly WitnessConfig[];
   readonly sites: readonly SiteConfig[];
   /**
@@ -43,13 +43,13 @@ export interface ClusterConfig {
   readonly dns: EmbeddedDnsConfig | null;
   /** Absent: no port has TLS or a login. */
   readonly tls?: TlsConfig;
-  /** Who is told of what. Absent: nobody. */
+  /** Who is notified of what. Absent: nobody. */
   readonly notify?: readonly ReceiverConfig[];
 }
 
 export interface WitnessConfig {
   readonly id: WitnessId;
-  /** The site it stands at, or null for a tie-breaker elsewhere. */
+  /** The site it is located at, or null for a tie-breaker elsewhere. */
   readonly site: SiteId | null;
   /** `host:port`, one a carrier: where the other witnesses reach it. At least one. */
   readonly peers: readonly string[];
@@ -67,7 +67,7 @@ export interface SiteConfig {
   readonly id: SiteId;
 }
 
-/** Named profiles fill these in; each can be set alone. `config check` judges them as a whole. */
+/** Named profiles fill these in; each can be set alone. `config check` validates them as a whole. */
 export interface Timings {
   readonly profile: "wan" | "fast";
   /** Length of a Raft tick. */
@@ -78,7 +78,7 @@ export interface Timings {
   readonly electionMaxMs: number;
   /** How often a witness re-sends its whole view. */
   readonly viewIntervalMs: number;
-  /** A witness whose view has been missing for so long counts as unknown. */
+  /** A witness whose view has been missing for this long counts as unknown. */
   readonly viewTimeoutMs: number;
   /** The lease of groups with `fence: agent`; lease.ts has what holds where they are absent, and the arithmetic. */
   readonly leaseMs?: number;
@@ -127,7 +127,7 @@ export interface GroupConfig {
    * starts, and it works by itself once it is resumed. `hold` and `resume` change it at run time.
    */
   readonly mode: "automatic" | "approve" | "hold";
-  /** A proposal that nobody answered for so long is made anew, if its cause is still there. */
+  /** A proposal left unanswered for this long is made again if its cause persists. */
   readonly approveWithinMs: number;
   /** Where groups wait for a server, the higher one moves first. Absent: 0. */
   readonly priority?: number;
@@ -137,11 +137,11 @@ export interface GroupConfig {
   readonly with?: readonly string[];
   /** In order of priority: the first eligible one is preferred. */
   readonly sites: readonly GroupSite[];
-  /** A standby is eligible after it has been up for so long. */
+  /** A standby is eligible after it has been up for this long. */
   readonly stabilityMs: number;
-  /** After a switch no automatic switch is made for so long. */
+  /** After a switch no automatic switch is made for this long. */
   readonly holdDownMs: number;
-  /** Past so many automatic switches in so long a time a person has to look. Absent: only the hold-down bounds them. */
+  /** Maximum automatic switches per period before a person must step in. Absent: only the hold-down bounds them. */
   readonly budget?: { readonly switches: number; readonly withinMs: number };
   readonly failback:
     | { readonly kind: "manual" }
@@ -155,7 +155,9 @@ export interface GroupConfig {
   readonly drain: ExecHook | null;
   readonly promote: ExecHook | null;
   readonly route: readonly RouteConfig[];
-  /** Records that stood at the group's names before Pointsman wrote there are replaced. Absent: they stop a switch. */
+  /**
+   * Records that existed at the group's names before Pointsman wrote there are replaced. Absent: they stop a switch.
+   */
   readonly adoptRecords?: true;
   readonly verify: VerifyConfig;
   readonly announce: readonly AnnounceConfig[];
@@ -172,14 +174,15 @@ export type FenceConfig =
   | { readonly kind: "exec"; readonly hook: ExecHook }
   /**
    * The ticket is a lease that the site's agents hold, and that ends by itself. `drainMs`, `promoteMs`: the agents have
-   * hooks of their own for these steps, which may take so long; null: the plan waits for none.
+   * hooks of their own for these steps, which may take this long; null: the plan waits for none.
    */
   | { readonly kind: "agent"; readonly drainMs: number | null; readonly promoteMs: number | null };
 
 export interface GroupSite {
   readonly site: SiteId;
   /**
-   * With `fence: agent`: the agents that hold what belongs to the ticket there, each named once in the whole document;
+   * With `fence: agent`: the agents that hold what belongs to the ticket there, each named once in the whole
+   * configuration;
    * absent: one, named as the site is.
    */
   readonly agents?: readonly string[];
@@ -233,7 +236,7 @@ export interface HeartbeatProbe {
 /** Passes when the weights of the parts that pass add up to `atLeast`. */
 export interface CombinedProbe {
   readonly kind: "combined";
-  /** The key of its list in the document. */
+  /** The key of its list in the configuration. */
   readonly listedAs: "any" | "all" | "of";
   readonly atLeast: number;
   readonly parts: readonly { readonly probe: SingleProbe; readonly weight: number }[];
@@ -268,7 +271,7 @@ export type AnnounceConfig = (
     }
   | { readonly kind: "exec"; readonly hook: ExecHook }
 ) & {
-  /** It is also told of switches that fail or are undone. */
+  /** It is also notified of switches that fail or are undone. */
   readonly failures?: true;
 };
 
@@ -299,7 +302,7 @@ export function majority(config: ClusterConfig): number {
   return Math.floor(config.witnesses.length / 2) + 1;
 }
 
-/** Every target of every group, in the order of the document. */
+/** Every target of every group, in the order of the configuration. */
 export const allTargets = memoize(
   (
     config: ClusterConfig,

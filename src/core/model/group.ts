@@ -58,12 +58,15 @@ export function rollbackOwed(group: GroupState): SiteId | null {
   return plan?.status === "rolled_back" ? plan.from : null;
 }
 
-/** The last plan failed and nothing has been decided since: the ticket stands where the plan left it. */
+/** The last plan failed and nothing has been decided since: the ticket stays where the plan left it. */
 export function isLastPlanFailed(group: GroupState): boolean {
   return group.plan?.status === "failed";
 }
 
-/** How the group works when it is not on hold. A document that starts it on hold leaves it to decide by itself then. */
+/**
+ * How the group works when it is not on hold. A configuration that starts it on hold leaves it to decide by itself
+ * then.
+ */
 export function workingMode(group: GroupConfig): "automatic" | "approve" {
   return group.mode === "approve" ? "approve" : "automatic";
 }

@@ -11,7 +11,7 @@ import { type ClusterConfig, type GroupConfig, type TargetKey, type Timings, tar
 import { balancerAgentsOf } from "./route.js";
 import type { StepName, Ticket, TicketLease } from "./state.js";
 
-/** The numbers of a lease, as a document gives them. */
+/** The numbers of a lease, as a configuration gives them. */
 export interface LeaseTerms {
   /** How long a ticket is valid without a renewal, in true time. Unit: ms. */
   readonly leaseMs: number;
@@ -21,13 +21,13 @@ export interface LeaseTerms {
   readonly maxClockDrift: number;
 }
 
-/** What holds where the document says nothing, by profile. */
+/** What holds where the configuration says nothing, by profile. */
 export const LEASE_DEFAULTS: { readonly [Name in Timings["profile"]]: LeaseTerms } = {
   wan: { leaseMs: 3000, renewEveryMs: 500, maxClockDrift: 0.01 },
   fast: { leaseMs: 1000, renewEveryMs: 150, maxClockDrift: 0.01 },
 };
 
-/** The lease of a document; documents from before there were leases have the defaults. */
+/** The lease of a configuration; configurations from before there were leases have the defaults. */
 export function leaseTerms(timings: Timings): LeaseTerms {
   const base = LEASE_DEFAULTS[timings.profile];
   return {
@@ -38,7 +38,8 @@ export function leaseTerms(timings: Timings): LeaseTerms {
 }
 
 /**
- * A kernel's timer may run out so much late: two of its slowest ticks (100 a second), and five that it missed because a
+ * A kernel's timer may fire this much too late: two of its slowest ticks (100 a second), and five that it missed
+ * because a
  * hypervisor held back the processor that counts them (Linux, kernel/time/tick-sched.c, MAX_STALLED_JIFFIES). Unit: ms.
  */
 export const KERNEL_SLACK_MS = 70;
@@ -81,7 +82,7 @@ export function newAgentsAt(
   return agentsAt(group, site).filter((agent) => !known.includes(agent));
 }
 
-/** What a ticket that `site` holds under this document remembers of its lease; undefined: no agent holds it. */
+/** What a ticket that `site` holds under this configuration remembers of its lease; undefined: no agent holds it. */
 export function leaseAt(config: ClusterConfig, group: GroupConfig, site: SiteId): TicketLease | undefined {
   if (group.fence.kind !== "agent") return undefined;
   const terms = leaseTerms(config.timings);
@@ -90,8 +91,10 @@ export function leaseAt(config: ClusterConfig, group: GroupConfig, site: SiteId)
 
 /**
  * The agents that may have a lease of the ticket now: those that its site had when it was granted or later, and still
- * has in the document. Without agents in the document the site goes on with those that it had. Where it had none yet:
- * those that the document lists, who may ask, so that it is known that they are there (state-machine/apply-lease.ts).
+ * has in the configuration. Without agents in the configuration the site goes on with those that it had. Where it had
+ * none yet:
+ * those that the configuration lists, who may ask, so that it is known that they are there
+ * (state-machine/apply-lease.ts).
  */
 export function holdersOf(group: GroupConfig, { lease, site }: Ticket): readonly string[] {
   if (site === null) return [];
@@ -152,7 +155,7 @@ export function allAgents(config: ClusterConfig): readonly string[] {
 
 /**
  * The name under which a site's agent is watched beside its targets: a site whose agent is not heard cannot hold the
- * ticket. No target of a document has a name with a space.
+ * ticket. No target of a configuration has a name with a space.
  */
 export function agentTarget(agent: string): string {
   return `agent ${agent}`;
@@ -178,7 +181,7 @@ export const watchedOf = memoize((group: GroupConfig): readonly Watched[] =>
   ),
 );
 
-/** All of every group, in the order of the document. */
+/** All of every group, in the order of the configuration. */
 export const allWatched = memoize((config: ClusterConfig): readonly Watched[] =>
   config.groups.flatMap((group) => watchedOf(group)),
 );

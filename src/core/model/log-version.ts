@@ -57,7 +57,7 @@ export interface Release {
   readonly logVersion: number;
   /**
    * The log version from which on the command may be written. What came with versions up to `known` is not looked
-   * for, which saves many walks through a large document.
+   * for, which saves many walks through a large configuration.
    */
   readonly versionOf: (command: Command, known?: number) => number;
 }
@@ -72,7 +72,7 @@ interface Addition {
   readonly value: string | null;
 }
 
-/** A release that knows these words; its `versionOf` is total. */
+/** A release that knows these terms; its `versionOf` is total. */
 export function releaseWith(newWords: typeof LOG_ADDITIONS): Release {
   const byKind = new Map<string, Addition[]>();
   for (const [at, texts] of newWords.entries()) {

@@ -6,7 +6,7 @@
  * two are kept apart because a disk can be lost: whoever comes back without it has forgotten its votes and what it
  * acknowledged, so it must come back as another member. Invariants, held by state-machine/apply-members.ts: node ids
  * only grow and are never used again; a witness has one member, or two while one replaces the other; a member is
- * replaced by at most one other; the voters are exactly the witnesses of the replicated document.
+ * replaced by at most one other; the voters are exactly the witnesses of the replicated configuration.
  */
 import type { NodeId, SiteId, WitnessId } from "../base/ids.js";
 import type { WitnessConfig } from "./config.js";
@@ -36,7 +36,8 @@ export interface Member {
   /** The voter whose place this learner takes when it is promoted; null for all others. */
   readonly replaces: NodeId | null;
   /**
-   * `peers` come from a document. False: from `members add` or `replace`, and a document that has not heard of them may
+   * `peers` come from a configuration. False: from `members add` or `replace`, and a configuration that has not heard
+   * of them may
    * not set them back.
    */
   readonly inDocument: boolean;
@@ -46,7 +47,7 @@ export interface Member {
 
 /** The part of the replicated state that says who takes part. */
 export interface Membership {
-  /** Sorted by node id; empty until the first document is replicated. */
+  /** Sorted by node id; empty until the first configuration is replicated. */
   readonly members: readonly Member[];
   /** The next node id to be given. */
   readonly nextNode: NodeId;
@@ -89,7 +90,7 @@ export function replacementOf(state: Membership, node: NodeId): Member | null {
   return state.members.find(({ replaces }) => replaces === node) ?? null;
 }
 
-/** What the replicated document says of a voter. */
+/** What the replicated configuration says of a voter. */
 export function witnessConfigOf(member: Member): WitnessConfig {
   const { witness, site, peers, admin, dns } = member;
   return { id: witness, site, peers, admin, dns };

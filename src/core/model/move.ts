@@ -66,7 +66,7 @@ export function outageOf({ status, startedAtMs, steps }: Move): number | null {
   return Math.max(0, (endOf("precheck", "fence", "promote", "route") ?? fromMs) - fromMs);
 }
 
-/** The words of a step's status, which stands in the text by its place here; so does a step in `STEP_ORDER`. */
+/** Step statuses, encoded in the text by their index here, as steps are by their index in `STEP_ORDER`. */
 const STEP_STATUSES = ["pending", "begun", "done", "failed", "unknown", "skipped"] as const;
 
 /** Times count from the start of the move, in whole ms. */

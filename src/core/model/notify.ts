@@ -1,5 +1,5 @@
 /**
- * Notifications: who is told of what, and what is still owed to whom.
+ * Notifications: who is notified of what, and what is still owed to whom.
  *
  * An event becomes a *notice* in the outbox of each receiver that wants it. Waiting notices leave together as one
  * *message*. Any witness may send a message, but only after its *claim* of it is in the log; its result goes there too.
@@ -50,7 +50,7 @@ export interface ReceiverConfig {
   readonly timeoutMs: number;
   /** How long a notice waits for others to share its message. */
   readonly gatherMs: number;
-  /** A cause that keeps changing is told once in so long a time. */
+  /** A cause that keeps changing is reported once per this interval. */
   readonly flapWindowMs: number;
 }
 
@@ -162,7 +162,7 @@ export interface DeliveryResult extends DeliveryKey {
 /** What `status` tells of one receiver. */
 export interface ReceiverReport {
   readonly receiver: string;
-  /** Events that it has not been told of yet. */
+  /** Events that it has not been notified of yet. */
   readonly owed: number;
   /** Null: no attempt to send the present message has failed. */
   readonly failing: {
@@ -178,7 +178,7 @@ export interface NotifyTestReport {
   readonly results: readonly { readonly receiver: string; readonly ok: boolean; readonly message: string }[];
 }
 
-/** A witness starts an attempt within so long of asking for the claim, or not at all. Unit: ms. */
+/** A witness starts an attempt within this long of asking for the claim, or not at all. Unit: ms. */
 export const START_WITHIN_MS = 5000;
 /** How long it has to get the result into the log, before another witness may send the message again. Unit: ms. */
 export const REPORT_WITHIN_MS = 10_000;
@@ -196,7 +196,7 @@ export function countEvents({ notices, omitted }: Digest): number {
   return [...notices.map(({ count }) => count), ...Object.values(omitted)].reduce((a, b) => a + b, 0);
 }
 
-/** The pause after the message's last failed attempt, in a cluster of so many witnesses. Unit: ms. */
+/** The pause after the message's last failed attempt, in a cluster of this many witnesses. Unit: ms. */
 export function retryPauseMs({ attempts }: OwedMessage, witnesses: number): number {
   return Math.min(RETRY_MS.most, RETRY_MS.first * 2 ** Math.floor(attempts / witnesses));
 }

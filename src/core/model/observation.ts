@@ -59,7 +59,7 @@ export interface ViewHeader {
   readonly seq: number;
   /** True while the witness distrusts itself after a stall: all its opinions count as unknown. */
   readonly abstaining: boolean;
-  /** Version of the document by which it judges; absent from releases that did not say. */
+  /** Version of the configuration by which it evaluates health; absent from releases that did not say. */
   readonly configVersion?: number;
 }
 
@@ -115,7 +115,7 @@ export interface ServingSign {
 }
 
 /**
- * A site that looks well to this witness, and has given it no good answer since the site `since` of the same group
+ * A site that looks healthy to this witness, and has given it no good answer since the site `since` of the same group
  * began to fail: one cause may have hit both (health/unheard.ts).
  */
 export interface UnheardSite {
@@ -156,5 +156,5 @@ export interface SiteVerdict {
   readonly plannedFault?: string;
 }
 
-/** So many targets may stand in one request to probe again. */
+/** Maximum number of targets in one request to probe again. */
 export const PROBE_AGAIN_MAX = 64;

@@ -35,7 +35,7 @@ export interface HostFault extends Pick<Fault, "code" | "message"> {
   readonly blocks: boolean;
 }
 
-/** A witness or an agent reports so many faults of one group, the worst first. */
+/** Maximum number of faults that a witness or an agent reports per group, worst first. */
 export const FAULTS_MAX = 4;
 /** Longer messages are cut. Unit: UTF-16 units. */
 const FAULT_TEXT_MAX = 400;
@@ -92,7 +92,7 @@ export interface Preflight {
 /** A report as the replicated state keeps it. */
 export type RecordedPreflight = Omit<Preflight, "group">;
 
-/** Stands for a report that is missing. */
+/** Placeholder for a missing report. */
 export const UNCHECKED: RecordedPreflight = { checked: false, epoch: 0 as Epoch, faults: [] };
 
 export function isSamePreflight(one = UNCHECKED, other = UNCHECKED): boolean {
@@ -123,7 +123,7 @@ export function isChecked(
 }
 
 /**
- * The faults that still hold. A witness that has not heard of the last switch yet takes its records for a stranger's,
+ * The faults that still hold. A witness that has not heard of the last switch yet sees its records as foreign,
  * so what it says of the names counts only for the epoch of its check.
  */
 export function currentFaults(
@@ -172,7 +172,7 @@ export interface Outage {
   readonly switchMs: number;
   /** From how many of the group's last moves `switchMs` is known; 0: from none, and it counts as 0. */
   readonly measuredMoves: number;
-  /** DNS caches may keep the old answer for so much longer. */
+  /** DNS caches may keep the old answer for this much longer. */
   readonly cacheMs: number;
 }
 

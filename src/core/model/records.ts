@@ -19,7 +19,7 @@ export interface FormerRecords {
 export interface OutdatedRecords {
   /** The group's last epoch at the time of the change: only a later one is sure to write the new records. */
   readonly after: Epoch;
-  /** What may still stand at the name servers, and is ours to replace. Oldest first, at most `FORMER_RECORDS_MAX`. */
+  /** What may still exist at the name servers, and is ours to replace. Oldest first, at most `FORMER_RECORDS_MAX`. */
   readonly former?: readonly FormerRecords[];
   /** The epoch of the update; absent: it has not begun. */
   readonly epoch?: Epoch;

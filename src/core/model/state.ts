@@ -2,7 +2,7 @@
  * The replicated state: what every witness that applied the same log holds, to the byte.
  *
  * Plain data, changed only by `apply` (state-machine/apply.ts). Times are cluster time in ms (docs/decisions.md,
- * "Cluster time"): the leader's stamps, which only grow. Wall times stand beside them for people and decide nothing.
+ * "Cluster time"): the leader's stamps, which only grow. Wall times are kept alongside for people and decide nothing.
  * Lists and records are kept in a fixed order so that equal states have equal encodings.
  */
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
@@ -28,7 +28,7 @@ export interface State {
   readonly logVersion?: number;
   /** The stamp of the last applied command; 0 before any. */
   readonly clusterTimeMs: number;
-  /** The replicated document; null until a leader has committed one. */
+  /** The replicated configuration; null until a leader has committed one. */
   readonly config: ClusterConfig | null;
   /** Hash of the file that it came from; another text when members changed since, and no file says the same. */
   readonly configHash: string;
@@ -36,15 +36,18 @@ export interface State {
   readonly configSource?: "cluster";
   /** The last versions of the configuration, oldest first; absent before log version 5. */
   readonly configVersions?: readonly ConfigVersion[];
-  /** Who takes part in the log, sorted by node id; empty until a document is replicated. */
+  /** Who takes part in the log, sorted by node id; empty until a configuration is replicated. */
   readonly members: readonly Member[];
   /** The node id that the next member gets. */
   readonly nextNode: NodeId;
-  /** What each witness was last committed to see, by witness, in the order of the document. */
+  /** What each witness was last committed to see, by witness, in the order of the configuration. */
   readonly witnesses: Readonly<Record<string, WitnessRecord>>;
-  /** By group id, in the order of the document. */
+  /** By group id, in the order of the configuration. */
   readonly groups: Readonly<Record<string, GroupState>>;
-  /** Groups that no document names any more and whose lease may still run; they go on from here when they come back. */
+  /**
+   * Groups that no configuration names any more and whose lease may still run; they go on from here when they come
+   * back.
+   */
   readonly retired?: Readonly<Record<string, GroupState>>;
   /** The newest audit records, oldest first, at most `HISTORY_MAX`. */
   readonly history: readonly AuditRecord[];
@@ -69,7 +72,7 @@ export interface WitnessRecord {
   /** Since when it is stale, abstaining, or neither. */
   readonly sinceMs: number;
   readonly observations: Readonly<Record<TargetKey, RecordedObservation>>;
-  /** By group, in the order of the document; absent: it never reported one. */
+  /** By group, in the order of the configuration; absent: it never reported one. */
   readonly preflights?: Readonly<Record<string, RecordedPreflight>>;
 }
 
@@ -94,7 +97,7 @@ export interface Ticket {
   /** The site's agents hold the ticket as a lease; absent: whoever held it has no end of its own. */
   readonly lease?: TicketLease;
   /**
-   * Agents that the document lists at the site since it has the ticket, and that have not run yet
+   * Agents that the configuration lists at the site since it has the ticket, and that have not run yet
    * (state-machine/apply-lease.ts).
    */
   readonly ungated?: UngatedAgents;
@@ -115,8 +118,9 @@ export interface UngatedAgents {
 }
 
 /**
- * Who could hold a lease under the ticket, and the longest that any document in force could have given: what must be
- * over before another site gets it, also when the document has changed since.
+ * Who could hold a lease under the ticket, and the longest that any configuration in force could have given: what must
+ * be
+ * over before another site gets it, also when the configuration has changed since.
  */
 export interface TicketLease {
   readonly agents: readonly string[];
@@ -129,7 +133,9 @@ export interface TicketLease {
 export interface Routed {
   readonly site: SiteId;
   readonly epoch: Epoch;
-  /** The records that they were given, where a newer document has others for that site; absent: it has the same. */
+  /**
+   * The records that they were given, where a newer configuration has others for that site; absent: it has the same.
+   */
   readonly records?: readonly DnsRecordSet[];
   /** The epoch under which changed records were written since (records.ts); absent: none were. */
   readonly recordsEpoch?: Epoch;
@@ -158,7 +164,8 @@ export interface GroupState {
   /** Cluster time at which the last switch ended; null before any. Hold-down counts from it. */
   readonly lastSwitchAtMs: number | null;
   /**
-   * Cluster times at which the last automatic switches ended, the latest last, as many as the document's budget has.
+   * Cluster times at which the last automatic switches ended, the latest last, as many as the configuration's budget
+   * has.
    * Absent: none since a person resumed, or no budget.
    */
   readonly automaticAtMs?: readonly number[];
@@ -201,7 +208,7 @@ export interface Plan {
   readonly from: SiteId | null;
   readonly to: SiteId;
   readonly reason: string;
-  /** The verdict's evidence in words, one line each, frozen at the decision. */
+  /** The verdict's evidence as text, one line each, frozen at the decision. */
   readonly evidence: readonly string[];
   /** Who asked for it or approved it: a person's name; "policy" when nobody was asked. */
   readonly by: string;
@@ -232,7 +239,7 @@ export interface StepOutcome {
   readonly code: string;
   /** One line for people. */
   readonly message: string;
-  /** False: trying again cannot help (a stranger's record, a stale epoch). */
+  /** False: trying again cannot help (a foreign record, a stale epoch). */
   readonly retriable: boolean;
   /** Output of a hook, answers of servers; cut at a limit. */
   readonly detail: string;

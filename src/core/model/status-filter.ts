@@ -11,7 +11,7 @@ import type { GroupState } from "./state.js";
 /** For whoever asks about the witness alone. Within a process only: on the wire an empty list is no filter. */
 export const NO_GROUPS: StatusFilter = { groups: [] };
 
-/** A group before it is judged. */
+/** A group before it is evaluated. */
 export interface Candidate {
   readonly state: GroupState;
   readonly sites: readonly { readonly site: string }[];

@@ -9,12 +9,12 @@ import type { ClusterConfig, GroupConfig } from "./config.js";
 import { currentStep, isGrantDue, isGranted } from "./group.js";
 import type { GroupState, Plan, StepName } from "./state.js";
 
-/** Most groups in one set: the judgement of each one looks at all the others. */
+/** Maximum number of groups in one set: evaluating each one reads all the others. */
 export const TOGETHER_MAX = 16;
 
 type Linked = Pick<GroupConfig, "id" | "after" | "with">;
 
-/** A group of a set, as it is configured and as it stands. */
+/** A group of a set, with its configuration and current state. */
 export interface Partner {
   readonly group: GroupConfig;
   readonly state: GroupState;
@@ -85,7 +85,7 @@ export function isPlanned({ kind }: Plan): boolean {
   return kind === "switchover" || kind === "failback";
 }
 
-/** A switchover away from a site that is down, in which no group is drained: it stands in for a failover. */
+/** A switchover away from a site that is down, in which no group is drained: it takes the place of a failover. */
 export function isForcedFailover(plan: Plan, partners: readonly Partner[]): boolean {
   const plans = [plan, ...sharesOf(plan, partners).map((share) => share.plan)];
   return plans.every((one) => one.leavesDownSite === true && one.steps.every(({ step }) => step !== "drain"));
@@ -105,7 +105,7 @@ export function isUntouched({ state, plan }: Share): boolean {
 const STOPPING_STEPS: readonly (StepName | undefined)[] = ["precheck", "drain", "fence"];
 
 /**
- * What the group's running plan has to wait for before its next step, in words; null: nothing.
+ * What the group's running plan has to wait for before its next step, as text; null: nothing.
  *
  * No plan passes its precheck before all have. A planned move stops the groups at the old site from the last to the
  * first. They get the new site from the first to the last. A planned move ends for all at once, so that until then all

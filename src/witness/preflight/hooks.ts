@@ -13,7 +13,7 @@ import { findObstacles } from "../steps/precheck.js";
 
 /** A whole check ends within 10 s. Unit: ms. */
 const REHEARSAL_MS = 8000;
-/** So much of a rehearsal's last line of output is shown. Unit: characters. */
+/** Maximum length shown of a rehearsal's last line of output. Unit: characters. */
 const OUTPUT_SHOWN_MAX = 200;
 
 /** Hooks that cannot start, and secrets that cannot be read. */

@@ -31,7 +31,7 @@ export interface PreflightOptions {
   /** What providers have told the steps about waiting. */
   readonly throttles?: ReadonlyMap<string, Throttle>;
   readonly askBalancer?: Check["askBalancer"];
-  /** Told of an error that no check may have. */
+  /** Called with an error that no check should raise. */
   readonly onBug?: (error: unknown) => void;
   /** Default: the monotonic clock. Unit: ms. */
   readonly nowMs?: () => number;
@@ -56,10 +56,10 @@ interface Part {
 
 /** No check takes longer. Unit: ms. */
 const CHECK_MS = 9500;
-/** So many requests of checks go to one server at once. The steps have their own places, and never wait for these. */
+/** Maximum concurrent check requests per server. The steps have their own slots and never wait for these. */
 const AT_ONCE = 4;
 const HOLD_MS = 250;
-/** So many groups of a new document are checked at once. */
+/** Maximum number of groups of a new configuration checked at once. */
 const GROUPS_AT_ONCE = 16;
 
 export class Preflights {
@@ -188,10 +188,10 @@ export class Preflights {
 }
 
 /**
- * Checks groups of a document that is not in force, as this witness would after the change. It uses no remembered
+ * Checks groups of a configuration that is not in force, as this witness would after the change. It uses no remembered
  * result and leaves none. It runs the groups' rehearsals, unless `routesOnly` is set. Never rejects.
  *
- * `state`: the cluster's, which says what was written last; null: unknown, and records are not judged.
+ * `state`: the cluster's, which says what was written last; null: unknown, and records are not checked.
  * Each group takes at most 10 s, and 16 are checked at a time. Cloudflare and Route 53 get at most 30 requests, so of
  * many groups there only the first are checked.
  */
@@ -213,7 +213,7 @@ export async function checkAfresh(
   return new Map(await Promise.all(found));
 }
 
-/** A group of `config` in that state; `config` may be a newer document than the state's. */
+/** A group of `config` in that state; `config` may be a newer configuration than the state's. */
 export function subjectOf(
   config: ClusterConfig,
   group: GroupConfig,

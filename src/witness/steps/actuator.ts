@@ -2,8 +2,8 @@
  * Carries out one step of a plan and says how it ended. done, failed, or unknown.
  *
  * `run` never rejects and always ends, a second after its deadline at the latest. Of one (group, epoch, step)
- * one running is alive: a new attempt first ends the old one. What a step does is in the file named after it;
- * what they have in common is here: the deadline, the cancel, the look ahead before something is touched, and
+ * one attempt runs: a new attempt first ends the old one. What a step does is in the file named after it;
+ * what they have in common is here: the deadline, cancellation, the precheck before anything is changed, and
  * the log.
  */
 import { setMaxListeners } from "node:events";
@@ -101,7 +101,7 @@ export interface ActuatorOptions {
  */
 const STOP_PATIENCE_MS = 2500;
 
-/** Each may take so long to be told of a failure. Unit: ms. */
+/** Time limit for notifying each one of a failure. Unit: ms. */
 const TELL_MS = 30_000;
 
 /** Groups whose names or balancers one witness reads at a server at once: all witnesses do, beside the route steps. */
@@ -112,7 +112,7 @@ const READ_HOLD_MS = 500;
 const VERIFICATIONS_AT_ONCE = 32;
 const VERIFICATION_HOLD_MS = 100;
 
-/** The precheck of a switchover relies on the check that was made before it was decided, for so long. Unit: ms. */
+/** How long a switchover's precheck relies on the check made before the switchover was decided. Unit: ms. */
 const ADMISSION_MS = 30_000;
 /** The share of its deadline for which a precheck waits for servers and rehearsals. */
 const PRECHECK_SHARE = 0.75;
@@ -252,7 +252,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
     async reconcile(groups, isCurrent = () => true) {
       const config = options.config();
       if (isClosed || config === null) return;
-      // One for each look: what listens to a signal that lives long is never let go (Node's AbortSignal.any).
+      // One for each check: listeners on a long-lived signal are never released (Node's AbortSignal.any).
       const look = new AbortController();
       setMaxListeners(0, look.signal);
       looks.add(look);
@@ -359,7 +359,7 @@ async function carryOut(context: StepContext, tools: RouteTools, verifyDns: Veri
   }
 }
 
-/** What touches the world for the first time is preceded by a look at what is still to come. */
+/** The first external change is preceded by a check of the remaining steps. */
 const PRECHECKED_STEPS: readonly StepName[] = ["precheck", "drain", "fence", "promote", "route"];
 
 function nothingToDo(step: StepName): StepOutcome {

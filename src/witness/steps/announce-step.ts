@@ -18,7 +18,7 @@ import { describeStep, type StepContext, type StepDescription } from "../../kind
 /** How the switch ended. */
 type Result = "done" | "failed" | "rolled_back";
 
-/** So often somebody is told of a failure who does not answer, with so long between. */
+/** Attempts to report a failure to a recipient that does not answer, and the pause between them. */
 const FAILURE_TRIES = 5;
 const FAILURE_PAUSE_MS = 5000;
 

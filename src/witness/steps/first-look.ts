@@ -21,7 +21,7 @@ import type { Pacer } from "../../kinds/routes/pacer.js";
 import { recordsOf } from "../../kinds/routes/zone/records.js";
 import { judgeState, type NameState, planSwitch, type Switch } from "../../kinds/routes/zone/switch.js";
 
-/** The whole look, from when it has its turn. Unit: ms. */
+/** Time limit for the whole discovery, from when its turn starts. Unit: ms. */
 const LOOK_MS = 4000;
 
 /** Never rejects for what the world does. */
@@ -77,7 +77,7 @@ async function readRoute(
   return { order, states: await driver.read(route, order, secrets, { timeoutMs: LOOK_MS, signal }) };
 }
 
-/** A site serves if a value stands at one of the names that no other site has there. */
+/** A site serves if one of the names holds a value that no other site has there. */
 function signsIn({ known }: Switch, states: readonly NameState[]): readonly ServingSign[] {
   const valuesOf = (sets: ReadonlyMap<number, readonly Buffer[]> | undefined): string[] =>
     [...(sets ?? [])].flatMap(([type, set]) => set.map((rdata) => `${type} ${rdataKey(type, rdata)}`));

@@ -25,7 +25,7 @@ export interface Obstacle {
 }
 
 /**
- * Looks at the steps that are still to be done. Fails when one of them cannot work here. At another witness it may, so
+ * Checks the remaining steps. Fails when one of them cannot work here. At another witness it may, so
  * it is tried again; only as a step of its own, which a planned move has while the old site serves, it ends the plan.
  * `askServers` is called only if no hook or secret is missing.
  */

@@ -24,7 +24,7 @@ export interface ReconciledRoute {
   readonly message: string;
 }
 
-/** One look at all groups. */
+/** One pass over all groups. */
 interface Round {
   readonly reads: Pacer;
   /** Asked when a group has its turn: it may have begun to move while it waited. */
@@ -32,7 +32,7 @@ interface Round {
   readonly signal: AbortSignal;
 }
 
-/** Looks at each route of the groups that can have forgotten, once. Never rejects for what the world does. */
+/** Checks, once, each of the groups' routes that may have lost its state. Never rejects on external failures. */
 export async function reconcileRoutes(
   groups: readonly GroupState[],
   config: ClusterConfig,
@@ -75,7 +75,7 @@ function contextOf(
   return { key, plan, group, routed, config, witness, deadlineMs: LOOK_MS, signal };
 }
 
-/** One look and, if need be, one change. Unit: ms. */
+/** Time limit for one read and, if needed, one change. Unit: ms. */
 const LOOK_MS = 5000;
 
 async function remind(

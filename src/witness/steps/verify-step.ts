@@ -34,7 +34,7 @@ export type VerifyDns = (
   onProgress: (report: DnsVerifyReport) => void,
 ) => Promise<DnsVerifyOutcome>;
 
-/** So long a provider has to say why secondaries may not follow. Unit: ms. */
+/** Time limit for a provider to explain why secondaries may not follow. Unit: ms. */
 const CAUSE_MS = 2000;
 /** How much sooner than its deadline the step ends. Unit: ms. */
 const SPARE_MS = 300;
