@@ -270,8 +270,7 @@ export interface StatusReport {
   readonly configDiffers: boolean;
   /**
    * Why the cluster does not take the configuration of this witness, though it is newer, with the remedy; null: it may,
-   * or
-   * there is none. Witnesses of older releases do not say.
+   * or there is none. Witnesses of older releases do not say.
    */
   readonly configRefusal: string | null;
   readonly witnesses: readonly WitnessRecord[];

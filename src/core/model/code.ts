@@ -68,7 +68,7 @@ const NOTHING_DONE: ReadonlySet<RefusalCode> = new Set<RefusalCode>([
   "older_release",
 ]);
 
-/** Was nothing done, and may the same request be put to another witness, or again? */
+/** True if nothing was done and the request may be retried, here or at another witness. */
 export function isSafeToRetry(code: RefusalCode): boolean {
   return NOTHING_DONE.has(code);
 }

@@ -182,8 +182,7 @@ export interface GroupSite {
   readonly site: SiteId;
   /**
    * With `fence: agent`: the agents that hold what belongs to the ticket there, each named once in the whole
-   * configuration;
-   * absent: one, named as the site is.
+   * configuration; absent: one, named as the site is.
    */
   readonly agents?: readonly string[];
   /** One of the agents is enough for the site to serve, as with a VRRP pair. Absent: it needs all of them. */

@@ -39,8 +39,8 @@ export function leaseTerms(timings: Timings): LeaseTerms {
 
 /**
  * A kernel's timer may fire this much too late: two of its slowest ticks (100 a second), and five that it missed
- * because a
- * hypervisor held back the processor that counts them (Linux, kernel/time/tick-sched.c, MAX_STALLED_JIFFIES). Unit: ms.
+ * because a hypervisor held back the processor that counts them (Linux, kernel/time/tick-sched.c, MAX_STALLED_JIFFIES).
+ * Unit: ms.
  */
 export const KERNEL_SLACK_MS = 70;
 
@@ -92,8 +92,7 @@ export function leaseAt(config: ClusterConfig, group: GroupConfig, site: SiteId)
 /**
  * The agents that may have a lease of the ticket now: those that its site had when it was granted or later, and still
  * has in the configuration. Without agents in the configuration the site goes on with those that it had. Where it had
- * none yet:
- * those that the configuration lists, who may ask, so that it is known that they are there
+ * none yet: those that the configuration lists, who may ask, so that it is known that they are there
  * (state-machine/apply-lease.ts).
  */
 export function holdersOf(group: GroupConfig, { lease, site }: Ticket): readonly string[] {

@@ -10,7 +10,7 @@ export interface Maintenance {
   readonly groups: readonly string[];
 }
 
-/** Begins or ends the maintenance of a site; asked twice, it does no harm. */
+/** Begins or ends the maintenance of a site; idempotent. */
 export interface MaintenanceCommand {
   readonly kind: "maintenance";
   readonly site: SiteId;

@@ -37,8 +37,7 @@ export interface Member {
   readonly replaces: NodeId | null;
   /**
    * `peers` come from a configuration. False: from `members add` or `replace`, and a configuration that has not heard
-   * of them may
-   * not set them back.
+   * of them may not set them back.
    */
   readonly inDocument: boolean;
   /** Cluster time since which it has this role. */

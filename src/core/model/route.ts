@@ -15,7 +15,7 @@ export type RouteConfig = Routes[keyof Routes];
 /** Routes that move the records of the group's sites. */
 export type ZoneRoute = Extract<RouteConfig, { readonly zone: string }>;
 
-/** Zones that are served by others than the witnesses. */
+/** Zones that are not served by the witnesses. */
 export type ExternalZoneRoute = Exclude<ZoneRoute, EmbeddedRoute>;
 
 /** Zones that are changed through an HTTP API. */

@@ -149,7 +149,7 @@ export function pair(of: Check): Check {
   );
 }
 
-/** A list with one check for each place of `T`, and nothing behind them. */
+/** A list with one check for each place of `T`, and nothing after them. */
 export function tuple<T extends readonly unknown[]>(places: { readonly [K in keyof T]-?: Check }): Check {
   return (value, path) => {
     if (!Array.isArray(value) || value.length > places.length)
@@ -162,7 +162,7 @@ export function tuple<T extends readonly unknown[]>(places: { readonly [K in key
   };
 }
 
-/** An object with all fields of `T`; further fields are let pass. */
+/** An object with all fields of `T`; further fields are allowed. */
 export function shape<T>(fields: { readonly [K in keyof T]-?: Check }): Check {
   const entries = Object.entries<Check>(fields).map(([key, check]) => ({ key, check }));
   return withPaths(

@@ -5,8 +5,8 @@
  * is written or sent; so it is encoded as a run of parts, lazily. States are replaced, never mutated, hence
  * parts may be taken one by one while the witness lives on. Each part is a format byte and JSON: the first
  * holds everything but the history and the moves of the groups, the others the history in order, then the moves.
- * Equal states give equal bytes. Who stores or sends parts guards them by checksums of its own; decoding is total and
- * names what is wrong.
+ * Equal states give equal bytes. Whoever stores or sends parts protects them with checksums of its own; decoding is
+ * total and names what is wrong.
  *
  * The format follows the log version: a release that cannot apply what the log holds must not go on from its state.
  */

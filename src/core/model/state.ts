@@ -119,8 +119,7 @@ export interface UngatedAgents {
 
 /**
  * Who could hold a lease under the ticket, and the longest that any configuration in force could have given: what must
- * be
- * over before another site gets it, also when the configuration has changed since.
+ * be over before another site gets it, also when the configuration has changed since.
  */
 export interface TicketLease {
   readonly agents: readonly string[];
@@ -165,8 +164,7 @@ export interface GroupState {
   readonly lastSwitchAtMs: number | null;
   /**
    * Cluster times at which the last automatic switches ended, the latest last, as many as the configuration's budget
-   * has.
-   * Absent: none since a person resumed, or no budget.
+   * has. Absent: none since a person resumed, or no budget.
    */
   readonly automaticAtMs?: readonly number[];
   /** Sites that a failed failover left behind; not candidates until a person resumes or a switch to them succeeds. */

@@ -1,7 +1,6 @@
 /**
  * The steps of a plan by name, and what a configuration may say of each: how long it may take, how often it is tried,
- * and
- * what follows when it has failed for good.
+ * and what follows when it has failed for good.
  */
 export type StepName = "precheck" | "drain" | "fence" | "promote" | "route" | "verify" | "announce";
 

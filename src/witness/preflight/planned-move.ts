@@ -16,7 +16,7 @@ export interface PlannedMove {
   readonly leavesDownSite?: boolean;
 }
 
-/** A program or secret is missing on this machine: the steps check that themselves, so nobody can overrule it. */
+/** A program or secret is missing on this machine: the steps check that themselves, so nobody can override it. */
 export function isMissingFile({ step, code }: Pick<Fault, "step" | "code">): boolean {
   return step !== "announce" && (code === "hook_missing" || code.startsWith("secret_"));
 }

@@ -155,7 +155,7 @@ export class Preflights {
         } catch (error) {
           if (error instanceof Postponed) return null;
           this.#options.onBug?.(error);
-          // A bug in a check says nothing of the switch.
+          // A bug in a check says nothing about the switch.
           return fault("internal", "ended with an internal error: please report it").map((one) => ({
             ...one,
             stops: "nobody",

@@ -1,7 +1,7 @@
 /**
  * Whether the servers that the verify step will ask answer for the zone and follow its changes.
  *
- * All groups of a zone share one question for the SOA at each server. A group asks for its own epoch record only after
+ * All groups of a zone share one SOA query at each server. A group asks for its own epoch record only after
  * a switch, and while the serial numbers differ: they may, for example behind a server that signs the zone.
  */
 
@@ -194,7 +194,7 @@ async function askSoa(
   return { ...reply, isSilent: true, problem: SILENT };
 }
 
-/** The servers that answer with another epoch record than the one that was read where the zone is changed. */
+/** The servers that answer with a different epoch record from the one that was read where the zone is changed. */
 async function findOutdated(
   servers: readonly string[],
   { name, epochData: [expected] }: NameState,

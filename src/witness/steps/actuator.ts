@@ -1,7 +1,7 @@
 /**
- * Carries out one step of a plan and says how it ended. done, failed, or unknown.
+ * Carries out one step of a plan and reports how it ended: done, failed, or unknown.
  *
- * `run` never rejects and always ends, a second after its deadline at the latest. Of one (group, epoch, step)
+ * `run` never rejects and always ends, a second after its deadline at the latest. Per (group, epoch, step), at most
  * one attempt runs: a new attempt first ends the old one. What a step does is in the file named after it;
  * what they have in common is here: the deadline, cancellation, the precheck before anything is changed, and
  * the log.
@@ -59,7 +59,7 @@ export interface Actuator {
    * says that it still leads and the group is as it was. Never rejects.
    */
   reconcile(groups: readonly GroupState[], isCurrent?: (group: GroupState) => boolean): Promise<void>;
-  /** Tells those who want to know that the group's last plan failed; logs who could not be told. Never rejects. */
+  /** Notifies subscribers that the group's last plan failed; logs who could not be told. Never rejects. */
   announceFailure(group: GroupState): Promise<void>;
   /** Where the group's names point; touches nothing. Never rejects; ends within seconds of its turn. */
   look(group: GroupConfig): Promise<Look>;
@@ -106,7 +106,7 @@ const TELL_MS = 30_000;
 
 /** Groups whose names or balancers one witness reads at a server at once: all witnesses do, beside the route steps. */
 const READS_AT_ONCE = 16;
-/** A server that answers needs less for one of them. Unit: ms. */
+/** A responsive server needs less than this for one of them. Unit: ms. */
 const READ_HOLD_MS = 500;
 /** Verifications of one zone that begin at once, and how long a server that agrees needs for one. Unit: ms. */
 const VERIFICATIONS_AT_ONCE = 32;
@@ -186,7 +186,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
         dns.verify,
       );
     } catch (error) {
-      // A bug; whether the step happened nobody knows.
+      // A bug; it is unknown whether the step took effect.
       onBug(error);
       return unknown(
         "internal",

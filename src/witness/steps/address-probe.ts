@@ -1,5 +1,5 @@
 /**
- * One question to the service through its new address, as a client would ask it whose resolver already knows.
+ * One request to the service at its new address, as a client with an up-to-date resolver would send it.
  *
  * The names of the group are not looked up: this host's resolver may hold the old answer for a while yet. The probe
  * connects to what the new site's records say and asks for the name all the same: in the Host header, and in TLS.
@@ -13,7 +13,7 @@ import { checkDriverOf } from "../../kinds/checks/drivers.js";
 import { createProber } from "../../kinds/checks/prober.js";
 import { wildcardsOver } from "../../kinds/routes/zone/zone-names.js";
 
-/** Between two questions, and the patience of one. Unit: ms. */
+/** The pause between requests, and the timeout of each. Unit: ms. */
 const AGAIN_MS = 500;
 const QUESTION_MS = 2000;
 
@@ -44,7 +44,7 @@ export async function probeAddress(
   }
 }
 
-/** The same question, put to where the site's records point; a host that is none of its names stays as it is. */
+/** The same request, sent to where the site's records point; a host that is none of its names stays as it is. */
 export function atNewAddress(probe: VerifyProbe, target: GroupSite): VerifyProbe {
   return checkDriverOf(probe).atAddress?.(probe, (host) => addressOf(host, target)) ?? probe;
 }

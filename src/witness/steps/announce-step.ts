@@ -4,7 +4,7 @@
  * A repeated attempt tells only those who were not told; one at another witness tells all, and the idempotency key lets
  * them notice.
  *
- * A switch that failed has no such step: the leader tells those who want to know as soon as it has ended.
+ * A switch that failed has no such step: the leader notifies subscribers as soon as it has ended.
  */
 import type { AnnounceConfig } from "../../core/model/config.js";
 import type { StepOutcome } from "../../core/model/state.js";
@@ -51,7 +51,7 @@ export async function announceStep(
 }
 
 /**
- * Tells of the failed or undone plan of the context those who want to know; resolves with those who could not be told.
+ * Notifies subscribers of the context's failed or undone plan; resolves with those who could not be told.
  * Never rejects.
  */
 export async function announceFailure(context: StepContext): Promise<Part[]> {

@@ -10,7 +10,7 @@ import type { RouteTools } from "../../kinds/routes/driver.js";
 import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
 import type { StepContext } from "../../kinds/step-context.js";
 
-/** Drains the site that gives the ticket up. Never rejects for what the world does. */
+/** Drains the site that gives the ticket up. Never rejects on external failures. */
 export async function drainStep(context: StepContext, tools: RouteTools): Promise<StepOutcome> {
   const { route, drain } = context.group;
   const parts = await Promise.all(

@@ -24,7 +24,7 @@ import { judgeState, type NameState, planSwitch, type Switch } from "../../kinds
 /** Time limit for the whole discovery, from when its turn starts. Unit: ms. */
 const LOOK_MS = 4000;
 
-/** Never rejects for what the world does. */
+/** Never rejects on external failures. */
 export async function lookAtNames(
   group: GroupConfig,
   tools: RouteTools,

@@ -1,5 +1,5 @@
 /**
- * Can this plan work from here? Looked at before anything is touched: hooks that cannot be started and keys that cannot
+ * Can this plan work from here? Checked before anything is touched: hooks that cannot be started and keys that cannot
  * be read would otherwise show when the old site is fenced already, and the way back needs them too.
  *
  * Only what would stop the plan counts: an announcement that cannot be made does not keep a failover from happening.

@@ -6,7 +6,7 @@
  * traffic: it is missing, or of an older epoch. Then, and only then, the last switch is repeated, under its own epoch;
  * whatever a person has changed by hand since the switch is left as it is.
  *
- * Only the leader does this, only for groups that rest, and only after a majority has confirmed that it still leads.
+ * Only the leader does this, only for idle groups, and only after a majority has confirmed that it still leads.
  */
 
 import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";

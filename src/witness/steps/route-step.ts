@@ -31,7 +31,7 @@ export async function partOf(
   } catch (error) {
     if (error instanceof SecretError)
       return { name, outcome: failed(error.code, `${name}: ${error.message}`, error.retriable) };
-    // Whether this one happened nobody knows.
+    // It is unknown whether this one took effect.
     onBug(error);
     const what = error instanceof Error ? error.message : String(error);
     return {

@@ -38,10 +38,10 @@ export type VerifyDns = (
 const CAUSE_MS = 2000;
 /** How much sooner than its deadline the step ends. Unit: ms. */
 const SPARE_MS = 300;
-/** How long a silent server is asked again before it is passed over: three questions. Unit: ms. */
+/** How long a silent server is asked again before it is passed over: three queries. Unit: ms. */
 const SILENCE_PATIENCE_MS = 3000;
 
-/** Asks until all agree. Never rejects for what the world does. */
+/** Asks until all agree. Never rejects on external failures. */
 export async function verifyStep(
   context: StepContext,
   verifyDns: VerifyDns,
@@ -66,7 +66,7 @@ export async function verifyStep(
     .map((one) => partOf(labelOf(one), tools, () => judgeSecondaries(one, context, tools)));
   const isHidden = await Promise.all(route.filter(isZoneRoute).map((one) => isPrivate(one, context, tools)));
   const hidden = new Set(route.filter(isZoneRoute).flatMap(({ zone }, at) => (isHidden[at] ? [zone] : [])));
-  // It ends by itself, before it is ended: what it has seen by then is its outcome.
+  // It ends on its own before it is aborted: what it has seen by then is its outcome.
   const leftMs = Math.max(0, context.deadlineMs - (performance.now() - startedAtMs) - SPARE_MS);
   const zones = new Map<string, ZoneRoute[]>();
   for (const one of route.filter(isZoneRoute).filter(isAnswered)) {
@@ -172,8 +172,8 @@ export function whomToAsk(
     ? config.witnesses.flatMap((witness) => witness.dns ?? [])
     : [];
   if (own.length === 0) {
-    // Of a zone that a provider keeps nobody here knows the servers: resolvers do. An own primary knows them, but not
-    // the addresses of those whose names lie in other zones.
+    // The servers of a provider's zone are unknown here, but resolvers know them. A self-hosted primary knows them, but
+    // not the addresses of those whose names lie in other zones.
     const finders = updated.length === 0 && resolvers.length > 0 ? resolvers : getServers();
     return { servers: updated, finders, authoritative: servers, resolvers, timeoutMs };
   }
@@ -189,7 +189,7 @@ async function verifyZone(
 ): Promise<StepOutcome> {
   const enough = new AbortController();
   const latest = new Map<string, DnsVerifyReport>();
-  // Who has once answered wrongly is alive, and stays so: one lost answer later does not make it silent.
+  // A server that once answered wrongly still counts as alive: one lost answer later does not make it silent.
   const wrong = new Set<string>();
   let patience: NodeJS.Timeout | null = null;
   let isPatienceOver = false;
@@ -197,7 +197,7 @@ async function verifyZone(
     if (isPatienceOver && agreesButSilent([...latest.values()], wrong, request)) enough.abort();
   };
   const until = AbortSignal.any([signal, enough.signal]);
-  // Every question under way listens; that is no leak, whatever Node would say on stderr.
+  // Every query in flight adds a listener; that is no leak, whatever Node would say on stderr.
   setMaxListeners(0, until);
   const outcome = await verifyDns(request, until, (report) => {
     latest.set(nameOf(report), report);
