@@ -39,11 +39,11 @@ export function parseSection<T>(
     return acceptingDoubted(() => parseSection(schema, value, path, findings));
   }
   // "has none of http, tcp, exec" says nothing new beside "`htpp` is not a known key".
-  const strangers = new Set(
+  const misspelt = new Set(
     found.filter((one) => STRANGE.includes(one.code)).map((one) => formatPath(one.path.slice(0, -1))),
   );
   for (const one of found)
-    if (one.code !== "missing" || !strangers.has(formatPath(one.path))) findings.push(one);
+    if (one.code !== "missing" || !misspelt.has(formatPath(one.path))) findings.push(one);
   return null;
 }
 

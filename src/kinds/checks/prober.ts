@@ -81,7 +81,7 @@ export function createProber(options: ProberOptions = {}): Prober {
       }
       const lateMs = performance.now() - startedAt - timeoutMs;
       if (result.kind === "ambiguous" && lateMs > LATE_MS) {
-        const text = `this witness itself stood still: its timeout of ${timeoutMs} ms came ${Math.round(lateMs)} ms late`;
+        const text = `this witness itself was paused: its timeout of ${timeoutMs} ms came ${Math.round(lateMs)} ms late`;
         return { kind: "failed", text };
       }
       return result;

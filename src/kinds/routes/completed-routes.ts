@@ -7,9 +7,8 @@
  * takes over asks once more: the idempotency key is for that.
  */
 import type { AnnounceConfig } from "../../core/model/config.js";
+import type { RouteConfig } from "../../core/model/route.js";
 import type { StepKey, StepOutcome } from "../../core/model/state.js";
-import type { ExecRoute } from "./exec/spec.js";
-import type { WebhookRoute } from "./webhook/spec.js";
 
 export class CompletedRoutes {
   /** By group: the epoch, and what was done in it. */
@@ -18,7 +17,7 @@ export class CompletedRoutes {
   /** Does it, unless it was done in this epoch. */
   async once(
     key: StepKey,
-    to: WebhookRoute | ExecRoute | AnnounceConfig,
+    to: RouteConfig | AnnounceConfig,
     act: () => Promise<StepOutcome>,
   ): Promise<StepOutcome> {
     const known = this.#groups.get(key.group);

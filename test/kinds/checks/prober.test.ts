@@ -435,5 +435,5 @@ test("a silence that was noticed late is our own stall and no evidence", async (
   clock.jump(900);
   const result = await pending;
   assert.equal(result.kind, "failed", result.text);
-  assert.match(result.text, /itself stood still: its timeout of 100 ms came \d+ ms late/);
+  assert.match(result.text, /itself was paused: its timeout of 100 ms came \d+ ms late/);
 });

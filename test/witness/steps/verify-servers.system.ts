@@ -82,7 +82,7 @@ for (const kind of ["bind", "knot"] satisfies NameServerKind[]) {
     context.after(() => rm(directory, { recursive: true, force: true }));
     const resolvConf = join(directory, "resolv.conf");
     await writeFile(resolvConf, `nameserver ${resolver?.host}\n`);
-    const worker = fileURLToPath(new URL("verify-worker.js", import.meta.url));
+    const worker = fileURLToPath(new URL("../../kinds/routes/zone/verify-worker.js", import.meta.url));
     const verify = (kind: VerifyWork["kind"], timeout = "6s"): StepOutcome => {
       const lines = `    route: [{ ${routeTo(primary.address, key.name)} }]\n    verify: { timeout: ${timeout} }`;
       const work: VerifyWork = { lines, secret: key.secret.toString("base64"), kind };

@@ -262,8 +262,8 @@ export function judgeState(order: Switch, states: readonly NameState[]): Judgeme
   }));
   const stale = judged.find((one) => one.judgement.kind === "stale");
   if (stale !== undefined) return stale.judgement;
-  const stranger = judged.find((one) => one.judgement.kind === "foreign");
-  if (stranger !== undefined) return stranger.judgement;
+  const foreign = judged.find((one) => one.judgement.kind === "foreign");
+  if (foreign !== undefined) return foreign.judgement;
   const isDone = judged.every(
     ({ owned, state }) => isMarked(order, state) && isEqual(owned, state.sets, order.wanted.get(owned.name)),
   );
