@@ -14,7 +14,7 @@ export const METRICS_PORT = 7402;
 
 /** The names of a build's metrics. They are read from its code, because a scrape omits metrics without samples. */
 export function metricNames(root: string): string[] {
-  const folder = join(root, "dist/src/drivers");
+  const folder = join(root, "dist/src");
   return readdirSync(folder, { recursive: true, encoding: "utf8" })
     .filter((file) => /metrics.*\.js$/.test(file))
     .flatMap(

@@ -89,7 +89,7 @@ for (const [fault, errno, command] of [
     const code = errno === 28 ? "STORAGE_FULL" : "STORAGE_IO";
     const failed = await worker.perform(command);
     assert.ok(failed.kind === "failed" && failed.code === code, JSON.stringify(failed));
-    assert.match(failed.message, /; (look|free) /);
+    assert.match(failed.message, /; (check|free) /);
     // Also when the disk is well again: nobody knows what is on it.
     worker.fiu(`disable name=${fault}`);
     for (const later of ["append", "compact", "install"] as const) {
