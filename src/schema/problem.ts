@@ -149,7 +149,7 @@ export function inOrder(problems: readonly ConfigProblem[]): ConfigProblem[] {
   return [...told, { ...place, ...moreProblems(left.length), path: "" }];
 }
 
-/** The placeholder for the problems that are not listed. */
+/** The summary of the problems that are not listed. */
 export function moreProblems(count: number): Omit<Finding, "path"> {
   const message = `${count} more ${count === 1 ? "problem follows" : "problems follow"} from here on`;
   return { code: "more_problems", message, remedy: "Fix those above first.", value: null };

@@ -92,7 +92,7 @@ export interface Preflight {
 /** A report as the replicated state keeps it. */
 export type RecordedPreflight = Omit<Preflight, "group">;
 
-/** Placeholder for a missing report. */
+/** Substitute for a missing report. */
 export const UNCHECKED: RecordedPreflight = { checked: false, epoch: 0 as Epoch, faults: [] };
 
 export function isSamePreflight(one = UNCHECKED, other = UNCHECKED): boolean {
