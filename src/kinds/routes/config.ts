@@ -71,7 +71,7 @@ export function buildDrain(
   return written === undefined ? null : { timeoutMs: written.timeout, sessions: written.sessions ?? 0 };
 }
 
-/** Without the slashes at its end, which a pattern would look for from each slash anew. */
+/** Strips trailing slashes with a loop, because a regular expression could take quadratic time. */
 export const url = httpUrl.transform((text) => {
   let end = text.length;
   while (text[end - 1] === "/") end--;
@@ -81,7 +81,7 @@ export const url = httpUrl.transform((text) => {
 export const zoneId = leaf(
   "the zone's id",
   (value) => {
-    // The aws command prints it with its kind before it.
+    // The AWS CLI prints it with a `/hostedzone/` prefix.
     const found = typeof value === "string" ? /^(?:\/?hostedzone\/)?([A-Za-z0-9]{1,32})$/.exec(value) : null;
     return (
       found?.[1] ??
