@@ -24,20 +24,12 @@ import type { ExecHook } from "../kinds/routes/spec.js";
 import { DEFAULTS, PROFILES, type Profile } from "../schema/defaults.js";
 import { type Finding, type Path, showValue } from "../schema/problem.js";
 import { dnsName } from "../schema/values.js";
+import type { GroupSection, RecordsSection, RetrySection } from "./group-schema.js";
 import { buildProbe, buildVerifyProbe } from "./probe-build.js";
 import { buildRoute } from "./route-schema.js";
-import type {
-  AnnounceSection,
-  DnsSection,
-  GroupSection,
-  HookSection,
-  ProbesSection,
-  RecordsSection,
-  RetrySection,
-  TargetSection,
-  TimingsSection,
-  WitnessesSection,
-} from "./schema.js";
+import type { DnsSection, TimingsSection, WitnessesSection } from "./schema.js";
+import type { AnnounceSection, HookSection } from "./step-schema.js";
+import type { ProbesSection, TargetSection } from "./target-schema.js";
 
 /** Witnesses in the order of the configuration, which is the order of their Raft ids. */
 export function buildWitnesses(section: WitnessesSection): WitnessConfig[] {
@@ -89,7 +81,7 @@ export function buildGroup(
   const own = buildRetry(section.retry ?? {}, DEFAULTS.retry);
   return {
     id,
-    mode: section.mode ?? DEFAULTS.group.mode,
+    mode: section.mode,
     approveWithinMs: section.approveWithin ?? DEFAULTS.approveWithinMs,
     ...(section.priority === undefined ? {} : { priority: section.priority }),
     ...(section.after === undefined ? {} : { after: section.after }),
@@ -122,7 +114,7 @@ export function buildGroup(
     announce: (section.announce ?? []).flatMap(buildAnnounce),
     retry: own,
     ...(section.steps === undefined ? {} : { steps: buildSteps(section.steps, own) }),
-    onFailure: section.onFailure ?? DEFAULTS.group.onFailure,
+    onFailure: section.onFailure,
   };
 }
 
@@ -242,7 +234,7 @@ function buildAnnounce({
 export function buildDns(section: DnsSection, findings: Finding[]): EmbeddedDnsConfig {
   return {
     maxStalenessMs: section.maxStaleness ?? DEFAULTS.dns.maxStalenessMs,
-    staleness: section.whenStale ?? DEFAULTS.dns.whenStale,
+    staleness: section.whenStale,
     zones: Object.entries(section.zones).map(([name, zone]) => ({
       name,
       nameServers: zone.nameServers,

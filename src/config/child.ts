@@ -1,15 +1,10 @@
 /** The child process of load-in-child.ts: checks the text on its standard input and writes the result. */
 import { text } from "node:stream/consumers";
-import { serialize, setFlagsFromString } from "node:v8";
+import { serialize } from "node:v8";
 import { type ConfigFiles, parseHere } from "./load-in-child.js";
 
 // The YAML library reads a debugging variable for every token, which is slow in the real environment.
 process.env = { ...process.env };
-// Nearly all that this process allocates lives until it ends, so early garbage collections would find nothing.
-setFlagsFromString("--semi-space-growth-factor=16");
-setFlagsFromString("--heap-growing-percent=400");
-// It ends before the compiler's most costly optimisation would pay off.
-setFlagsFromString("--no-turbo-inlining");
 const [, , kind, path, version] = process.argv as [string, string, keyof ConfigFiles, string, string];
 // A value that is refused may be no JSON (`.nan`).
 process.stdout.write(serialize(await parseHere(kind, await text(process.stdin), path, Number(version))));

@@ -22,20 +22,20 @@ import { adviseConfig } from "./advise.js";
 import { buildDns, buildGroup, buildSites, buildTimings, buildWitnesses } from "./build.js";
 import { checkDraft, checkReplicatedSize } from "./check.js";
 import { readDocument } from "./document.js";
+import { groupSchema } from "./group-schema.js";
 import { readNotify } from "./notify.js";
 import { readConfigText } from "./read-file.js";
 import {
   dnsSchema,
-  groupSchema,
   groupsSchema,
   leadersSchema,
-  probesSchema,
   rootSchema,
   sitesSchema,
   timingsSchema,
   tlsSchema,
   witnessesSchema,
 } from "./schema.js";
+import { probesSchema } from "./target-schema.js";
 
 /** A warning with the line it refers to. At startup, also used for what `config check` rejects. */
 export interface ConfigWarning extends Omit<Advice, "code"> {

@@ -39,7 +39,6 @@ import {
   UNFILLED_WORDS,
 } from "../schema/problem.js";
 import { writtenPlace } from "../schema/written-path.js";
-import { readQuickly } from "./quick-yaml.js";
 import {
   copyingFault,
   HTML_WORDS,
@@ -60,9 +59,6 @@ export interface ConfigDocument {
   /** The line of a path, or of its nearest ancestor; 1-based. `offset`: that of a finding which has no path. */
   lineOf(path: Path, offset?: number): number;
 }
-
-/** Texts shorter than this are fully parsed in a few hundredths of a second. Unit: characters. */
-const QUICK_FROM = 32 * 1024;
 
 type Reading = ConfigDocument | { readonly problems: ConfigProblem[] };
 
@@ -104,17 +100,8 @@ function doubtAt(offset: number, message: string, remedy: string): Finding {
   return { code: "syntax", path: [], offset, message, remedy, value: null, wasAccepted: true };
 }
 
+/** No-break spaces stay as they are. */
 function readYaml(text: string, file: string): Reading {
-  const quick = text.length < QUICK_FROM || lostLayout(text) !== null ? null : readQuickly(text);
-  if (quick === null) return readThoroughly(text, file);
-  const lines = new LineCounter();
-  lines.addNewLine(0);
-  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) lines.addNewLine(at + 1);
-  return documentOf(file, { ...quick, doubts: [], lines });
-}
-
-/** Reads any text, however long it takes; no-break spaces stay as they are. */
-export function readThoroughly(text: string, file: string): Reading {
   const lines = new LineCounter();
   let document: Document.Parsed;
   let value: unknown;
@@ -142,7 +129,9 @@ export function readThoroughly(text: string, file: string): Reading {
       });
     const lost = lostLayout(text);
     if (lost !== null) return { problems: [refusal(lost)] };
-    const errors = [...document.errors, ...others, ...document.warnings];
+    const errors = [...document.errors, ...others, ...document.warnings].filter(
+      (error) => !isUnindentedComment(text, error),
+    );
     const first = errors.reduce((a, b) => (a === undefined || b.pos[0] < a.pos[0] ? b : a), errors[0]);
     if (first !== undefined) return { problems: [refusal(syntaxFault(text, first))] };
     const copied = isMap(document.contents) ? null : copyingFault(text);
@@ -169,24 +158,25 @@ export function readThoroughly(text: string, file: string): Reading {
     );
   }
   const pairs: PairsOf = new Map();
-  return documentOf(file, {
-    value,
-    doubts,
-    lines,
-    offsetOf: (steps) => offsetOf(document.contents, steps, targets, pairs),
-  });
+  return documentOf(file, value, doubts, lines, (steps) =>
+    offsetOf(document.contents, steps, targets, pairs),
+  );
+}
+
+/** After a quoted value between brackets, the library wrongly demands a space before a comment that begins a line. */
+function isUnindentedComment(text: string, { code, pos: [at] }: Pick<YAMLError, "code" | "pos">): boolean {
+  return code === "MISSING_CHAR" && text.startsWith("\n#", at - 1);
 }
 
 function documentOf(
   file: string,
-  read: Pick<ConfigDocument, "value" | "doubts"> & {
-    readonly lines: LineCounter;
-    readonly offsetOf: (steps: Path) => number | null;
-  },
+  value: unknown,
+  doubts: readonly Finding[],
+  lines: LineCounter,
+  findOffset: (steps: Path) => number | null,
 ): ConfigDocument {
-  const { value, doubts, lines } = read;
   const at = (steps: Path, known?: number): { line: number; col: number } => {
-    const offset = known ?? read.offsetOf(steps);
+    const offset = known ?? findOffset(steps);
     return offset === null ? { line: 1, col: 1 } : lines.linePos(offset);
   };
   return {

@@ -11,9 +11,9 @@ export function configJsonSchema(): JsonSchema {
   return asDocument("Pointsman configuration", jsonSchemaOf(rootSchema), ["witnesses", "sites", "groups"]);
 }
 
-/** Of an agent's file. */
+/** Of an agent's file. It needs `groups` or `balancers`, which `agent check` verifies. */
 export function agentJsonSchema(): JsonSchema {
-  return asDocument("Pointsman agent", jsonSchemaOf(agentFileSchema), ["groups"]);
+  return asDocument("Pointsman agent", jsonSchemaOf(agentFileSchema), []);
 }
 
 /** `sections`: those that must be there; the top level leaves it to their own schemas to say so. */

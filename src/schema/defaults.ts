@@ -61,7 +61,6 @@ export const PROFILES: { readonly [Name in Timings["profile"]]: Profile } = {
 /** Defaults that no profile changes. */
 export const DEFAULTS = {
   profile: "wan",
-  group: { mode: "automatic", onFailure: "wait" },
   approveWithinMs: 900_000,
   hookTimeoutMs: 10_000,
   webhookTimeoutMs: 5000,
@@ -73,7 +72,7 @@ export const DEFAULTS = {
   notify: { timeoutMs: 10_000, gatherMs: 2000, flapWindowMs: 600_000 },
   verifyTimeoutMs: 30_000,
   retry: { limit: 5, backoffMs: 500, backoffMaxMs: 10_000 },
-  dns: { maxStalenessMs: 30_000, ttlSeconds: 5, negativeTtlSeconds: 5, whenStale: "stale" },
+  dns: { maxStalenessMs: 30_000, ttlSeconds: 5, negativeTtlSeconds: 5 },
   http: { method: "GET", expectStatus: [[200, 299]] },
   agent: {
     dataDir: "/var/lib/pointsman-agent",

@@ -10,6 +10,7 @@ import { z } from "zod";
 import { agentJsonSchema, configJsonSchema } from "../../src/config/json-schema.js";
 import { rootSchema } from "../../src/config/schema.js";
 import { jsonSchemaOf, placesOfKeys } from "../../src/schema/json-form.js";
+import { goldenFile } from "../golden/built.js";
 import { changed, GOOD } from "./fixture.js";
 
 const example = (name: string): string =>
@@ -31,6 +32,11 @@ test("the examples fit their schemas, and so do short forms and lists of named i
   ];
   for (const text of texts) config.parse(parse(text));
   z.fromJSONSchema(agentJsonSchema()).parse(parse(example("agents/agent-a")));
+});
+
+test("an agent that only switches balancers needs no groups", () => {
+  const { groups: _, ...file } = parse(readFileSync(goldenFile("every-balancer.yaml"), "utf8"));
+  z.fromJSONSchema(agentJsonSchema()).parse(file);
 });
 
 test("an unknown key, a missing one and a value of the wrong form do not fit", () => {

@@ -1,0 +1,241 @@
+/** The keys of a group of services. */
+import { z } from "zod";
+import { always, byName, exactlyOne, listOf, named, oneOrMore, shortOr } from "../schema/combine.js";
+import { DEFAULTS } from "../schema/defaults.js";
+import { describe, durationDefault, profileDefault } from "../schema/describe.js";
+import {
+  duration,
+  flag,
+  hostPort,
+  httpUrl,
+  id,
+  integer,
+  leaf,
+  Refused,
+  recordName,
+  siteName,
+  TEXT,
+  text,
+  word,
+} from "../schema/values.js";
+import { probeKinds } from "./probe-schema.js";
+import { routeSchema } from "./route-schema.js";
+import {
+  type AnnounceSection,
+  announceSchema,
+  fenceSchema,
+  hookSchema,
+  hookTimeout,
+  retryShape,
+  stepSchema,
+} from "./step-schema.js";
+import { targetSchema } from "./target-schema.js";
+import { readWindow } from "./window.js";
+
+const recordValues = oneOrMore(text("a value"));
+
+/** Record sets by name, then type; values are validated in build.ts, where the type is known. */
+export const recordsSchema = byName(
+  z.strictObject({
+    A: describe(recordValues.optional(), "IPv4 addresses."),
+    AAAA: describe(recordValues.optional(), "IPv6 addresses, in quotes."),
+    CNAME: describe(recordValues.optional(), "The domain name that this name is an alias of."),
+    TXT: describe(recordValues.optional(), "Texts of at most 255 bytes each."),
+  }),
+  recordName,
+);
+
+const window = leaf(
+  "a window such as Sat 02:00-05:00 Europe/Paris",
+  (value) => {
+    const read = typeof value === "string" ? readWindow(value) : "is not a window";
+    const remedy =
+      "Write days, hours and a time zone: Sat 02:00-05:00 Europe/Paris, or Mon-Fri 22:00-06:00 UTC.";
+    return typeof read === "string" ? new Refused(read, remedy) : read.text;
+  },
+  TEXT,
+);
+
+export const groupSchema = z.strictObject({
+  mode: describe(
+    word(["automatic", "approve", "hold"]).default("automatic"),
+    "`approve`: [a person decides](operations.md#a-person-decides-mode-approve). `hold`: a new group [starts on hold](configuration.md#groupsname), and becomes automatic once you resume it.",
+  ),
+  approveWithin: describe(
+    duration({ minMs: 10_000 }).optional(),
+    "In mode `approve`: after this time without an answer, the switch is proposed again.",
+    durationDefault(DEFAULTS.approveWithinMs),
+  ),
+  priority: describe(
+    integer(-1_000_000, 1_000_000).optional(),
+    "When groups [wait for a server](configuration.md#many-groups-on-one-server), the highest priority moves first.",
+    { default: 0 },
+  ),
+  after: describe(
+    oneOrMore(id).optional(),
+    "Like `with`, but the group moves to the new site only after these groups are serving there.",
+  ),
+  with: describe(
+    oneOrMore(id).optional(),
+    "The group has the same primary as these groups, and [moves together](together.md) with them.",
+  ),
+  sites: describe(
+    named(
+      "site",
+      z.strictObject({
+        agents: describe(
+          shortOr(
+            oneOrMore(id),
+            z.strictObject({
+              any: describe(
+                oneOrMore(id),
+                "Agents of which one is enough for the site to serve, as with a [VRRP pair](keepalived.md).",
+              ),
+            }),
+          ).optional(),
+          "With `fence: agent`: the site's agents. The site counts as primary only when all of them serve, and as stopped only when all have stopped. One agent may belong to several groups.",
+          { defaultText: "one, named after the site" },
+        ),
+        targets: describe(
+          named("target", targetSchema),
+          "The site's [health checks](configuration.md#groupsnamesitessitetargetsname). Each has exactly one kind, such as `http` or `tcp`. At least one target must be `required`. Timing keys that a target omits come from `probes`.",
+        ),
+        records: describe(
+          recordsSchema.optional(),
+          "The group's [DNS records](configuration.md#groupsnamesitessite) while this site is primary, by domain name. All sites must list the same names.",
+        ),
+      }),
+      siteName,
+    ),
+    "The sites that can serve, in order of priority.",
+  ),
+  stability: describe(
+    duration({ minMs: 0 }).optional(),
+    "A standby may take over only after it has been up for this long.",
+    profileDefault(({ stabilityMs }) => stabilityMs),
+  ),
+  holdDown: describe(
+    duration({ minMs: 0 }).optional(),
+    "For this long after a successful switch, the group does not switch automatically. Time without a leader does not count.",
+    profileDefault(({ holdDownMs }) => holdDownMs),
+  ),
+  budget: describe(
+    z
+      .strictObject({
+        switches: describe(
+          integer(1, 100),
+          "After this many automatic switches within the period, the group stays put.",
+        ),
+        within: describe(duration({ minMs: 1000 }), "The length of the period."),
+      })
+      .optional(),
+    "[Limits the number](configuration.md#groupsname) of automatic switches. Without a budget, only `holdDown` limits how often the group moves.",
+  ),
+  failback: describe(
+    shortOr(
+      word(["manual"]),
+      z.strictObject({
+        automatic: describe(
+          duration(),
+          "The group returns to a higher-priority site once that site has been up for this long.",
+        ),
+        within: describe(
+          oneOrMore(window).optional(),
+          "An automatic failback begins only [in these hours](operations.md#fail-back-after-a-failover).",
+          { defaultText: "at any time" },
+        ),
+      }),
+      "{ automatic: 1h }",
+    ).optional(),
+    "Whether the group returns to a higher-priority site by itself.",
+    { default: "manual" },
+  ),
+  fence: describe(
+    fenceSchema.optional(),
+    "Keeps the old site from serving, with [agents](agents.md) or a [hook](configuration.md#hooks-fence-drain-promote). With `none` the group is `unfenced`: an isolated site keeps serving.",
+    { default: "none" },
+  ),
+  drain: describe(
+    hookSchema.optional(),
+    "A [hook](configuration.md#hooks-fence-drain-promote) that asks the old site to finish its work before a switchover or failback. It runs after the load balancers have drained.",
+  ),
+  promote: describe(
+    hookSchema.optional(),
+    "A [hook](configuration.md#hooks-fence-drain-promote) that prepares the new site to serve, typically by promoting its database.",
+  ),
+  route: describe(
+    listOf(routeSchema).optional(),
+    "How clients are [sent to the primary](routes.md). Each entry has exactly one kind, such as `rfc2136` or `haproxy`.",
+  ),
+  adoptRecords: describe(
+    flag.optional(),
+    "[Replace](changing.md#existing-dns-records) records that existed before Pointsman first wrote the group's names. Otherwise such records stop the switch.",
+    { default: false },
+  ),
+  verify: describe(
+    z
+      .strictObject({
+        servers: describe(
+          oneOrMore(hostPort(53)).optional(),
+          "Authoritative servers that must return the new records.",
+          {
+            defaultText:
+              "the route's servers and those in the zone's NS records; for an embedded zone, every witness",
+          },
+        ),
+        resolvers: describe(
+          oneOrMore(hostPort(53)).optional(),
+          "Resolvers that must return the new records; list those that your clients use.",
+        ),
+        timeout: describe(
+          hookTimeout,
+          "The time limit of the step. If you list `resolvers`, make it longer than the TTL of the records.",
+          durationDefault(DEFAULTS.verifyTimeoutMs),
+        ),
+        probe: describe(
+          z
+            .strictObject({ http: probeKinds.http, tcp: probeKinds.tcp })
+            .superRefine(exactlyOne(["http", "tcp"]), always)
+            .optional(),
+          "Also checks the service itself, with either `http` or `tcp`. The probe looks up the group's names in the new site's `records`, not in DNS.",
+        ),
+      })
+      .optional(),
+    "How to [check](configuration.md#groupsnameverify) that clients are sent to the new primary.",
+  ),
+  announce: describe(
+    listOf(
+      shortOr(
+        httpUrl.transform((webhook): AnnounceSection => ({ webhook })),
+        announceSchema,
+      ),
+    ).optional(),
+    "Whom to [notify](configuration.md#groupsnameannounce) at the end of a switch. A URL alone is a `webhook`.",
+  ),
+  retry: describe(
+    z.strictObject(retryShape).optional(),
+    "How many times each step is [tried](configuration.md#groupsnameretry).",
+  ),
+  steps: describe(
+    z
+      .strictObject({
+        precheck: describe(stepSchema, "The step that checks the new site before anything changes."),
+        drain: describe(stepSchema, "The step that lets the old site finish its work."),
+        fence: describe(stepSchema, "The step that keeps the old site from serving."),
+        promote: describe(stepSchema, "The step that prepares the new site to serve."),
+        route: describe(stepSchema, "The step that sends clients to the new site."),
+        verify: describe(stepSchema, "The step that checks that clients are sent there."),
+        announce: describe(stepSchema, "The step that reports the switch."),
+      })
+      .optional(),
+    "Overrides for [individual steps](configuration.md#groupsnamestepsstep).",
+  ),
+  onFailure: describe(
+    word(["next", "wait"]).default("wait"),
+    "If a failover step fails permanently, `next` tries the next site and `wait` puts the group on hold. A failed `fence` step always means `wait`.",
+  ),
+});
+
+export type GroupSection = z.output<typeof groupSchema>;
+export type RetrySection = NonNullable<GroupSection["retry"]>;
+export type RecordsSection = z.output<typeof recordsSchema>;

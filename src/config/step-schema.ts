@@ -1,0 +1,155 @@
+/** The keys that control the steps of a switch: hooks, fence, announcements and retries. */
+import { z } from "zod";
+import { always, exactlyOne, report, shortOr } from "../schema/combine.js";
+import { DEFAULTS } from "../schema/defaults.js";
+import { describe, durationDefault } from "../schema/describe.js";
+import {
+  command,
+  duration,
+  filePath,
+  flag,
+  formatDuration,
+  httpUrl,
+  integer,
+  Refused,
+  word,
+} from "../schema/values.js";
+
+export const hookTimeout = duration({ minMs: 100, maxMs: 3_600_000 }).optional();
+const hookOptions = {
+  rehearse: describe(
+    command.optional(),
+    "A dry run of `exec` that you provide: it should change nothing, and fail if `exec` would fail. Every witness runs it in its [preflight checks](preflight.md#rehearse-a-hook).",
+  ),
+  timeout: describe(
+    hookTimeout,
+    "After this time the hook gets SIGTERM, and is killed with its children.",
+    durationDefault(DEFAULTS.hookTimeoutMs),
+  ),
+};
+export const hookSchema = z.strictObject({
+  exec: describe(command, "The hook's command, run by the leader; install it on every witness."),
+  ...hookOptions,
+});
+
+/** Only a command can be rehearsed. */
+function rehearseNeedsExec(
+  { exec, rehearse }: { readonly exec?: unknown; readonly rehearse?: unknown },
+  context: z.RefinementCtx,
+): void {
+  if (exec !== undefined || rehearse === undefined) return;
+  const refused = new Refused("belongs to exec", "Remove it: only a command can be rehearsed.", {
+    code: "contradiction",
+  });
+  report(context, rehearse, refused, ["rehearse"]);
+}
+
+/** What keeps the old site from serving: nothing, the site's agents, or a command that the leader runs. */
+export const fenceSchema = shortOr(
+  word(["none", "agent"]),
+  z
+    .strictObject({
+      exec: describe(
+        command.optional(),
+        "The hook's command, run by the leader; install it on every witness. Write either `exec` or `agent`.",
+      ),
+      ...hookOptions,
+      agent: describe(
+        z
+          .strictObject({
+            drain: describe(hookTimeout, "How long a switch waits for the agents' `drain` hooks."),
+            promote: describe(hookTimeout, "How long a switch waits for the agents' `promote` hooks."),
+          })
+          .optional(),
+        "The long form of `fence: agent`, for agents with hooks.",
+      ),
+    })
+    .superRefine(exactlyOne(["exec", "agent"]), always)
+    .superRefine(rehearseNeedsExec)
+    .superRefine(({ agent, timeout }, context) => {
+      if (agent === undefined || timeout === undefined) return;
+      const remedy = "Write the time of each hook: { agent: { drain: 10s, promote: 30s } }.";
+      report(context, timeout, new Refused("belongs to exec", remedy, { code: "contradiction" }), [
+        "timeout",
+      ]);
+    }),
+);
+
+export const announceSchema = z
+  .strictObject({
+    webhook: describe(
+      httpUrl.optional(),
+      "Receives a [POST about the switch](configuration.md#groupsnameannounce). Write either `webhook` or `exec`.",
+    ),
+    caFile: describe(
+      filePath.optional(),
+      "With `webhook`: the CA certificates to trust (PEM), at every witness.",
+      { defaultText: "the system's" },
+    ),
+    exec: describe(
+      command.optional(),
+      "A command that runs like a [hook](configuration.md#hooks-fence-drain-promote).",
+    ),
+    rehearse: hookOptions.rehearse,
+    timeout: describe(hookTimeout, "The time limit for one attempt.", {
+      defaultText: `\`${formatDuration(DEFAULTS.webhookTimeoutMs)}\` for a webhook, \`${formatDuration(DEFAULTS.hookTimeoutMs)}\` for a command`,
+    }),
+    failures: describe(flag.optional(), "Also announce a switch that failed or was rolled back.", {
+      default: false,
+    }),
+  })
+  .superRefine(exactlyOne(["webhook", "exec"]), always)
+  .superRefine(rehearseNeedsExec)
+  .superRefine(({ exec, caFile }, context) => {
+    if (exec === undefined || caFile === undefined) return;
+    const refused = new Refused(
+      "belongs to webhook",
+      "Remove it: a command decides for itself which certificates to trust.",
+      {
+        code: "contradiction",
+      },
+    );
+    report(context, caFile, refused, ["caFile"]);
+  });
+
+export const retryShape = {
+  limit: describe(integer(1, 100).optional(), "The number of attempts per step.", {
+    default: DEFAULTS.retry.limit,
+  }),
+  backoff: describe(
+    duration({ maxMs: 3_600_000 }).optional(),
+    "The pause before the second attempt; doubled each time.",
+    durationDefault(DEFAULTS.retry.backoffMs),
+  ),
+  backoffMax: describe(
+    duration({ maxMs: 3_600_000 }).optional(),
+    "The longest pause. If omitted, it is at least `backoff`.",
+    durationDefault(DEFAULTS.retry.backoffMaxMs),
+  ),
+};
+
+const FROM_RETRY = { defaultText: "as in the group's `retry`" };
+
+export const stepSchema = z
+  .strictObject({
+    deadline: describe(
+      duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
+      "The time limit for one attempt. Hooks and routes also have a `timeout`; the shorter applies.",
+    ),
+    limit: describe(retryShape.limit, "The number of attempts for this step.", FROM_RETRY),
+    backoff: describe(
+      retryShape.backoff,
+      "The pause before the second attempt; doubled each time.",
+      FROM_RETRY,
+    ),
+    backoffMax: describe(retryShape.backoffMax, "The longest pause.", FROM_RETRY),
+    onFailure: describe(
+      word(["retry", "skip", "rollback", "next", "wait"]).optional(),
+      "[What to do](configuration.md#groupsnamestepsstep) when the last attempt has failed.",
+      { defaultText: "depends on the step and the kind of switch" },
+    ),
+  })
+  .optional();
+
+export type AnnounceSection = z.output<typeof announceSchema>;
+export type HookSection = z.output<typeof hookSchema>;

@@ -1,0 +1,102 @@
+/** The keys of a health check, and the defaults for all checks in `probes`. */
+import { z } from "zod";
+import { always, exactlyOne, report } from "../schema/combine.js";
+import { describe, profileDefault } from "../schema/describe.js";
+import { duration, integer, needed, probability, Refused, word } from "../schema/values.js";
+import { atLeastSchema, checkAtLeast, probeKinds } from "./probe-schema.js";
+
+const probeShape = {
+  interval: describe(
+    duration({ minMs: 20, maxMs: 3_600_000 }).optional(),
+    "The time between probes.",
+    profileDefault(({ probe }) => probe.intervalMs),
+  ),
+  timeout: describe(
+    duration({ minMs: 10, maxMs: 600_000 }).optional(),
+    "The time limit for the whole probe.",
+    profileDefault(({ probe }) => probe.timeoutMs),
+  ),
+  fall: describe(
+    integer(1, 100).optional(),
+    "Consecutive refused connections or wrong responses before the target is down. For timeouts, this is only the minimum: see `falseAlarm`.",
+    profileDefault(({ probe }) => probe.fall, Number),
+  ),
+  confirm: describe(
+    duration({ minMs: 0, maxMs: 3_600_000 }).optional(),
+    "How long a target must keep [refusing connections](configuration.md#notice-a-killed-service-at-once) before it is down, accurate to one `tick`. A short value also [detects a silent host sooner](configuration.md#notice-a-silent-site-sooner).",
+  ),
+  rise: describe(
+    integer(1, 100).optional(),
+    "Consecutive successes before the target is up.",
+    profileDefault(({ probe }) => probe.rise, Number),
+  ),
+  falseAlarm: describe(
+    probability.optional(),
+    "The accepted risk that packet loss is mistaken for a dead target; it rarely needs changing. The default requires 8 timeouts in a row on a clean link, and more on a lossy one.",
+    profileDefault(({ probe }) => probe.falseAlarm, Number),
+  ),
+};
+
+/** Defaults for every target. */
+export const probesSchema = z.strictObject(probeShape);
+
+export const targetSchema = z
+  .strictObject({
+    ...probeKinds,
+    atLeast: atLeastSchema.optional(),
+    required: describe(
+      needed.optional(),
+      "If a required target is down, so is its site. `promotion` makes it a [check before a promotion](configuration.md#checks-before-a-promotion).",
+      { defaultText: "`true`, or `false` with `weight` or `passesAt`" },
+    ),
+    passesAt: describe(
+      word(["primary"]).optional(),
+      "Marks a check that passes only at the serving site. It shows [which site already serves](configuration.md#the-first-primary) when you add a group.",
+    ),
+    weight: describe(
+      integer(1, 255).optional(),
+      "How much the target's failure [degrades the site](configuration.md#a-degraded-site).",
+    ),
+    ...probeShape,
+  })
+  .superRefine(exactlyOne(Object.keys(probeKinds)), always)
+  .superRefine(checkAtLeast)
+  .superRefine((target, context) => {
+    const refuseKey = (key: keyof typeof target, other: string, remedy: string): void => {
+      if (target[key] === undefined) return;
+      report(
+        context,
+        target[key],
+        new Refused(`does not go with ${other}`, remedy, { code: "contradiction" }),
+        [key],
+      );
+    };
+    if (target.heartbeat !== undefined)
+      for (const key of ["interval", "timeout", "confirm", "rise", "falseAlarm"] as const)
+        refuseKey(key, "heartbeat", "Leave it out: only `every` and `fall` say when a heartbeat is down.");
+    if (target.weight === undefined) return;
+    refuseKey("passesAt", "weight", "Leave one out: every standby would count as degraded.");
+    if (target.required === "promotion")
+      refuseKey(
+        "required",
+        "weight",
+        "Leave one out: a check of a replica may fail at whichever site is primary.",
+      );
+    if (target.required === true)
+      refuseKey(
+        "required",
+        "weight",
+        "Leave one out: a required target takes its site down, whatever its weight.",
+      );
+  })
+  .superRefine(({ passesAt, required }, context) => {
+    if (passesAt === undefined || required === undefined || required === false) return;
+    const remedy =
+      "Leave it out: a check that passes only at the primary cannot be asked of a site that waits.";
+    report(context, required, new Refused("does not go with passesAt", remedy, { code: "contradiction" }), [
+      "required",
+    ]);
+  });
+
+export type ProbesSection = z.output<typeof probesSchema>;
+export type TargetSection = z.output<typeof targetSchema>;
