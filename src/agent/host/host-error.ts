@@ -4,33 +4,89 @@
 
 import { HOST_MESSAGE_MAX } from "../../io/limits/host.js";
 
-/** Code and meaning of every failure and problem of this folder; docs/errors.md lists them. */
+/** Code, meaning and remedy of every failure and problem of this folder; docs/errors.md lists them. */
 export const HOST_CODES = {
-  hands_no_nft:
+  hands_no_nft: [
     "nftables cannot be used on this host: the program, a permission or a kernel feature is missing",
-  hands_no_tool: "a program that is needed for addresses or announcements is missing",
-  hands_tool_failed: "a program of the host did not end in time, or its output cannot be read",
-  hands_watch_failed: "the agent cannot tell whether a watched process runs, and keeps its last finding",
-  hands_gate_refused: "nftables refused a change of the gate",
-  hands_gate_lost:
+    "install the package nftables; run the agent as root or with CAP_NET_ADMIN; without it nothing is served",
+  ],
+  hands_no_tool: [
+    "a program that is needed for addresses or announcements is missing",
+    "install the package that the message names",
+  ],
+  hands_tool_failed: [
+    "a program of the host did not end in time, or its output cannot be read",
+    "run the command in the message by hand; while it fails, addresses are not changed, and they expire by themselves",
+  ],
+  hands_watch_failed: [
+    "the agent cannot tell whether a watched process runs, and keeps its last finding",
+    "correct `watch` in the agent's file, or repair `systemctl` or `docker`; `pointsman agent check` tries it",
+  ],
+  hands_gate_refused: [
+    "nftables refused a change of the gate",
+    "the message includes nft's output; the gate shuts by itself when the lease expires",
+  ],
+  hands_gate_lost: [
     "somebody else changed or removed the agent's table in nftables; it was installed again, and blocks until the next lease",
-  hands_gate_weak: "the gate works, but this kernel lacks a feature that it uses",
-  hands_address_failed: "an address could not be added to its interface, or removed from it",
-  hands_address_in_use: "another host answers for the address; it was not taken",
-  hands_address_doubtful: "the network answers for the address, but no host does; it was taken",
-  hands_not_announced: "the neighbours could not be told where an address is now",
-  hands_address_foreign:
+    "the next renewal opens it again; do not let a restart of the firewall flush all rules, and give each agent its own name",
+  ],
+  hands_gate_weak: [
+    "the gate works, but this kernel lacks a feature that it uses",
+    "the message says what may happen; a newer kernel prevents it",
+  ],
+  hands_address_failed: [
+    "an address could not be added to its interface, or removed from it",
+    "check that the interface exists and is up",
+  ],
+  hands_address_in_use: [
+    "another host answers for the address; it was not taken",
+    "find the host by the hardware address in the message",
+  ],
+  hands_address_doubtful: [
+    "the network answers for the address, but no host does; it was taken",
+    "proxy ARP or ARP suppression in the network causes this; if clients reach the wrong host, clear its ARP tables",
+  ],
+  hands_not_announced: [
+    "the neighbours could not be told where an address is now",
+    "the message includes the tool's output; `pointsman agent check` verifies that the right tool is installed",
+  ],
+  hands_address_foreign: [
     "the address was on the interface already, put there by somebody else; it is left alone",
-  hands_route_failed: "the routing daemon rejected a command or did not respond",
-  hands_no_watchdog: "the watchdog device cannot be used",
-  hands_no_interface: "the interface of an address does not exist",
-  hands_interface_down: "the interface of an address is down, or has no carrier",
-  hands_no_ipv6: "IPv6 is disabled on the interface of an IPv6 address",
-  hands_prefix_shared:
+    "remove it from the host's network configuration",
+  ],
+  hands_route_failed: [
+    "the routing daemon rejected a command or did not respond",
+    "check that it is running, with the socket that the message names",
+  ],
+  hands_no_watchdog: [
+    "the watchdog device cannot be used",
+    "load a driver such as softdog, or leave `watchdog` out",
+  ],
+  hands_no_interface: [
+    "the interface of an address does not exist",
+    "`ip link` lists the interfaces; correct the name there or in the agent's file",
+  ],
+  hands_interface_down: [
+    "the interface of an address is down, or has no carrier",
+    "`ip link set NAME up`; check the cable and the port of the network switch",
+  ],
+  hands_no_ipv6: [
+    "IPv6 is disabled on the interface of an IPv6 address",
+    "enable it with the command in the message",
+  ],
+  hands_prefix_shared: [
     "the address shares a network with another address, and Linux may remove both together",
-  hands_data_unwritable: "the agent cannot write to its data directory, so it cannot take a ticket",
-  hands_check_stuck: "a preflight check of the agent has not ended",
-} as const;
+    "write the address with `/32` in the agent's file",
+  ],
+  hands_data_unwritable: [
+    "the agent cannot write to its data directory, so it cannot take a ticket",
+    "free some space, mount the file system read-write, or correct the permissions",
+  ],
+  hands_check_stuck: [
+    "a preflight check of the agent has not ended",
+    "look for a file system that does not answer, such as a network mount",
+  ],
+} as const satisfies Record<string, readonly [meaning: string, remedy: string]>;
 
 export type HostCode = keyof typeof HOST_CODES;
 

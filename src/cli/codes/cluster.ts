@@ -9,74 +9,6 @@ import { type CodeTable, MEANING, REMEDY, rowsOf } from "../../text/codes/table.
 import { EXIT, exitOfRefusal } from "../exit-codes.js";
 import { RECOVERY_CODES, type RecoveryCode } from "../recovery/recovery-codes.js";
 
-const REFUSAL_REMEDIES: Readonly<Record<RefusalCode, string>> = {
-  no_leader: "wait for an election; if it persists, check which witnesses are running and connected",
-  not_leader: "retry; any witness forwards requests to the leader",
-  unknown_outcome:
-    "the command retries for `--patience`; after that, check `pointsman status` before retrying",
-  not_ready: "try again in a moment",
-  unknown_group: "the message lists the names",
-  unknown_site: "the message lists the names",
-  unknown_witness: "the message lists the names",
-  already_primary: "nothing",
-  plan_running: "`pointsman watch GROUP`",
-  not_eligible: "the message says what is missing; `pointsman explain GROUP` has details",
-  not_held: "nothing",
-  not_proposed: "`pointsman explain GROUP`; a manual switchover needs no proposal",
-  outdated: "check `pointsman status`, and repeat the command if you still want it",
-  no_plan: "nothing",
-  too_late: "wait until it ends, then `pointsman switchover GROUP --to SITE`",
-  invalid: "the message names field, value and remedy",
-  busy: "try again; an interrupted watch resumes at `pointsman-resume-index`",
-  member_exists: "`pointsman members` lists them; use `members replace` for a lost witness",
-  not_learner: "nothing",
-  not_caught_up: "`pointsman members` shows its progress; was it started with an empty directory?",
-  member_active: "stop it first; `--force` if it only seems alive",
-  change_running: "the message says which; wait, or cancel it",
-  last_voter: "add another witness first",
-  would_lose_quorum: "bring another witness back first, or remove the dead one instead",
-  older_release:
-    "the message names the members: upgrade them, or remove one that is permanently lost (`pointsman members remove`)",
-  recovering: "ask another witness; check this one's disk",
-  stopping: "ask another witness",
-  session_expired: "`pointsman status` and `history`, then retry with a new session",
-  session_stale: "`pointsman history`",
-  no_identity: "give `--identity` or `--token-file`; on a witness's machine `sudo pointsman` needs neither",
-  not_allowed: "the message names the [role](security.md#roles) that is needed",
-  tls_required: "give `--identity`; revoke a token that was sent without TLS",
-  token_exists: "revoke it first, or choose another name",
-  unknown_token: "`pointsman access list`",
-  config_changed: "read `pointsman config history` and `config diff FILE`, then apply again",
-  config_conflict: "the message says what has to be done first",
-  config_forbidden: "list it in the [local file](changing.md#the-local-file) of that witness",
-  trial_failed: "correct the configuration or what it names; `--despite-trial` if the failure is expected",
-  config_in_files:
-    "change the files, or run [`pointsman config adopt`](changing.md#from-files-to-config-apply)",
-};
-
-const RECOVERY_REMEDIES: Readonly<Record<RecoveryCode, string>> = {
-  backup_exists: "choose another `--out`, or give `--force`",
-  backup_unwritable: "the message includes the system error",
-  backup_broken: "try again",
-  backup_unreadable: "correct `--from`",
-  backup_damaged: "use another backup",
-  backup_newer: "use that release",
-  restore_cluster:
-    "give `cluster` a new name, so that witnesses of the old one are refused if they come back",
-  restore_version: "raise `version`",
-  restore_directory: "the message includes the system error",
-  restore_not_empty: "move it aside, or choose another directory",
-  recover_not_accepted: "read what was printed, then [recovery.md](recovery.md#from-one-surviving-witness)",
-  recover_cluster: "is it the right configuration, and the right machine?",
-  recover_witnesses: "remove the others; they are added again later",
-  recover_no_data:
-    "correct `--data`; if an earlier recovery was interrupted, the message says which directory to rename",
-  recover_empty: "[start the cluster over](recovery.md#start-the-cluster-over)",
-  recover_unreadable: "use the release that wrote it",
-  recover_kept: "move it elsewhere",
-  recover_directory: "the message includes the system error; nothing was changed",
-};
-
 export const CLUSTER: readonly CodeTable[] = [
   {
     heading: "Refusals of the cluster",
@@ -88,8 +20,7 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       code,
       String(status[GRPC_STATUS[code]]),
       String(exitOfRefusal(code)),
-      REFUSAL_CODES[code],
-      REFUSAL_REMEDIES[code],
+      ...REFUSAL_CODES[code],
     ]),
   },
   {
@@ -145,8 +76,8 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
     heading: "Backup, restore, unsafe-recover",
     columns: ["exit", MEANING, REMEDY],
     rows: (Object.keys(RECOVERY_CODES) as RecoveryCode[]).map((code) => {
-      const [exit, meaning] = RECOVERY_CODES[code];
-      return [code, String(EXIT[exit]), meaning, RECOVERY_REMEDIES[code]];
+      const [exit, meaning, remedy] = RECOVERY_CODES[code];
+      return [code, String(EXIT[exit]), meaning, remedy];
     }),
   },
   {

@@ -1,6 +1,6 @@
 /** The codes that a witness or an agent reports about itself, its host and the other witnesses. */
 
-import { HOST_CODES, type HostCode } from "../../agent/host/host-error.js";
+import { HOST_CODES } from "../../agent/host/host-error.js";
 import type { StorageCode } from "../../format/storage-error.js";
 import type { SecretErrorCode } from "../../io/secrets/secret.js";
 import {
@@ -9,17 +9,10 @@ import {
   type TransportErrorCode,
 } from "../../protocol/transport/errors.js";
 import { type CodeTable, MEANING, REMEDY, rowsOf } from "../../text/codes/table.js";
-import { ADMIN_SERVER_CODES, type AdminServerCode } from "../../witness/admin/error.js";
+import { ADMIN_SERVER_CODES } from "../../witness/admin/error.js";
 import { METRICS_CODES } from "../../witness/metrics/server.js";
 
 type Explained<Code extends string> = Readonly<Record<Code, readonly [meaning: string, remedy: string]>>;
-
-const ADMIN_REMEDIES: Readonly<Record<AdminServerCode, string>> = {
-  admin_port_in_use: "`ss -ltnp` shows it; stop it or choose another `admin`",
-  admin_address_not_here: "correct `admin`, or use `0.0.0.0:port`",
-  admin_permission: "use a port above 1023, or grant `CAP_NET_BIND_SERVICE`",
-  admin_listen: "the message includes the system error",
-};
 
 const TRANSPORT: Explained<TransportErrorCode> = {
   TRANSPORT_ADDRESS_INVALID: ["a listen or peer address is not `host:port`", "correct `peer`"],
@@ -84,41 +77,12 @@ const SECRETS: Explained<SecretErrorCode> = {
   ],
 };
 
-const HOST_REMEDIES: Readonly<Record<HostCode, string>> = {
-  hands_no_nft:
-    "install the package nftables; run the agent as root or with CAP_NET_ADMIN; without it nothing is served",
-  hands_no_tool: "install the package that the message names",
-  hands_tool_failed:
-    "run the command in the message by hand; while it fails, addresses are not changed, and they expire by themselves",
-  hands_watch_failed:
-    "correct `watch` in the agent's file, or repair `systemctl` or `docker`; `pointsman agent check` tries it",
-  hands_gate_refused: "the message includes nft's output; the gate shuts by itself when the lease expires",
-  hands_gate_lost:
-    "the next renewal opens it again; do not let a restart of the firewall flush all rules, and give each agent its own name",
-  hands_gate_weak: "the message says what may happen; a newer kernel prevents it",
-  hands_address_failed: "check that the interface exists and is up",
-  hands_address_in_use: "find the host by the hardware address in the message",
-  hands_address_doubtful:
-    "proxy ARP or ARP suppression in the network causes this; if clients reach the wrong host, clear its ARP tables",
-  hands_not_announced:
-    "the message includes the tool's output; `pointsman agent check` verifies that the right tool is installed",
-  hands_address_foreign: "remove it from the host's network configuration",
-  hands_route_failed: "check that it is running, with the socket that the message names",
-  hands_no_watchdog: "load a driver such as softdog, or leave `watchdog` out",
-  hands_no_interface: "`ip link` lists the interfaces; correct the name there or in the agent's file",
-  hands_interface_down: "`ip link set NAME up`; check the cable and the port of the network switch",
-  hands_no_ipv6: "enable it with the command in the message",
-  hands_prefix_shared: "write the address with `/32` in the agent's file",
-  hands_data_unwritable: "free some space, mount the file system read-write, or correct the permissions",
-  hands_check_stuck: "look for a file system that does not answer, such as a network mount",
-};
-
 export const WITNESS: readonly CodeTable[] = [
   {
     heading: "A witness does not start: addresses (exit 69)",
     columns: [MEANING, REMEDY],
     rows: [
-      ...rowsOf(ADMIN_SERVER_CODES, ADMIN_REMEDIES),
+      ...rowsOf(ADMIN_SERVER_CODES),
       [
         "metrics_listen",
         METRICS_CODES.metrics_listen,
@@ -129,7 +93,7 @@ export const WITNESS: readonly CodeTable[] = [
         "the witness cannot listen on its dashboard address",
         "the message gives the cause; correct `dashboard`, or set `listen.dashboard` in the [local file](changing.md#the-local-file)",
       ],
-      ...explained(TRANSPORT),
+      ...rowsOf(TRANSPORT),
       [
         "dns_listen_in_use",
         "another program is using the address of the name server",
@@ -149,13 +113,13 @@ export const WITNESS: readonly CodeTable[] = [
     text: `All these errors stop the witness: after a failed write it cannot know what is on the disk, and must read everything again.
 Acknowledged writes are safe as long as a majority of witnesses keeps its data.`,
     columns: [MEANING, REMEDY],
-    rows: explained(STORAGE),
+    rows: rowsOf(STORAGE),
   },
   {
     heading: "Secrets",
     columns: [MEANING, REMEDY],
     rows: [
-      ...explained(SECRETS),
+      ...rowsOf(SECRETS),
       [
         "tls_files",
         "a file with a key, a certificate or a token is missing, damaged, readable by everybody, or does not match the others",
@@ -252,7 +216,7 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "the witnesses use a lower epoch than this host has seen: their state was restored from a backup",
         "`pointsman switchover` gives the group a new epoch",
       ],
-      ...rowsOf(HOST_CODES, HOST_REMEDIES),
+      ...rowsOf(HOST_CODES),
     ],
   },
   {
@@ -283,7 +247,3 @@ The leader tries again.`,
     rows: rowsOf(SNAPSHOT_FAILURES),
   },
 ];
-
-function explained<Code extends string>(codes: Explained<Code>): [Code, string, string][] {
-  return (Object.keys(codes) as Code[]).map((code) => [code, ...codes[code]]);
-}

@@ -19,12 +19,7 @@ export const REMEDY = "what to do";
 /** Whether a change that was sent may have taken effect. */
 export const MAYBE = "may it have happened?";
 
-/** A row for each code of a list in the source, with its remedy if that is defined separately. */
-export function rowsOf<Code extends string>(
-  meanings: Readonly<Record<Code, string>>,
-  remedies?: Readonly<Record<Code, string>>,
-): CodeRow[] {
-  return (Object.keys(meanings) as Code[]).map((code) =>
-    remedies === undefined ? [code, meanings[code]] : [code, meanings[code], remedies[code]],
-  );
+/** A row for each code of a list in the source, which gives its meaning or all its cells. */
+export function rowsOf(codes: Readonly<Record<string, string | readonly string[]>>): CodeRow[] {
+  return Object.entries(codes).map(([code, cells]) => [code, ...[cells].flat()]);
 }

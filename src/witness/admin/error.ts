@@ -2,12 +2,23 @@
 
 /** Stable codes; docs/errors.md explains each. */
 export const ADMIN_SERVER_CODES = {
-  admin_port_in_use: "the admin address is taken by another process",
-  admin_address_not_here:
+  admin_port_in_use: [
+    "the admin address is taken by another process",
+    "`ss -ltnp` shows it; stop it or choose another `admin`",
+  ],
+  admin_address_not_here: [
     "the host of the admin address is not an address of this machine, or does not resolve",
-  admin_permission: "the system does not allow this user to listen on that port",
-  admin_listen: "listening on the admin address failed for another reason",
-} as const satisfies Record<string, string>;
+    "correct `admin`, or use `0.0.0.0:port`",
+  ],
+  admin_permission: [
+    "the system does not allow this user to listen on that port",
+    "use a port above 1023, or grant `CAP_NET_BIND_SERVICE`",
+  ],
+  admin_listen: [
+    "listening on the admin address failed for another reason",
+    "the message includes the system error",
+  ],
+} as const satisfies Record<string, readonly [meaning: string, remedy: string]>;
 
 export type AdminServerCode = keyof typeof ADMIN_SERVER_CODES;
 
