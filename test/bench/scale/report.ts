@@ -88,16 +88,16 @@ function electionsWatched({ electionsAtRest }: ViewerFigures, losses: readonly L
 }
 
 function viewerRows(figures: ViewerFigures, losses: readonly LostSite[]): Row[] {
-  const { viewers, slices, slicesOver5Ms, longestSliceMs, busySeconds, longestSilenceSeconds } = figures;
+  const { viewers, slices, longestSliceMs, busySeconds, longestSilenceSeconds } = figures;
   return [
     [`${viewers} viewers: elections while the leader lived`, String(electionsWatched(figures, losses))],
     [
       `${viewers} viewers: longest time that they held the event loop`,
-      `${longestSliceMs.toFixed(1)} ms; over 5 ms ${slicesOver5Ms} of ${slices} times; ${busySeconds.toFixed(1)} s in all`,
+      `${longestSliceMs.toFixed(1)} ms; ${slices} times; ${busySeconds.toFixed(1)} s in all`,
     ],
     [
       `${viewers} viewers: the same, only while the thread ran on a core`,
-      `${figures.longestSliceCpuMs.toFixed(1)} ms; over 5 ms ${figures.slicesOver5MsCpu} of ${slices} times; ${figures.cpuSeconds.toFixed(1)} s in all`,
+      `${figures.longestSliceCpuMs.toFixed(1)} ms; ${slices} times; ${figures.cpuSeconds.toFixed(1)} s in all`,
     ],
     [`${viewers} viewers: longest time without an update`, `${longestSilenceSeconds.toFixed(1)} s`],
   ];

@@ -8,13 +8,11 @@ export interface ViewerFigures {
   readonly viewers: number;
   /** While they watched a cluster at rest; those during a loss are counted with the loss. */
   readonly electionsAtRest: number;
-  /** How often work for them held the event loop, at the witnesses that still run; how often for over 5 ms. */
+  /** How often work for them held the event loop, at the witnesses that still run. */
   readonly slices: number;
-  readonly slicesOver5Ms: number;
   readonly longestSliceMs: number;
   readonly busySeconds: number;
   /** The same three for the time in which the thread ran on a core: the rest is waiting for one. */
-  readonly slicesOver5MsCpu: number;
   readonly longestSliceCpuMs: number;
   readonly cpuSeconds: number;
   /** The longest that an open stream brought nothing; a page calls its data old after 6 s. */
@@ -78,10 +76,8 @@ export class Viewers {
       viewers: this.#watching.length,
       electionsAtRest: this.#elections,
       slices,
-      slicesOver5Ms: slices - sum('slice_seconds_bucket{le="0.005"}'),
       longestSliceMs: 1000 * Math.max(...all("longest_slice_seconds")),
       busySeconds: sum("slice_seconds_sum"),
-      slicesOver5MsCpu: sum("slice_cpu_seconds_count") - sum('slice_cpu_seconds_bucket{le="0.005"}'),
       longestSliceCpuMs: 1000 * Math.max(...all("longest_slice_cpu_seconds")),
       cpuSeconds: sum("slice_cpu_seconds_sum"),
       longestSilenceSeconds: this.#longestSilenceMs / 1000,
