@@ -1,6 +1,8 @@
 /**
  * How a witness or an agent is asked to stop, and closes what it opened.
  */
+
+import { withDeadline } from "../io/deadline.js";
 import type { Log } from "../io/log/log.js";
 
 /** Ends something that was opened. */
@@ -36,9 +38,8 @@ export function onStopSignal(log: Log, stop: () => void, stopAtOnce: () => void)
 /** Closes everything in reverse order of opening. Never rejects. */
 export async function closeAll(closers: readonly Closer[], log: Log): Promise<void> {
   for (const close of closers.toReversed()) {
-    const late = new Promise<"late">((resolve) => setTimeout(() => resolve("late"), CLOSE_MS).unref());
     try {
-      if ((await Promise.race([close(), late])) === "late")
+      if ((await withDeadline(close(), CLOSE_MS, "late")) === "late")
         log.warn(
           { code: "close" },
           `a part of this witness did not close within ${CLOSE_MS / 1000} s; stopping anyway`,

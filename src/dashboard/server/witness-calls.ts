@@ -12,6 +12,7 @@ import type { ClusterConfig } from "../../core/model/config.js";
 import type { State } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
 import type { Present } from "../../core/witness/policy-input.js";
+import { withDeadline } from "../../io/deadline.js";
 import { countRefused } from "../../io/listener/refusals.js";
 import type { StructuredLog } from "../../io/log/levels.js";
 import type { Logins } from "../../io/tls/logins.js";
@@ -128,13 +129,11 @@ export class WitnessCalls {
     return null;
   }
 
-  #request(request: AdminRequest): Promise<AdminResponse> {
-    const signal = AbortSignal.timeout(ANSWER_MS);
-    const late = new Promise<Refusal>((resolve) =>
-      signal.addEventListener("abort", () =>
-        resolve(refuse("unknown_outcome", "the cluster gave no answer in time")),
-      ),
-    );
-    return Promise.race([this.#parts.request(request, signal), late]);
+  async #request(request: AdminRequest): Promise<AdminResponse> {
+    const givenUp = new AbortController();
+    const response = await withDeadline(this.#parts.request(request, givenUp.signal), ANSWER_MS, null);
+    if (response !== null) return response;
+    givenUp.abort();
+    return refuse("unknown_outcome", "the cluster gave no answer in time");
   }
 }

@@ -8,9 +8,7 @@
 import type { ClusterConfig } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
 import { isObject } from "../../core/model/shape.js";
-import type { NotifierSpec } from "../../kinds/notifiers/spec.js";
 import { NOTIFIER_SPECS } from "../../kinds/notifiers/specs.js";
-import type { RouteSpec } from "../../kinds/routes/spec.js";
 import { ROUTE_SPECS } from "../../kinds/routes/specs.js";
 
 /** The keys whose value is a program with its arguments. */
@@ -48,7 +46,7 @@ export function usesIn(part: ClusterConfig | object): Use[] {
       uses.push({ kind: "secret", place, destinations: destinationsOf(holder), ref: value });
       return;
     }
-    const ambient = specsOf(value).route?.ambientSecret?.(value as never) ?? null;
+    const ambient = specsOf(value).route?.ambientSecret?.(value) ?? null;
     if (ambient !== null)
       uses.push({ kind: "secret", place: ambient, destinations: destinationsOf(value), ref: value });
     const next = "kind" in value ? value : holder;
@@ -62,14 +60,17 @@ function placeOf({ kind, path, name }: Record<string, unknown>): string | null {
   return kind === "file" ? String(path) : kind === "env" ? `$${String(name)}` : null;
 }
 
+/** What the spec of a route or a notifier says about secrets. */
+interface SecretFacts {
+  ambientSecret?(holder: object): string | null;
+  destinations?(holder: object): readonly string[];
+}
+
 /** The specs that an object with this kind may belong to. */
-function specsOf({ kind }: Record<string, unknown>): {
-  readonly route: RouteSpec<never> | undefined;
-  readonly notifier: NotifierSpec<never> | undefined;
-} {
+function specsOf({ kind }: Record<string, unknown>): Record<"route" | "notifier", SecretFacts | undefined> {
   return {
-    route: lookup<unknown>(ROUTE_SPECS, String(kind)) as RouteSpec<never> | undefined,
-    notifier: lookup<unknown>(NOTIFIER_SPECS, String(kind)) as NotifierSpec<never> | undefined,
+    route: lookup<SecretFacts>(ROUTE_SPECS, String(kind)),
+    notifier: lookup<SecretFacts>(NOTIFIER_SPECS, String(kind)),
   };
 }
 
@@ -78,5 +79,5 @@ function destinationsOf(holder: Record<string, unknown>): readonly string[] {
   if (typeof url === "string") return [URL.canParse(url) ? new URL(url).origin : "an invalid URL"];
   const { route, notifier } = specsOf(holder);
   // No list can name the last one, so a secret is refused until its spec says where it goes.
-  return (route?.destinations ?? notifier?.destinations)?.(holder as never) ?? ["an unknown destination"];
+  return (route?.destinations ?? notifier?.destinations)?.(holder) ?? ["an unknown destination"];
 }

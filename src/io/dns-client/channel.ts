@@ -85,7 +85,7 @@ function ended(
 }
 
 /** Settles a promise at the deadline or on abort, whichever comes first; always cleans up. */
-export function withDeadline<T>(
+export function awaitReply<T>(
   deadline: Deadline,
   signal: AbortSignal,
   server: Endpoint,

@@ -19,7 +19,7 @@ import { randomInt } from "node:crypto";
 import { DnsError } from "../dns/error.js";
 import { OPCODE, peekHeader } from "../dns/message.js";
 import type { Deadline } from "../net/deadline.js";
-import { type Channel, type IsAuthentic, type Reply, withDeadline } from "./channel.js";
+import { awaitReply, type Channel, type IsAuthentic, type Reply } from "./channel.js";
 import type { Endpoint } from "./endpoint.js";
 import { openTcp } from "./tcp.js";
 import { exchangeUdp, isTruncated, nextPause, RESEND_MS, UDP_MAX_BYTES } from "./udp.js";
@@ -82,7 +82,7 @@ class HedgedChannel implements Channel {
   ): Promise<Reply> {
     const stop = new AbortController();
     let copies = (): number => 0;
-    return withDeadline<Reply>(
+    return awaitReply<Reply>(
       deadline,
       signal,
       this.server,

@@ -12,7 +12,7 @@ import { DnsError } from "../dns/error.js";
 import { Frames, frameOf } from "../dns/frames.js";
 import type { Deadline } from "../net/deadline.js";
 import { dial } from "../net/dial.js";
-import { type Channel, type Reply, socketError, withDeadline } from "./channel.js";
+import { awaitReply, type Channel, type Reply, socketError } from "./channel.js";
 import type { Endpoint } from "./endpoint.js";
 
 interface Waiter {
@@ -48,7 +48,7 @@ class TcpChannel implements Channel {
   exchange(request: Buffer, deadline: Deadline, signal: AbortSignal): Promise<Reply> {
     const id = request.readUInt16BE(0);
     let sent = false;
-    return withDeadline<Reply>(
+    return awaitReply<Reply>(
       deadline,
       signal,
       this.server,
@@ -114,7 +114,7 @@ class TcpChannel implements Channel {
 
 /** Opens a TCP channel. Throws `DnsError` with `maybeDone` false. */
 export async function openTcp(server: Endpoint, deadline: Deadline, signal: AbortSignal): Promise<Channel> {
-  const socket = await withDeadline<Socket>(
+  const socket = await awaitReply<Socket>(
     deadline,
     signal,
     server,

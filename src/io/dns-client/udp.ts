@@ -10,7 +10,7 @@ import { lookup } from "node:dns";
 import { isIP, isIPv6 } from "node:net";
 import { UDP_WRONG_ANSWERS_MAX } from "../limits/dns.js";
 import type { Deadline } from "../net/deadline.js";
-import { type Channel, type Reply, socketError, withDeadline } from "./channel.js";
+import { awaitReply, type Channel, type Reply, socketError } from "./channel.js";
 import type { Endpoint } from "./endpoint.js";
 import { openTcp } from "./tcp.js";
 
@@ -63,7 +63,7 @@ export function exchangeUdp(server: Endpoint, request: Buffer, options: UdpOptio
   const isAnswer = options.isAnswer ?? ((bytes: Buffer) => isAnswerTo(bytes, request));
   let copies = 0;
   let wrong = 0;
-  return withDeadline<Reply | null>(
+  return awaitReply<Reply | null>(
     options.deadline,
     options.signal,
     server,

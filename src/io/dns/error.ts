@@ -5,13 +5,17 @@
  * carries the one fact that decides between "failed" and "unknown" for an update: whether the request may have reached
  * the server. A failure before the first byte was sent is definite; a timeout after it is not.
  */
+
+import { DriverError } from "../driver-error.js";
 import type { RcodeCode } from "./rcode.js";
 
 /** Bytes or text that are not valid DNS. Stable code `dns_malformed`; trying again does not help. */
-export class DnsFormatError extends Error {
+export class DnsFormatError extends DriverError<"dns_malformed"> {
   override readonly name = "DnsFormatError";
-  readonly code = "dns_malformed";
-  readonly retriable = false;
+
+  constructor(message: string) {
+    super("dns_malformed", message);
+  }
 }
 
 /** The stable codes of a failed exchange; those of an answered refusal are in `rcode.ts`. */
@@ -40,21 +44,15 @@ export interface DnsErrorFacts {
 }
 
 /** An exchange with a server failed; the message says with whom, how, and what to do. */
-export class DnsError extends Error {
+export class DnsError extends DriverError<DnsErrorCode> {
   override readonly name = "DnsError";
-  readonly code: DnsErrorCode;
   readonly server: string;
-  readonly maybeDone: boolean;
-  readonly retriable: boolean;
   /** Copies of the request that were sent: the server's answer covers only one of them. */
   readonly copies: number;
 
   constructor(code: DnsErrorCode, message: string, facts: DnsErrorFacts) {
-    super(message, { cause: facts.cause });
-    this.code = code;
+    super(code, message, facts);
     this.server = facts.server;
-    this.maybeDone = facts.maybeDone;
-    this.retriable = facts.retriable;
     this.copies = facts.copies ?? 1;
   }
 

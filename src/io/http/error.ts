@@ -1,8 +1,6 @@
-/**
- * What can go wrong with a product that moves traffic (a balancer, a provider of DNS), in one form.
- *
- * The key field is `maybeDone`: a change that was sent but not answered may have been applied, or may still be.
- */
+/** What can go wrong with a product that moves traffic (a balancer, a provider of DNS), in one form. */
+import { DriverError } from "../driver-error.js";
+
 export interface ProviderErrorFacts {
   /** It may have been carried out. Always false for a read. */
   readonly maybeDone: boolean;
@@ -16,22 +14,15 @@ export interface ProviderErrorFacts {
   readonly words?: string;
 }
 
-export class ProviderError extends Error {
+export class ProviderError extends DriverError {
   override readonly name = "ProviderError";
-  /** Stable; docs/errors.md lists them. */
-  readonly code: string;
-  readonly maybeDone: boolean;
-  readonly retriable: boolean;
   readonly isSilent: boolean;
   /** 0: it did not say. */
   readonly retryAfterMs: number;
   readonly words: string;
 
   constructor(code: string, message: string, facts: ProviderErrorFacts) {
-    super(message);
-    this.code = code;
-    this.maybeDone = facts.maybeDone;
-    this.retriable = facts.retriable;
+    super(code, message, facts);
     this.isSilent = facts.isSilent ?? false;
     this.retryAfterMs = facts.retryAfterMs ?? 0;
     this.words = facts.words ?? "";

@@ -21,6 +21,7 @@ import {
   UNAUTHENTICATED_PER_SOURCE_MAX,
   UNAUTHENTICATED_RATE,
 } from "../limits/tcp-ports.js";
+import { TokenBucket } from "../token-bucket.js";
 import { LOOPBACK } from "./source.js";
 
 /**
@@ -46,32 +47,6 @@ export interface AdmissionOptions {
   readonly authTimeoutMs: number;
   /** Whether slots are reserved for a source once a connection from there was identified. */
   readonly remembers: boolean;
-}
-
-/** Allows `perSecond` events a second, and up to `burst` at once after an idle period. */
-class TokenBucket {
-  private readonly perSecond: number;
-  private readonly burst: number;
-  private left: number;
-  private atMs = 0;
-
-  constructor({ perSecond, burst }: { readonly perSecond: number; readonly burst: number }) {
-    this.perSecond = perSecond;
-    this.burst = burst;
-    this.left = burst;
-  }
-
-  allows(nowMs: number): boolean {
-    this.left = Math.min(this.burst, this.left + (this.perSecond * (nowMs - this.atMs)) / 1000);
-    this.atMs = nowMs;
-    return this.left >= 1;
-  }
-
-  take(nowMs: number): boolean {
-    if (!this.allows(nowMs)) return false;
-    this.left -= 1;
-    return true;
-  }
 }
 
 export class Admission {
@@ -137,7 +112,7 @@ export class Admission {
     for (const [source, atMs] of this.served)
       if (nowMs - atMs > CONNECTION_WAIT_MS) this.served.delete(source);
     this.fillReservedSlots(nowMs);
-    while (this.waiting.size > 0 && this.bucket.allows(nowMs)) {
+    while (this.waiting.size > 0 && this.bucket.waitMs(nowMs) === 0) {
       const next = this.next(nowMs);
       if (next === null) return;
       this.bucket.take(nowMs);

@@ -11,6 +11,7 @@ import { constants } from "node:fs";
 import { open } from "node:fs/promises";
 import type { SecretForm, SecretRef } from "../../kinds/spec.js";
 import { secretRefusal } from "../allow/guard.js";
+import { DriverError } from "../driver-error.js";
 import { SECRET_FILE_BYTES_MAX } from "../limits/files.js";
 import { protectSecret } from "../log/redact.js";
 import { withoutSecrets } from "./detect.js";
@@ -19,15 +20,8 @@ import { type PrintedKey, printedKey, secretMistake, tokenMistake } from "./secr
 export type SecretErrorCode = "secret_unreadable" | "secret_missing" | "secret_malformed";
 
 /** A secret is unavailable. `retriable` is false: somebody has to change something. */
-export class SecretError extends Error {
+export class SecretError extends DriverError<SecretErrorCode> {
   override readonly name = "SecretError";
-  readonly code: SecretErrorCode;
-  readonly retriable = false;
-
-  constructor(code: SecretErrorCode, message: string) {
-    super(message);
-    this.code = code;
-  }
 }
 
 /** A secret and what was noticed while fetching it. */

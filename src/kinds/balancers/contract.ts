@@ -1,5 +1,7 @@
 /** What a witness asks of the agent on a balancer's host, what that answers, and what the agent's file says. */
 
+import { DriverError } from "../../io/driver-error.js";
+
 /** One query or change. Each may be repeated. */
 export interface BalancerOrder {
   /**
@@ -38,13 +40,11 @@ export const BALANCER_CODES = {
 } as const;
 
 /** What keeps an order from being carried out; the message names the remedy. */
-export class BalancerError extends Error {
+export class BalancerError extends DriverError<keyof typeof BALANCER_CODES> {
   override readonly name = "BalancerError";
-  readonly code: keyof typeof BALANCER_CODES;
 
   constructor(message: string, code: BalancerError["code"] = "balancer_failed") {
-    super(message);
-    this.code = code;
+    super(code, message);
   }
 }
 

@@ -5,9 +5,9 @@ import type { ClusterConfig, GroupConfig, GroupSite } from "../../core/model/con
 import type { Fault } from "../../core/model/readiness.js";
 import type { FormerRecords } from "../../core/model/records.js";
 import type { Routed } from "../../core/model/state.js";
-import { DnsError, DnsFormatError } from "../../io/dns/error.js";
-import { ProviderError } from "../../io/http/error.js";
-import { SecretError, type Secrets } from "../../io/secrets/secret.js";
+import { DnsFormatError } from "../../io/dns/error.js";
+import { DriverError } from "../../io/driver-error.js";
+import type { Secrets } from "../../io/secrets/secret.js";
 import type { AskBalancer } from "../balancers/contract.js";
 import type { Pacer } from "./pacer.js";
 import type { RequestBudget } from "./request-budget.js";
@@ -60,12 +60,7 @@ export function standbysOf({ group, primary }: Subject): readonly GroupSite[] {
 
 /** A failure of a server, a link or a key, as the route step would report it. Throws any other error again. */
 export function findingOf(error: unknown, where = ""): Fault {
-  const isKnown =
-    error instanceof DnsError ||
-    error instanceof DnsFormatError ||
-    error instanceof ProviderError ||
-    error instanceof SecretError;
-  if (!isKnown) throw error;
+  if (!(error instanceof DriverError)) throw error;
   const message = where === "" ? error.message : `${where}: ${error.message}`;
   if (error instanceof DnsFormatError)
     return { step: "route", site: null, stops: "any_witness", code: "dns_invalid_request", message };

@@ -4,6 +4,7 @@
  */
 
 import type { ProviderError } from "../../io/http/error.js";
+import { TokenBucket } from "../../io/token-bucket.js";
 import type { Throttle } from "./zone/provider-route.js";
 
 /** Routine checks send a burst of this many requests, then one per interval. Unit: ms. */
@@ -19,8 +20,7 @@ export class Postponed extends Error {
 
 /** Providers are named as in `RouteTools.throttles`. */
 export class RequestBudget {
-  /** When the requests that were sent so far are paid off. */
-  readonly #paidAtMs = new Map<string, number>();
+  readonly #buckets = new Map<string, TokenBucket>();
   /** Kept apart from those of the steps, so that an answer to a check never makes a switch wait. */
   readonly #waits = new Map<string, { readonly untilMs: number; readonly error: ProviderError }>();
   readonly #throttles: ReadonlyMap<string, Throttle>;
@@ -33,10 +33,10 @@ export class RequestBudget {
 
   /** Counts a request. Throws `Postponed` if it is over the budget and `mayWait`. */
   spend(provider: string, mayWait: boolean): void {
-    const nowMs = this.#nowMs();
-    const paidAtMs = Math.max(nowMs, this.#paidAtMs.get(provider) ?? 0) + REQUEST_INTERVAL_MS;
-    if (paidAtMs - nowMs <= BURST * REQUEST_INTERVAL_MS) this.#paidAtMs.set(provider, paidAtMs);
-    else if (mayWait) throw new Postponed();
+    const bucket =
+      this.#buckets.get(provider) ?? new TokenBucket({ perSecond: 1000 / REQUEST_INTERVAL_MS, burst: BURST });
+    this.#buckets.set(provider, bucket);
+    if (!bucket.take(this.#nowMs()) && mayWait) throw new Postponed();
   }
 
   /** The answer in which the provider asked to be left alone, as long as that holds. */

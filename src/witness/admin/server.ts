@@ -10,6 +10,7 @@
  */
 import { lookup } from "node:dns/promises";
 import type { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   logVerbosity,
   type Server,
@@ -23,6 +24,7 @@ import {
 import { loadSync } from "@grpc/proto-loader";
 import { ReflectionService } from "@grpc/reflection";
 import { HealthImplementation, protoPath as healthProtoPath } from "grpc-health-check";
+import { withDeadline } from "../../io/deadline.js";
 import {
   ADMIN_ANSWER_BYTES,
   ADMIN_CONNECTIONS_MAX,
@@ -149,17 +151,13 @@ export async function startAdminServer(options: {
   }
 
   async function shutDown(graceMs: number): Promise<void> {
-    let timer: NodeJS.Timeout | undefined;
     void listener.stop();
     localListener?.close();
-    await new Promise<void>((resolve) => {
-      timer = setTimeout(resolve, graceMs);
-      // Its callback is unreliable: it fires at once on Node 24, and never while a client watches the health service.
-      // So wait for our own calls instead, plus a moment for their last bytes.
-      for (const server of servers) server.tryShutdown(() => {});
-      void calls.drain().then(() => setTimeout(resolve, LAST_BYTES_MS));
-    });
-    clearTimeout(timer);
+    // Its callback is unreliable: it fires at once on Node 24, and never while a client watches the health service.
+    // So wait for our own calls instead, plus a moment for their last bytes.
+    for (const server of servers) server.tryShutdown(() => {});
+    const drained = calls.drain().then(() => sleep(LAST_BYTES_MS));
+    await withDeadline(drained, graceMs, null);
     for (const server of servers) server.forceShutdown();
     await listener.close();
   }

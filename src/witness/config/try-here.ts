@@ -20,6 +20,7 @@ import type { ProbeResult } from "../../core/model/observation.js";
 import type { State } from "../../core/model/state.js";
 import { withChangedRecords } from "../../core/state-machine/apply-records.js";
 import { usesIn } from "../../io/allow/uses.js";
+import { withDeadline } from "../../io/deadline.js";
 import { startFault } from "../../io/exec/start-fault.js";
 import { TRIAL_FINDINGS_MAX, TRIAL_MS_MAX } from "../../io/limits/peers.js";
 import { oneLine } from "../../io/log/printable.js";
@@ -85,7 +86,6 @@ export async function tryHere(
   ];
   const findings: TrialFinding[] = [];
   let [begun, ended] = [0, 0];
-  let timer: NodeJS.Timeout | undefined;
   const work = async (): Promise<void> => {
     for (let job = jobs[begun++]; job !== undefined; job = jobs[begun++]) {
       findings.push(await job());
@@ -94,12 +94,7 @@ export async function tryHere(
       await nextTurn();
     }
   };
-  await Promise.race([
-    Promise.all(Array.from({ length: CONCURRENCY }, work)),
-    new Promise((resolve) => {
-      timer = setTimeout(resolve, TRIAL_MS_MAX);
-    }),
-  ]).finally(() => clearTimeout(timer));
+  await withDeadline(Promise.all(Array.from({ length: CONCURRENCY }, work)), TRIAL_MS_MAX, null);
   begun = jobs.length;
   preflights.close();
   const failed = findings.filter(({ outcome }) => outcome !== "passed");

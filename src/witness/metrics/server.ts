@@ -22,6 +22,7 @@ import type { ProbeResult } from "../../core/model/observation.js";
 import type { StepKey, StepOutcome } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
 import type { PublishedEvent } from "../../core/witness/contract.js";
+import { withDeadline } from "../../io/deadline.js";
 import { METRICS_CONNECTIONS_MAX } from "../../io/limits/tcp-ports.js";
 import { closeIfBodyIsLong, httpListener, remoteOf } from "../../io/listener/http.js";
 import type { ListenerLog } from "../../io/listener/refusals.js";
@@ -214,12 +215,7 @@ function end(response: ServerResponse, code: number, text: string): void {
 
 /** The status, or a one-line reason why it is unavailable. */
 async function statusOf({ status }: MetricsOptions, filter?: StatusFilter): Promise<StatusReport | string> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<null>((resolve) => {
-    timer = setTimeout(() => resolve(null), STATUS_TIMEOUT_MS);
-  });
-  const response = await Promise.race([status(filter), late]);
-  clearTimeout(timer);
+  const response = await withDeadline(status(filter), STATUS_TIMEOUT_MS, null);
   if (response?.kind === "status") return response.status;
   return response?.kind === "refused"
     ? `${response.code}: ${response.message}`

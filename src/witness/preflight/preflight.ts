@@ -11,6 +11,7 @@ import { lookup } from "../../core/model/group.js";
 import { type Fault, stopsFailover } from "../../core/model/readiness.js";
 import { isZoneRoute, type RouteConfig } from "../../core/model/route.js";
 import type { State, StepName } from "../../core/model/state.js";
+import { withDeadline } from "../../io/deadline.js";
 import { resolveSecret, SecretError, type Secrets } from "../../io/secrets/secret.js";
 import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
 import { Pacer } from "../../kinds/routes/pacer.js";
@@ -138,17 +139,13 @@ export class Preflights {
     this.#running.add(controller);
     const check: Check = { ...subject, ...this.#tools, maxAgeMs, signal: controller.signal };
     const last = this.#lastOf(subject);
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<"late">((resolve) => {
-      timer = setTimeout(resolve, CHECK_MS, "late");
-    });
     const parts = partsOf(check, this.#options.routesOnly === true).map(({ name, step, work }, at): Part => {
       const fault = (code: string, what: string): Fault[] => [
         { step, site: null, stops: "this_witness", code, message: `the check of ${name} ${what}` },
       ];
       const run = async (): Promise<readonly Fault[] | null> => {
         try {
-          const found = await Promise.race([work, late]);
+          const found = await withDeadline(work, CHECK_MS, "late" as const);
           return found === "late"
             ? fault("preflight_timeout", "did not end in time: see what is slow")
             : found;
@@ -179,10 +176,7 @@ export class Preflights {
       };
       return part;
     });
-    void Promise.all(parts.map(({ ended }) => ended)).then(() => {
-      clearTimeout(timer);
-      this.#running.delete(controller);
-    });
+    void Promise.all(parts.map(({ ended }) => ended)).then(() => this.#running.delete(controller));
     return parts;
   }
 }
@@ -298,10 +292,5 @@ function withStableText(finding: Fault, before: readonly Fault[]): Fault {
 
 /** Waits until all parts have ended, but no longer than `ms`. */
 async function within(ms: number, parts: readonly Part[]): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise((resolve) => {
-    timer = setTimeout(resolve, ms);
-  });
-  await Promise.race([Promise.all(parts.map(({ ended }) => ended)), late]);
-  clearTimeout(timer);
+  await withDeadline(Promise.all(parts.map(({ ended }) => ended)), ms, null);
 }

@@ -10,10 +10,8 @@ import type { GroupConfig } from "../../core/model/config.js";
 import type { Look, ServingSign } from "../../core/model/observation.js";
 import type { ExternalZoneRoute, RouteConfig } from "../../core/model/route.js";
 import { isZoneRoute } from "../../core/model/route.js";
-import { DnsError, DnsFormatError } from "../../io/dns/error.js";
 import { rdataKey } from "../../io/dns/rdata.js";
-import { ProviderError } from "../../io/http/error.js";
-import { SecretError } from "../../io/secrets/secret.js";
+import { DriverError } from "../../io/driver-error.js";
 import type { RouteTools, ZoneDriver } from "../../kinds/routes/driver.js";
 import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
@@ -45,12 +43,7 @@ export async function lookAtNames(
       const problem = judgement.kind === "foreign" ? `${labelOf(route)}: ${judgement.message}` : "";
       return { signs: signsIn(order, states), problem };
     } catch (error) {
-      const isWorld =
-        error instanceof SecretError ||
-        error instanceof DnsError ||
-        error instanceof DnsFormatError ||
-        error instanceof ProviderError;
-      if (!isWorld) tools.onBug(error);
+      if (!(error instanceof DriverError)) tools.onBug(error);
       const { code, message } = error as Error & { readonly code?: string };
       return { signs: [], problem: `${labelOf(route)}: ${message}${code === undefined ? "" : ` [${code}]`}` };
     }

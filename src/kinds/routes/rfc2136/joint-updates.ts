@@ -7,7 +7,7 @@
  * succeeds, each part is sent alone: what is wrong with one group fails no other.
  */
 import { DnsError } from "../../../io/dns/error.js";
-import { withDeadline } from "../../../io/dns-client/channel.js";
+import { awaitReply } from "../../../io/dns-client/channel.js";
 import type { AskContext } from "../../../io/dns-client/exchange.js";
 import { type DnsUpdate, sendUpdate } from "../../../io/dns-client/update.js";
 import { Deadline } from "../../../io/net/deadline.js";
@@ -98,7 +98,7 @@ function endOrPatience(work: Promise<unknown>): Promise<void> {
 function waitIn(waiting: Set<Part>, update: DnsUpdate, context: AskContext): Promise<Result> {
   let part: Part | undefined;
   const isSent = (): boolean => (part?.stop ?? null) !== null;
-  return withDeadline<Result>(context.deadline, context.signal, context.channel.server, isSent, (resolve) => {
+  return awaitReply<Result>(context.deadline, context.signal, context.channel.server, isSent, (resolve) => {
     const own: Part = { update, context, stop: null, resolve };
     part = own;
     waiting.add(own);

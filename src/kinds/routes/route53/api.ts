@@ -18,6 +18,7 @@ import { ROUTE53_BYTES_MAX } from "../../../io/limits/providers.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { pause } from "../../../io/net/pause.js";
 import { isTlsCode, trustOf } from "../../../io/net/trust.js";
+import { TokenBucket } from "../../../io/token-bucket.js";
 import {
   isMovedType,
   isNamed,
@@ -97,16 +98,13 @@ const LOOK_EVERY_MS = 2000;
  * AWS allows five requests a second for a whole account, and all groups of a lost site move at once. So this process
  * sends four at once and then one each quarter of a second; the rest is left for the account's other users.
  */
-const EVERY_MS = 250;
-const AT_ONCE = 4;
+const rate = new TokenBucket({ perSecond: 4, burst: 4 });
 
 /** Reserved for private hosted zones; asked directly it says nothing of them. */
 const PRIVATE_SERVER = "ns-0.awsdns-00.com";
 /** What is known of hosted zones by their ids; it never changes. */
 const privacy = new Map<string, Promise<boolean>>();
 
-/** When the next request would leave, were there no `AT_ONCE`. */
-let dueAtMs = 0;
 /** Requests that wait, each with what lets it leave. Changes go first, preflight checks last. */
 const moves = new Set<() => void>();
 const looks = new Set<() => void>();
@@ -120,12 +118,10 @@ function letLeave(): void {
     const [leave] = [moves, looks].find(({ size }) => size > 0) ?? checks;
     if (leave === undefined) return;
     const nowMs = performance.now();
-    const waitMs = dueAtMs - nowMs - (AT_ONCE - 1) * EVERY_MS;
-    if (waitMs > 0) {
-      wakeUp = setTimeout(letLeave, waitMs);
+    if (!rate.take(nowMs)) {
+      wakeUp = setTimeout(letLeave, rate.waitMs(nowMs));
       return;
     }
-    dueAtMs = Math.max(dueAtMs, nowMs) + EVERY_MS;
     leave();
   }
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeMessage } from "../../../../src/io/dns/message.js";
-import { type Channel, withDeadline } from "../../../../src/io/dns-client/channel.js";
+import { awaitReply, type Channel } from "../../../../src/io/dns-client/channel.js";
 import { parseEndpoint } from "../../../../src/io/dns-client/endpoint.js";
 import { Deadline } from "../../../../src/io/net/deadline.js";
 import { JointUpdates } from "../../../../src/kinds/routes/rfc2136/joint-updates.js";
@@ -18,7 +18,7 @@ test("a cancel ends the exchange of the joint update, so no further copy of it i
     nextId: () => 1,
     close: () => {},
     exchange: (request, deadline, signal) =>
-      withDeadline(
+      awaitReply(
         deadline,
         signal,
         server,
