@@ -15,7 +15,7 @@ export const TOKEN_ROLES = ["viewer", "operator", "heartbeat"] as const;
 /** Any role that a caller can have, or a call can need. */
 export type CallerRole = Role | "heartbeat";
 
-/** Whether a caller with that role may make a call that needs `needed`. Operators may send beats too; viewers not. */
+/** Whether a caller with that role may make a call that needs `needed`. Operators may send beats, viewers may not. */
 export function isAllowed(role: CallerRole, needed: CallerRole): boolean {
   if (role === "heartbeat") return needed === "heartbeat";
   return ROLES.indexOf(role) >= ROLES.indexOf(needed === "heartbeat" ? "operator" : needed);
@@ -28,7 +28,7 @@ export type IdentityKind = (typeof IDENTITY_KINDS)[number];
 export interface Token {
   readonly name: string;
   readonly role: (typeof TOKEN_ROLES)[number];
-  /** Of the token's text, in hex. The text itself is stored nowhere. */
+  /** Hash of the token's text, in hex. The text itself is stored nowhere. */
   readonly sha256: string;
   /** Unit: ms since 1970. */
   readonly expiresWallMs: number;
@@ -56,23 +56,23 @@ export interface AccessReport {
 
 export type AccessCommand =
   | ({ readonly kind: "access_grant"; readonly by: string } & Token)
-  /** A `name` without a slash is that of a token, for which the time means nothing. */
+  /** A `name` without a slash names a token; the time is then ignored. */
   | ({ readonly kind: "access_revoke"; readonly by: string } & Revocation);
 
 /**
- * The key `tls` of the configuration. Each witness follows its own file in this, so that they can change one by one.
+ * The key `tls` of the configuration. Each witness takes it from its own file, so they can be changed one at a time.
  */
 export interface TlsConfig {
   /** `prefer`: connections without TLS are accepted too, while a running cluster changes over. */
   readonly mode: "require" | "prefer";
   readonly directory: string;
-  /** What becomes of expired certificates of witnesses and agents. */
+  /** How expired certificates of witnesses and agents are treated. */
   readonly expired: "accept" | "refuse";
   /** `login`: /metrics needs the role viewer. */
   readonly metrics: "login" | "open";
 }
 
-/** What one witness knows of its own certificates and of those who connect to it. */
+/** What one witness knows about its own certificates and about those of its peers and clients. */
 export interface TlsReport {
   readonly mode: TlsConfig["mode"] | "off";
   /** Its own, and those of the witnesses and agents that are connected to it. */

@@ -19,9 +19,8 @@ import type { Readiness } from "./readiness.js";
 import type { AuditRecord, GroupState, SessionKey, StepName, WitnessRecord, WriteOutcome } from "./state.js";
 
 /**
- * What a write may carry so that it is applied once however often it is asked: the client's own name for it.
- * Without one, a write whose answer is lost has to be looked up before it is asked again. A `transfer` needs none:
- * asked twice it does the same.
+ * The client's idempotency key for a write, so that it is applied once however often it is sent. Without one, a write
+ * whose answer is lost has to be looked up before it is retried. A `transfer` is idempotent and needs none.
  */
 interface WithSession {
   readonly session?: SessionKey;
@@ -29,7 +28,7 @@ interface WithSession {
 
 /** What every write that names a group may carry. */
 interface OnGroup extends WithSession {
-  /** The group's `lastEpoch` as the client saw it. If it is another by now, the write is refused as `outdated`. */
+  /** The group's `lastEpoch` as the client saw it. If it has changed since, the write is refused as `outdated`. */
   readonly ifEpoch?: Epoch;
 }
 
@@ -43,7 +42,7 @@ export type AdminRequest =
       readonly kind: "switchover";
       readonly group: string;
       readonly to: SiteId;
-      /** Also to a site that does not pass its checks for promotion: a person answers for its data. */
+      /** Allows a site that fails its promotion checks: a person takes responsibility for its data. */
       readonly despiteChecks?: boolean;
       /** Skips the drain; refused (`not_eligible`) unless the witnesses see the primary down. */
       readonly primaryDown?: boolean;
@@ -57,9 +56,7 @@ export type AdminRequest =
       readonly reason: string;
     } & OnGroup)
   | ({ readonly kind: "resume"; readonly group: string; readonly by: string } & OnGroup)
-  /**
-   * Begin the switch that is proposed; it is evaluated again. `to`: only if it is to this site; null: whichever it is.
-   */
+  /** Begin the proposed switch, after evaluating it again. `to`: only if it is to this site; null: any site. */
   | ({
       readonly kind: "approve";
       readonly group: string;
@@ -70,12 +67,12 @@ export type AdminRequest =
   | ({
       readonly kind: "reject";
       readonly group: string;
-      /** Only if the switch that is proposed is to this site; absent: whichever it is. */
+      /** Only if the proposed switch is to this site; absent: any site. */
       readonly to?: SiteId;
       readonly by: string;
       readonly reason: string;
     } & OnGroup)
-  /** Stop the running plan, where there is a way back. */
+  /** Stop the running plan, if it can be rolled back. */
   | ({
       readonly kind: "abort";
       readonly group: string;
@@ -85,30 +82,30 @@ export type AdminRequest =
   | ({ readonly kind: "transfer"; readonly to: WitnessId } & WithSession)
   | (MaintenanceCommand & WithSession)
   | { readonly kind: "members" }
-  /** What a switchover to that site would do now, and what would refuse it. */
+  /** What a switchover to that site would do now, and why it would be refused. */
   | { readonly kind: "plan"; readonly group: string; readonly to: SiteId }
   | { readonly kind: "access" }
   | AccessWrite
   | ConfigWrite
   | MemberWrite;
 
-/** Which groups a status tells of (status-filter.ts). A group has to pass all that is given. */
+/** Which groups a status includes (status-filter.ts). A group must meet every given condition. */
 export interface StatusFilter {
-  /** Names, or patterns with `*` and `?`; one of them has to fit. */
+  /** Names, or patterns with `*` and `?`; one of them must match. */
   readonly groups?: readonly string[];
   /** Groups that are primary at this site, or on their way from or to it. */
   readonly site?: string;
-  /** True: only groups that are not fine. */
+  /** True: only groups with a problem. */
   readonly problems?: boolean;
-  /** When more groups than these pass, each is told in brief. */
+  /** If more than this many groups match, each is reported in brief. */
   readonly briefAbove?: number;
 }
 
-/** What a filter made of the groups. */
+/** The result of filtering the groups. */
 export interface StatusSelection {
   /** How many groups the cluster has. */
   readonly configured: number;
-  /** How many fit the names and the site, fine or not. */
+  /** How many match the names and the site, with or without a problem. */
   readonly matching: number;
   /** The groups lack evidence, steps and the targets that are up; the witnesses' observations are left out. */
   readonly brief: boolean;
@@ -119,7 +116,7 @@ export interface StatusSelection {
 /** Requests that change who may use the cluster. */
 export type AccessWrite = AccessCommand & WithSession;
 
-/** Requests that change the configuration, or where it comes from. The witness that is asked has read and tried it. */
+/** Requests that change the configuration, or where it comes from. The receiving witness has read and tried it. */
 export type ConfigWrite = (ConfigApply | ConfigAdopt) & WithSession;
 
 /** Requests that change who takes part in the log. */
@@ -139,13 +136,13 @@ export type MemberWrite = WithSession &
     | {
         readonly kind: "member_remove";
         readonly witness: WitnessId;
-        /** Although too few living voters are left. */
+        /** Proceed even if too few live voters would remain. */
         readonly force: boolean;
         readonly by: string;
       }
     /**
-     * A new member, a learner at first, takes the place of the voter `witness` as soon as it has caught up. What is
-     * null or empty stays as the voter has it.
+     * A new member, a learner at first, takes the place of the voter `witness` as soon as it has caught up. Null or
+     * empty fields keep the voter's values.
      */
     | {
         readonly kind: "member_replace";
@@ -156,7 +153,7 @@ export type MemberWrite = WithSession &
         readonly peers: readonly string[];
         readonly admin: string | null;
         readonly dns: string | null;
-        /** Although the old one seems alive, or too few living voters are left meanwhile. */
+        /** Proceed even if the old one seems alive, or too few live voters remain in the meantime. */
         readonly force: boolean;
         readonly by: string;
       }
@@ -164,7 +161,7 @@ export type MemberWrite = WithSession &
 
 /**
  * Replicates `data` as a command without effect, on the leader only: to measure the log, and to see that it
- * still takes writes. Nobody passes it on; a stream of its own carries it (witness/admin/exercise.ts).
+ * still takes writes. It is never forwarded, and has its own stream (witness/admin/exercise.ts).
  */
 export interface ExerciseRequest {
   readonly kind: "exercise";
@@ -248,7 +245,7 @@ export interface StatusReport {
     readonly recovering: boolean;
     /** Why the disk of the answering witness neither votes nor leads yet, with the remedy; null: it may. */
     readonly noVoice: string | null;
-    /** Of the answering witness. Not null: for how long its oldest write is out, if over an election timeout. In ms. */
+    /** Of the answering witness. Age of its oldest pending write if over an election timeout, else null. In ms. */
     readonly disk: { readonly stalledMs: number | null };
     /** Leader only: what it knows of each peer. */
     readonly peers: readonly {
@@ -262,19 +259,19 @@ export interface StatusReport {
       readonly silentMs: number | null;
     }[];
   };
-  /** Since this witness last heard of a leader (0 on the leader itself); null: never. Unit: ms. */
+  /** Since this witness last heard from a leader (0 on the leader itself); null: never. Unit: ms. */
   readonly leaderContactAgeMs: number | null;
   readonly clusterTimeMs: number;
   readonly configVersion: number | null;
   /** The configuration of this witness differs from the replicated one. */
   readonly configDiffers: boolean;
   /**
-   * Why the cluster does not take the configuration of this witness, though it is newer, with the remedy; null: it may,
-   * or there is none. Witnesses of older releases do not say.
+   * Why the cluster does not accept this witness's newer configuration, with the remedy; null: it may accept it, or
+   * there is none. Witnesses of older releases do not report this.
    */
   readonly configRefusal: string | null;
   readonly witnesses: readonly WitnessRecord[];
-  /** Who takes part in the log, learners too. */
+  /** Who takes part in the log, including learners. */
   readonly members: readonly MemberReport[];
   readonly groups: readonly GroupReport[];
   readonly agents: readonly AgentHeard[];
@@ -296,7 +293,7 @@ export interface MovesReport {
   readonly kept: boolean;
 }
 
-/** Who takes part in the log, as the answering witness has it applied; the leader adds how far each one is. */
+/** Who takes part in the log, by the answering witness's applied state; the leader adds each one's progress. */
 export interface MembersReport {
   /** The witness that answers. */
   readonly witness: WitnessId;
@@ -317,7 +314,7 @@ export interface MembersReport {
 
 export interface MemberReport {
   readonly member: Member;
-  /** Null from a follower, and for what the leader knows nothing of. */
+  /** Null from a follower, and for a member that the leader knows nothing about. */
   readonly progress: MemberProgress | null;
 }
 
@@ -325,27 +322,27 @@ export interface MemberReport {
 export interface MemberProgress {
   /** Highest index known to be on its disk. */
   readonly match: LogIndex;
-  /** Heard of within an election timeout; true for the leader itself. */
+  /** Heard from within an election timeout; true for the leader itself. */
   readonly active: boolean;
-  /** How it is fed: StateProbe, StateReplicate, StateSnapshot. */
+  /** Raft's replication state: StateProbe, StateReplicate, StateSnapshot. */
   readonly state: string;
   /**
-   * Not null while a snapshot is on its way to it: what it has, and of how much, which is known only at the end: it
-   * is made while it is sent.
+   * Not null while a snapshot is being sent to it: the bytes it has confirmed, and the total. The total is known only
+   * at the end, because the snapshot is encoded as it is sent.
    */
   readonly snapshot: { readonly confirmedBytes: number; readonly totalBytes: number | null } | null;
-  /** Why the leader does not listen to what speaks under its name, such as `other_disk`; null: it does. */
+  /** Why the leader refuses the peer that connects under its name, such as `other_disk`; null: it is accepted. */
   readonly refused: string | null;
   /**
-   * Why the log cannot have yet what the leader's release brings: `older_release`, or `not_heard` for a member that may
-   * run one. Null: this member does not hold the upgrade up.
+   * Why the log cannot yet be upgraded to the leader's release: `older_release`, or `not_heard` for a member that may
+   * run one. Null: this member does not block the upgrade.
    */
   readonly holdsUpgrade: string | null;
-  /** It lost durable log and does not vote before it holds again all that it had promised. */
+  /** It lost durable log entries and does not vote until it has recovered all that it had acknowledged. */
   readonly recovering: boolean;
 }
 
-/** An agent as the answering witness hears it itself, and not by way of another one. */
+/** An agent that the answering witness hears directly, not through another witness. */
 export interface AgentHeard {
   readonly agent: string;
   /** Since its newest report. Unit: ms. */
@@ -384,8 +381,8 @@ export interface PolicyStatus {
 }
 
 /**
- * What would end a refusal: `wait`: it passes by itself; `despite_checks`: a person answers for the data of the site;
- * `repair`: something has to be changed first.
+ * What would end a refusal: `wait`: it clears by itself; `despite_checks`: a person takes responsibility for the site's
+ * data; `repair`: something has to be changed first.
  */
 export const PLAN_REMEDIES = ["wait", "despite_checks", "repair"] as const;
 export type PlanRemedy = (typeof PLAN_REMEDIES)[number];
@@ -397,7 +394,7 @@ export interface PlanRefusal {
   readonly remedy?: PlanRemedy;
 }
 
-/** What a switchover would do. Nothing of it is decided. */
+/** What a switchover would do. Nothing is committed. */
 export interface PlanPreview {
   readonly group: string;
   readonly from: SiteId | null;
@@ -407,7 +404,9 @@ export interface PlanPreview {
   readonly refusal: PlanRefusal | null;
   /** Why the witness that was asked could not carry it out if it led; another one leads, and may be able to. */
   readonly obstacle?: string;
-  /** Of a failover, whatever `to` is. Absent if a new fault has just been found, or from an older release. */
+  /**
+   * Readiness for a failover, regardless of `to`. Absent if a new fault has just been found, or from an older release.
+   */
   readonly readiness?: Readiness;
   /** The share of each group that moves together with it, itself included, in their order. Absent: it moves alone. */
   readonly together?: readonly SharePreview[];
@@ -426,7 +425,7 @@ export interface StepPreview {
   readonly step: StepName;
   /** Description of what is run or asked. */
   readonly what: string;
-  /** The longest that one attempt may take. */
+  /** Time limit for one attempt. */
   readonly deadlineMs: number;
   /** With all attempts and the pauses between them; null: it is tried until it succeeds. */
   readonly longestMs: number | null;

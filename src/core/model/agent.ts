@@ -1,17 +1,17 @@
 /**
- * What agents and witnesses tell each other about tickets: whole reports and whole replies, sent again and again.
+ * What agents and witnesses tell each other about tickets: complete reports and replies, sent repeatedly.
  *
  * An agent sends its whole report to every witness: at each renewal, and at once when something has changed. A witness
- * that does not lead passes it on to the leader. The reply takes every way by which the report came; and the leader
- * sends another one, unasked, when something has changed for the agent. So any one path is enough, a lost message
- * delays and never hides, and copies are harmless. docs/protocol.md has the rules of both sides and their proof.
+ * that does not lead forwards it to the leader. The reply returns along every path that the report took, and the leader
+ * sends an unsolicited one when something has changed for the agent. So any one path is enough, a lost message only
+ * causes a delay, and duplicates are harmless. docs/protocol.md has the rules of both sides and their proof.
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
 import type { LeaseTerms } from "./lease.js";
 import type { HostFault } from "./readiness.js";
 import type { PlanKind, StepKey, StepOutcome } from "./state.js";
 
-/** What an agent holds and wants, whole. */
+/** Everything that an agent holds and requests. */
 export interface AgentReport {
   /** Its name in the configuration. */
   readonly agent: string;
@@ -20,18 +20,18 @@ export interface AgentReport {
   /** Grows with each report of one incarnation, from 1. */
   readonly seq: number;
   readonly groups: readonly AgentGroupReport[];
-  /** The hardware addresses of its host, separated by spaces; empty: it has no virtual address. Absent: not said. */
+  /**
+   * The hardware addresses of its host, separated by spaces; empty: it has no virtual address. Absent: not reported.
+   */
   readonly hardware?: string;
 }
 
 /** What an agent says of one group. */
 export interface AgentGroupReport {
   readonly group: string;
-  /** The highest epoch that it ever saw, also before a restart; it obeys none below. 0: none. */
+  /** The highest epoch that it has ever seen, across restarts; it obeys no lower one. 0: none. */
   readonly seen: Epoch;
-  /**
-   * The lease that it asks for; null: none. Invariant: its time has begun to run, in the kernel, before this is sent.
-   */
+  /** The lease that it asks for; null: none. Invariant: its kernel timer is started before this is sent. */
   readonly renew: LeaseRequest | null;
   /** The epoch under which it lets traffic in; null: the gate is closed. */
   readonly serving: Epoch | null;
@@ -39,7 +39,7 @@ export interface AgentGroupReport {
   readonly released: Epoch;
   /** Why nothing could be held here now (a tool that fails); null: nothing is wrong. */
   readonly trouble: string | null;
-  /** How orders ended, until a reply no longer gives them. */
+  /** How orders ended, until a reply no longer lists them. */
   readonly outcomes: readonly OrderOutcome[];
   /** What served the group on this host before an agent ran here for the first time; absent: nothing. */
   readonly found?: string;
@@ -47,12 +47,12 @@ export interface AgentGroupReport {
   readonly faults?: readonly HostFault[];
 }
 
-/** One lease that is asked for. The same ask is repeated until it is answered or given up. */
+/** A request for a lease. The same request is repeated until it is answered or abandoned. */
 export interface LeaseRequest {
-  /** Counts the asks of one incarnation, from 1. */
+  /** Counts the requests of one incarnation, from 1. */
   readonly ask: number;
   readonly epoch: Epoch;
-  /** The `leaseMs` that the agent's timer was worked out from; a longer one than the ticket allows is not answered. */
+  /** The `leaseMs` that the agent's timer was computed from; a longer one than the ticket allows is not answered. */
   readonly leaseMs: number;
 }
 
@@ -67,14 +67,14 @@ export interface AgentReply {
   readonly incarnation: number;
   /** The newest report of that incarnation that the leader knows. */
   readonly seq: number;
-  /** The last entry of the log that this was made from. A reply from before one that was heard is out of date. */
+  /** The last entry of the log that this was made from. A reply older than one already received is stale. */
   readonly index: LogIndex;
   readonly terms: LeaseTerms;
   /** One for each group of the report, and for each that lists the agent. */
   readonly groups: readonly AgentGroupReply[];
   /**
-   * The `hardware` of the agents that hold these groups at other sites: on a shared network they rightly answer for the
-   * addresses. Absent: there are none, or one of them has not said.
+   * The `hardware` of the agents that hold these groups at other sites: on a shared network they legitimately answer
+   * for the addresses. Absent: there are none, or one of them has not reported it.
    */
   readonly holderHardware?: string;
 }
@@ -84,29 +84,27 @@ export interface AgentGroupReply {
   readonly group: string;
   /** The epoch under which the agent's site holds the ticket; null: it does not, or the agent is not listed there. */
   readonly held: Epoch | null;
-  /**
-   * No lease of this epoch or a lower one will ever be given again: what is open under it is closed. 0: none is over.
-   */
+  /** No lease of this epoch or a lower one will be granted again: whatever is open under it is closed. 0: none. */
   readonly over: Epoch;
-  /** The ask that is granted: the lease counts from when its timer was started. Null: none. */
+  /** The granted request: the lease counts from when its timer was started. Null: none. */
   readonly renewed: number | null;
   /** The holder may let traffic in: the plan is past its promotion. What is open already stays open without it. */
   readonly serve: boolean;
-  /** The epoch of a plan under way to the agent's site: it can be written down before it is needed. Null: none. */
+  /** The epoch of a plan under way to the agent's site: it can be persisted before it is needed. Null: none. */
   readonly coming: Epoch | null;
   /** Who has the ticket; null: nobody. */
   readonly primary: SiteId | null;
-  /** Hooks to run now; each is given again until its outcome is in the log. */
+  /** Hooks to run now; each is repeated until its outcome is in the log. */
   readonly orders: readonly Order[];
 }
 
-/** A hook of the agent's own that a plan waits for: `key.step` is `drain` or `promote`. */
+/** One of the agent's own hooks that a plan waits for: `key.step` is `drain` or `promote`. */
 export interface Order {
   readonly key: StepKey;
   readonly plan: PlanKind;
   readonly from: SiteId | null;
   readonly to: SiteId;
   readonly reason: string;
-  /** The longest that it may take, from when it is first heard. Unit: ms. */
+  /** Time limit, from when the order is first received. Unit: ms. */
   readonly deadlineMs: number;
 }

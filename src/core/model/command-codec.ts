@@ -1,8 +1,8 @@
 /**
  * A log entry as bytes: one command or several, each in its envelope.
  *
- * JSON in UTF-8 behind a format byte: readable in a dump, stable across releases. Decoding is total: what it does not
- * understand it refuses by name, and never applies in part.
+ * JSON in UTF-8 after a format byte: readable in a dump, stable across releases. Decoding is total: anything unknown is
+ * refused by name, and never partly applied.
  */
 import { isCount } from "../base/ids.js";
 import { decodeUtf8, encodeUtf8 } from "../base/utf8.js";
@@ -61,8 +61,8 @@ export function envelopeText(envelope: Envelope): string {
 }
 
 /**
- * The bytes of one log entry with the commands of all these texts, in their order: no more than the texts have in
- * UTF-8, one for each, and two.
+ * The bytes of one log entry with the commands of all these texts, in order. Its size is at most the texts' UTF-8
+ * length, plus one byte per text, plus two.
  */
 export function joinEnvelopes(texts: readonly string[]): Uint8Array {
   const several = texts.length > 1;

@@ -184,7 +184,7 @@ const command = union<Command>(
   },
 );
 
-/** All that a log entry may hold. Paths within a command start with its kind, the others with `envelope`. */
+/** Everything that a log entry may hold. Paths within a command start with its kind, the others with `envelope`. */
 export function entryPaths(): readonly LogPath[] {
   return (envelope.paths?.("envelope") ?? []).map((one) => ({
     ...one,

@@ -1,8 +1,8 @@
 /**
  * The commands of the replicated log.
  *
- * A command is a wish that the leader wrote down. Whether it still makes sense is decided again when it is applied
- * (compare-and-set on epoch, step and attempt), because a deposed leader's wishes may be committed by its successor.
+ * A command records the leader's intent. Whether it still makes sense is decided again when it is applied
+ * (compare-and-set on epoch, step and attempt), because a deposed leader's commands may be committed by its successor.
  */
 import type { Epoch, LogIndex, NodeId, SiteId, WitnessId } from "../base/ids.js";
 import type { AccessCommand } from "./access.js";
@@ -48,12 +48,15 @@ export type Command =
       readonly kind: "configure";
       readonly config: ClusterConfig;
       readonly hash: string;
-      /** First configuration only: the disks that its witnesses began on, in its order; absent or empty: not known. */
+      /**
+       * First configuration only: the disks that its witnesses started on, in the same order; absent or empty: not
+       * known.
+       */
       readonly disks?: readonly string[];
       /** Absent: it is the leader's file. */
       readonly change?: ConfigChange;
     }
-  /** The update of a group's changed records takes the next epoch, and ends (state-machine/apply-records.ts). */
+  /** Begins (under the next epoch) or ends the update of a group's changed records (state-machine/apply-records.ts). */
   | { readonly kind: "records_begin"; readonly group: string; readonly epoch: Epoch }
   | {
       readonly kind: "records_finish";
@@ -70,16 +73,16 @@ export type Command =
       /** Absent: none has changed. */
       readonly preflights?: readonly Preflight[];
     }
-  /** A witness has not been heard of for `viewTimeoutMs`. */
+  /** A witness has not been heard from for `viewTimeoutMs`. */
   | { readonly kind: "stale"; readonly witness: WitnessId }
   | DecideCommand
   /** The plans of groups that move together (together.ts): all are decided, or none is. */
   | { readonly kind: "decide_together"; readonly decisions: readonly DecideCommand[] }
-  /** Policy wants a switch that a person has to approve; it takes the place of an older proposal. */
+  /** Policy wants a switch that a person has to approve; it replaces an older proposal. */
   | {
       readonly kind: "propose";
       readonly group: string;
-      /** The group's `lastEpoch`, so that a wish from before a later plan is a no-op. */
+      /** The group's `lastEpoch`, so that a command from before a later plan is a no-op. */
       readonly after: Epoch;
       readonly plan: PlanKind;
       readonly from: SiteId | null;
@@ -94,7 +97,7 @@ export type Command =
       readonly proposal: LogIndex;
       readonly reason: string;
     }
-  /** A person says no to a proposal. */
+  /** A person rejects a proposal. */
   | {
       readonly kind: "reject";
       readonly group: string;
@@ -118,7 +121,7 @@ export type Command =
       readonly kind: "lease";
       readonly group: string;
       readonly epoch: Epoch;
-      /** Those that were heard. */
+      /** The agents that were heard from. */
       readonly agents: readonly string[];
     }
   /** The ticket of `epoch` goes to the plan's target. */
@@ -140,14 +143,14 @@ export type Command =
   | {
       readonly kind: "note";
       readonly group: string;
-      /** Null: what was noted is over. */
+      /** Null: the noted condition has ended. */
       readonly code: string | null;
       readonly message: string;
       readonly evidence: readonly string[];
     }
   /**
-   * The group is not ready for a failover (`code` and `message` of the worst obstacle), or is again (`code` is null).
-   * Its audit record is a `note`, because released clients refuse a kind that they do not know.
+   * The group is not ready for a failover (`code` and `message` of the worst obstacle), or is ready again (`code` is
+   * null). Its audit record is a `note`, because released clients refuse a kind that they do not know.
    */
   | {
       readonly kind: "readiness";
@@ -159,7 +162,7 @@ export type Command =
   | { readonly kind: "noop"; readonly data: string }
   /** All these members can read that log version: the log has it from now on (state-machine/apply-upgrade.ts). */
   | { readonly kind: "upgrade"; readonly version: number; readonly nodes: readonly NodeId[] }
-  /** The leader refused a write that has a name: changes nothing, and settles what that name is answered. */
+  /** The leader refused a write with a session key: changes nothing, but fixes the answer for that key. */
   | { readonly kind: "refuse"; readonly code: RefusalCode; readonly message: string };
 
 /** Whether the command is one of those that change who takes part in the log. */
@@ -176,7 +179,7 @@ export interface Envelope {
   readonly leader: WitnessId;
   /** Id of the request that this answers, or null. */
   readonly request: string | null;
-  /** The client's own name for this write; absent when it gave none (state-machine/sessions.ts). */
+  /** The client's idempotency key for this write; absent if it gave none (state-machine/sessions.ts). */
   readonly session?: SessionKey;
   readonly command: Command;
 }

@@ -41,7 +41,7 @@ export interface ConfigAdopt {
   readonly kind: "config_adopt";
   readonly source: ConfigSource;
   readonly version: number;
-  /** Of that version, as in `ConfigChange`; empty on the way back to files. */
+  /** The text of that version, as in `ConfigChange`; empty when returning to files. */
   readonly text: string;
   readonly by: string;
   readonly reason: string;
@@ -49,9 +49,9 @@ export interface ConfigAdopt {
 
 /** How many versions the state keeps. */
 export const CONFIG_VERSIONS_MAX = 20;
-/** Fewer are kept when their texts together are longer. Unit: characters. */
+/** Fewer are kept if the total length of their texts exceeds this. Unit: characters. */
 export const CONFIG_TEXTS_MAX = 2 * 1024 * 1024;
-/** The most lines of a summary. */
+/** Maximum number of lines in a summary. */
 export const SUMMARY_LINES_MAX = 12;
 
 export function configSourceOf({ configSource }: Pick<State, "configSource">): ConfigSource {
@@ -62,14 +62,14 @@ export function configSourceOf({ configSource }: Pick<State, "configSource">): C
 export interface TrialRequest {
   readonly kind: "trial";
   readonly id: string;
-  /** Null: it was sent before, and the other witness has said that it is at work. */
+  /** Null: it was sent before, and the other witness has said that the trial is running. */
   readonly config: ClusterConfig | null;
 }
 
 export interface TrialAnswer {
   readonly kind: "trial_answer";
   readonly id: string;
-  /** Null: it is still at work. */
+  /** Null: the trial is still running. */
   readonly findings: readonly TrialFinding[] | null;
 }
 
@@ -84,7 +84,7 @@ export interface TrialFinding {
   readonly text: string;
 }
 
-/** The version that the sender has applied; a question asks for the same of the receiver. */
+/** The version that the sender has applied; a question also asks for the receiver's. */
 export interface VersionMessage {
   readonly kind: "config_version";
   readonly version: number;

@@ -17,7 +17,7 @@ import type { ReceiverConfig } from "./notify.js";
 import { isZoneRoute, type RouteConfig } from "./route.js";
 import type { RetryConfig, StepsConfig } from "./step.js";
 
-/** Most voting witnesses: above this, Raft's majority costs more than another witness gains. */
+/** Maximum number of voting witnesses: above this, Raft's majority costs more than another witness gains. */
 export const WITNESSES_MAX = 15;
 
 /** The whole configuration. Every witness has the same text; only the identity flag of the process differs. */
@@ -33,8 +33,8 @@ export interface ClusterConfig {
   readonly witnesses: readonly WitnessConfig[];
   readonly sites: readonly SiteConfig[];
   /**
-   * Witnesses that shall lead among equals. Absent: those that are at no group's primary site. A name of no member is
-   * passed over.
+   * Preferred leaders, other things being equal. Absent: those that are at no group's primary site. Names that are not
+   * members are ignored.
    */
   readonly leaders?: readonly WitnessId[];
   readonly groups: readonly GroupConfig[];
@@ -51,7 +51,7 @@ export interface WitnessConfig {
   readonly id: WitnessId;
   /** The site it is located at, or null for a tie-breaker elsewhere. */
   readonly site: SiteId | null;
-  /** `host:port`, one a carrier: where the other witnesses reach it. At least one. */
+  /** `host:port`, one per carrier: where the other witnesses reach it. At least one. */
   readonly peers: readonly string[];
   /** `host:port` of the admin API. */
   readonly admin: string;
@@ -80,7 +80,7 @@ export interface Timings {
   readonly viewIntervalMs: number;
   /** A witness whose view has been missing for this long counts as unknown. */
   readonly viewTimeoutMs: number;
-  /** The lease of groups with `fence: agent`; lease.ts has what holds where they are absent, and the arithmetic. */
+  /** The lease of groups with `fence: agent`; lease.ts has the defaults and the arithmetic. */
   readonly leaseMs?: number;
   readonly renewEveryMs?: number;
   readonly maxClockDrift?: number;
@@ -123,13 +123,13 @@ export interface DnsRecordSet {
 export interface GroupConfig {
   readonly id: string;
   /**
-   * `automatic` and `approve` (what policy decides waits for a person) are how the group works; `hold` is how it
-   * starts, and it works by itself once it is resumed. `hold` and `resume` change it at run time.
+   * `automatic` and `approve` (policy's decisions wait for a person) are working modes; with `hold` the group starts on
+   * hold, and is automatic once resumed. `hold` and `resume` change it at run time.
    */
   readonly mode: "automatic" | "approve" | "hold";
   /** A proposal left unanswered for this long is made again if its cause persists. */
   readonly approveWithinMs: number;
-  /** Where groups wait for a server, the higher one moves first. Absent: 0. */
+  /** When groups queue for a server, the higher priority moves first. Absent: 0. */
   readonly priority?: number;
   /** It has the same primary as these groups, and gets a new one after them (together.ts). Absent: none. */
   readonly after?: readonly string[];
@@ -168,13 +168,13 @@ export interface GroupConfig {
   readonly onFailure: "next" | "wait";
 }
 
-/** What keeps a site from serving that is primary no longer. */
+/** What keeps a former primary from serving. */
 export type FenceConfig =
   | { readonly kind: "none" }
   | { readonly kind: "exec"; readonly hook: ExecHook }
   /**
-   * The ticket is a lease that the site's agents hold, and that ends by itself. `drainMs`, `promoteMs`: the agents have
-   * hooks of their own for these steps, which may take this long; null: the plan waits for none.
+   * The ticket is a lease that the site's agents hold, and that expires. `drainMs`, `promoteMs`: time limits of the
+   * agents' own hooks for these steps; null: the plan waits for none.
    */
   | { readonly kind: "agent"; readonly drainMs: number | null; readonly promoteMs: number | null };
 
@@ -188,7 +188,7 @@ export interface GroupSite {
   /** One of the agents is enough for the site to serve, as with a VRRP pair. Absent: it needs all of them. */
   readonly anyAgent?: true;
   readonly targets: readonly TargetConfig[];
-  /** What the group's names say while this site is primary. */
+  /** The group's DNS records while this site is primary. */
   readonly records: readonly DnsRecordSet[];
 }
 
@@ -199,23 +199,23 @@ export interface TargetConfig {
   /** A required target that is down takes its site down. */
   readonly required: boolean;
   /**
-   * Asked only of a site that is to become primary: not required of one that serves, and no site takes over that a
-   * majority does not see pass it.
+   * Applies only to a site that is to become primary, not to one that serves: a site takes over only if a majority sees
+   * it pass.
    */
   readonly forPromotion?: boolean;
   /** It passes only at the site that serves: a database that takes writes. Tells where the first primary is. */
   readonly passesAt?: "primary";
-  /** Of a target that is not required: by how much its failure degrades the site (policy/degraded.ts). Absent: 0. */
+  /** For a target that is not required: how much its failure degrades the site (policy/degraded.ts). Absent: 0. */
   readonly weight?: number;
   readonly probe: ProbeSpec;
   readonly intervalMs: number;
   /** One budget for the whole exchange. */
   readonly timeoutMs: number;
-  /** Consecutive definite failures before down, and the least silences. */
+  /** Consecutive definite failures before down, and the minimum number of unanswered probes. */
   readonly fall: number;
   /**
-   * The least time from the first of those failures to the last. With it, the target is probed again at the first
-   * sign of a failure. Absent: it is probed at its interval only.
+   * Minimum time from the first of those failures to the last. With it, the target is probed again at the first sign of
+   * a failure. Absent: it is probed at its interval only.
    */
   readonly confirmMs?: number;
   /** Consecutive successes before up. */
@@ -226,7 +226,7 @@ export interface TargetConfig {
 
 export type ProbeSpec = SingleProbe | CombinedProbe | HeartbeatProbe;
 
-/** Nothing is asked: the target itself sends a beat under this name, once in each `intervalMs`. */
+/** Nothing is probed: the target itself sends a beat under this name every `intervalMs`. */
 export interface HeartbeatProbe {
   readonly kind: "heartbeat";
   readonly name: string;
@@ -251,10 +251,10 @@ export function isSingleProbe(probe: ProbeSpec): probe is SingleProbe {
 export interface VerifyConfig {
   /** Authoritative servers, `host:port`; empty: the servers of the route and those that the zone's NS records name. */
   readonly servers: readonly string[];
-  /** Resolvers that must come to agree, `host:port`. */
+  /** Resolvers that must converge, `host:port`. */
   readonly resolvers: readonly string[];
   readonly timeoutMs: number;
-  /** Asked of the new site through the group's address; absent: nobody asks. */
+  /** Probes the new site through the group's address; absent: no probe. */
   readonly probe?: VerifyProbe;
 }
 
@@ -264,7 +264,7 @@ export type AnnounceConfig = (
   | {
       readonly kind: "webhook";
       readonly url: string;
-      /** Whose certificates are trusted. Absent: those of the system's authorities. */
+      /** The trusted certificate authorities. Absent: the system's. */
       readonly caFile?: string;
       readonly timeoutMs: number;
     }

@@ -18,7 +18,7 @@ export function takenFrom(ticket: Ticket, to: SiteId): SiteId | null {
   return ticket.site === to ? null : ticket.site;
 }
 
-/** Agents hold the ticket, or may still hold what they had of it: it ends by itself, and is waited for. */
+/** Agents hold the ticket, or may still hold a lease on it, whose expiry must be waited for. */
 export function isLeased(ticket: Ticket): boolean {
   return ticket.lease !== undefined;
 }
@@ -64,8 +64,7 @@ export function isLastPlanFailed(group: GroupState): boolean {
 }
 
 /**
- * How the group works when it is not on hold. A configuration that starts it on hold leaves it to decide by itself
- * then.
+ * How the group works when it is not on hold. A group that is configured to start on hold is automatic once resumed.
  */
 export function workingMode(group: GroupConfig): "automatic" | "approve" {
   return group.mode === "approve" ? "approve" : "automatic";
@@ -83,7 +82,7 @@ export function isSameSwitch(one: Switch, other: Switch): boolean {
   return one.plan === other.plan && one.from === other.from && one.to === other.to;
 }
 
-/** Nobody answered the proposal in time. Of a rejected one the answer is known, so it does not expire. */
+/** Nobody answered the proposal in time. A rejected one has been answered, so it does not expire. */
 export function isExpired(proposal: Proposal, nowMs: number): boolean {
   return proposal.rejected === null && nowMs >= proposal.expiresAtMs;
 }

@@ -17,7 +17,7 @@ export const BEATS_SINCE_VERSION = 8;
 
 type Beating = Pick<TargetConfig, "intervalMs" | "fall">;
 
-/** After this long a beat counts as missed. A job may run half of its period late. Unit: ms since the last beat. */
+/** After this long a beat counts as missed. A job may be late by half its period. Unit: ms since the last beat. */
 export function overdueMs({ intervalMs }: Beating): number {
   return 1.5 * intervalMs;
 }

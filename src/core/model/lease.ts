@@ -1,9 +1,9 @@
 /**
  * The arithmetic of a lease, and which agents may hold one: the numbers that holder and grantor must agree on.
  *
- * Both count on clocks of their own, whose rates may be wrong by `maxClockDrift`: the holder counts less than the
- * lease, the grantor more, so that in true time the holder's ends first. Every rounding is away from overlap.
- * docs/protocol.md has the proof.
+ * Both count on their own clocks, whose rates may be wrong by `maxClockDrift`: the holder counts less than the lease,
+ * the grantor more, so that in true time the holder's ends first. Every rounding is away from overlap. docs/protocol.md
+ * has the proof.
  */
 import type { SiteId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
@@ -17,17 +17,17 @@ export interface LeaseTerms {
   readonly leaseMs: number;
   /** How often an agent reports, and asks for its next lease. Unit: ms. */
   readonly renewEveryMs: number;
-  /** By how much the rate of any clock may differ from true time, as a share. */
+  /** By how much the rate of any clock may differ from true time, as a fraction. */
   readonly maxClockDrift: number;
 }
 
-/** What holds where the configuration says nothing, by profile. */
+/** Default lease terms, by profile. */
 export const LEASE_DEFAULTS: { readonly [Name in Timings["profile"]]: LeaseTerms } = {
   wan: { leaseMs: 3000, renewEveryMs: 500, maxClockDrift: 0.01 },
   fast: { leaseMs: 1000, renewEveryMs: 150, maxClockDrift: 0.01 },
 };
 
-/** The lease of a configuration; configurations from before there were leases have the defaults. */
+/** The lease of a configuration; configurations that predate leases get the defaults. */
 export function leaseTerms(timings: Timings): LeaseTerms {
   const base = LEASE_DEFAULTS[timings.profile];
   return {
@@ -44,12 +44,12 @@ export function leaseTerms(timings: Timings): LeaseTerms {
  */
 export const KERNEL_SLACK_MS = 70;
 
-/** For how long the holder may set its kernel's timer, from before it asks. Unit: ms, whole, rounded down. */
+/** The duration of the holder's kernel timer, started before it asks. Unit: ms, whole, rounded down. */
 export function holderTimerMs({ leaseMs, maxClockDrift }: Omit<LeaseTerms, "renewEveryMs">): number {
   return Math.max(0, Math.floor(leaseMs * (1 - maxClockDrift)) - KERNEL_SLACK_MS);
 }
 
-/** For how long the grantor waits until a lease is over, from after it was asked for. Unit: ms, whole, rounded up. */
+/** How long the grantor waits for a lease to expire, counted from after the request. Unit: ms, whole, rounded up. */
 export function grantorWaitMs({ leaseMs, maxClockDrift }: Omit<LeaseTerms, "renewEveryMs">): number {
   return Math.ceil(leaseMs * (1 + maxClockDrift));
 }
@@ -91,8 +91,8 @@ export function leaseAt(config: ClusterConfig, group: GroupConfig, site: SiteId)
 
 /**
  * The agents that may have a lease of the ticket now: those that its site had when it was granted or later, and still
- * has in the configuration. Without agents in the configuration the site goes on with those that it had. Where it had
- * none yet: those that the configuration lists, who may ask, so that it is known that they are there
+ * has in the configuration. Without agents in the configuration the site keeps those that it had. If it has had none
+ * yet, they are the ones in the configuration, which may request a lease to show that they are running
  * (state-machine/apply-lease.ts).
  */
 export function holdersOf(group: GroupConfig, { lease, site }: Ticket): readonly string[] {
@@ -103,16 +103,16 @@ export function holdersOf(group: GroupConfig, { lease, site }: Ticket): readonly
 }
 
 /**
- * The site that holds the ticket has an agent since a short while, and serves there as it did before: nothing ends that
- * but its agents, once they run.
+ * An agent was recently added at the site that holds the ticket, and the site still serves as it did before: only its
+ * agents can stop that, once they run.
  */
 export function isUngated(group: GroupConfig, { status, ungated }: Ticket): boolean {
   return group.fence.kind === "agent" && status === "held" && ungated !== undefined;
 }
 
 /**
- * The same lease when clocks are said to be worse than they were: the holder's timer was set for better ones, and the
- * grantor's own clock counts as a worse one. A holder never sets more than the lease itself.
+ * The same lease after the configured clock drift was raised: the holder's timer was set for the smaller drift, and the
+ * grantor's clock is assumed to have the larger. A holder never sets more than the lease itself.
  */
 export function leaseUnderDrift(lease: TicketLease, maxClockDrift: number): TicketLease {
   const waitMs = Math.ceil((lease.leaseMs * (1 + maxClockDrift)) / (1 - maxClockDrift));
@@ -160,7 +160,7 @@ export function agentTarget(agent: string): string {
   return `agent ${agent}`;
 }
 
-/** A target or an agent: something that witnesses have an opinion of. */
+/** A target or an agent: something that witnesses have an opinion on. */
 export interface Watched {
   readonly key: TargetKey;
   readonly group: GroupConfig;
@@ -168,7 +168,7 @@ export interface Watched {
   readonly name: string;
 }
 
-/** All of one group, site by site: targets, then agents. */
+/** Everything watched in one group, site by site: targets, then agents. */
 export const watchedOf = memoize((group: GroupConfig): readonly Watched[] =>
   group.sites.flatMap(({ site, targets }) =>
     [...targets.map(({ id }) => id), ...agentsAt(group, site).map(agentTarget)].map((name) => ({
@@ -180,7 +180,7 @@ export const watchedOf = memoize((group: GroupConfig): readonly Watched[] =>
   ),
 );
 
-/** All of every group, in the order of the configuration. */
+/** Everything watched in all groups, in the order of the configuration. */
 export const allWatched = memoize((config: ClusterConfig): readonly Watched[] =>
   config.groups.flatMap((group) => watchedOf(group)),
 );

@@ -3,8 +3,8 @@
  *
  * All members read one log, and each entry has to give the same state in every one of them. So the replicated state has
  * a log version: it says which commands, fields and values the log may hold, and what they mean. It begins at 0, which
- * the first release reads, and a leader raises it by the command `upgrade` once every member has told that it can read
- * more (witness/upgrade.ts). A witness can go back to its former release until then, and not after.
+ * the first release reads, and a leader raises it by the command `upgrade` once every member has reported that it can
+ * read a higher one (witness/upgrade.ts). A witness can be downgraded until then, and not after.
  *
  * To put something new into the log, mark its shape with the version that the next release brings (`since` in shape.ts
  * and in the spec of a kind). The leader then writes it only when the log has that version. Until then, a request is
@@ -51,13 +51,13 @@ export function logVersionOf({ logVersion }: Pick<State, "logVersion">): number 
   return logVersion ?? 0;
 }
 
-/** What a release makes of the log. */
+/** What a release supports in the log. */
 export interface Release {
   /** The newest log version that it can read and apply. */
   readonly logVersion: number;
   /**
-   * The log version from which on the command may be written. What came with versions up to `known` is not looked
-   * for, which saves many walks through a large configuration.
+   * The log version from which the command may be written. Additions up to version `known` are not searched for, which
+   * saves many walks through a large configuration.
    */
   readonly versionOf: (command: Command, known?: number) => number;
 }
@@ -72,7 +72,7 @@ interface Addition {
   readonly value: string | null;
 }
 
-/** A release that knows these terms; its `versionOf` is total. */
+/** A release that knows these additions; its `versionOf` is total. */
 export function releaseWith(newWords: typeof LOG_ADDITIONS): Release {
   const byKind = new Map<string, Addition[]>();
   for (const [at, texts] of newWords.entries()) {

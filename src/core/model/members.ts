@@ -3,10 +3,10 @@
  * the whole core shares.
  *
  * A witness is a name that operators give; a member is that witness on one disk, and Raft knows it by its node id. The
- * two are kept apart because a disk can be lost: whoever comes back without it has forgotten its votes and what it
- * acknowledged, so it must come back as another member. Invariants, held by state-machine/apply-members.ts: node ids
- * only grow and are never used again; a witness has one member, or two while one replaces the other; a member is
- * replaced by at most one other; the voters are exactly the witnesses of the replicated configuration.
+ * two are kept apart because a disk can be lost: a witness that comes back without it has forgotten its votes and what
+ * it acknowledged, so it must come back as another member. Invariants, maintained by state-machine/apply-members.ts:
+ * node ids only grow and are never used again; a witness has one member, or two while one replaces the other; a member
+ * is replaced by at most one other; the voters are exactly the witnesses of the replicated configuration.
  */
 import type { NodeId, SiteId, WitnessId } from "../base/ids.js";
 import type { WitnessConfig } from "./config.js";
@@ -19,28 +19,28 @@ import type { WitnessConfig } from "./config.js";
  */
 export interface Member {
   readonly witness: WitnessId;
-  /** Raft's name of it. */
+  /** Its id in Raft. */
   readonly node: NodeId;
   readonly site: SiteId | null;
-  /** `host:port`, one a carrier; at least one. */
+  /** `host:port`, one per carrier; at least one. */
   readonly peers: readonly string[];
   readonly admin: string;
   readonly dns: string | null;
   /** A learner receives the log and neither votes nor counts. */
   readonly role: "voter" | "learner";
   /**
-   * The disk that it was bound to; null: not bound yet. Once bound, no other disk speaks for this node. Two members
-   * have one disk only while the one replaces the other.
+   * The disk that it was bound to; null: not bound yet. Once bound, no other disk can act as this node. Two members
+   * share a disk only while one replaces the other.
    */
   readonly disk: string | null;
   /** The voter whose place this learner takes when it is promoted; null for all others. */
   readonly replaces: NodeId | null;
   /**
-   * `peers` come from a configuration. False: from `members add` or `replace`, and a configuration that has not heard
-   * of them may not set them back.
+   * `peers` come from a configuration. False: from `members add` or `replace`, and a configuration that does not have
+   * them yet must not revert them.
    */
   readonly inDocument: boolean;
-  /** Cluster time since which it has this role. */
+  /** Cluster time at which it got this role. */
   readonly sinceMs: number;
 }
 
@@ -64,7 +64,7 @@ export type MemberCommand =
     }
   /** A learner votes from now on; the one that it replaces leaves in the same step. */
   | { readonly kind: "member_promote"; readonly node: NodeId; readonly by: string }
-  /** A member leaves. Of a learner that replaces a voter: the replacement is called off, the voter stays. */
+  /** A member leaves. For a learner that replaces a voter, the replacement is called off, the voter stays. */
   | { readonly kind: "member_remove"; readonly node: NodeId; readonly by: string }
   /** The member lives on that disk from now on. */
   | { readonly kind: "member_bind"; readonly node: NodeId; readonly disk: string };
@@ -84,7 +84,7 @@ export function votersOf(state: Membership): readonly Member[] {
   return state.members.filter(({ role }) => role === "voter");
 }
 
-/** The learner that shall take the place of `node`, or null. */
+/** The learner that is to replace `node`, or null. */
 export function replacementOf(state: Membership, node: NodeId): Member | null {
   return state.members.find(({ replaces }) => replaces === node) ?? null;
 }
@@ -97,7 +97,7 @@ export function witnessConfigOf(member: Member): WitnessConfig {
 
 /**
  * Who has that disk already, so that `member` cannot have it; null: nobody. A witness that was thought lost and comes
- * back on its old disk takes its own place: what the disk promised as the former member it keeps as the new one.
+ * back on its old disk replaces itself: the new member keeps the promises that the disk made as the former one.
  */
 export function diskHolder(state: Membership, member: Member, disk: string): Member | null {
   return state.members.find((other) => other.disk === disk && other.node !== member.replaces) ?? null;

@@ -1,7 +1,7 @@
 /**
  * A move: a plan that has ended, as its group remembers it.
  *
- * The state holds each move as one text, a JSON list without names: a thousand groups keep twenty thousand moves, and
+ * The state holds each move as one string, a JSON list without names: a thousand groups keep twenty thousand moves, and
  * as objects they would take several times the memory. The text is part of the replicated state, so its form and its
  * limits change only with the log version.
  */
@@ -14,7 +14,7 @@ import { STEP_ORDER } from "./step.js";
 
 /** How many moves a group keeps. */
 export const MOVES_MAX = 20;
-/** Longer texts are cut. Unit: UTF-16 units. */
+/** Longer texts are truncated. Unit: UTF-16 units. */
 export const MOVE_TEXT_MAX = 160;
 /** The same for who asked, and for the code of an outcome. */
 const WORD_MAX = 64;
@@ -44,7 +44,7 @@ export interface MoveStep
   readonly code: string | null;
 }
 
-/** The log has the version from which on groups keep their moves. */
+/** Whether the log version is high enough for groups to keep their moves. */
 export function keepsMoves(state: Pick<State, "logVersion">): boolean {
   return logVersionOf(state) >= 3;
 }
@@ -55,8 +55,8 @@ export function movesOf({ moves = [] }: GroupState): Move[] {
 }
 
 /**
- * For how long the switch kept clients from the service: from the decision, or the end of the drain, until the traffic
- * was moved. Neither the detection of a failure nor DNS caches count. Null: it did not end well. Unit: ms.
+ * How long the switch kept clients from the service: from the decision, or the end of the drain, until the traffic was
+ * moved. Neither the detection of a failure nor DNS caches count. Null: it did not succeed. Unit: ms.
  */
 export function outageOf({ status, startedAtMs, steps }: Move): number | null {
   if (status !== "done") return null;
@@ -117,7 +117,7 @@ function isMoveRow(value: unknown): value is MoveRow {
   return moveRow(value, "move") === null;
 }
 
-/** The move as the state holds it, with its texts cut. */
+/** The move as the state holds it, with its texts truncated. */
 export function writeMove(move: Move): string {
   const startedAtMs = Math.round(move.startedAtMs);
   const startedWallMs = Math.round(move.startedWallMs);

@@ -13,7 +13,7 @@ import type { PlanKind } from "./state.js";
 
 export type Severity = "critical" | "warning" | "info";
 
-/** The events that a receiver can ask for, the gravest first. */
+/** The events that a receiver can ask for, most severe first. */
 export const NOTIFY_EVENTS = [
   "switch_failed",
   "switch_blocked",
@@ -44,7 +44,7 @@ export interface ReceiverConfig {
   readonly id: string;
   readonly channel: Channel;
   readonly events: readonly NotifyEvent[];
-  /** Names, or patterns with `*` and `?`; empty: all groups. Events of no group always pass. */
+  /** Names, or patterns with `*` and `?`; empty: all groups. Events without a group always match. */
   readonly groups: readonly string[];
   /** For one attempt. */
   readonly timeoutMs: number;
@@ -75,7 +75,7 @@ export interface Notice {
   readonly wallMs: number;
 }
 
-/** What one message tells. */
+/** The content of one message. */
 export interface Digest {
   /** In the order of their latest events. */
   readonly notices: readonly Notice[];
@@ -114,15 +114,15 @@ export interface Outbox extends Digest {
   readonly message: OwedMessage | null;
   /** Counts all claims, so that one that arrives late or twice is refused. */
   readonly claims: number;
-  /** When the last message was made, and the least time from then to the next one. */
+  /** When the last message was made, and the minimum time from then to the next one. */
   readonly pace: { readonly lastAtMs: number; readonly gapMs: number } | null;
-  /** How often each cause has changed in its present window. */
+  /** How often each cause has changed in its current window. */
   readonly causes: readonly { readonly cause: string; readonly count: number; readonly untilMs: number }[];
 }
 
 export interface Notifications {
   readonly outboxes: readonly Outbox[];
-  /** The keys of the latest warnings about credentials, so that each is told once. */
+  /** The keys of the latest warnings about credentials, so that each is sent once. */
   readonly warned: readonly string[];
 }
 
@@ -130,13 +130,13 @@ export const NO_NOTIFICATIONS: Notifications = { outboxes: [], warned: [] };
 
 /** Trouble with a certificate, a key or a token, as one witness finds it. */
 export interface CredentialWarning {
-  /** Equal for warnings that need to be told only once, at whichever witness they arise. */
+  /** Equal for warnings that need to be sent only once, whichever witness raises them. */
   readonly key: string;
   readonly subject: string;
   readonly text: string;
 }
 
-/** Most warnings in one command. */
+/** Maximum number of warnings in one command. */
 export const CREDENTIAL_WARNINGS_MAX = 100;
 
 /** Any witness may ask the leader to write these. */
@@ -149,7 +149,7 @@ export type NotifyCommand =
 /** Names one attempt to send one message. */
 export interface DeliveryKey {
   readonly receiver: string;
-  /** The message's. */
+  /** The message's log index. */
   readonly index: LogIndex;
   readonly attempt: number;
 }
@@ -159,12 +159,12 @@ export interface DeliveryResult extends DeliveryKey {
   readonly error: string | null;
 }
 
-/** What `status` tells of one receiver. */
+/** What `status` reports about one receiver. */
 export interface ReceiverReport {
   readonly receiver: string;
   /** Events that it has not been notified of yet. */
   readonly owed: number;
-  /** Null: no attempt to send the present message has failed. */
+  /** Null: no attempt to send the current message has failed. */
   readonly failing: {
     readonly sinceWallMs: number;
     readonly attempts: number;
@@ -172,7 +172,7 @@ export interface ReceiverReport {
   } | null;
 }
 
-/** What came of the test messages of one witness. */
+/** The results of one witness's test messages. */
 export interface NotifyTestReport {
   readonly witness: string;
   readonly results: readonly { readonly receiver: string; readonly ok: boolean; readonly message: string }[];
@@ -191,7 +191,7 @@ export function severityOf(event: NotifyEvent): Severity {
   return rank <= NOTIFY_EVENTS.indexOf("switch_done") ? "warning" : "info";
 }
 
-/** How many events it tells of. */
+/** How many events it reports. */
 export function countEvents({ notices, omitted }: Digest): number {
   return [...notices.map(({ count }) => count), ...Object.values(omitted)].reduce((a, b) => a + b, 0);
 }

@@ -11,8 +11,8 @@ import type { Preflight } from "./readiness.js";
 export type Opinion = "up" | "down" | "unknown";
 
 /**
- * Why an opinion is held. `definite`: the target or its host said so. `ambiguous`: silence. `ok`: it answered well.
- * `stall`: the witness noticed that it was itself stopped. `start`: nothing has been seen yet.
+ * Why an opinion is held. `definite`: the target or its host said so. `ambiguous`: silence. `ok`: it answered as
+ * expected. `stall`: the witness noticed that it had been paused. `start`: nothing has been seen yet.
  */
 export type EvidenceKind = "ok" | "definite" | "ambiguous" | "stall" | "start";
 
@@ -38,8 +38,8 @@ export type ProbeResult =
   /** Silence: timeout, no route. */
   | { readonly kind: "ambiguous"; readonly text: string }
   /**
-   * Says nothing of the target: the witness itself could not probe (no such program, out of sockets). `ran`: it could,
-   * and the check gave no opinion (a monitoring plugin's UNKNOWN).
+   * Says nothing about the target: the witness itself could not probe (no such program, out of sockets). `ran`: it
+   * could, and the check gave no opinion (a monitoring plugin's UNKNOWN).
    */
   | { readonly kind: "failed"; readonly text: string; readonly ran?: true };
 
@@ -50,16 +50,16 @@ export interface Observation {
   readonly evidence: Evidence;
 }
 
-/** Whose view it is, and of which moment. */
+/** Whose view it is, and from when. */
 export interface ViewHeader {
   readonly witness: WitnessId;
   /** Which run of the witness process this is, a random number; `seq` starts again with each. */
   readonly incarnation: number;
-  /** Grows with every sending within one incarnation. */
+  /** Increases with every message within one incarnation. */
   readonly seq: number;
   /** True while the witness distrusts itself after a stall: all its opinions count as unknown. */
   readonly abstaining: boolean;
-  /** Version of the configuration by which it evaluates health; absent from releases that did not say. */
+  /** Version of the configuration by which it evaluates health; absent from releases that did not report it. */
   readonly configVersion?: number;
 }
 
@@ -67,13 +67,13 @@ export interface ViewHeader {
 export interface ViewContent {
   readonly observations: readonly Observation[];
   readonly unheard: readonly UnheardSite[];
-  /** Of groups that have never had a primary. */
+  /** Only for groups that have never had a primary. */
   readonly looks: readonly Look[];
   /** Absent: none. */
   readonly preflights?: readonly Preflight[];
 }
 
-/** A whole view as sent to the leader, again and again; a lost one delays and never hides. */
+/** A whole view as sent to the leader, repeatedly, so losing one only causes a delay. */
 export interface View extends ViewHeader, ViewContent {}
 
 /** What a witness sees of one group. */
@@ -83,28 +83,28 @@ export interface GroupView extends ViewContent {
 
 /** Some groups of a view that is too large to be sent whole each time (witness/view-parts.ts). */
 export interface ViewPart extends ViewHeader {
-  /** The sending with which the numbers below began: what came before it does not belong to this view. */
+  /** The `seq` at which the numbering below began: what came before it does not belong to this view. */
   readonly firstSeq: number;
-  /** The sum of `changedSeq` of all groups of the view, also of those that are not in this part. */
+  /** The sum of `changedSeq` of all groups of the view, including those that are not in this part. */
   readonly checksum: number;
   readonly groups: readonly NumberedGroupView[];
 }
 
 export interface NumberedGroupView extends GroupView {
-  /** The sending in which the group last changed. */
+  /** The `seq` at which the group last changed. */
   readonly changedSeq: number;
 }
 
-/** A part was lost: that incarnation is asked for the groups that changed after the sending `afterSeq`. */
+/** A part was lost: that incarnation is asked for the groups that changed after `afterSeq`. */
 export interface ViewRequest extends Pick<ViewHeader, "witness" | "incarnation"> {
   readonly afterSeq: number;
 }
 
-/** What a witness found when it looked which site serves a group, before Pointsman gives the ticket to any. */
+/** What a witness found when it checked which site serves a group, before Pointsman gives the ticket to any. */
 export interface Look {
   readonly group: string;
   readonly signs: readonly ServingSign[];
-  /** Why it could not be found out where the names point; empty: it was. */
+  /** Why it could not determine where the names point; empty: it could. */
   readonly problem: string;
 }
 
@@ -115,8 +115,8 @@ export interface ServingSign {
 }
 
 /**
- * A site that looks healthy to this witness, and has given it no good answer since the site `since` of the same group
- * began to fail: one cause may have hit both (health/unheard.ts).
+ * A site that looks healthy to this witness, but has not passed a probe since the site `since` of the same group began
+ * to fail: one cause may have hit both (health/unheard.ts).
  */
 export interface UnheardSite {
   readonly group: string;
@@ -132,13 +132,13 @@ export interface TargetVerdict {
   readonly forPromotion?: boolean;
   /** No majority has seen it pass yet: it does not take down the site that holds the ticket. */
   readonly isNew?: boolean;
-  /** By how much its failure degrades the site; absent: 0. */
+  /** How much its failure degrades the site; absent: 0. */
   readonly weight?: number;
   readonly verdict: Opinion;
   readonly up: readonly WitnessId[];
   readonly down: readonly WitnessId[];
   readonly unknown: readonly WitnessId[];
-  /** Cluster time since which the majority holds this verdict; null when unknown. */
+  /** Cluster time at which the majority reached this verdict; null when unknown. */
   readonly sinceMs: number | null;
   /** What the witnesses that say down give as evidence. */
   readonly reasons: readonly { readonly witness: WitnessId; readonly text: string }[];
@@ -150,7 +150,10 @@ export interface SiteVerdict {
   readonly verdict: Opinion;
   readonly sinceMs: number | null;
   readonly targets: readonly TargetVerdict[];
-  /** The fault that a switch to this site would meet, by the preflight checks; absent: none. It changes no verdict. */
+  /**
+   * The fault that a switch to this site would hit, according to the preflight checks; absent: none. It changes no
+   * verdict.
+   */
   readonly fault?: string;
   /** The same for a planned move, whoever leads it. It also counts faults that concern every site. */
   readonly plannedFault?: string;

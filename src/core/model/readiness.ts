@@ -9,19 +9,19 @@ import type { GroupConfig } from "./config.js";
 import { isSkippable, type StepName } from "./step.js";
 
 /**
- * Who is stopped by a fault. `this_witness`: another witness may succeed (a key, a program, a line). `any_witness`: the
+ * Who is stopped by a fault. `this_witness`: another witness may succeed (a key, a program, a link). `any_witness`: the
  * fault is the same for all (a record that was edited, an agent's interface). `nobody`: the switch works around it.
  */
 export const FAULT_SCOPES = ["this_witness", "any_witness", "nobody"] as const;
 
 /** What a preflight check found wrong. */
 export interface Fault {
-  /** The step that would meet it. */
+  /** The step that would hit it. */
   readonly step: StepName;
   /** It concerns only a switch to this site; null: any switch. */
   readonly site: SiteId | null;
   readonly stops: (typeof FAULT_SCOPES)[number];
-  /** A failover passes over the server, but a planned move needs every one. */
+  /** A failover skips the server, but a planned move needs every one. */
   readonly stopsPlannedMove?: true;
   /** The code with which the step would fail. */
   readonly code: string;
@@ -31,16 +31,16 @@ export interface Fault {
 
 /** What an agent found wrong with its host; it concerns a switch to the agent's site. */
 export interface HostFault extends Pick<Fault, "code" | "message"> {
-  /** False: the host could serve all the same. */
+  /** False: the host could still serve. */
   readonly blocks: boolean;
 }
 
 /** Maximum number of faults that a witness or an agent reports per group, worst first. */
 export const FAULTS_MAX = 4;
-/** Longer messages are cut. Unit: UTF-16 units. */
+/** Longer messages are truncated. Unit: UTF-16 units. */
 const FAULT_TEXT_MAX = 400;
 
-/** The worst of the faults, with their messages cut: what may be reported. */
+/** The worst of the faults, with their messages truncated: what may be reported. */
 export function worstFaults(faults: readonly Fault[]): readonly Fault[] {
   const rank = ({ stops, step }: Fault): number =>
     stops === "nobody" || step === "drain" || step === "announce" ? 2 : stops === "this_witness" ? 0 : 1;
@@ -56,21 +56,21 @@ export function cutFaultText(text: string): string {
   return `${text.slice(0, FAULT_TEXT_MAX - 3).replace(/[\ud800-\udbff]$/, "")}...`;
 }
 
-/** Whether a failover that meets the fault fails. It has no drain, and goes on without a step that may be skipped. */
+/** Whether a failover that hits the fault fails. It has no drain, and goes on without a step that may be skipped. */
 export function stopsFailover(group: GroupConfig, { step, stops }: Fault): boolean {
   if (stops === "nobody" || step === "drain") return false;
   const onFailure = group.steps?.[step]?.onFailure;
   return step === "announce" ? onFailure === "wait" : !(step === "verify" && onFailure === "skip");
 }
 
-/** Whether a switchover or failback that meets the fault fails, if it has that step. */
+/** Whether a switchover or failback that hits the fault fails, if it has that step. */
 export function stopsPlanned(group: GroupConfig, { step, stops, stopsPlannedMove }: Fault): boolean {
   const onFailure = group.steps?.[step]?.onFailure;
   if (step === "announce" ? onFailure !== "wait" : onFailure === "skip" && isSkippable(step)) return false;
   return stops !== "nobody" || stopsPlannedMove === true;
 }
 
-/** The end of one preflight check of a witness, and the state for which it was made. */
+/** The result of one preflight check of a witness, and the state for which it was made. */
 export interface PreflightResult {
   readonly group: string;
   /** The group's `lastEpoch` when the check began. */
@@ -124,7 +124,7 @@ export function isChecked(
 
 /**
  * The faults that still hold. A witness that has not heard of the last switch yet sees its records as foreign,
- * so what it says of the names counts only for the epoch of its check.
+ * so what it reports about the names counts only for the epoch of its check.
  */
 export function currentFaults(
   report: RecordedPreflight | undefined,
@@ -136,7 +136,7 @@ export function currentFaults(
     : faults.filter(({ stops, site }) => stops === "this_witness" || site !== null);
 }
 
-/** `pending`: not now, and every obstacle passes by itself, as a hold-down does. */
+/** `pending`: not now, and every obstacle clears by itself, as a hold-down does. */
 export const READINESS_STATES = ["ready", "pending", "not_ready"] as const;
 
 export interface Readiness {
@@ -162,7 +162,7 @@ export interface Obstacle {
   readonly witnesses: readonly WitnessId[];
 }
 
-/** For how long clients would be without service. Unit: ms. */
+/** How long clients would be without service. Unit: ms. */
 export interface Outage {
   /** From the failure of a service until the traffic is moved. */
   readonly serviceMs: number;
@@ -170,7 +170,7 @@ export interface Outage {
   readonly siteMs: number;
   /** The part of both that the steps of the switch take. */
   readonly switchMs: number;
-  /** From how many of the group's last moves `switchMs` is known; 0: from none, and it counts as 0. */
+  /** How many of the group's last moves `switchMs` is based on; if none, it counts as 0. */
   readonly measuredMoves: number;
   /** DNS caches may keep the old answer for this much longer. */
   readonly cacheMs: number;
@@ -186,5 +186,5 @@ export const READINESS_CODES = {
   unchecked: "no witness that would carry out the switch has finished its preflight check",
 } as const satisfies Record<string, string>;
 
-/** The log version from which on preflight checks are replicated. */
+/** The log version from which preflight checks are replicated. */
 export const READINESS_SINCE_VERSION = 5;

@@ -2,7 +2,7 @@
  * Records that a new configuration has changed, and that the name servers do not have yet.
  *
  * The leader writes them under an epoch of their own, so that a name server refuses a late write as it refuses a late
- * switch. This is no plan: the ticket is not touched, and a failover never waits for it.
+ * switch. This is not a plan: the ticket is not touched, and a failover never waits for it.
  */
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import type { Epoch, SiteId } from "../base/ids.js";
@@ -17,7 +17,7 @@ export interface FormerRecords {
 }
 
 export interface OutdatedRecords {
-  /** The group's last epoch at the time of the change: only a later one is sure to write the new records. */
+  /** The group's last epoch at the time of the change: only a later one is guaranteed to write the new records. */
   readonly after: Epoch;
   /** What may still exist at the name servers, and is ours to replace. Oldest first, at most `FORMER_RECORDS_MAX`. */
   readonly former?: readonly FormerRecords[];

@@ -1,8 +1,8 @@
 /**
  * What points at the primary: the ways to move traffic, as plain data.
  *
- * A *zone route* is in charge of the group's names inside its zone, whoever keeps that zone. The others move traffic by
- * their own means and know no names. Each may take `timeoutMs`; the routes of a group run side by side.
+ * A *zone route* is in charge of the group's names inside its zone, whoever hosts that zone. The others move traffic by
+ * their own means and know no names. Each may take `timeoutMs`; the routes of a group run in parallel.
  */
 
 import { type EmbeddedRoute, isEmbedded } from "../../kinds/routes/embedded/spec.js";
@@ -29,7 +29,10 @@ export function isZoneRoute(route: RouteConfig): route is ZoneRoute {
   return "zone" in route;
 }
 
-/** True where a switch can be forgotten or undone later: whoever keeps it compares nothing, or keeps it in memory. */
+/**
+ * True where a switch can be forgotten or undone later: the target has no conditional write, or keeps its state only in
+ * memory.
+ */
 export function canForget(route: RouteConfig): boolean {
   return routeSpecOf(route).canForget;
 }
@@ -39,19 +42,19 @@ export function secretOf(route: RouteConfig): NeededSecret | null {
   return routeSpecOf(route).secret?.(route) ?? null;
 }
 
-/** The longest that one attempt of the route may take. Unit: ms. */
+/** Time limit for one attempt of the route. Unit: ms. */
 export function routeMs(route: RouteConfig): number {
   return routeSpecOf(route).attemptMs(route);
 }
 
-/** The longest that the routes may drain the old site, side by side; 0 when none does. Unit: ms. */
+/** Time limit for the routes to drain the old site, in parallel; 0 when none drains. Unit: ms. */
 export function routeDrainMs(routes: readonly RouteConfig[]): number {
   return Math.max(0, ...routes.map((route) => ("drain" in route ? (route.drain?.timeoutMs ?? 0) : 0)));
 }
 
 /** A server, and how many route steps may use it at once. */
 export interface ServerLimit {
-  /** The same text for all routes that use it; fit to be shown. */
+  /** The same text for all routes that use it; safe to display. */
   readonly server: string;
   readonly limit: number;
 }

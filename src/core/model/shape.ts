@@ -14,7 +14,7 @@ import { isCount } from "../base/ids.js";
 export type Check = ((value: unknown, path: string) => string | null) & {
   /** What it accepts, such as "optional list of text". A plain check goes by its function's name. */
   readonly type?: string;
-  /** The log version that added the field. Absent: it came with its holder. */
+  /** The log version that added the field. Absent: it is as old as its parent. */
   readonly since?: number;
   /** Everything that it accepts below `path`. */
   readonly paths?: (path: string) => readonly LogPath[];
@@ -28,7 +28,7 @@ export interface LogPath {
   readonly path: string;
   /** Only for a field. */
   readonly type?: string;
-  /** The log version that added it; 0 if it came with its holder. */
+  /** The log version that added it; 0 if it is as old as its parent. */
   readonly since: number;
 }
 
@@ -149,7 +149,7 @@ export function pair(of: Check): Check {
   );
 }
 
-/** A list with one check for each place of `T`, and nothing after them. */
+/** A list with one check for each position of `T`, and nothing after them. */
 export function tuple<T extends readonly unknown[]>(places: { readonly [K in keyof T]-?: Check }): Check {
   return (value, path) => {
     if (!Array.isArray(value) || value.length > places.length)

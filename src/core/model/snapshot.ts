@@ -2,13 +2,13 @@
  * The replicated state as bytes: what a snapshot file and a snapshot on the wire consist of.
  *
  * A state may be large (the history carries the output of hooks), and a witness must go on ticking while it
- * is written or sent; so it is encoded as a run of parts, lazily. States are replaced, never mutated, hence
- * parts may be taken one by one while the witness lives on. Each part is a format byte and JSON: the first
- * holds everything but the history and the moves of the groups, the others the history in order, then the moves.
- * Equal states give equal bytes. Whoever stores or sends parts protects them with checksums of its own; decoding is
- * total and names what is wrong.
+ * is written or sent; so it is encoded as a sequence of parts, lazily. States are replaced, never mutated, hence parts
+ * may be taken one by one while the witness keeps running. Each part is a format byte and JSON: the first holds
+ * everything but the history and the moves of the groups, the others the history in order, then the moves. Equal states
+ * give equal bytes. Whoever stores or sends parts protects them with its own checksums; decoding is total and names
+ * what is wrong.
  *
- * The format follows the log version: a release that cannot apply what the log holds must not go on from its state.
+ * The format follows the log version: a release that cannot apply what the log holds must not resume from its state.
  */
 import { isCount } from "../base/ids.js";
 import { decodeUtf8, encodeUtf8 } from "../base/utf8.js";
@@ -49,7 +49,7 @@ function* runsOf(items: readonly object[]): Generator<string, void, void> {
   if (texts.length > 0) yield `[${texts.join(",")}]`;
 }
 
-/** The state with other moves in each group that has any. The field keeps its place, as equal bytes need it. */
+/** The state with the moves replaced in each group that has any. The field keeps its position, so bytes stay equal. */
 function withMoves(state: State, movesOf: (id: string) => readonly string[]): State {
   const replaced = (groups: State["groups"]): State["groups"] =>
     Object.fromEntries(

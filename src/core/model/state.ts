@@ -30,7 +30,7 @@ export interface State {
   readonly clusterTimeMs: number;
   /** The replicated configuration; null until a leader has committed one. */
   readonly config: ClusterConfig | null;
-  /** Hash of the file that it came from; another text when members changed since, and no file says the same. */
+  /** Hash of the file that it came from; a different value once members have changed and no file matches. */
   readonly configHash: string;
   /** Absent: the configuration comes from the witnesses' files (config-change.ts). */
   readonly configSource?: "cluster";
@@ -45,13 +45,13 @@ export interface State {
   /** By group id, in the order of the configuration. */
   readonly groups: Readonly<Record<string, GroupState>>;
   /**
-   * Groups that no configuration names any more and whose lease may still run; they go on from here when they come
+   * Groups that no configuration names any more and whose lease may still run; they resume from here when they come
    * back.
    */
   readonly retired?: Readonly<Record<string, GroupState>>;
   /** The newest audit records, oldest first, at most `HISTORY_MAX`. */
   readonly history: readonly AuditRecord[];
-  /** What clients wrote last, by session (state-machine/sessions.ts): the one that wrote longest ago first. */
+  /** What clients wrote last, by session (state-machine/sessions.ts): least recently used first. */
   readonly sessions: readonly SessionRecord[];
   /** Absent: nothing was ever granted or revoked. */
   readonly access?: Access;
@@ -66,10 +66,10 @@ export const HISTORY_MAX = 2000;
 
 export interface WitnessRecord {
   readonly witness: WitnessId;
-  /** Not heard of for `viewTimeoutMs`: all its opinions count as unknown. True until the first view. */
+  /** Not heard from for `viewTimeoutMs`: all its opinions count as unknown. True until the first view. */
   readonly stale: boolean;
   readonly abstaining: boolean;
-  /** Since when it is stale, abstaining, or neither. */
+  /** When it became stale, abstaining, or neither. */
   readonly sinceMs: number;
   readonly observations: Readonly<Record<TargetKey, RecordedObservation>>;
   /** By group, in the order of the configuration; absent: it never reported one. */
@@ -94,32 +94,32 @@ export interface Ticket {
   /** Epoch of the last grant. */
   readonly epoch: Epoch;
   readonly grantedAtMs: number;
-  /** The site's agents hold the ticket as a lease; absent: whoever held it has no end of its own. */
+  /** The site's agents hold the ticket as a lease; absent: it does not expire. */
   readonly lease?: TicketLease;
   /**
-   * Agents that the configuration lists at the site since it has the ticket, and that have not run yet
+   * Agents that were added at the site after it got the ticket, and that have not run yet
    * (state-machine/apply-lease.ts).
    */
   readonly ungated?: UngatedAgents;
-  /** The plan that gave the ticket has not promoted the site yet: its agents let nothing in before. */
+  /** The plan that gave the ticket has not promoted the site yet: its agents let no traffic in until then. */
   readonly unpromoted?: boolean;
   /**
-   * The state was saved, and is the first of a cluster that was started anew: another site may have had the ticket
-   * since. No lease is given of it until a person has resumed the group, or switched it over.
+   * The state was restored into a new cluster, so another site may have held the ticket since it was saved. No lease is
+   * granted until a person has resumed the group, or switched it over.
    */
   readonly unconfirmed?: boolean;
-  /** The epoch of the plan that gave the ticket, where it goes on under another one since it was restored. */
+  /** The epoch of the plan that gave the ticket, if a restore has since moved the ticket to another epoch. */
   readonly grantEpoch?: Epoch;
 }
 
-/** What their hosts serve goes through no gate, and nothing ends it. */
+/** Their hosts serve without a gate, so nothing can stop them. */
 export interface UngatedAgents {
   readonly agents: readonly string[];
 }
 
 /**
- * Who could hold a lease under the ticket, and the longest that any configuration in force could have given: what must
- * be over before another site gets it, also when the configuration has changed since.
+ * Who could hold a lease under the ticket, and the longest that any configuration in force could have granted: this
+ * must expire before another site gets the ticket, even if the configuration has changed since.
  */
 export interface TicketLease {
   readonly agents: readonly string[];
@@ -128,7 +128,7 @@ export interface TicketLease {
   readonly waitMs: number;
 }
 
-/** What the group's names say, by the last finished route step. */
+/** What the group's names point at, as of the last finished route step. */
 export interface Routed {
   readonly site: SiteId;
   readonly epoch: Epoch;
@@ -147,9 +147,9 @@ export interface GroupState {
   readonly mode: "automatic" | "approve" | "hold";
   /** Who holds the group and why; null in the other modes. */
   readonly holdReason: string | null;
-  /** The switch that waits for a person's word, or was refused it; null: none. Only in mode `approve`. */
+  /** The switch that is waiting for approval, or was rejected; null: none. Only in mode `approve`. */
   readonly proposal: Proposal | null;
-  /** Where the group's names point, by the last finished route step. */
+  /** Where the group's names point, as of the last finished route step. */
   readonly routed: Routed | null;
   /** Absent: the name servers have the records that the configuration has. */
   readonly outdated?: OutdatedRecords;
@@ -171,11 +171,11 @@ export interface GroupState {
   readonly failedSites: readonly SiteId[];
   /** Checks that no majority has seen pass yet (state-machine/new-checks.ts); absent: none. */
   readonly newChecks?: readonly TargetKey[];
-  /** The standing reason for not acting that was last noted, so that it is noted once. */
+  /** The last noted reason for not acting, so that it is noted once. */
   readonly notedCode: string | null;
   /** The code of what keeps it from being ready for a failover, as last written to the log; absent: nothing. */
   readonly notReady?: string;
-  /** Its last plans that have ended, oldest first, each as one text (move.ts); absent: none. */
+  /** Its last plans that have ended, oldest first, each as one string (move.ts); absent: none. */
   readonly moves?: readonly string[];
 }
 
@@ -190,7 +190,7 @@ export interface Proposal {
   /** As it was when it was proposed, one line each. */
   readonly evidence: readonly string[];
   readonly proposedAtMs: number;
-  /** Cluster time from which it is made anew, if its cause is still there; a rejected one does not expire. */
+  /** Cluster time from which it is proposed again, if its cause persists; a rejected one does not expire. */
   readonly expiresAtMs: number;
   /** A person said no: the same switch is not proposed again while its cause lasts. */
   readonly rejected: { readonly by: string; readonly reason: string; readonly atMs: number } | null;
@@ -198,7 +198,7 @@ export interface Proposal {
 
 export type PlanKind = "initial" | "failover" | "failback" | "switchover" | "rollback";
 
-/** An ordered work for one epoch. Invariant: at most one plan of a group is `running`. */
+/** The ordered steps of one epoch. Invariant: at most one plan of a group is `running`. */
 export interface Plan {
   readonly group: string;
   readonly epoch: Epoch;
@@ -224,7 +224,7 @@ export interface Plan {
   readonly steps: readonly StepRecord[];
   /** A switchover whose old site was down when it was decided: its steps tolerate what those of a failover do. */
   readonly leavesDownSite?: boolean;
-  /** A person stops it: nothing more is begun, and it ends as soon as what runs has ended. Null: nobody does. */
+  /** Set when a person aborts it: no further step begins, and it ends once the running step has ended. */
   readonly aborted: { readonly by: string; readonly reason: string; readonly atMs: number } | null;
 }
 
@@ -239,11 +239,11 @@ export interface StepOutcome {
   readonly message: string;
   /** False: trying again cannot help (a foreign record, a stale epoch). */
   readonly retriable: boolean;
-  /** Output of a hook, answers of servers; cut at a limit. */
+  /** Output of a hook, answers of servers; truncated at a limit. */
   readonly detail: string;
   /**
-   * Of a verify that is done. `announced`: all authoritative servers say it, and caches may hold the old answer for a
-   * while. `observed`: all listed resolvers say it too.
+   * For a successful verify. `announced`: all authoritative servers give the new answer, and caches may hold the old
+   * answer for a while. `observed`: all listed resolvers give it too.
    */
   readonly reached?: "announced" | "observed";
 }
@@ -260,7 +260,7 @@ export interface StepRecord {
   readonly outcome: StepOutcome | null;
 }
 
-/** Names one running of one step; actuators are idempotent by group, epoch and step. */
+/** Identifies one attempt of one step; actuators are idempotent by group, epoch and step. */
 export interface StepKey {
   readonly group: string;
   readonly epoch: Epoch;
@@ -308,7 +308,7 @@ export interface AuditRecord {
   readonly detail: readonly string[];
 }
 
-/** The name of one write of one client, the same each time that it is asked. */
+/** The idempotency key of one write by one client, the same on every retry. */
 export interface SessionKey {
   /** Chosen at random by the client; unique. */
   readonly id: string;
@@ -316,7 +316,7 @@ export interface SessionKey {
   readonly sequence: number;
 }
 
-/** What became of a write, as its client is told. */
+/** The outcome of a write, as reported to its client. */
 export type WriteOutcome =
   | {
       readonly kind: "accepted";

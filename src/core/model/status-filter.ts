@@ -1,14 +1,14 @@
 /**
- * Which groups a status tells of, and how much of each.
+ * Which groups a status includes, and how much of each.
  *
- * The witness applies the filter, so that an answer costs what was asked for. One of an older release ignores it, and
- * the command then applies the same functions to the whole answer.
+ * The witness applies the filter, so that an answer costs what was asked for. A witness of an older release ignores it,
+ * and the command then applies the same functions to the whole answer.
  */
 import type { GroupReport, StatusFilter, StatusReport } from "./admin.js";
 import { lookup } from "./group.js";
 import type { GroupState } from "./state.js";
 
-/** For whoever asks about the witness alone. Within a process only: on the wire an empty list is no filter. */
+/** For callers that ask only about the witness. Within a process only: on the wire an empty list is no filter. */
 export const NO_GROUPS: StatusFilter = { groups: [] };
 
 /** A group before it is evaluated. */
@@ -19,8 +19,8 @@ export interface Candidate {
 }
 
 /**
- * The status with those of the candidates that the filter lets pass, and only what is seen of them.
- * `configured`: the number of all groups, if `candidates` leaves some out.
+ * The status with the candidates that match the filter, and only their observations. `configured`: the number of all
+ * groups, if `candidates` leaves some out.
  */
 export function filteredStatus(
   status: Omit<StatusReport, "groups">,
@@ -72,7 +72,7 @@ export function ensureFiltered(status: StatusReport, filter: StatusFilter): Stat
   return filteredStatus(status, candidates, filter);
 }
 
-/** The site has the ticket or had it last, or a switch from or to it runs. */
+/** The site has the ticket or had it last, or a switch from or to it is running. */
 function isAt({ ticket, plan }: GroupState, site: string): boolean {
   return ticket.site === site || (plan?.status === "running" && (plan.from === site || plan.to === site));
 }
@@ -123,8 +123,8 @@ function briefReport({ group, sites, fence, standing, readiness }: GroupReport):
 }
 
 /**
- * Whether the whole name fits the pattern: `*` stands for any characters, `?` for one. Only the last `*` is ever tried
- * again, so it takes at most the product of the two lengths.
+ * Whether the whole name matches the pattern: `*` stands for any characters, `?` for one. Only the last `*` is ever
+ * tried again, so it takes at most the product of the two lengths.
  */
 export function matchesGlob(pattern: string, name: string): boolean {
   let [inPattern, inName] = [0, 0];

@@ -1,12 +1,12 @@
 /**
- * The steps of a plan by name, and what a configuration may say of each: how long it may take, how often it is tried,
+ * The steps of a plan by name, and what a configuration may set for each: how long it may take, how often it is tried,
  * and what follows when it has failed for good.
  */
 export type StepName = "precheck" | "drain" | "fence" | "promote" | "route" | "verify" | "announce";
 
 /**
- * Every step in the order in which a plan runs them; a plan is a part of this list. Why drain goes before
- * fence: docs/decisions.md, "Drain before fence".
+ * Every step in the order in which a plan runs them; a plan is a subset of this list. Why drain goes before fence:
+ * docs/decisions.md, "Drain before fence".
  */
 export const STEP_ORDER: readonly StepName[] = [
   "precheck",
@@ -37,9 +37,9 @@ export interface RetryConfig {
   readonly backoffMaxMs: number;
 }
 
-/** What is null stays as it is for the whole group. */
+/** Null fields fall back to the group's settings. */
 export interface StepConfig {
-  /** The longest that one attempt may take; what the step runs has limits of its own, and the shorter one counts. */
+  /** Time limit for one attempt; what the step runs has its own limits, and the shorter one applies. */
   readonly deadlineMs: number | null;
   readonly retry: RetryConfig | null;
   readonly onFailure: StepFailure | null;
@@ -47,7 +47,7 @@ export interface StepConfig {
 
 export type StepsConfig = Readonly<Partial<Record<StepName, StepConfig>>>;
 
-/** Without these a move is less gentle or less certain, and still whole. */
+/** Without these a move is less graceful or less certain, but still complete. */
 const SKIPPABLE: ReadonlySet<StepName> = new Set<StepName>(["drain", "verify", "announce"]);
 
 /** Whether a plan may go on without the step. */
@@ -56,8 +56,8 @@ export function isSkippable(step: StepName): boolean {
 }
 
 /**
- * Outcomes that are about the witness that asked: its key, its programs, its clock, its rights, or who answers at its
- * end of the line. Another witness may have what this one lacks.
+ * Outcomes specific to the witness that ran the step: its key, programs, clock or permissions, or which server answers
+ * on its link. Another witness may have what this one lacks.
  */
 const LACKS_MEANS: ReadonlySet<string> = new Set([
   "secret_missing",
@@ -93,7 +93,7 @@ export function lacksMeans({ code }: { readonly code: string }): boolean {
   return LACKS_MEANS.has(code);
 }
 
-/** Outcomes of a name server, provider or balancer that is away, busy or in trouble. */
+/** Outcomes of a name server, provider or balancer that is unreachable, busy or failing. */
 const AWAY: ReadonlySet<string> = new Set([
   "dns_unreachable",
   "dns_timeout",
@@ -118,23 +118,23 @@ const AWAY: ReadonlySet<string> = new Set([
   "webhook_504",
 ]);
 
-/** The server gave no answer, which may be a fault of this witness's line alone. */
+/** The server gave no answer, which may be a fault of this witness's link alone. */
 export function isOutOfReach({ code }: { readonly code: string }): boolean {
   return /^(dns|api|haproxy|balancer)_(unreachable|timeout)$/.test(code);
 }
 
-/** Whoever has to move the traffic did not do it, and may do it later: it says nothing of the new site. */
+/** The traffic was not moved, but a later attempt may succeed: the failure says nothing about the new site. */
 export function mayPass(outcome: { readonly code: string }): boolean {
   return AWAY.has(outcome.code) || lacksMeans(outcome);
 }
 
-/** Outcomes that tell what a server answers to anybody. */
+/** Outcomes that any client of the server would get. */
 const UNREADABLE: ReadonlySet<string> = new Set(["dns_malformed"]);
 
-/** The server answered what nobody can read: another leader would hear the same. */
+/** The server's answer is malformed: another leader would get the same one. */
 export function isUnreadable({ code }: { readonly code: string }): boolean {
   return UNREADABLE.has(code);
 }
 
-/** The code of the note that a step has had its usual attempts, and is still tried again. */
+/** The code of the note that a step has had its usual attempts, and is still being retried. */
 export const STEP_RETRIED = "step_retried";

@@ -20,7 +20,7 @@ export interface Partner {
   readonly state: GroupState;
 }
 
-/** By group: its set, each group behind those that it comes after. Total: ignores unknown names, breaks cycles. */
+/** By group: its set, with each group listed after its predecessors. Total: ignores unknown names, breaks cycles. */
 export function setsOf<T extends Linked>(groups: readonly T[]): ReadonlyMap<string, readonly T[]> {
   const sets = new Map<string, T[]>();
   if (groups.every((group) => group.after === undefined && group.with === undefined)) return sets;
@@ -59,7 +59,7 @@ export function setOf({ groups }: ClusterConfig, group: string): readonly GroupC
   return setsOfConfig(groups).get(group) ?? ALONE;
 }
 
-/** Whether `later` comes after `earlier`, directly or by way of other groups. */
+/** Whether `later` comes after `earlier`, directly or through other groups. */
 export function comesAfter(config: ClusterConfig, later: string, earlier: string): boolean {
   const reached = new Set<string>();
   // Only links that agree with the order count, so that no two groups can wait for each other.

@@ -6,7 +6,7 @@ import type { Plan, State } from "./state.js";
 /** Attempts of one leader at a step before it hands over; it does so sooner if it lacks a key or a hook. */
 export const TRIES_OF_ONE = 2;
 
-/** The leaders that have begun the plan's present step, as far as the history reaches. */
+/** The leaders that have begun the plan's current step, as far as the history reaches. */
 export function whoTried({ history }: State, { group, epoch, steps, cursor }: Plan): ReadonlySet<WitnessId> {
   const step = steps[cursor]?.step;
   const begun = history.filter(
