@@ -74,7 +74,7 @@ async function rehearse(one: StepHook, target: GroupSite, check: Check): Promise
       pacer.run(`program ${command[0]}`, () => runHookProgram({ command, timeoutMs: hook.timeoutMs }, call)),
   );
   if (outcome.kind === "done") return [];
-  const said = oneLine(
+  const lastLine = oneLine(
     scrubLine(outcome.detail.split("\n").at(-1) ?? "", protectedSecrets()),
     OUTPUT_SHOWN_MAX,
   );
@@ -84,6 +84,6 @@ async function rehearse(one: StepHook, target: GroupSite, check: Check): Promise
       ? outcome.message
       : outcome.message.replace(/(: see |; it may ).*/, "");
   const site = isForTarget(one) ? target.site : null;
-  const message = `the rehearsal of ${step}${site === null ? "" : ` for site ${site}`} fails: ${how}${said === "" ? "" : `: ${said}`}`;
+  const message = `the rehearsal of ${step}${site === null ? "" : ` for site ${site}`} fails: ${how}${lastLine === "" ? "" : `: ${lastLine}`}`;
   return [{ step, site, stops: "this_witness", code: "rehearsal_failed", message }];
 }

@@ -20,7 +20,7 @@ import { type Check, findingOf, type Subject } from "../../kinds/routes/prefligh
 import { Postponed, RequestBudget } from "../../kinds/routes/request-budget.js";
 import { ResultCache } from "../../kinds/routes/result-cache.js";
 import type { Throttle } from "../../kinds/routes/zone/provider-route.js";
-import { isAnswered } from "../steps/verify-step.js";
+import { isVerifiable } from "../steps/verify-step.js";
 import { checkFiles, checkRehearsals } from "./hooks.js";
 import { checkVerifyServers } from "./verify-servers.js";
 
@@ -58,10 +58,10 @@ interface Part {
 /** No check takes longer. Unit: ms. */
 const CHECK_MS = 9500;
 /** Maximum concurrent check requests per server. The steps have their own slots and never wait for these. */
-const AT_ONCE = 4;
+const CONCURRENT_REQUESTS = 4;
 const HOLD_MS = 250;
 /** Maximum number of groups of a new configuration checked at once. */
-const GROUPS_AT_ONCE = 16;
+const CONCURRENT_GROUPS = 16;
 
 export class Preflights {
   readonly #tools: Pick<Check, "witness" | "secrets" | "cache" | "pacer" | "budget" | "askBalancer">;
@@ -82,7 +82,7 @@ export class Preflights {
         options.secrets ??
         (async (ref, form) => (await resolveSecret(ref, process.env, form, "start")).bytes),
       cache: new ResultCache(nowMs),
-      pacer: new Pacer(AT_ONCE, HOLD_MS),
+      pacer: new Pacer(CONCURRENT_REQUESTS, HOLD_MS),
       budget: new RequestBudget(throttles, nowMs),
     };
   }
@@ -196,12 +196,13 @@ export async function checkAfresh(
   options: PreflightOptions,
 ): Promise<ReadonlyMap<string, readonly Fault[]>> {
   const preflights = new Preflights(options);
-  const pacer = new Pacer(GROUPS_AT_ONCE, CHECK_MS);
+  const pacer = new Pacer(CONCURRENT_GROUPS, CHECK_MS);
   const found = groups.map((group) =>
     pacer.run("", async (): Promise<[string, readonly Fault[]]> => {
       const { findings } = await preflights.withinBudget(subjectOf(config, group, state));
-      const isOfRecords = ({ code }: Fault): boolean => code === "foreign_change" || code === "stale_epoch";
-      return [group.id, findings.filter((fault) => state !== null || !isOfRecords(fault))];
+      const isAboutRecords = ({ code }: Fault): boolean =>
+        code === "foreign_change" || code === "stale_epoch";
+      return [group.id, findings.filter((fault) => state !== null || !isAboutRecords(fault))];
     }),
   );
   return new Map(await Promise.all(found));
@@ -240,13 +241,13 @@ interface Work {
 function partsOf(check: Check, routesOnly: boolean): Work[] {
   const { route: routes } = check.group;
   const results = routes.map((route) => ({ route, result: checkRoute(route, check) }));
-  const ofRoutes = results.map(({ route, result }): Work => {
+  const routeParts = results.map(({ route, result }): Work => {
     return { name: labelOf(route), step: "route", work: result.then(({ findings }) => findings) };
   });
-  if (routesOnly) return ofRoutes;
-  const answered = routes.filter(isZoneRoute).filter(isAnswered);
-  const ofZones = [...new Set(answered.map(({ zone }) => zone))].map((zone): Work => {
-    const own = answered.filter((route) => route.zone === zone);
+  if (routesOnly) return routeParts;
+  const verifiable = routes.filter(isZoneRoute).filter(isVerifiable);
+  const zoneParts = [...new Set(verifiable.map(({ zone }) => zone))].map((zone): Work => {
+    const own = verifiable.filter((route) => route.zone === zone);
     const verify = async (): Promise<readonly Fault[]> => {
       const { states = null, findings = [] } =
         (await results.find(({ route }) => route === own[0])?.result) ?? {};
@@ -258,8 +259,8 @@ function partsOf(check: Check, routesOnly: boolean): Work[] {
   });
   return [
     { name: "hooks and secrets", step: "route", work: checkFiles(check) },
-    ...ofRoutes,
-    ...ofZones,
+    ...routeParts,
+    ...zoneParts,
     { name: "the rehearsals", step: "route", work: checkRehearsals(check) },
   ];
 }
@@ -278,14 +279,14 @@ function isBusy({ code }: Fault): boolean {
 }
 
 /** Messages in which only figures such as the time of day change. */
-const CODES_WITH_FIGURES: readonly string[] = ["dns_badtime", "api_busy", "rehearsal_failed"];
+const CODES_WITH_NUMBERS: readonly string[] = ["dns_badtime", "api_busy", "rehearsal_failed"];
 
 /** Each new text is a write to the log, and witnesses that report the same text share a line in `status`. */
 function withStableText(finding: Fault, before: readonly Fault[]): Fault {
   const message = finding.message.replaceAll(/ (within|after) \d+ ms/g, " in time");
-  const words = (text: string): string => text.replaceAll(/\d+/g, "");
-  const same = CODES_WITH_FIGURES.includes(finding.code)
-    ? before.find((one) => one.site === finding.site && words(one.message) === words(message))
+  const withoutDigits = (text: string): string => text.replaceAll(/\d+/g, "");
+  const same = CODES_WITH_NUMBERS.includes(finding.code)
+    ? before.find((one) => one.site === finding.site && withoutDigits(one.message) === withoutDigits(message))
     : undefined;
   return { ...finding, message: same?.message ?? message };
 }

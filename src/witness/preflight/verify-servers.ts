@@ -26,7 +26,7 @@ import { askOnce, isSilence, ZoneQuestions } from "../../kinds/routes/zone/ask.j
 import { discover, type ZoneServersRequest } from "../../kinds/routes/zone/discover.js";
 import { epochRecordName } from "../../kinds/routes/zone/epoch.js";
 import type { NameState } from "../../kinds/routes/zone/switch.js";
-import { isPrivate, keysOf, whomToAsk } from "../steps/verify-step.js";
+import { isPrivate, keysOf, serversToQuery } from "../steps/verify-step.js";
 
 /** What one server said of the zone. */
 interface Reply {
@@ -47,11 +47,11 @@ interface Survey {
 }
 
 /** As often as the step asks before it passes over a silent server. */
-const TRIES = 3;
+const ATTEMPTS = 3;
 const DISCOVERY_MS = 2000;
 const SILENT = "does not answer: repair it, or remove it from the NS records or from `verify`";
 const BEHIND =
-  "does not follow the changes of the zone: check that the primary notifies it and lets it transfer the zone";
+  "does not follow changes to the zone: check that the primary notifies it and lets it transfer the zone";
 
 /** `routes`: those of the group for one zone. `states`: its names, as one of them has read them. */
 export async function checkVerifyServers(
@@ -61,10 +61,10 @@ export async function checkVerifyServers(
   check: Check,
 ): Promise<Fault[]> {
   const { cache, maxAgeMs, group } = check;
-  const whom = whomToAsk(zone, routes, { ...check, deadlineMs: 0 });
-  if (routes.some(isEmbedded)) return checkEmbedded(zone, whom.authoritative, check);
+  const targets = serversToQuery(zone, routes, { ...check, deadlineMs: 0 });
+  if (routes.some(isEmbedded)) return checkEmbedded(zone, targets.authoritative, check);
   const hidden = await Promise.all(routes.map((route) => isPrivate(route, check, check)));
-  const request = { ...whom, zone, isPrivate: hidden.includes(true) };
+  const request = { ...targets, zone, isPrivate: hidden.includes(true) };
   const keys = await keysOf(routes, check);
   const id = [request, keys.map(({ name, secret }) => [name, fingerprint(secret)])];
   const { atMs, primarySerial, replies } = await cache.recall<Survey>(
@@ -165,12 +165,12 @@ async function survey(
       reply.serial !== null && reply.serial !== primarySerial && reply.serial === before?.serial;
     return isStuck ? { ...reply, behindSinceMs: before.behindSinceMs ?? (hasChanged ? atMs : null) } : reply;
   };
-  const unasked = lost.map(({ server, why, isSilent }): Reply => {
-    const problem = `cannot be asked: ${why}`;
+  const unreachable = lost.map(({ server, why, isSilent }): Reply => {
+    const problem = `cannot be queried: ${why}`;
     return { server, role: "name server", isSilent, problem, serial: null, behindSinceMs: null };
   });
   const verified = own.filter(({ server }) => servers.includes(server)).map(withLag);
-  return { atMs, primarySerial, replies: [...verified, ...unasked, ...resolvers] };
+  return { atMs, primarySerial, replies: [...verified, ...unreachable, ...resolvers] };
 }
 
 async function askSoa(
@@ -180,7 +180,7 @@ async function askSoa(
   ask: () => Promise<readonly (QueryAnswer | DnsError)[]>,
 ): Promise<Reply> {
   const reply = { server, role, isSilent: false, serial: null, behindSinceMs: null };
-  for (let trial = 0; trial < TRIES; trial++) {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const [answer] = await ask();
     if (answer === undefined || isSilence(answer)) continue;
     if (answer instanceof DnsError) return { ...reply, problem: `gives no valid answer: ${answer.message}` };

@@ -31,7 +31,7 @@ import { obstaclesOf } from "../preflight/planned-move.js";
 import { Preflights, type Urgency } from "../preflight/preflight.js";
 import { announceFailure, announceStep } from "./announce-step.js";
 import { drainStep } from "./drain-step.js";
-import { lookAtNames } from "./first-look.js";
+import { discoverPrimary } from "./first-look.js";
 import { type Obstacle, precheck } from "./precheck.js";
 import { reconcileRoutes } from "./reconcile-routes.js";
 import { routeStep } from "./route-step.js";
@@ -102,14 +102,14 @@ export interface ActuatorOptions {
 const STOP_PATIENCE_MS = 2500;
 
 /** Time limit for notifying each one of a failure. Unit: ms. */
-const TELL_MS = 30_000;
+const ANNOUNCE_FAILURE_MS = 30_000;
 
 /** Groups whose names or balancers one witness reads at a server at once: all witnesses do, beside the route steps. */
-const READS_AT_ONCE = 16;
+const CONCURRENT_READS = 16;
 /** A responsive server needs less than this for one of them. Unit: ms. */
 const READ_HOLD_MS = 500;
 /** Verifications of one zone that begin at once, and how long a server that agrees needs for one. Unit: ms. */
-const VERIFICATIONS_AT_ONCE = 32;
+const CONCURRENT_VERIFICATIONS = 32;
 const VERIFICATION_HOLD_MS = 100;
 
 /** How long a switchover's precheck relies on the check made before the switchover was decided. Unit: ms. */
@@ -117,7 +117,7 @@ const ADMISSION_MS = 30_000;
 /** The share of its deadline for which a precheck waits for servers and rehearsals. */
 const PRECHECK_SHARE = 0.75;
 
-interface Running {
+interface Attempt {
   readonly attempt: number;
   readonly controller: AbortController;
   readonly outcome: Promise<StepOutcome>;
@@ -126,15 +126,15 @@ interface Running {
 /** An actuator. */
 export function createActuator(options: ActuatorOptions): Actuator {
   const { log, askBalancer } = options;
-  const runnings = new Map<string, Running>();
+  const attempts = new Map<string, Attempt>();
   const secrets = options.secrets ?? fileSecrets(log);
   const dns = options.dns ?? sharedDns();
-  const reads = new Pacer(READS_AT_ONCE, READ_HOLD_MS);
-  const firstLooks = new Map<GroupConfig, Promise<Look>>();
+  const reads = new Pacer(CONCURRENT_READS, READ_HOLD_MS);
+  const discoveries = new Map<GroupConfig, Promise<Look>>();
   const completed = new CompletedRoutes();
   const throttles: RouteTools["throttles"] = new Map();
   let isClosed = false;
-  const looks = new Set<AbortController>();
+  const controllers = new Set<AbortController>();
   const preflights = new Preflights({
     witness: options.witness,
     secrets,
@@ -148,7 +148,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
   >();
 
   /** Asks name servers and balancers whether the open steps would work; only before a planned move. */
-  const askServers = async (
+  const checkServers = async (
     context: StepContext,
     steps: readonly StepName[],
   ): Promise<readonly Obstacle[]> => {
@@ -177,7 +177,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
     };
     try {
       if (PRECHECKED_STEPS.includes(order.key.step)) {
-        const outcome = await precheck(context, secrets, (steps) => askServers(context, steps));
+        const outcome = await precheck(context, secrets, (steps) => checkServers(context, steps));
         if (outcome.kind !== "done" || order.key.step === "precheck") return outcome;
       }
       return await carryOut(
@@ -195,7 +195,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
     }
   };
 
-  const start = async (order: StepOrder, controller: AbortController, before: Running | undefined) => {
+  const start = async (order: StepOrder, controller: AbortController, before: Attempt | undefined) => {
     if (before !== undefined) {
       before.controller.abort("superseded");
       await before.outcome;
@@ -217,18 +217,18 @@ export function createActuator(options: ActuatorOptions): Actuator {
     return outcome;
   };
 
-  const firstLook = async (group: GroupConfig): Promise<Look> => {
-    const look = new AbortController();
-    setMaxListeners(0, look.signal);
-    looks.add(look);
+  const discover = async (group: GroupConfig): Promise<Look> => {
+    const controller = new AbortController();
+    setMaxListeners(0, controller.signal);
+    controllers.add(controller);
     const onBug = (error: unknown): void =>
       log.warn(
         { group: group.id, err: error },
-        "a look at the names ended with an internal error: please report it",
+        "discovery of the primary ended with an internal error: please report it",
       );
     const tools = { routeDns: dns.route, secrets, completed, throttles, askBalancer, onBug };
-    const found = await lookAtNames(group, tools, reads, look.signal);
-    looks.delete(look);
+    const found = await discoverPrimary(group, tools, reads, controller.signal);
+    controllers.delete(controller);
     return found;
   };
 
@@ -236,16 +236,16 @@ export function createActuator(options: ActuatorOptions): Actuator {
     run(order) {
       if (isClosed) return Promise.resolve(failed("stopping", "this witness is stopping", true));
       const name = nameOf(order.key);
-      const before = runnings.get(name);
+      const before = attempts.get(name);
       if (before !== undefined && before.attempt === order.key.attempt) return before.outcome;
       const controller = new AbortController();
       // Every name at every server listens for the end of the step: no leak, whatever Node suspects on stderr.
       setMaxListeners(0, controller.signal);
       const outcome = start(order, controller, before);
-      const running: Running = { attempt: order.key.attempt, controller, outcome };
-      runnings.set(name, running);
+      const running: Attempt = { attempt: order.key.attempt, controller, outcome };
+      attempts.set(name, running);
       void outcome.then(() => {
-        if (runnings.get(name) === running) runnings.delete(name);
+        if (attempts.get(name) === running) attempts.delete(name);
       });
       return outcome;
     },
@@ -253,28 +253,28 @@ export function createActuator(options: ActuatorOptions): Actuator {
       const config = options.config();
       if (isClosed || config === null) return;
       // One for each check: listeners on a long-lived signal are never released (Node's AbortSignal.any).
-      const look = new AbortController();
-      setMaxListeners(0, look.signal);
-      looks.add(look);
+      const controller = new AbortController();
+      setMaxListeners(0, controller.signal);
+      controllers.add(controller);
       const onBug = (error: unknown): void =>
-        log.warn({ err: error }, "the check of the routes ended with an internal error: please report it");
+        log.warn({ err: error }, "route reconciliation ended with an internal error: please report it");
       const tools = { routeDns: dns.route, secrets, completed, throttles, askBalancer, onBug };
       const repeated = await reconcileRoutes(groups, config, options.witness, tools, {
         reads,
         isCurrent,
-        signal: look.signal,
+        signal: controller.signal,
       });
-      looks.delete(look);
+      controllers.delete(controller);
       for (const { group, message } of repeated) log.warn({ group, code: "route_repeated" }, message);
     },
     async announceFailure({ id, plan, routed }) {
       const config = options.config();
       const group = config === null ? undefined : findGroup(config, id);
       if (isClosed || config === null || group === undefined || plan === null) return;
-      const telling = new AbortController();
-      looks.add(telling);
+      const controller = new AbortController();
+      controllers.add(controller);
       const key = { group: id, epoch: plan.epoch, step: "announce", attempt: 1 } as const;
-      const { signal } = telling;
+      const { signal } = controller;
       const context = {
         key,
         plan,
@@ -282,7 +282,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
         routed,
         config,
         witness: options.witness,
-        deadlineMs: TELL_MS,
+        deadlineMs: ANNOUNCE_FAILURE_MS,
         signal,
       };
       for (const { name, outcome } of await announceFailure(context)) {
@@ -291,7 +291,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
         const fields = { ...stepBindings(key), code, ...(detail === "" ? {} : { detail }) };
         log.warn(fields, `a failed switch could not be announced: ${name}: ${message}`);
       }
-      looks.delete(telling);
+      controllers.delete(controller);
     },
     async preflight(subject) {
       const config = options.config();
@@ -300,8 +300,8 @@ export function createActuator(options: ActuatorOptions): Actuator {
     },
     look(group) {
       // It is asked for again every few seconds, also while it waits for its turn.
-      const found = firstLooks.get(group) ?? firstLook(group).finally(() => firstLooks.delete(group));
-      firstLooks.set(group, found);
+      const found = discoveries.get(group) ?? discover(group).finally(() => discoveries.delete(group));
+      discoveries.set(group, found);
       return found;
     },
     lookAhead: (subject, urgency) => preflights.fresh(subject, urgency),
@@ -309,14 +309,14 @@ export function createActuator(options: ActuatorOptions): Actuator {
       admitted.set(group.id, { epoch: epoch + 1, to, until: Deadline.in(ADMISSION_MS) });
     },
     cancel(key) {
-      const running = runnings.get(nameOf(key));
+      const running = attempts.get(nameOf(key));
       if (running?.attempt === key.attempt) running.controller.abort("cancelled");
     },
     async close() {
       isClosed = true;
       preflights.close();
-      for (const look of looks) look.abort("closed");
-      const all = [...runnings.values()];
+      for (const controller of controllers) controller.abort("closed");
+      const all = [...attempts.values()];
       for (const running of all) running.controller.abort("closed");
       await Promise.all(all.map((running) => running.outcome));
     },
@@ -326,7 +326,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
 /** Changes and checks of names, for groups that share their servers. */
 function sharedDns(): NonNullable<ActuatorOptions["dns"]> {
   const joint = new JointUpdates();
-  const pacer = new Pacer(VERIFICATIONS_AT_ONCE, VERIFICATION_HOLD_MS);
+  const pacer = new Pacer(CONCURRENT_VERIFICATIONS, VERIFICATION_HOLD_MS);
   return {
     route: (request, signal) => routeDns(request, signal, { joint }),
     verify: (request, signal, onProgress) => {
@@ -343,7 +343,7 @@ async function carryOut(context: StepContext, tools: RouteTools, verifyDns: Veri
   const { group, key } = context;
   switch (key.step) {
     case "precheck":
-      return done("nothing has to be checked");
+      return done("nothing to check");
     case "fence":
       return group.fence.kind === "exec" ? runHook(group.fence.hook, context) : nothingToDo(key.step);
     case "drain":

@@ -14,8 +14,8 @@ import { createProber } from "../../kinds/checks/prober.js";
 import { wildcardsOver } from "../../kinds/routes/zone/zone-names.js";
 
 /** The pause between requests, and the timeout of each. Unit: ms. */
-const AGAIN_MS = 500;
-const QUESTION_MS = 2000;
+const RETRY_PAUSE_MS = 500;
+const REQUEST_MS = 2000;
 
 /** Asks until the service answers as expected, or time runs out. Never rejects. */
 export async function probeAddress(
@@ -26,18 +26,18 @@ export async function probeAddress(
   const { signal } = limits;
   const endAt = performance.now() + limits.timeoutMs;
   const prober = createProber();
-  const aimed = atNewAddress(probe, target);
+  const redirected = atNewAddress(probe, target);
   try {
     for (;;) {
       const leftMs = endAt - performance.now();
-      const result = await prober.run(aimed, Math.max(50, Math.min(QUESTION_MS, leftMs)));
+      const result = await prober.run(redirected, Math.max(50, Math.min(REQUEST_MS, leftMs)));
       if (result.kind === "ok")
         return done(`the service answers at the address of site ${target.site}: ${result.text}`);
-      if (signal.aborted || endAt - performance.now() <= AGAIN_MS) {
+      if (signal.aborted || endAt - performance.now() <= RETRY_PAUSE_MS) {
         const message = `the service does not answer as expected at the address of site ${target.site}: ${result.text}; check its firewall, certificate and virtual host`;
         return failed("address_not_serving", message, true);
       }
-      await pause(AGAIN_MS, signal);
+      await pause(RETRY_PAUSE_MS, signal);
     }
   } finally {
     prober.close();

@@ -19,7 +19,7 @@ import { describeStep, type StepContext, type StepDescription } from "../../kind
 type Result = "done" | "failed" | "rolled_back";
 
 /** Attempts to report a failure to a recipient that does not answer, and the pause between them. */
-const FAILURE_TRIES = 5;
+const FAILURE_ATTEMPTS = 5;
 const FAILURE_PAUSE_MS = 5000;
 
 /** What a webhook receives: the facts, and how the plan went so far. */
@@ -55,18 +55,18 @@ export async function announceStep(
  * Never rejects.
  */
 export async function announceFailure(context: StepContext): Promise<Part[]> {
-  const told = context.group.announce
+  const failuresByRecipient = context.group.announce
     .filter(({ failures }) => failures === true)
     .map(async (to): Promise<Part[]> => {
       for (let attempt = 1; ; attempt++) {
         const outcome = await announceTo(to, { ...context, key: { ...context.key, attempt } });
         if (outcome.kind === "done") return [];
-        const isLast = attempt === FAILURE_TRIES || !outcome.retriable;
+        const isLast = attempt === FAILURE_ATTEMPTS || !outcome.retriable;
         if (!isLast) await pause(FAILURE_PAUSE_MS, context.signal);
         if (isLast || context.signal.aborted) return [{ name: nameOf(to), outcome }];
       }
     });
-  return (await Promise.all(told)).flat();
+  return (await Promise.all(failuresByRecipient)).flat();
 }
 
 /** While the step of the plan runs, all before it went well. */

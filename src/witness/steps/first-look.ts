@@ -20,16 +20,16 @@ import { recordsOf } from "../../kinds/routes/zone/records.js";
 import { judgeState, type NameState, planSwitch, type Switch } from "../../kinds/routes/zone/switch.js";
 
 /** Time limit for the whole discovery, from when its turn starts. Unit: ms. */
-const LOOK_MS = 4000;
+const DISCOVERY_MS = 4000;
 
 /** Never rejects on external failures. */
-export async function lookAtNames(
+export async function discoverPrimary(
   group: GroupConfig,
   tools: RouteTools,
   pacer: Pacer,
   signal: AbortSignal,
 ): Promise<Look> {
-  const looks = group.route.map(async (route) => {
+  const results = group.route.map(async (route) => {
     const driver = routeDriverOf(route).zone;
     if (driver === undefined || !isZoneRoute(route) || isEmbedded(route)) return { signs: [], problem: "" };
     try {
@@ -39,8 +39,8 @@ export async function lookAtNames(
       if (read === null) return { signs: [], problem: `${labelOf(route)}: this witness is stopping` };
       const { order, states } = read;
       // The route step would refuse to overwrite it, with the new site promoted already.
-      const judgement = judgeState(order, states);
-      const problem = judgement.kind === "foreign" ? `${labelOf(route)}: ${judgement.message}` : "";
+      const verdict = judgeState(order, states);
+      const problem = verdict.kind === "foreign" ? `${labelOf(route)}: ${verdict.message}` : "";
       return { signs: signsIn(order, states), problem };
     } catch (error) {
       if (!(error instanceof DriverError)) tools.onBug(error);
@@ -48,7 +48,7 @@ export async function lookAtNames(
       return { signs: [], problem: `${labelOf(route)}: ${message}${code === undefined ? "" : ` [${code}]`}` };
     }
   });
-  const all = await Promise.all(looks);
+  const all = await Promise.all(results);
   return {
     group: group.id,
     signs: all.flatMap(({ signs }) => signs),
@@ -67,7 +67,7 @@ async function readRoute(
   const { zone, ttlSeconds } = route;
   const mark = { epoch: 0, site: "", group: group.id };
   const order = planSwitch({ zone, ttlSeconds, mark, records: [], known, adopts: group.adoptRecords });
-  return { order, states: await driver.read(route, order, secrets, { timeoutMs: LOOK_MS, signal }) };
+  return { order, states: await driver.read(route, order, secrets, { timeoutMs: DISCOVERY_MS, signal }) };
 }
 
 /** A site serves if one of the names holds a value that no other site has there. */
@@ -75,12 +75,12 @@ function signsIn({ known }: Switch, states: readonly NameState[]): readonly Serv
   const valuesOf = (sets: ReadonlyMap<number, readonly Buffer[]> | undefined): string[] =>
     [...(sets ?? [])].flatMap(([type, set]) => set.map((rdata) => `${type} ${rdataKey(type, rdata)}`));
   return states.flatMap(({ name, sets }) => {
-    const standing = new Set(valuesOf(sets));
+    const current = new Set(valuesOf(sets));
     const owners = known.map((one) => ({ site: one.site, values: valuesOf(one.sets.get(name)) }));
-    const isAlone = (site: string, value: string): boolean =>
+    const isUnique = (site: string, value: string): boolean =>
       !owners.some((other) => other.site !== site && other.values.includes(value));
     return owners
-      .filter(({ site, values }) => values.some((value) => standing.has(value) && isAlone(site, value)))
+      .filter(({ site, values }) => values.some((value) => current.has(value) && isUnique(site, value)))
       .map(({ site }) => ({ site: siteId(site), text: `${name} points there` }));
   });
 }

@@ -27,19 +27,19 @@ export interface Obstacle {
 /**
  * Checks the remaining steps. Fails when one of them cannot work here. At another witness it may, so
  * it is tried again; only as a step of its own, which a planned move has while the old site serves, it ends the plan.
- * `askServers` is called only if no hook or secret is missing.
+ * `checkServers` is called only if no hook or secret is missing.
  */
 export async function precheck(
   { plan, group }: StepContext,
   secrets: Secrets,
-  askServers: (steps: readonly StepName[]) => Promise<readonly Obstacle[]> = async () => [],
+  checkServers: (steps: readonly StepName[]) => Promise<readonly Obstacle[]> = async () => [],
 ): Promise<StepOutcome> {
   const open = plan.steps
     .filter(({ status }) => status !== "done" && status !== "skipped")
     .map(({ step }) => step);
   const needed = open.filter((step) => step !== "announce");
   const missing = await findObstacles(group, needed, secrets);
-  const obstacles = missing.length > 0 ? missing : await askServers(open);
+  const obstacles = missing.length > 0 ? missing : await checkServers(open);
   const [first] = obstacles;
   if (first === undefined) return done("all hooks and keys are available");
   const message = `${describeObstacles(obstacles)}; nothing was changed in this attempt`;

@@ -41,7 +41,7 @@ export async function reconcileRoutes(
   { reads, isCurrent, signal }: Round,
 ): Promise<ReconciledRoute[]> {
   const configured = new Map(config.groups.map((group) => [group.id, group]));
-  const looks = groups.flatMap((state) => {
+  const repairs = groups.flatMap((state) => {
     const context = contextOf(state, configured.get(state.id), config, witness, signal);
     if (context === null) return [];
     // Records that have changed are written under an epoch of their own.
@@ -49,11 +49,11 @@ export async function reconcileRoutes(
       .filter((route) => canForget(route) && (state.outdated === undefined || !isZoneRoute(route)))
       .map((route) =>
         reads.runAt(route, async () =>
-          signal.aborted || !isCurrent(state) ? [] : remind(route, context, tools),
+          signal.aborted || !isCurrent(state) ? [] : repairRoute(route, context, tools),
         ),
       );
   });
-  return (await Promise.all(looks)).flat();
+  return (await Promise.all(repairs)).flat();
 }
 
 /** The last switch as its own route step saw it; null while the group moves or its traffic was never moved. */
@@ -65,20 +65,20 @@ function contextOf(
   signal: AbortSignal,
 ): StepContext | null {
   const { plan, ticket, routed } = state;
-  const isAtRest =
+  const isIdle =
     runningPlan(state) === null &&
     ticket.status === "held" &&
     ticket.site === plan?.to &&
     grantEpoch(ticket) === plan.epoch;
-  if (group === undefined || plan === null || !isAtRest || routed?.epoch !== plan.epoch) return null;
+  if (group === undefined || plan === null || !isIdle || routed?.epoch !== plan.epoch) return null;
   const key = { group: state.id, epoch: plan.epoch, step: "route", attempt: 1 } as const;
-  return { key, plan, group, routed, config, witness, deadlineMs: LOOK_MS, signal };
+  return { key, plan, group, routed, config, witness, deadlineMs: REPAIR_MS, signal };
 }
 
 /** Time limit for one read and, if needed, one change. Unit: ms. */
-const LOOK_MS = 5000;
+const REPAIR_MS = 5000;
 
-async function remind(
+async function repairRoute(
   route: StepContext["group"]["route"][number],
   context: StepContext,
   tools: RouteTools,

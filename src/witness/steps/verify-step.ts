@@ -37,9 +37,9 @@ export type VerifyDns = (
 /** Time limit for a provider to explain why secondaries may not follow. Unit: ms. */
 const CAUSE_MS = 2000;
 /** How much sooner than its deadline the step ends. Unit: ms. */
-const SPARE_MS = 300;
+const DEADLINE_MARGIN_MS = 300;
 /** How long a silent server is asked again before it is passed over: three queries. Unit: ms. */
-const SILENCE_PATIENCE_MS = 3000;
+const SILENCE_GRACE_MS = 3000;
 
 /** Asks until all agree. Never rejects on external failures. */
 export async function verifyStep(
@@ -63,13 +63,13 @@ export async function verifyStep(
   );
   const faults = route
     .filter((one) => routeDriverOf(one).zone?.findSecondariesFault !== undefined)
-    .map((one) => partOf(labelOf(one), tools, () => judgeSecondaries(one, context, tools)));
+    .map((one) => partOf(labelOf(one), tools, () => checkSecondaries(one, context, tools)));
   const isHidden = await Promise.all(route.filter(isZoneRoute).map((one) => isPrivate(one, context, tools)));
   const hidden = new Set(route.filter(isZoneRoute).flatMap(({ zone }, at) => (isHidden[at] ? [zone] : [])));
   // It ends on its own before it is aborted: what it has seen by then is its outcome.
-  const leftMs = Math.max(0, context.deadlineMs - (performance.now() - startedAtMs) - SPARE_MS);
+  const leftMs = Math.max(0, context.deadlineMs - (performance.now() - startedAtMs) - DEADLINE_MARGIN_MS);
   const zones = new Map<string, ZoneRoute[]>();
-  for (const one of route.filter(isZoneRoute).filter(isAnswered)) {
+  for (const one of route.filter(isZoneRoute).filter(isVerifiable)) {
     const key = hasChanged && isEmbedded(one) ? `embedded ${one.zone}` : one.zone;
     zones.set(key, [...(zones.get(key) ?? []), one]);
   }
@@ -86,32 +86,32 @@ export async function verifyStep(
       ? recordsOf(configured, first, route)
       : expectedOf(recordsOf(target, first, route), mark, context);
     if (hasChanged && records.length === 0) return [];
-    const asked: Omit<DnsVerifyRequest, "keys"> = {
+    const query: Omit<DnsVerifyRequest, "keys"> = {
       zone,
       isPrivate: hidden.has(zone),
       records: routeDriverOf(first).zone?.expect?.(records, mark) ?? records,
-      ...whomToAsk(zone, routes, { ...context, deadlineMs: leftMs }),
+      ...serversToQuery(zone, routes, { ...context, deadlineMs: leftMs }),
     };
     const isStrict = isPlannedMove(context) && !routes.some(isEmbedded);
     return partOf(`zone ${zone}`, tools, async () => {
-      const request = { ...asked, keys: await keysOf(routes, tools) };
+      const request = { ...query, keys: await keysOf(routes, tools) };
       return verifyZone(request, context.signal, isStrict, verifyDns);
     });
   });
   const { probe, timeoutMs } = context.group.verify;
   const limits = { timeoutMs: Math.min(timeoutMs, leftMs), signal: context.signal };
-  const asked =
+  const probes =
     probe === undefined ? [] : [partOf("new address", tools, () => probeAddress(probe, target, limits))];
-  if (parts.length + balancers.length + asked.length === 0)
+  if (parts.length + balancers.length + probes.length === 0)
     return done("nothing to verify: none of the group's routes can be checked");
-  const answers = await Promise.all([...parts, ...balancers, ...asked]);
+  const answers = await Promise.all([...parts, ...balancers, ...probes]);
   if (answers.every(({ outcome }) => outcome.kind === "done")) return join(answers);
   const causes = [...(await Promise.all(faults)), ...repairs];
   return join([...causes.filter(({ outcome }) => outcome.kind !== "done"), ...answers]);
 }
 
 /** Fails where secondaries cannot follow: then that is why they disagree. */
-async function judgeSecondaries(
+async function checkSecondaries(
   route: RouteConfig,
   { group, signal }: StepContext,
   { secrets }: RouteTools,
@@ -143,7 +143,7 @@ export async function keysOf(
 }
 
 /** Where a provider answers with addresses of its own, the records cannot be seen from outside. */
-export function isAnswered(route: ZoneRoute): boolean {
+export function isVerifiable(route: ZoneRoute): boolean {
   return routeDriverOf(route).zone?.isVisible?.(route) ?? true;
 }
 
@@ -160,7 +160,7 @@ export async function isPrivate(
  * Servers of a zone: for an updated one those that the operator lists, else the updated servers and all that its NS
  * records name; for an embedded one every witness that answers DNS.
  */
-export function whomToAsk(
+export function serversToQuery(
   zone: string,
   routes: readonly ZoneRoute[],
   { group, config, deadlineMs }: Pick<StepContext, "group" | "config" | "deadlineMs">,
@@ -191,10 +191,10 @@ async function verifyZone(
   const latest = new Map<string, DnsVerifyReport>();
   // A server that once answered wrongly still counts as alive: one lost answer later does not make it silent.
   const wrong = new Set<string>();
-  let patience: NodeJS.Timeout | null = null;
-  let isPatienceOver = false;
+  let graceTimer: NodeJS.Timeout | null = null;
+  let isGraceOver = false;
   const consider = (): void => {
-    if (isPatienceOver && agreesButSilent([...latest.values()], wrong, request)) enough.abort();
+    if (isGraceOver && allRespondersAgree([...latest.values()], wrong, request)) enough.abort();
   };
   const until = AbortSignal.any([signal, enough.signal]);
   // Every query in flight adds a listener; that is no leak, whatever Node would say on stderr.
@@ -203,15 +203,15 @@ async function verifyZone(
     latest.set(nameOf(report), report);
     if (report.agreedAfterMs === null && !report.isSilent) wrong.add(nameOf(report));
     if (isStrict) return;
-    patience ??= setTimeout(() => {
-      isPatienceOver = true;
+    graceTimer ??= setTimeout(() => {
+      isGraceOver = true;
       consider();
-    }, SILENCE_PATIENCE_MS);
+    }, SILENCE_GRACE_MS);
     consider();
   });
-  if (patience !== null) clearTimeout(patience);
+  if (graceTimer !== null) clearTimeout(graceTimer);
   const { reports, ...plain } = outcome;
-  if (outcome.kind === "done" || isStrict || signal.aborted || !agreesButSilent(reports, wrong, request))
+  if (outcome.kind === "done" || isStrict || signal.aborted || !allRespondersAgree(reports, wrong, request))
     return plain;
   const agreed = reports.filter((report) => report.agreedAfterMs !== null).length;
   const silent = reports.filter((report) => report.agreedAfterMs === null).map((report) => report.server);
@@ -224,17 +224,17 @@ function nameOf(report: DnsVerifyReport): string {
 }
 
 /** Someone of each role agrees, and whoever does not never gave an answer at all. */
-function agreesButSilent(
+function allRespondersAgree(
   reports: readonly DnsVerifyReport[],
   wrong: ReadonlySet<string>,
   { isPrivate = false }: DnsVerifyRequest,
 ): boolean {
-  const isHeard = (role: DnsVerifyReport["role"]): boolean =>
+  const hasAgreed = (role: DnsVerifyReport["role"]): boolean =>
     reports.some((report) => report.role === role && report.agreedAfterMs !== null);
   const hasResolvers = reports.some((report) => report.role === "resolver");
   return (
-    (isPrivate || isHeard("authoritative")) &&
-    (!hasResolvers || isHeard("resolver")) &&
+    (isPrivate || hasAgreed("authoritative")) &&
+    (!hasResolvers || hasAgreed("resolver")) &&
     reports.every(
       (report) => report.agreedAfterMs !== null || (report.isSilent && !wrong.has(nameOf(report))),
     )
