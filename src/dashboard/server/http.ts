@@ -47,7 +47,7 @@ export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: Htt
     if (refusal !== null) throw new Unanswered(refusal.message);
     return copy.finish();
   });
-  const access = new Access(settings, ask, (request) => front.proofOf(remoteOf(request)));
+  const access = new Access(settings, ask, (request) => listener.proofOf(remoteOf(request)));
   const api = new Api({ ask, feed, access });
   let open = 0;
 
@@ -77,7 +77,7 @@ export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: Htt
       .finally(() => open--);
   }
 
-  const front = httpListener(
+  const listener = httpListener(
     {
       port: "dashboard",
       connectionsMax: DASHBOARD_CONNECTIONS_MAX,
@@ -91,7 +91,7 @@ export async function serveHttp(settings: Settings, { ask, copy, tlsFiles }: Htt
     onRequest,
   );
   try {
-    await front.listen({ host, port });
+    await listener.listen({ host, port });
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
     const message = `cannot listen on the dashboard address ${host}:${port}: ${why}; correct "dashboard" of this witness`;

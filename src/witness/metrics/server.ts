@@ -119,7 +119,7 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
     const { remoteAddress: address = "" } = request.socket;
     const { authorization = "" } = request.headers;
     return logins.check(
-      { port: "metrics", address, proof: front.proofOf(remoteOf(request)), authorization },
+      { port: "metrics", address, proof: listener.proofOf(remoteOf(request)), authorization },
       needed,
     );
   };
@@ -145,7 +145,7 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
         : { code: 200, text: metricsText(witnessFamilies(figuresOf(options, status))) };
     }),
   };
-  const front = httpListener(
+  const listener = httpListener(
     { port: "metrics", connectionsMax: METRICS_CONNECTIONS_MAX, log, tlsFiles: logins.endpoint?.files },
     (request, response) =>
       void answer(handlers, request, response).catch((error: unknown) =>
@@ -154,8 +154,8 @@ export async function startMetricsServer(options: MetricsOptions): Promise<Metri
   );
   const { host, port: wanted } = options;
   try {
-    const port = await front.listen({ host, port: wanted });
-    return { port, close: () => front.close() };
+    const port = await listener.listen({ host, port: wanted });
+    return { port, close: () => listener.close() };
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
     const message = `cannot listen on the metrics address ${host}:${wanted}: ${why}; correct "metrics" of this witness`;
