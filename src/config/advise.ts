@@ -20,7 +20,7 @@ import type { Advice, Warn } from "../schema/advice-codes.js";
 import type { Path } from "../schema/problem.js";
 import { formatDuration, plainHost } from "../schema/values.js";
 import { commandsOfGroup, commandsOfReceivers } from "./commands.js";
-import { CORES_SENSIBLE, MEMORY_SENSIBLE, witnessCost } from "./cost.js";
+import { CORES_ADVISED_MAX, MEMORY_ADVISED_MAX, witnessCost } from "./cost.js";
 import { adviseRecords } from "./record-advise.js";
 import { adviseRoutes } from "./route-advise.js";
 import { singleProbes } from "./single-probes.js";
@@ -35,11 +35,11 @@ export interface MeasuredRtt {
 /** An election needs a round trip, and a heartbeat lost must not start one: ten round trips leave room for both. */
 const ELECTION_RTTS = 10;
 /** Time a WAN exchange needs, whatever the interval; below it, overlapping probes are intended. Unit: ms. */
-const TIMEOUT_SENSIBLE_MS = 250;
-const EXEC_INTERVAL_SENSIBLE_MS = 1000;
+const TIMEOUT_ADVISED_MAX_MS = 250;
+const EXEC_INTERVAL_ADVISED_MIN_MS = 1000;
 /** Total time limit for testing patterns; a witness's configuration load waits for 5 s. Unit: ms. */
-const TRIALS_MS = 1000;
-const FALSE_ALARM_SENSIBLE = { min: 1e-12, max: 1e-3 };
+const PATTERN_TEST_BUDGET_MS = 1000;
+const FALSE_ALARM_ADVISED = { min: 1e-12, max: 1e-3 };
 
 /** Everything unwise in the configuration, in no promised order. */
 export function adviseConfig(config: ClusterConfig, measured: readonly MeasuredRtt[] = []): Advice[] {
@@ -64,11 +64,11 @@ export function adviseConfig(config: ClusterConfig, measured: readonly MeasuredR
 function adviseCost(config: ClusterConfig, warn: Warn): void {
   const { targets, probesPerSecond, cpuCores, memoryBytes } = witnessCost(config);
   const split = "split the groups between clusters; more witnesses do not help, as each probes every target.";
-  if (cpuCores > CORES_SENSIBLE) {
-    const message = `${Math.round(probesPerSecond)} probes a second take about ${Math.round(cpuCores * 100)} % of a core at each witness; above ${CORES_SENSIBLE * 100} % too little is left for a failover`;
+  if (cpuCores > CORES_ADVISED_MAX) {
+    const message = `${Math.round(probesPerSecond)} probes a second take about ${Math.round(cpuCores * 100)} % of a core at each witness; above ${CORES_ADVISED_MAX * 100} % too little is left for a failover`;
     warn("too_many_probes", ["groups"], message, `Write a longer \`probes.interval\`, or ${split}`);
   }
-  if (memoryBytes > MEMORY_SENSIBLE) {
+  if (memoryBytes > MEMORY_ADVISED_MAX) {
     const message = `${targets} targets take about ${Math.round(memoryBytes / 1e6)} MB at each witness`;
     warn(
       "much_memory",
@@ -101,7 +101,7 @@ function adviseWitnesses(config: ClusterConfig, warn: Warn): void {
       count === 1 ? "one witness decides alone" : "two witnesses need each other for every decision";
     warn("few_witnesses", ["witnesses"], names, "Use three: one at each site and one anywhere else.");
   } else if (count % 2 === 0) {
-    const message = `${count} witnesses tolerate the loss of ${count - needed}, and so do ${count - 1}`;
+    const message = `${count} witnesses tolerate the loss of ${count - needed}, as do ${count - 1}`;
     warn("even_witnesses", ["witnesses"], message, "Use an odd number.");
   }
   for (const site of count < 3 ? [] : config.sites) {
@@ -219,7 +219,7 @@ function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): voi
   const { budget, holdDownMs } = group;
   if (budget !== undefined && budget.switches * holdDownMs >= budget.withinMs) {
     const message = `${budget.switches} switches take longer than ${formatDuration(budget.withinMs)}: the hold-down is ${formatDuration(holdDownMs)}`;
-    const remedy = `Write a span above ${formatDuration(budget.switches * holdDownMs)}, or fewer switches.`;
+    const remedy = `Write a period longer than ${formatDuration(budget.switches * holdDownMs)}, or fewer switches.`;
     warn("budget_never_spent", [...path, "budget"], message, remedy);
   }
   adviseRoutes(config, group, path, warn);
@@ -238,7 +238,7 @@ function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): voi
 function adviseTarget(target: TargetConfig, path: Path, warn: Warn): void {
   if (target.probe.kind === "heartbeat") return;
   const { intervalMs, timeoutMs, falseAlarm } = target;
-  if (timeoutMs > Math.max(intervalMs, TIMEOUT_SENSIBLE_MS)) {
+  if (timeoutMs > Math.max(intervalMs, TIMEOUT_ADVISED_MAX_MS)) {
     const message = `timeout ${formatDuration(timeoutMs)} is longer than the interval ${formatDuration(intervalMs)}`;
     warn(
       "probe_timeout_over_interval",
@@ -247,18 +247,18 @@ function adviseTarget(target: TargetConfig, path: Path, warn: Warn): void {
       "Shorten the timeout or lengthen the interval.",
     );
   }
-  if (falseAlarm < FALSE_ALARM_SENSIBLE.min || falseAlarm > FALSE_ALARM_SENSIBLE.max) {
+  if (falseAlarm < FALSE_ALARM_ADVISED.min || falseAlarm > FALSE_ALARM_ADVISED.max) {
     const effect =
-      falseAlarm > FALSE_ALARM_SENSIBLE.max
-        ? "a lossy line will look like a dead target"
-        : "a dead target on a lossy line is noticed very late";
-    const remedy = `Write ${FALSE_ALARM_SENSIBLE.min} to ${FALSE_ALARM_SENSIBLE.max}; the default is 1e-6.`;
+      falseAlarm > FALSE_ALARM_ADVISED.max
+        ? "a lossy link will look like a dead target"
+        : "a dead target on a lossy link is noticed very late";
+    const remedy = `Write ${FALSE_ALARM_ADVISED.min} to ${FALSE_ALARM_ADVISED.max}; the default is 1e-6.`;
     warn("false_alarm_extreme", [...path, "falseAlarm"], `with ${falseAlarm} ${effect}`, remedy);
   }
   const probes = singleProbes(target.probe, path);
   const program = probes.find(({ probe }) => checkSpecOf(probe).startsProcess)?.probe;
-  if (program !== undefined && intervalMs < EXEC_INTERVAL_SENSIBLE_MS) {
-    const message = `every witness starts a process each ${formatDuration(intervalMs)}`;
+  if (program !== undefined && intervalMs < EXEC_INTERVAL_ADVISED_MIN_MS) {
+    const message = `every witness starts a process every ${formatDuration(intervalMs)}`;
     warn("exec_probe_fast", [...path, "interval"], message, `Write 1s or more for ${program.kind} probes.`);
   }
   for (const one of probes) adviseProbe(one.probe, one.path, warn);
@@ -279,7 +279,7 @@ function adviseProbe(probe: SingleProbe, path: Path, warn: Warn): void {
 /** Tries each pattern once on long lines. */
 function advisePatterns({ groups }: ClusterConfig, warn: Warn): void {
   const tried = new Map<string, string | null>();
-  const untilMs = performance.now() + TRIALS_MS;
+  const untilMs = performance.now() + PATTERN_TEST_BUDGET_MS;
   const advise = (probe: SingleProbe | undefined, path: Path): void => {
     const found = probe && checkConfigOf(probe).pattern?.(probe);
     if (!found) return;
@@ -289,7 +289,7 @@ function advisePatterns({ groups }: ClusterConfig, warn: Warn): void {
     if (line === null) return;
     const message = `takes too long on a page of ${BODY_MAX / 1024} KiB (${line})`;
     const remedy =
-      "Look for fixed words (contains), or leave out repetitions (* and +) before them and inside others.";
+      "Search for fixed text (contains), or avoid repetitions (* and +) that precede it or are nested.";
     warn("slow_pattern", [...path, probe.kind, ...found.path], message, remedy);
   };
   for (const group of groups) {

@@ -94,8 +94,8 @@ const interfaceName = leaf(
       return isName
         ? name
         : new Refused("is not the name of an interface", "Write it as `ip link` shows it, such as eth0.");
-    const words = ["has the parent interface after its @", `Write ${own}.`] as const;
-    return isName ? new Doubted(name, ...words) : new Refused(...words);
+    const explanation = ["has the parent interface after its @", `Write ${own}.`] as const;
+    return isName ? new Doubted(name, ...explanation) : new Refused(...explanation);
   },
   TEXT,
 );

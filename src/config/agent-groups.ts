@@ -31,7 +31,7 @@ export function mergeRanges(ranges: readonly Range[]): Range[] {
 /** Everything that contradicts itself, or that the host would refuse. */
 export function checkAgentGroups(groups: readonly GroupResources[]): Finding[] {
   return [
-    ...groups.flatMap(checkHoldings),
+    ...groups.flatMap(checkResources),
     ...checkAddresses(groups),
     ...checkLeaseFiles(groups),
     ...(["tcp", "udp"] as const).flatMap((protocol) => checkPorts(groups, protocol)),
@@ -43,13 +43,13 @@ function checkLeaseFiles(groups: readonly GroupResources[]): Finding[] {
   return repeated(tracked.map(({ keepalived = "" }) => keepalived)).map(([at, value]) => ({
     code: "duplicate",
     path: ["groups", tracked[at]?.group ?? "", "keepalived"],
-    message: "is the file of another group already",
+    message: "is already used by another group",
     remedy: "Give each group its own.",
     value,
   }));
 }
 
-function checkHoldings(resources: GroupResources): Finding[] {
+function checkResources(resources: GroupResources): Finding[] {
   const { group, addresses, ports, routes, hooks } = resources;
   const findings = commandsOfAgent(resources).flatMap(({ command, path }) => checkCommand(command, path));
   const path = ["groups", group];
@@ -77,7 +77,8 @@ function checkHoldings(resources: GroupResources): Finding[] {
   ports?.allow.forEach((network, at) => {
     const place = [...path, "ports", "allow", at];
     const remedy = "Leave out the interface: the address is allowed on every interface.";
-    if (network.includes("%")) findings.push(newly("invalid", place, "names an interface", remedy, network));
+    if (network.includes("%"))
+      findings.push(newFinding("invalid", place, "names an interface", remedy, network));
     else findings.push(...checkNetwork(network, place));
   });
   routes.forEach((route, at) => {
@@ -87,7 +88,7 @@ function checkHoldings(resources: GroupResources): Finding[] {
     findings.push(...checkNetwork(prefix, [...place, "prefix"]));
     if (!nextHop.includes("%")) return;
     const remedy = "Write the address alone.";
-    findings.push(newly("invalid", [...place, "nextHop"], "names an interface", remedy, nextHop));
+    findings.push(newFinding("invalid", [...place, "nextHop"], "names an interface", remedy, nextHop));
   });
   return findings;
 }
@@ -96,12 +97,12 @@ function checkHoldings(resources: GroupResources): Finding[] {
 function checkNetwork(network: string, path: Path): Finding[] {
   const [address = "", prefix] = network.split("/");
   if (prefix === undefined || !bitsOf(address).slice(Number(prefix)).includes("1")) return [];
-  const remedy = `Write ${address}/${isIPv6(address) ? 128 : 32} for the address, or the first of the network.`;
-  return [newly("invalid", path, "is an address inside a network", remedy, network)];
+  const remedy = `Write ${address}/${isIPv6(address) ? 128 : 32} for the address, or the network's first address.`;
+  return [newFinding("invalid", path, "is an address inside a network", remedy, network)];
 }
 
 /** A finding that is only a warning at startup. */
-function newly(code: ProblemCode, path: Path, message: string, remedy: string, value: unknown): Finding {
+function newFinding(code: ProblemCode, path: Path, message: string, remedy: string, value: unknown): Finding {
   return { code, path, message, remedy, value: showValue(path, value), wasAccepted: true };
 }
 
@@ -117,10 +118,10 @@ function checkAddresses(groups: readonly GroupResources[]): Finding[] {
       const owner = owners.get(key);
       owners.set(key, { group, address });
       if (owner !== undefined) {
-        const finding = newly(
+        const finding = newFinding(
           "duplicate",
           place,
-          `belongs to group ${owner.group} already`,
+          `already belongs to group ${owner.group}`,
           "An address can belong to only one group.",
           address,
         );
@@ -129,14 +130,14 @@ function checkAddresses(groups: readonly GroupResources[]): Finding[] {
         findings.push(owner.address === address ? always : finding);
       }
       const fault = addressFault(one);
-      if (fault !== null) findings.push(newly("invalid", place, ...fault, `${address}/${one.prefix}`));
+      if (fault !== null) findings.push(newFinding("invalid", place, ...fault, `${address}/${one.prefix}`));
       if (!isInterface(one.interface)) {
-        const left = isQuotable(one.interface)
+        const skipNote = isQuotable(one.interface)
           ? ""
           : " Until then, the agent skips this group when it starts.";
-        const remedy = `Rename the interface (ip link set NAME name NEW), and write it as \`ip link\` shows it.${left}`;
+        const remedy = `Rename the interface (ip link set NAME name NEW), and write it as \`ip link\` shows it.${skipNote}`;
         findings.push(
-          newly(
+          newFinding(
             "invalid",
             [...path, "interface"],
             "has a name that nftables does not accept",
@@ -158,7 +159,7 @@ function addressFault({ address, prefix }: VirtualAddress): readonly [string, st
   if ((isIPv6(address) ? /^(1{8}|0{127})/ : /^(0{8}|1110|1{32})/).test(bits))
     return ["is not the address of a host", "Write the address that clients connect to."];
   if (bits.startsWith(`${"0".repeat(80)}${"1".repeat(16)}`))
-    return ["is an IPv4 address in the form of IPv6", "Write it as IPv4: 192.0.2.10/24."];
+    return ["is an IPv4-mapped IPv6 address", "Write it as IPv4: 192.0.2.10/24."];
   // A network of two addresses has no others (RFC 3021, RFC 6164).
   if (host.length > 1 && !host.includes("1"))
     return ["is the address of a network", "Write the address that clients connect to."];
@@ -168,11 +169,11 @@ function addressFault({ address, prefix }: VirtualAddress): readonly [string, st
 }
 
 function bitsOf(address: string): string {
-  const isLong = isIPv6(address);
-  const numbers = isLong
+  const isV6 = isIPv6(address);
+  const numbers = isV6
     ? (ipv6Hex(address).match(/.{4}/g) ?? []).map((word) => Number.parseInt(word, 16))
     : address.split(".").map(Number);
-  return numbers.map((number) => number.toString(2).padStart(isLong ? 16 : 8, "0")).join("");
+  return numbers.map((number) => number.toString(2).padStart(isV6 ? 16 : 8, "0")).join("");
 }
 
 /** A port that two groups fence would answer only while both tickets are here. */
@@ -192,7 +193,7 @@ function checkPorts(groups: readonly GroupResources[], protocol: "tcp" | "udp"):
     const message = `shares ${shared} with group ${other.group}`;
     const remedy =
       "A port can belong to only one group: it would answer only while both groups are primary here.";
-    return [newly("duplicate", place, message, remedy, null)];
+    return [newFinding("duplicate", place, message, remedy, null)];
   });
 }
 

@@ -65,7 +65,7 @@ function checkTargetCount({ groups }: Draft, find: Find): void {
   for (const group of groups)
     for (const { site, targets } of group.sites) count += targets.length + agentsAt(group, site).length;
   if (count <= OBSERVATIONS_MAX) return;
-  const message = `has ${count} targets, the agents of each group included, but witnesses can tell each other of at most ${OBSERVATIONS_MAX}`;
+  const message = `has ${count} targets, the agents of each group included, but witnesses can exchange observations of at most ${OBSERVATIONS_MAX}`;
   find("out_of_range", ["groups"], message, "Remove targets, or split the groups between clusters.");
 }
 
@@ -84,7 +84,7 @@ export function checkReplicatedSize(config: ClusterConfig): Finding[] {
 /** While one witness runs the first release, all forget the epochs of such a group when it is removed. */
 function checkName({ id }: GroupConfig, find: Find): void {
   if (!Object.hasOwn(Object.prototype, id)) return;
-  const message = "is a name under which an older release does not keep a group's epochs";
+  const message = "is a name for which older releases do not store a group's epochs";
   find("invalid", ["groups", id], message, "Choose another name.", id);
 }
 
@@ -126,7 +126,7 @@ function checkWitnesses(draft: Draft, sites: KnownSites, find: Find, findNew: Fi
       const key = plainHost(address);
       const user = users.get(key);
       if (user !== undefined) {
-        const message = `is used by ${user.name} already`;
+        const message = `is already used by ${user.name}`;
         const remedy = "Give each its own address or port.";
         // An IPv6 address has many spellings, which can hide a duplicate.
         const report = user.address === address ? find : findNew;
@@ -246,7 +246,7 @@ function checkCnames(sets: readonly DnsRecordSet[], path: Path, find: Find): voi
     }
     if (shared.has(set.name)) {
       const remedy = "A name with a CNAME has no other records: drop one.";
-      find("contradiction", [...path, set.name], "has a CNAME beside other records", remedy);
+      find("contradiction", [...path, set.name], "has a CNAME alongside other records", remedy);
     }
   }
 }
@@ -292,7 +292,7 @@ function checkHeartbeats(groups: readonly GroupConfig[], find: Find): void {
         sites.set(probe.name, first);
         if (first === site) continue;
         const path = ["groups", group.id, "sites", site, "targets", id, "heartbeat", "name"];
-        const remedy = `Give each site a name of its own, such as ${probe.name}-${site}.`;
+        const remedy = `Give each site its own name, such as ${probe.name}-${site}.`;
         find("contradiction", path, `is also a heartbeat of site ${first}`, remedy, probe.name);
       }
 }
@@ -332,8 +332,14 @@ function checkUrls({ id, sites, verify, announce, route }: GroupConfig, findNew:
   ];
   for (const [path, url] of urls) {
     if (url === null || !/[\t\r\n]|^\s|\s$/.test(url)) continue;
-    const remedy = "Write the URL on one line, without blanks around it.";
-    findNew("invalid", path, "has a line break, a tab or a blank at its end", remedy, showValue(path, url));
+    const remedy = "Write the URL on one line, without surrounding spaces.";
+    findNew(
+      "invalid",
+      path,
+      "has a line break, a tab, or a leading or trailing space",
+      remedy,
+      showValue(path, url),
+    );
   }
 }
 
@@ -349,7 +355,7 @@ function checkAgents({ groups }: Draft, find: Find): void {
       }
       if (anyAgent === true && (agentHookMs(group, "drain") ?? agentHookMs(group, "promote")) !== null) {
         const remedy =
-          "Write `fence: agent`, and run hooks by the group's `drain` and `promote`, or by Keepalived's `notify`.";
+          "Write `fence: agent`, and run hooks through the group's `drain` and `promote`, or through Keepalived's `notify`.";
         find(
           "contradiction",
           path,
@@ -366,8 +372,8 @@ function checkAgents({ groups }: Draft, find: Find): void {
         homes.set(agent, home);
         if (home === site) return;
         const remedy =
-          "Give the agents of each site names of their own; without `agents`, an agent has the name of its site.";
-        find("duplicate", placeOf(at), `is an agent of site ${home} already`, remedy, agent);
+          "Give each site's agents their own names; without `agents`, an agent has the name of its site.";
+        find("duplicate", placeOf(at), `is already an agent of site ${home}`, remedy, agent);
       });
     }
   }
@@ -389,7 +395,7 @@ function checkSharedNames({ groups, dns }: Draft, find: Find): void {
         owners.set(set.name, owner);
         if (owner === mine) continue;
         const place = ["groups", group.id, "sites", at.site, "records", set.name];
-        find("duplicate", place, `belongs to ${owner} already`, "A name moves with one group.", null);
+        find("duplicate", place, `already belongs to ${owner}`, "A name moves with one group.", null);
       }
     }
   }

@@ -23,9 +23,9 @@ export const COSTS = {
 } as const;
 
 /** A witness decides in one thread, and needs the rest of it when a site is lost. Unit: cores. */
-export const CORES_SENSIBLE = 0.5;
+export const CORES_ADVISED_MAX = 0.5;
 /** What a small virtual machine can spare. Unit: bytes. */
-export const MEMORY_SENSIBLE = 512e6;
+export const MEMORY_ADVISED_MAX = 512e6;
 
 /** The work of one witness at rest. */
 export interface WitnessCost {

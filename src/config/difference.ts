@@ -80,12 +80,14 @@ function ofSite(site: string, before: GroupSite | undefined, after: GroupSite | 
   if (before === undefined) return [`one more site: ${site}`];
   if (after === undefined) return [`site ${site} is removed`];
   const checks = paired(before.targets, after.targets, ({ id }) => id).flatMap(([id, old, next]) => {
-    if (next === undefined) return [`one check less at ${site}: ${id}`];
+    if (next === undefined) return [`one check fewer at ${site}: ${id}`];
     if (old === undefined) return [`one more check at ${site}: ${id} (${probeText(next)})`];
-    const isOther = probeText(old) !== probeText(next);
-    const rest = (target: TargetConfig): object => (isOther ? { ...target, probe: null } : target);
-    const asks = isOther ? [`${probeText(old)} → ${probeText(next)}`] : [];
-    return [...asks, ...ofValues("", rest(old), rest(next))].map((text) => `check ${id} at ${site}: ${text}`);
+    const isProbeChanged = probeText(old) !== probeText(next);
+    const rest = (target: TargetConfig): object => (isProbeChanged ? { ...target, probe: null } : target);
+    const probeChange = isProbeChanged ? [`${probeText(old)} → ${probeText(next)}`] : [];
+    return [...probeChange, ...ofValues("", rest(old), rest(next))].map(
+      (text) => `check ${id} at ${site}: ${text}`,
+    );
   });
   const others = ({ targets: _, records: __, ...rest }: GroupSite): object => rest;
   return [

@@ -59,7 +59,7 @@ export async function parseInChild<K extends keyof ConfigFiles>(
   }: { readonly patienceMs?: readonly number[]; readonly version?: number } = {},
 ): Promise<ConfigFiles[K]> {
   for (const timeoutMs of patienceMs) {
-    const end = await askChild(kind, text, [path, String(version)], timeoutMs);
+    const end = await runChild(kind, text, [path, String(version)], timeoutMs);
     if (end.kind === "answer") return end.result;
     if (end.kind === "absent") return await parseHere(kind, text, path, version);
     if (end.kind === "too_costly") return { kind: "refused", errors: [refusal(path, end.what)] };
@@ -70,7 +70,7 @@ export async function parseInChild<K extends keyof ConfigFiles>(
 }
 
 function refusal(file: string, message: string): ConfigProblem {
-  const remedy = "Is this the right file? `config check` and `agent check` take all the time that they need.";
+  const remedy = "Is this the right file? `config check` and `agent check` have no time limit.";
   return { code: "unreadable", file, line: 0, column: 0, path: "", message, remedy, value: null };
 }
 
@@ -84,10 +84,10 @@ type End<Result> =
   /** It could not be started, or behaved unexpectedly. */
   | { readonly kind: "absent" };
 
-function askChild<K extends keyof ConfigFiles>(
+function runChild<K extends keyof ConfigFiles>(
   kind: K,
   text: string,
-  words: readonly string[],
+  childArgs: readonly string[],
   timeoutMs: number,
 ): Promise<End<ConfigFiles[K]>> {
   return new Promise((resolve) => {
@@ -104,7 +104,7 @@ function askChild<K extends keyof ConfigFiles>(
         NODE_EXTRA_CA_CERTS: undefined,
       },
     } as const;
-    const args = ["-c", LIMITED, process.execPath, CHILD, kind, ...words];
+    const args = ["-c", LIMITED, process.execPath, CHILD, kind, ...childArgs];
     const child = execFile("/bin/sh", args, options, (error, answer) => {
       if (error !== null) return resolve(endOf(error));
       try {
@@ -120,7 +120,7 @@ function askChild<K extends keyof ConfigFiles>(
 
 function endOf({ signal, code }: { signal?: string | null; code?: unknown }): End<never> {
   if (signal === "SIGXCPU")
-    return { kind: "too_costly", what: `takes more than ${VALIDATION_CPU_S_MAX} s of a processor to check` };
+    return { kind: "too_costly", what: `takes more than ${VALIDATION_CPU_S_MAX} s of CPU time to check` };
   // How Node ends when its memory is used up.
   if (signal === "SIGABRT" || code === "ERR_CHILD_PROCESS_STDIO_MAXBUFFER")
     return { kind: "too_costly", what: `takes more than ${VALIDATION_HEAP_MIB_MAX} MiB of memory to check` };

@@ -67,7 +67,7 @@ export function readNotify(
   const receivers = sections.map(([id, section]) => buildReceiver(id, section));
   if (receivers.length > RECEIVERS_MAX) {
     const message = `has ${receivers.length} receivers, and at most ${RECEIVERS_MAX} are allowed`;
-    const remedy = "Let one receiver pass messages on, such as a mailing list.";
+    const remedy = "Use one receiver that forwards messages, such as a mailing list.";
     findings.push({ code: "out_of_range", path: ["notify"], message, remedy, value: null });
   }
   for (const { id, groups: patterns } of receivers)

@@ -74,8 +74,8 @@ export function isMissing(path: string): Promise<boolean> {
 }
 
 const READ_ERRORS: Record<string, readonly [string, string]> = {
-  ENOENT: ["does not exist", "Give the path of a file that is there."],
-  EACCES: ["may not be read by this user", "Check its owner and mode."],
+  ENOENT: ["does not exist", "Give the path of an existing file."],
+  EACCES: ["is not readable by this user", "Check its owner and mode."],
 };
 
 function refusedFile(file: string, message: string, remedy: string): ConfigProblem {

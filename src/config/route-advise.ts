@@ -12,7 +12,7 @@ import { formatDuration } from "../schema/values.js";
 import { cacheSeconds, failoverBound, routeTtlSeconds } from "./failover-bound.js";
 
 /** Below this a time to live buys little: resolvers have minima of their own, and queries have a cost. Unit: ms. */
-const TTL_SENSIBLE_MS = 10_000;
+const TTL_ADVISED_MAX_MS = 10_000;
 
 /** Everything unwise in the routes of one group, and in the checks made after they move. */
 export function adviseRoutes(config: ClusterConfig, group: GroupConfig, path: Path, warn: Warn): void {
@@ -21,7 +21,7 @@ export function adviseRoutes(config: ClusterConfig, group: GroupConfig, path: Pa
   const { totalMs } = failoverBound(config, group);
   group.route.forEach((route, at) => {
     const ownMs = routeTtlSeconds(config, route) * 1000;
-    if (ownMs > Math.max(totalMs, TTL_SENSIBLE_MS)) {
+    if (ownMs > Math.max(totalMs, TTL_ADVISED_MAX_MS)) {
       const message = `caches may hold the old answer for ${formatDuration(ownMs)}, a failover takes at most ${formatDuration(totalMs)}`;
       const place = isEmbedded(route) ? ["dns", "zones", route.zone] : [...path, "route", at, route.kind];
       warn("ttl_over_failover", [...place, "ttl"], message, "Lower the ttl.");
@@ -42,12 +42,12 @@ function adviseCaches(group: GroupConfig, ttlMs: number, path: Path, warn: Warn)
     warn("hold_down_below_ttl", [...path, "holdDown"], message, `Write at least ${ttl}.`);
   }
   if (group.verify.resolvers.length === 0) {
-    const message = "no resolvers are listed: only the authoritative servers are asked";
+    const message = "no resolvers are listed: only the authoritative servers are queried";
     warn(
       "no_resolvers",
       [...path, "verify"],
       message,
-      "List the resolvers that your users ask: verify: { resolvers: [...] }.",
+      "List the resolvers that your clients use: verify: { resolvers: [...] }.",
     );
   } else if (group.verify.timeoutMs <= ttlMs) {
     const message = `${formatDuration(group.verify.timeoutMs)} is not longer than the ttl of ${ttl}, for which resolvers may keep the old answer`;

@@ -31,20 +31,20 @@ export function checkRoutes(group: GroupConfig, path: Path, find: Find): void {
         : "moves no zone although the sites have records";
     find("missing", [...path, "route"], message, remedy);
   }
-  const inCharge = routeFinder(zones);
-  const atWork = new Set(names.flatMap(inCharge));
+  const routesFor = routeFinder(zones);
+  const usedRoutes = new Set(names.flatMap(routesFor));
   const homes = new Map(
     group.sites.toReversed().flatMap((at) => at.records.map(({ name }) => [name, at.site])),
   );
   const managed = listNames(zones.map((route) => route.zone));
   for (const name of zones.length === 0 ? [] : names) {
-    if (inCharge(name).length > 0) continue;
+    if (routesFor(name).length > 0) continue;
     const place = [...path, "sites", homes.get(name) ?? "", "records", name];
     const remedy = `The routes manage ${managed}.`;
-    find("contradiction", place, "lies in no zone of the group's routes", remedy);
+    find("contradiction", place, "is not in any zone of the group's routes", remedy);
   }
   group.route.forEach((route, at) => {
-    if (!isZoneRoute(route) || names.length === 0 || atWork.has(route)) return;
+    if (!isZoneRoute(route) || names.length === 0 || usedRoutes.has(route)) return;
     const place = [...path, "route", at, route.kind, "zone"];
     find(
       "contradiction",
@@ -72,12 +72,12 @@ export function checkRouteKinds(draft: Draft, find: Find, findNew: Find): void {
 
 /** Each name that a route changes has an epoch record, at a longer name (kinds/routes/zone/epoch.ts). */
 export function checkLongNames({ id, sites, route }: GroupConfig, findNew: Find): void {
-  const inCharge = routeFinder(route);
+  const routesFor = routeFinder(route);
   const found = new Map<string, SiteId>();
   for (const { site, records } of sites.toReversed())
     for (const { name } of records) if (name.length > movedNameMax(name)) found.set(name, site);
   for (const [name, site] of found) {
-    if (inCharge(name).every(isEmbedded)) continue;
+    if (routesFor(name).every(isEmbedded)) continue;
     const message = `has ${name.length} characters: no room is left for _pointsman.NAME, which is written with it`;
     const remedy = `Use a name of at most ${movedNameMax(name)} characters.`;
     findNew("out_of_range", ["groups", id, "sites", site, "records", name], message, remedy);

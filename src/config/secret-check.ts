@@ -42,14 +42,14 @@ export async function checkSecretFiles(
   for (const { secret, at } of needs) {
     if (secret?.ref.kind !== "file" || checked.has(secret.ref.path)) continue;
     checked.add(secret.ref.path);
-    const finding = await look(secret.ref.path, secret.form, user, secret.key);
+    const finding = await checkSecretFile(secret.ref.path, secret.form, user, secret.key);
     if (finding !== null) findings.push({ ...finding, path: [...at, ...secret.path, "secretFile"] });
   }
   return findings;
 }
 
 /** `wanted`: the TSIG key that the configuration names with this file. */
-async function look(
+async function checkSecretFile(
   path: string,
   form: SecretForm,
   user: string,
@@ -60,7 +60,7 @@ async function look(
     const isReadable = await canUserRead(user, path);
     if (isReadable === false) {
       const message = `secret file ${path} cannot be read by the user ${user}`;
-      const remedy = `Run \`chown ${user} ${path}\`, and see that it may enter the directory; or name the witness's user with --user.`;
+      const remedy = `Run \`chown ${user} ${path}\`, and make sure that user can enter the directory; or name the witness's user with --user.`;
       return { code: "secret_unreadable", message, remedy, isError: true };
     }
     if (wanted !== null && key !== undefined) {
@@ -74,7 +74,8 @@ async function look(
     }
     if (isForRootOnly && isReadable === null) {
       const message = `secret file ${path} can be read by root only`;
-      const remedy = "If the witness runs as another user, `chown` the file to that one; --user tries it.";
+      const remedy =
+        "If the witness runs as another user, `chown` the file to that user; --user checks the result.";
       return { code: "secret_unreadable", message, remedy, isError: false };
     }
     const remedy = "Only the witness needs to read this file.";

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 export const SERVICE_USER = "pointsman";
 
 /** Takes the user's groups and identity, and exits with 13 if the file cannot be opened then. */
-const TRIAL = `
+const OPEN_AS_USER = `
 const [user, group, path] = process.argv.slice(1);
 process.initgroups(user, Number(group));
 process.setgid(Number(group));
@@ -19,7 +19,7 @@ export async function canUserRead(user: string, path: string): Promise<boolean |
   const run = promisify(execFile);
   try {
     const group = (await run("id", ["-g", "--", user])).stdout.trim();
-    await run(process.execPath, ["-e", TRIAL, "--", user, group, path], { env: {} });
+    await run(process.execPath, ["-e", OPEN_AS_USER, "--", user, group, path], { env: {} });
     return true;
   } catch (error) {
     return (error as { readonly code?: unknown }).code === 13 ? false : null;

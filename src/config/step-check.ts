@@ -38,7 +38,10 @@ function refusalOf(step: StepName, onFailure: StepFailure): readonly [string, st
       "Only drain, verify and announce may be skipped.",
     ];
   if (step === "announce" && onFailure !== "skip" && onFailure !== "retry")
-    return ["comes too late: when it is announced, the group has moved", "Write skip or retry."];
+    return [
+      "comes too late: the group has already moved by the time of the announcement",
+      "Write skip or retry.",
+    ];
   if (step === "fence" && onFailure === "next")
     return [
       "does not help: the old site may still serve, whichever site is tried next",
@@ -54,7 +57,7 @@ function checkTimes(step: StepName, { deadlineMs, retry }: StepConfig, path: Pat
     findings.push({ code: "contradiction", path: place, message, remedy, value: formatDuration(valueMs) });
   };
   if (step === "precheck" && deadlineMs !== null)
-    contradict("deadline", "has no effect: a precheck is judged at once", "Leave it out.", deadlineMs);
+    contradict("deadline", "has no effect: a precheck is evaluated immediately", "Leave it out.", deadlineMs);
   if (retry !== null && retry.backoffMaxMs < retry.backoffMs)
     contradict(
       "backoffMax",

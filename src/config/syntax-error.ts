@@ -16,39 +16,43 @@ export interface SyntaxFault {
   readonly remedy: string;
 }
 
-type Words = readonly [message: string, remedy: string];
+type Explanation = readonly [message: string, remedy: string];
 
 /** The one cause of a text's errors; `error` is the first of them. */
 export function syntaxFault(text: string, error: Pick<YAMLError, "code" | "message" | "pos">): SyntaxFault {
   const [at] = error.pos;
-  const fault = (offset: number, [message, remedy]: Words): SyntaxFault => ({ offset, message, remedy });
+  const fault = (offset: number, [message, remedy]: Explanation): SyntaxFault => ({
+    offset,
+    message,
+    remedy,
+  });
   const copied = copyingFault(text);
   if (copied !== null) return copied;
   const top = /^(?![ \t]*(?:#|\r?$)|---|%).+/m.exec(text);
   if (top !== null && top.index <= at) {
-    const words = topLineWords(top[0], error.code);
-    if (words !== null) return fault(top.index, words);
+    const explanation = explainTopLine(top[0], error.code);
+    if (explanation !== null) return fault(top.index, explanation);
   }
   const start = text.slice(0, at).lastIndexOf("\n") + 1;
   const [line = ""] = text.slice(start, start + LINE_MAX).split("\n", 1);
-  for (const [pattern, words] of IN_LINE) {
+  for (const [pattern, explanation] of IN_LINE) {
     const column = line.search(pattern);
-    if (column >= 0) return fault(start + column, words);
+    if (column >= 0) return fault(start + column, explanation);
   }
-  const words =
+  const explanation =
     (error.code === "MISSING_CHAR"
       ? MISSING.find(([sentence]) => sentence.test(error.message))?.[1]
       : null) ?? null;
-  const open = words === null ? unclosedBracket(text) : null;
+  const open = explanation === null ? unclosedBracket(text) : null;
   if (open !== null && open <= at) {
     const [bracket, closing] = text[open] === "[" ? "[]" : "{}";
-    const remedy = `Close it with ${closing}. If it is closed in a later line, indent the lines in between.`;
+    const remedy = `Close it with ${closing}. If it is closed on a later line, indent the lines in between.`;
     return fault(open, [`the bracket ${bracket} is not closed`, remedy]);
   }
   const code = error.code.toLowerCase().replaceAll("_", " ");
   return fault(
     at,
-    words ??
+    explanation ??
       BY_CODE[error.code] ?? [`the text is not YAML (${code})`, "Check quotes, colons and indentation."],
   );
 }
@@ -58,9 +62,9 @@ const LINE_MAX = 1000;
 
 /** Chats and mails drop line ends or indentation, and what is left may still be YAML. Null: there is no sign of it. */
 export function lostLayout(text: string): SyntaxFault | null {
-  const remedy = "Copy the file itself, not its text from a chat or a mail.";
+  const remedy = "Copy the file itself, not its text from a chat or an email.";
   if (/^#.{200}/.test(text) && !text.trimEnd().includes("\n"))
-    return { offset: 0, message: "the line ends were lost, so the whole file is one comment", remedy };
+    return { offset: 0, message: "the line breaks were lost, so the whole file is one comment", remedy };
   if (/^groups:\r?\n[\w-]+:\r?\n\w/m.test(text) && !/^[ \t]/m.test(text))
     return { offset: 0, message: "the indentation was lost: no line begins with a space", remedy };
   return null;
@@ -76,17 +80,17 @@ export function copyingFault(text: string): SyntaxFault | null {
 }
 
 /** Message and remedy for `&quot;`. */
-export const HTML_WORDS: Words = [
-  "the text has entities of HTML",
+export const HTML_WORDS: Explanation = [
+  "the text contains HTML entities",
   "Copy it from the file, not from a page's source.",
 ];
 
-const COPIED: readonly (readonly [RegExp, ...Words])[] = [
-  [/\0/, "the file has zero bytes: it is UTF-16, or no text", "Save it as UTF-8."],
+const COPIED: readonly (readonly [RegExp, ...Explanation])[] = [
+  [/\0/, "the file contains NUL bytes: it is UTF-16, or not text", "Save it as UTF-8."],
   [/^ *```/m, "``` belongs to a chat or a README", "Delete the lines with ```, here and at the end."],
   [
     /(?![\t\r\n])\p{Cc}\[[\d;]*m/u,
-    "the text has colour codes of a terminal",
+    "the text contains terminal colour codes",
     "Copy it from the file, or print it without colours.",
   ],
   [
@@ -94,7 +98,7 @@ const COPIED: readonly (readonly [RegExp, ...Words])[] = [
     "a merge conflict is not resolved",
     "Keep one side, and delete the marker lines.",
   ],
-  [/^> .*\r?\n>( |\r?\n)/m, "the lines begin with >, as quoted in a mail", "Delete it from every line."],
+  [/^> .*\r?\n>( |\r?\n)/m, "the lines begin with >, as in a quoted email", "Delete it from every line."],
   [/&(nbsp|quot|amp|lt|gt|#\d{2,4});/, ...HTML_WORDS],
   [
     /^"[^"\n]*: .*"[,;\t]*\r?$/m,
@@ -106,28 +110,31 @@ const COPIED: readonly (readonly [RegExp, ...Words])[] = [
     "the lines end in separators, as a spreadsheet saves them",
     "Save the file with a text editor.",
   ],
-  [/^ *\d+[ \t].*\r?\n *\d+\s/m, "the lines begin with their numbers", "Copy the text without them."],
+  [/^ *\d+[ \t].*\r?\n *\d+\s/m, "the lines begin with line numbers", "Copy the text without them."],
   [/^\+.*\r?\n\+/m, "the lines begin with +, as in a diff", "Delete it from every line."],
   [
     /^ *[•–—] /m,
     "a list has the bullets or dashes of a word processor",
     "Begin each item with a hyphen (-).",
   ],
-  [/^ *[\w-]+：/m, "the colon is a full-width one", "Type a plain colon and a space."],
+  [/^ *[\w-]+：/m, "the colon is a full-width character", "Type a plain colon and a space."],
   [/^\{\\rtf/, "the file is rich text (RTF)", "Save it as plain text."],
   [/^ *\{%/m, ...UNFILLED_WORDS],
 ];
 
 /** Message and remedy for `*.example.com` without quotes. */
-export const WILDCARD_WORDS: Words = [
+export const WILDCARD_WORDS: Explanation = [
   "a wildcard is not in quotes",
   'Write "*.example.com": without quotes, * begins an alias.',
 ];
 
-const NO_SPACE: Words = ["there is no space after the colon", "Put a space after the colon: `key: value`."];
+const NO_SPACE: Explanation = [
+  "there is no space after the colon",
+  "Put a space after the colon: `key: value`.",
+];
 
 /** What is wrong with the first line that is not a comment; null: it may begin a document. */
-function topLineWords(line: string, code: YAMLError["code"]): Words | null {
+function explainTopLine(line: string, code: YAMLError["code"]): Explanation | null {
   if (/^\s*[\w-]+:[^\s/\\~]/.test(line)) return NO_SPACE;
   if (!/^\[\d+:\d/.test(line) && /^\s*([-{[&!?]|\S+ ?:(\s|$)|\{\{)/.test(line)) return null;
   // `cluster acme`
@@ -136,7 +143,7 @@ function topLineWords(line: string, code: YAMLError["code"]): Words | null {
   return ["there is text before the document", remedy];
 }
 
-const IN_LINE: readonly (readonly [RegExp, Words])[] = [
+const IN_LINE: readonly (readonly [RegExp, Explanation])[] = [
   [/(?<!["'][^"']*)(\{\{|\$\{)/, UNFILLED_WORDS],
   [
     /(?<![\w"'])https?:\/\/\[/,
@@ -164,7 +171,7 @@ function unclosedBracket(text: string): number | null {
 }
 
 const BRACKETS = 'Quote a value that begins with a bracket, as in "[2001:db8::5]:7400".';
-const BY_CODE: Partial<Record<YAMLError["code"], Words>> = {
+const BY_CODE: Partial<Record<YAMLError["code"], Explanation>> = {
   BAD_ALIAS: ["an alias (*name) has no anchor (&name) before it", "Quote the value if it is plain text."],
   BAD_DQ_ESCAPE: [
     "a backslash in double quotes begins an escape, and this one is unknown",
@@ -173,7 +180,7 @@ const BY_CODE: Partial<Record<YAMLError["code"], Words>> = {
   TAG_RESOLVE_FAILED: ["tags (!name) are not accepted", "Quote the value if it is plain text."],
   MULTIPLE_DOCS: ["the file holds more than one document (---)", "Keep one."],
   TAB_AS_INDENT: ["a tab is used for indentation", "Indent with spaces."],
-  BAD_INDENT: ["the indentation does not fit the lines around it", "Align keys of one mapping."],
+  BAD_INDENT: ["the indentation does not match the surrounding lines", "Align the keys of each mapping."],
   MISSING_CHAR: [
     "a character is missing",
     `Close quotes and brackets, put a space after a colon. ${BRACKETS}`,
@@ -188,7 +195,7 @@ const BY_CODE: Partial<Record<YAMLError["code"], Words>> = {
 };
 
 /** What is missing, where the library's message says so. */
-const MISSING: readonly (readonly [RegExp, Words])[] = [
+const MISSING: readonly (readonly [RegExp, Explanation])[] = [
   [/^Missing closing/, ["a quote above is not closed", "Close it."]],
   [
     /without - indicator/,

@@ -19,7 +19,7 @@ export function checkTogether({ groups, groupNames }: Draft, find: Find): void {
       continue;
     }
     checkCycle(set, find);
-    for (const group of set.slice(1)) checkAlike(group, first, find);
+    for (const group of set.slice(1)) checkSameSettings(group, first, find);
   }
 }
 
@@ -59,7 +59,7 @@ function checkCycle(set: readonly GroupConfig[], find: Find): void {
 }
 
 /** A set has one primary, so its groups must agree on where it may be and when it returns. */
-function checkAlike(group: GroupConfig, first: GroupConfig, find: Find): void {
+function checkSameSettings(group: GroupConfig, first: GroupConfig, find: Find): void {
   const sitesOf = ({ sites }: GroupConfig): string[] => sites.map(({ site }) => site);
   const other = `${first.id}, which it moves together with`;
   if (sitesOf(group).join() !== sitesOf(first).join()) {

@@ -45,7 +45,7 @@ export const ADVICE_CODES = {
   edit_overwritten:
     "a move at Cloudflare overwrites a manual edit that is made after Pointsman has read the records",
   key_clear_text: "anyone who can intercept the connection can read the key and move the traffic",
-  local_socket: "only the witness beside the balancer reaches its unix socket, and any witness may lead",
+  local_socket: "only the witness on the balancer's host can reach its unix socket, and any witness may lead",
   name_server_without_address: "the zone names a server without an address for it",
   secondaries_late:
     "with `--probe-rtt`: by default the primary notifies its secondaries late, so they send clients to the old site meanwhile",

@@ -21,7 +21,7 @@ import {
   showValue,
   UNFILLED_WORDS,
 } from "./problem.js";
-import { acceptingDoubted, type Refused, TEMPLATE_VARIABLE } from "./values.js";
+import { acceptingSuspicious, type Refused, TEMPLATE_VARIABLE } from "./values.js";
 import { writtenPlace } from "./written-path.js";
 
 /** The section's value, or null; what is wrong with it goes to `findings`. `path` is the section's location. */
@@ -36,11 +36,13 @@ export function parseSection<T>(
   const found = result.error.issues.flatMap((issue) => toFindings(issue, value, path));
   if (found.every(({ wasAccepted }) => wasAccepted === true)) {
     for (const one of found) findings.push(one);
-    return acceptingDoubted(() => parseSection(schema, value, path, findings));
+    return acceptingSuspicious(() => parseSection(schema, value, path, findings));
   }
   // "has none of http, tcp, exec" says nothing new beside "`htpp` is not a known key".
   const misspelt = new Set(
-    found.filter((one) => STRANGE.includes(one.code)).map((one) => formatPath(one.path.slice(0, -1))),
+    found
+      .filter((one) => UNKNOWN_KEY_CODES.includes(one.code))
+      .map((one) => formatPath(one.path.slice(0, -1))),
   );
   for (const one of found)
     if (one.code !== "missing" || !misspelt.has(formatPath(one.path))) findings.push(one);
@@ -59,7 +61,7 @@ export function withPlacesOfKeys(findings: readonly Finding[], root: z.ZodType):
   });
 }
 
-const STRANGE: readonly ProblemCode[] = ["unknown_key", "literal_secret"];
+const UNKNOWN_KEY_CODES: readonly ProblemCode[] = ["unknown_key", "literal_secret"];
 
 /** For an unknown key, zod's message slot carries the known ones: only the schema object itself knows them. */
 export const knownKeys: z.core.$ZodErrorMap = (issue) => {
@@ -89,8 +91,8 @@ function toFindings(issue: z.core.$ZodIssue, section: unknown, base: Path): Find
     return issue.issues.flatMap((one) => {
       const { code, message, remedy } = (one as { params?: Refused }).params ?? UNEXPLAINED;
       const key = inner.at(-1);
-      const words = causeOf(key, false) ?? { message: message ?? one.message, remedy };
-      return [{ code, path, ...words, message: `the key ${words.message}`, value: showValue(path, key) }];
+      const cause = causeOf(key, false) ?? { message: message ?? one.message, remedy };
+      return [{ code, path, ...cause, message: `the key ${cause.message}`, value: showValue(path, key) }];
     });
   }
   if (issue.code === "custom") {
@@ -165,9 +167,9 @@ function causeOf(value: unknown, isAlone: boolean): Pick<Finding, "message" | "r
   if (/[\uff01-\uff5e]/.test(value))
     return { message: "has full-width characters", remedy: "Type them in ASCII." };
   const odd = oddCharacterIn(value);
-  if (odd !== null) return { message: `has ${odd}`, remedy: "Type the value anew." };
+  if (odd !== null) return { message: `has ${odd}`, remedy: "Retype the value." };
   if (/[\u2010-\u2015\u2212]/.test(value))
-    return { message: "has the dash of a word processor", remedy: "Type a hyphen (-)." };
+    return { message: "has a typographic dash", remedy: "Type a hyphen (-)." };
   if (TEMPLATE_VARIABLE.test(value)) return { message: UNFILLED_WORDS[0], remedy: UNFILLED_WORDS[1] };
   if (isAlone && /^[^,]+,[^,]/.test(value))
     return { message: "is several values in one", remedy: "Put them in brackets, as a list: [a, b]." };

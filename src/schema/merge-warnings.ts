@@ -3,7 +3,7 @@
  */
 
 /** Maximum number of similar warnings shown individually. */
-const ALIKE_SHOWN_MAX = 3;
+const SIMILAR_SHOWN_MAX = 3;
 /** Lines for the warnings of one code, where their messages differ. */
 const CODE_LINES_MAX = 10;
 
@@ -19,7 +19,7 @@ export function alike<T>(items: readonly T[], keyOf: (item: T) => string): [T, .
     return { item, set, isFirst: known === undefined };
   });
   return placed.flatMap(({ item, set, isFirst }): [T, ...T[]][] => {
-    if (set.length <= ALIKE_SHOWN_MAX) return [[item]];
+    if (set.length <= SIMILAR_SHOWN_MAX) return [[item]];
     return isFirst ? [set] : [];
   });
 }

@@ -87,12 +87,12 @@ export const TOO_LONG_REMEDY =
 /** Message and remedy for `{{ host }}` or `$HOST` in a file. */
 export const UNFILLED_WORDS = [
   "has a template variable that was not filled in",
-  "Pointsman fills in nothing: write the value, or give it what helm template, Ansible or envsubst makes of the file.",
+  "Pointsman does not expand variables: write the value, or render the file with helm template, Ansible or envsubst first.",
 ] as const;
 
 /** Message and remedy for typographic quotes, which YAML treats as part of the value. */
 export const TYPOGRAPHIC_QUOTES_WORDS = [
-  "has the typographic quotes of a word processor",
+  "has typographic quotes",
   `Type straight quotes (" or '). If these belong to the value, put straight ones around it.`,
 ] as const;
 
@@ -126,27 +126,27 @@ export function sumUpProblems<P extends Omit<ConfigProblem, "code">>(problems: r
 /** Each problem once, in the order of the file; if there are many, the first ones and a count of the rest. */
 export function inOrder(problems: readonly ConfigProblem[]): ConfigProblem[] {
   // Other problems on a line with suspicious text are usually caused by that text.
-  const doubted = new Set(problems.flatMap(({ code, line }) => (code === "syntax" ? [line] : [])));
+  const syntaxLines = new Set(problems.flatMap(({ code, line }) => (code === "syntax" ? [line] : [])));
   const causes = problems.filter(
-    ({ code, line }) => (code !== "invalid" && code !== "empty") || !doubted.has(line),
+    ({ code, line }) => (code !== "invalid" && code !== "empty") || !syntaxLines.has(line),
   );
   const once = new Map(causes.map((problem) => [formatProblem(problem), problem]));
   const sorted = [...once.values()].sort((a, b) => a.line - b.line || a.column - b.column);
   // One mistake that was copied into every group must not push the others out.
   const all = sorted.length > PROBLEMS_MAX ? sumUpProblems(sorted) : sorted;
   if (all.length <= PROBLEMS_MAX) return all;
-  const told: ConfigProblem[] = [];
-  const left: ConfigProblem[] = [];
+  const shown: ConfigProblem[] = [];
+  const omitted: ConfigProblem[] = [];
   const counts = new Map<string, number>();
   for (const problem of all) {
     const count = (counts.get(problem.message) ?? 0) + 1;
     counts.set(problem.message, count);
-    (count <= PROBLEMS_ALIKE_MAX && told.length < PROBLEMS_MAX ? told : left).push(problem);
+    (count <= PROBLEMS_ALIKE_MAX && shown.length < PROBLEMS_MAX ? shown : omitted).push(problem);
   }
-  const [next] = left;
-  if (next === undefined) return told;
+  const [next] = omitted;
+  if (next === undefined) return shown;
   const { moreGroups, ...place } = next;
-  return [...told, { ...place, ...moreProblems(left.length), path: "" }];
+  return [...shown, { ...place, ...moreProblems(omitted.length), path: "" }];
 }
 
 /** The summary of the problems that are not listed. */

@@ -44,15 +44,15 @@ export class Doubted<T> {
   }
 }
 
-let acceptsDoubted = false;
+let acceptsSuspicious = false;
 
 /** Runs `parse`, accepting suspicious values. zod gives schemas no custom context, and parsing is synchronous. */
-export function acceptingDoubted<T>(parse: () => T): T {
-  acceptsDoubted = true;
+export function acceptingSuspicious<T>(parse: () => T): T {
+  acceptsSuspicious = true;
   try {
     return parse();
   } finally {
-    acceptsDoubted = false;
+    acceptsSuspicious = false;
   }
 }
 
@@ -70,7 +70,7 @@ export function leaf<T>(
     let result = value === undefined || value === null ? absent(value, what) : read(value);
     const unquoted = result instanceof Refused ? withoutQuotes(value) : null;
     if (unquoted !== null) result = read(unquoted);
-    if (result instanceof Doubted && acceptsDoubted) return result.value;
+    if (result instanceof Doubted && acceptsSuspicious) return result.value;
     if (!(result instanceof Refused || result instanceof Doubted)) return result;
     const { code, message, remedy, hide } = result instanceof Doubted ? result.refused : result;
     const params = { code, remedy, hide, wasAccepted: result instanceof Doubted };
@@ -203,7 +203,7 @@ export const probability = leaf(
 
 /** Maximum clock rate error: 0.1% to 10%, as a number or a percentage. */
 export const clockDrift = leaf(
-  "a share such as 1%",
+  "a percentage such as 1%",
   (value) => {
     const remedy = "Write 0.1% to 10%; 1% is right unless somebody has measured the clocks.";
     const percent = typeof value === "string" ? /^(\d+(?:\.\d+)?|\.\d+) ?%$/.exec(value) : null;
@@ -256,7 +256,7 @@ export function word<const Words extends readonly string[]>(words: Words) {
     `one of: ${list}`,
     (value): Words[number] | Refused =>
       words.find((one) => one.toLowerCase() === scalarText(value).toLowerCase()) ??
-      new Refused("is not one of the accepted words", `Accepted: ${list}.`),
+      new Refused("is not one of the accepted values", `Accepted: ${list}.`),
     { enum: [...words] },
   );
 }
@@ -377,19 +377,19 @@ export const httpUrl = leaf(
     if (url.username !== "" || url.password !== "" || secretName !== undefined) {
       const what =
         secretName === undefined
-          ? "carries a user or password"
-          : `carries a secret (parameter ${secretName})`;
+          ? "contains a user name or password"
+          : `contains a secret (parameter ${secretName})`;
       const advice =
         "The configuration is replicated and shown, so it must not hold secrets: use an exec command that reads its own.";
       return new Refused(what, advice, { code: "literal_secret", hide: true });
     }
-    return doubtUrl(value, url) ?? value;
+    return suspiciousUrl(value, url) ?? value;
   },
   { ...TEXT, title: "URL" },
 );
 
 /** A valid URL that does not lead where it seems to. */
-function doubtUrl(written: string, { hostname }: URL): Doubted<string> | null {
+function suspiciousUrl(written: string, { hostname }: URL): Doubted<string> | null {
   const host = /^\s*\w+:[/\\]*([^/\\:?#\s]*)/.exec(written)?.[1] ?? "";
   // A path may have a `$` of its own.
   if (/[${}]/.test(hostname) || /\$\{\w+\}|\{\{[^{}]{1,200}\}\}/.test(written))
@@ -402,19 +402,19 @@ function doubtUrl(written: string, { hostname }: URL): Doubted<string> | null {
         `has an incomplete or unusual address, which is read as ${hostname}`,
         "Write all four numbers of the address, in decimal.",
       )
-    : new Doubted(written, `${LEADING_ZERO}: ${hostname} would be asked`, `Write ${address}.`);
+    : new Doubted(written, `${LEADING_ZERO}: the request would go to ${hostname}`, `Write ${address}.`);
 }
 
 /** Program and arguments. */
 export const command = leaf(
   "a list such as [/usr/local/bin/hook, --fast]",
   (value) => {
-    const remedy = "Write a list: [/usr/local/bin/hook, --fast]. No shell reads it.";
+    const remedy = "Write a list: [/usr/local/bin/hook, --fast]. It is not run through a shell.";
     if (!Array.isArray(value) || value.length === 0)
       return new Refused("is not a list of a program and its arguments", remedy, { hide: true });
-    const odd = value.findIndex((part) => typeof part !== "string");
-    if (odd >= 0) {
-      const message = `item ${odd + 1} ${readAs(value[odd])}`;
+    const nonText = value.findIndex((part) => typeof part !== "string");
+    if (nonText >= 0) {
+      const message = `item ${nonText + 1} ${readAs(value[nonText])}`;
       return new Refused(message, "Put that item in quotes.", { hide: true });
     }
     const parts = value as string[];
@@ -422,7 +422,7 @@ export const command = leaf(
       return new Refused("is not a valid command", remedy);
     const dashed = parts.findIndex((part) => /^[\u2010-\u2015\u2212]-?[A-Za-z]/.test(part));
     if (dashed < 0) return parts;
-    const message = `item ${dashed + 1} begins with the dash of a word processor`;
+    const message = `item ${dashed + 1} begins with a typographic dash`;
     return new Doubted(parts, message, "Type a hyphen (-), or two (--).", { hide: true });
   },
   { title: "command", type: "array", items: TEXT, minItems: 1 },
@@ -441,7 +441,7 @@ export const filePath = leaf(
   "an absolute path such as /etc/pointsman/tsig.key",
   (value) =>
     typeof value === "string" && /^\/[^\0]+$/.test(value)
-      ? (doubtPath(value) ?? value)
+      ? (suspiciousPath(value) ?? value)
       : new Refused(
           "is not an absolute path",
           "Write a path that begins with a slash, such as /etc/pointsman/tsig.key.",
@@ -451,10 +451,10 @@ export const filePath = leaf(
 );
 
 /** One key in 64 begins with a slash. */
-function doubtPath(path: string): Doubted<string> | null {
+function suspiciousPath(path: string): Doubted<string> | null {
   if (/^[A-Za-z0-9+/]{22,}={1,2}$/.test(path)) {
     const remedy = "Write the path of a file that holds it, and replace the secret: it may have been seen.";
-    return new Doubted(path, "looks like a secret, not like a path", remedy, { hide: true });
+    return new Doubted(path, "looks like a secret, not a path", remedy, { hide: true });
   }
   return /\$\{\w+\}|\{\{/.test(path) ? new Doubted(path, ...UNFILLED_WORDS) : null;
 }
@@ -469,7 +469,7 @@ export const envName = leaf(
       return new Refused("is not the name of an environment variable", remedy, { hide: true });
     if (value === value.toUpperCase() || withoutSecrets(value) === value) return value;
     const advice = "Write the variable's name, in capitals, and replace a secret that was written here.";
-    return new Doubted(value, "looks like a secret, not like the name of a variable", advice, { hide: true });
+    return new Doubted(value, "looks like a secret, not a variable name", advice, { hide: true });
   },
   { ...TEXT, title: "variable name" },
 );

@@ -92,7 +92,7 @@ test("a file that cannot be imported says why, and nothing is written", async (t
     ["cluster: main", /has no vrrp_instance/],
     [
       CONF.replace("10.50.0.11", "10.50.0.10"),
-      /does not yield a valid configuration: .*belongs to group vi-1 already/,
+      /does not yield a valid configuration: .*already belongs to group vi-1/,
     ],
   ] as const;
   for (const [text, says] of DAMAGED) {

@@ -89,7 +89,7 @@ const refusals: readonly (readonly [string, string, string, RegExp])[] = [
     "an address of two groups",
     "groups:\n",
     "groups:\n  other: { addresses: { address: 192.0.2.10/32, interface: lo } }\n",
-    /^agent.yaml:9:.*belongs to group other already/,
+    /^agent.yaml:9:.*already belongs to group other/,
   ],
 ];
 describe("a wrong file", () => {
@@ -163,7 +163,7 @@ describe("what was accepted once", () => {
     );
     const checked = parseAgentConfig(text, "agent.yaml");
     assert.ok(checked.kind === "refused");
-    assert.match(checked.errors[0]?.message ?? "", /belongs to group other already/);
+    assert.match(checked.errors[0]?.message ?? "", /already belongs to group other/);
     assert.equal(parseAgentConfig(text, "agent.yaml", "start").kind, "accepted");
     const alike = text.replace("db8:0::a", "db8::a");
     assert.equal(parseAgentConfig(alike, "agent.yaml", "start").kind, "refused", "it was always refused");

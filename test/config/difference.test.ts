@@ -26,7 +26,7 @@ for (const [what, after, lines] of [
     changed([WEB, `${WEB}          mq: { tcp: 10.1.0.9:5672 }\n`]),
     ["shop: one more check at a: mq (tcp 10.1.0.9:5672)"],
   ],
-  ["a check less", changed([WEB, ""]), ["shop: one check less at a: web"]],
+  ["a check less", changed([WEB, ""]), ["shop: one check fewer at a: web"]],
   [
     "a check's pace",
     changed(["interval: 5s", "interval: 1500ms"]),

@@ -87,7 +87,7 @@ test("a reader that somebody killed is started again", async () => {
 
 const refusals = [
   ["never speaks", "exec sleep 600", /within 0\.1 and 0\.2 s/],
-  ["works for ever", "ulimit -S -t 1; while :; do :; done", /more than 60 s of a processor/],
+  ["works for ever", "ulimit -S -t 1; while :; do :; done", /more than 60 s of CPU time/],
   ["uses up its memory", "kill -ABRT $$", /MiB of memory/],
 ] as const;
 

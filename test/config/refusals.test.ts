@@ -565,7 +565,7 @@ const cases: Case[] = [
     code: "duplicate",
     path: "groups.shop.sites.b",
     line: 26,
-    remedy: /names of their own/,
+    remedy: /their own names/,
   },
   {
     name: "a fence by agents with the time of a command",
@@ -607,7 +607,7 @@ const cases: Case[] = [
     remedy: /Write wait or retry/,
   },
   {
-    name: "a deadline of what is judged at once",
+    name: "a deadline of a step that is evaluated immediately",
     text: changed(["    route:", "    steps: { precheck: { deadline: 1s } }\n    route:"]),
     code: "contradiction",
     path: "groups.shop.steps.precheck.deadline",
@@ -773,9 +773,9 @@ describe("a wrong document", () => {
     [
       "two witnesses at one address in two spellings",
       changed(["10.1.0.5:7400", '"[2001:db8::5]:7400"'], ["10.2.0.5:7400", '"[2001:db8:0::5]:7400"']),
-      /is used by witness w-a already/,
+      /is already used by witness w-a/,
     ],
-    ["a group called constructor", changed(["  shop:", "  constructor:"]), /does not keep a group's epochs/],
+    ["a group called constructor", changed(["  shop:", "  constructor:"]), /do not store a group's epochs/],
     [
       "a URL with a line break",
       changed(['"http://10.1.0.10/health"', '"http://10.1.0.10/\\nx"']),

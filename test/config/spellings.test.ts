@@ -102,11 +102,11 @@ describe("a mistake is told once, at its line, with its cause", () => {
     [`[10:32] Anna: here it is\n${GOOD}`, 1, /text before the document/],
     [GOOD.replaceAll("\n", ";;\n"), 1, /as a spreadsheet saves them/],
     [GOOD.replace(/^ +/gm, ""), 1, /the indentation was lost/],
-    [`# the cluster ${GOOD.replaceAll("\n", " ")}`, 1, /the line ends were lost/],
-    [withUrl("&quot;http://h/&quot;"), 20, /entities of HTML/],
+    [`# the cluster ${GOOD.replaceAll("\n", " ")}`, 1, /the line breaks were lost/],
+    [withUrl("&quot;http://h/&quot;"), 20, /HTML entities/],
     [withUrl("“http://h/”"), 20, /typographic quotes/],
     [withUrl("<http://h/>"), 20, /a link, as if copied from a chat/],
-    [GOOD.replace(/^/gm, "> "), 1, /as quoted in a mail/],
+    [GOOD.replace(/^/gm, "> "), 1, /as in a quoted email/],
     [
       changed(["version: 1", "<<<<<<< HEAD\nversion: 1\n=======\nversion: 2\n>>>>>>> main"]),
       2,
@@ -161,14 +161,14 @@ describe("a mistake is told once, at its line, with its cause", () => {
 
 describe("what was taken in silence for something else: a check refuses it, a start warns and reads it as before", () => {
   const rows: (readonly [text: string, line: number, says: RegExp, kept: string])[] = [
-    [withUrl('"http://10.1.0.010/"'), 20, /10\.1\.0\.8 would be asked.*Write 10\.1\.0\.10\./, "10.1.0.010"],
+    [withUrl('"http://10.1.0.010/"'), 20, /would go to 10\.1\.0\.8.*Write 10\.1\.0\.10\./, "10.1.0.010"],
     [withUrl('"http://10.1.10/"'), 20, /is read as 10\.1\.0\.10/, "//10.1.10/"],
     [withUrl('"http://$HOST/"'), 20, /template variable/, "$HOST"],
     [withBody("matches: /ok/"), 20, /without the slashes/, '"/ok/"'],
     [withBody("json: checks.0.state, equals: up"), 20, /Write 'checks\[0\]\.state'/, "checks.0.state"],
     [withBody("json: /checks/0, equals: up"), 20, /Write 'checks\[0\]'/, "/checks/0"],
     [withBody("contains: “ok”"), 20, /typographic quotes/, "“ok”"],
-    [changed(["/bin/check, ", "/bin/check, –H, "]), 21, /item 2 begins with the dash/, "–H"],
+    [changed(["/bin/check, ", "/bin/check, –H, "]), 21, /item 2 begins with a typographic dash/, "–H"],
     [changed(["/bin/check, ", `/bin/check,${NBSP}`]), 21, /no-break space/, `"${NBSP}10.1.0.10"`],
     [`%YAML 1.1\n---\n${changed(["version: 1", "version: 010"])}`, 1, /YAML 1\.1/, '"version":8'],
     [

@@ -160,6 +160,6 @@ test("an agent's file takes nothing into nginx's configuration but addresses and
   const held = (address: string) => ({ keepalived: "/run/x", addresses: { address, interface: "eth0" } });
   assert.match(
     errorsOf({ groups: { x: held("10.0.0.1/24"), y: held("10.0.0.2/24") } }),
-    /^is the file of another group/,
+    /^is already used by another group/,
   );
 });

@@ -202,7 +202,7 @@ test("the configuration is changed while the cluster runs", {
       ends(
         await config(cluster, ["rollback", "2", "--yes"]),
         0,
-        /one check less at b: own/,
+        /one check fewer at b: own/,
         /version 6 is in force/,
       );
       assert.equal(dig(NAME, "A"), `10 ${ADDRESS.a}`);
