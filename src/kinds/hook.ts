@@ -23,7 +23,7 @@ const SLACK_MS = 500;
 /** 128 and SIGKILL. */
 const EXIT_KILLED = 137;
 /** Transient failures to start: out of processes, memory or descriptors, or the program is being replaced. */
-const PASSING_SPAWN_ERRORS: readonly string[] = ["EAGAIN", "ENOMEM", "EMFILE", "ENFILE", "ETXTBSY"];
+const TRANSIENT_SPAWN_ERRORS: readonly string[] = ["EAGAIN", "ENOMEM", "EMFILE", "ENFILE", "ETXTBSY"];
 
 /** Runs the hook of a witness. `more` is added to the facts in its JSON, `result` in both. Never rejects. */
 export function runHook(
@@ -75,7 +75,7 @@ export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<St
   const refusal = result.spawnError === null || call.isOfAgent === true ? null : commandRefusal(hook.command);
   if (refusal !== null) return failed("hook_not_started", refusal, true);
   const fault = result.spawnError === null ? null : await startFault(program);
-  return judgeHook(program, { ...result, fault }, timeoutMs, call.whose);
+  return hookOutcome(program, { ...result, fault }, timeoutMs, call.whose);
 }
 
 /**
@@ -83,8 +83,8 @@ export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<St
  * the next leader counts on that. Without coreutils' `timeout` it is as it was.
  */
 async function bounded(command: readonly string[], timeoutMs: number): Promise<readonly string[]> {
-  const isThere = (await startFault("timeout")) === null && (await startFault(command[0] ?? "")) === null;
-  return isThere
+  const canWrap = (await startFault("timeout")) === null && (await startFault(command[0] ?? "")) === null;
+  return canWrap
     ? ["timeout", "-s", "KILL", String(Math.ceil((timeoutMs + SLACK_MS) / 1000)), ...command]
     : command;
 }
@@ -106,7 +106,7 @@ export function hookEnvironment(facts: StepDescription): Record<string, string> 
 }
 
 /** `fault`: why it could not be started, where that is known. */
-function judgeHook(
+function hookOutcome(
   program: string,
   result: CommandResult & { readonly fault: StartFault | null },
   timeoutMs: number,
@@ -120,13 +120,13 @@ function judgeHook(
       fault === null
         ? `${program} could not be started (${spawnError.code})`
         : `${fault.message} (${spawnError.code}): ${fault.remedy}, on ${whose}`;
-    return failed("hook_not_started", message, PASSING_SPAWN_ERRORS.includes(spawnError.code), detail);
+    return failed("hook_not_started", message, TRANSIENT_SPAWN_ERRORS.includes(spawnError.code), detail);
   }
   // A command that was told to stop was interrupted mid-work, whatever its exit code.
   if (result.timedOut) {
     return unknown(
       "hook_timeout",
-      `${program} did not end within ${timeoutMs} ms and was stopped; it may have done its work`,
+      `${program} did not finish within ${timeoutMs} ms and was stopped; it may have done its work`,
       detail,
     );
   }
@@ -144,7 +144,7 @@ function judgeHook(
   if (exitCode === EXIT_KILLED)
     return unknown(
       "hook_killed",
-      `${program} was killed while it worked: see what it printed, and whether the machine ran out of memory`,
+      `${program} was killed while running: check its output, and whether the machine ran out of memory`,
       detail,
     );
   if (exitCode === null)
@@ -155,7 +155,7 @@ function judgeHook(
     );
   return failed(
     "hook_failed",
-    `${program} failed with exit code ${exitCode}: see what it printed`,
+    `${program} failed with exit code ${exitCode}: check its output`,
     true,
     detail,
   );

@@ -14,7 +14,7 @@ export function settingLine({ epoch, site, group }: Setting): string {
 }
 
 /** Null: the text does not begin with such a line. */
-export function settingIn(text: string | null): Setting | null {
+export function parseSetting(text: string | null): Setting | null {
   const [, epoch, site = "", group = ""] =
     /^# pointsman: epoch=(\d{1,15}) site=(\S+) group=(\S+)/.exec(text ?? "") ?? [];
   return epoch === undefined ? null : { group, epoch: Number(epoch), site: site === DRAINED ? null : site };
@@ -53,11 +53,11 @@ export async function runBalancerTool(command: readonly string[], stdinText = ""
   if (exitCode === 0) return outputCut ? null : output;
   if (spawnError !== null)
     throw new BalancerError(
-      `${command[0]} could not be started (${spawnError.code}): install it, and put it into the agent's PATH`,
+      `${command[0]} could not be started (${spawnError.code}): install it, and put it on the agent's PATH`,
     );
   // nginx begins its lines with the time and its process id, which would make each message a new one.
-  const said = output.replaceAll(/^[\d/]+ [\d:]+ |\d+#\d+: /gm, "");
+  const printed = output.replaceAll(/^[\d/]+ [\d:]+ |\d+#\d+: /gm, "");
   throw new BalancerError(
-    `\`${command.join(" ")}\` ${timedOut ? "did not end in time" : `failed: ${oneLine(said, 300)}`}`,
+    `\`${command.join(" ")}\` ${timedOut ? "timed out" : `failed: ${oneLine(printed, 300)}`}`,
   );
 }

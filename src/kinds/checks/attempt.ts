@@ -65,9 +65,9 @@ export function attempt(
   return new Promise((resolve) => {
     const startedAt = performance.now();
     const cleanups: (() => void)[] = [];
-    const underWay = attemptsOf(signal);
+    const inFlight = attemptsOf(signal);
     let ended = false;
-    const brokenBy = (error: unknown): ProbeResult => ({
+    const failureOf = (error: unknown): ProbeResult => ({
       kind: "failed",
       text: `cannot probe ${where}: ${oneLine(error instanceof Error ? error.message : String(error))}`,
     });
@@ -75,7 +75,7 @@ export function attempt(
       try {
         act();
       } catch (error) {
-        self.end(brokenBy(error));
+        self.end(failureOf(error));
       }
     };
     const self: Attempt = {
@@ -83,8 +83,8 @@ export function attempt(
         if (ended) return;
         ended = true;
         clearTimeout(timer);
-        underWay.delete(onAbort);
-        resolve(result instanceof Promise ? result.catch(brokenBy) : result);
+        inFlight.delete(onAbort);
+        resolve(result instanceof Promise ? result.catch(failureOf) : result);
         // Removed, not just called: V8 keeps some finished objects until its next full collection, and each request
         // retained that way took 10 KB.
         for (const cleanup of cleanups.splice(0)) guarded(cleanup);
@@ -95,7 +95,7 @@ export function attempt(
           try {
             listener(...args);
           } catch (error) {
-            self.end(brokenBy(error));
+            self.end(failureOf(error));
           }
         };
       },
@@ -115,9 +115,9 @@ export function attempt(
     const timer = setTimeout(() => {
       setImmediate(() => self.end({ kind: "ambiguous", text: `${stage()} in ${timeoutMs} ms` }));
     }, timeoutMs);
-    underWay.add(onAbort);
+    inFlight.add(onAbort);
     guarded(() => {
-      start(self)?.catch((error: unknown) => self.end(brokenBy(error)));
+      start(self)?.catch((error: unknown) => self.end(failureOf(error)));
     });
   });
 }

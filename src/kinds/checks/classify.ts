@@ -23,7 +23,7 @@ const AMBIGUOUS = new Set([
   "ETIMEOUT",
 ]);
 
-const WORDS: Readonly<Record<string, string>> = {
+const PHRASES: Readonly<Record<string, string>> = {
   ECONNREFUSED: "connection refused by",
   ECONNRESET: "connection reset by",
   EPIPE: "connection closed by",
@@ -51,8 +51,8 @@ export function classify(error: unknown, where: string, rttMs: number): ProbeRes
   // Several addresses were tried. If one is silent, a refusal by another says nothing about it. An address with no
   // route from here (usually IPv6) is not counted as one of the target's.
   if (error instanceof AggregateError && error.errors.length > 0) {
-    const hasWay = (inner: NodeJS.ErrnoException): boolean => inner.code !== "ENETUNREACH";
-    const errors = error.errors.some(hasWay) ? error.errors.filter(hasWay) : error.errors;
+    const hasRoute = (inner: NodeJS.ErrnoException): boolean => inner.code !== "ENETUNREACH";
+    const errors = error.errors.some(hasRoute) ? error.errors.filter(hasRoute) : error.errors;
     const results = errors.map((inner) => classify(inner, where, rttMs));
     const found = (kind: ProbeResult["kind"]) => results.find((result) => result.kind === kind);
     return (
@@ -63,9 +63,9 @@ export function classify(error: unknown, where: string, rttMs: number): ProbeRes
   }
   const code = String((error as NodeJS.ErrnoException)?.code ?? "");
   const message = error instanceof Error ? error.message : String(error);
-  const words = WORDS[code];
+  const phrase = PHRASES[code];
   const text =
-    words === undefined ? `${oneLine(message)} (${code || "no code"}), ${where}` : `${words} ${where}`;
+    phrase === undefined ? `${oneLine(message)} (${code || "no code"}), ${where}` : `${phrase} ${where}`;
   if (DEFINITE.has(code) || isTlsCode(code) || code.startsWith("HPE_"))
     return { kind: "definite", rttMs, text };
   return { kind: AMBIGUOUS.has(code) ? "ambiguous" : "failed", text };

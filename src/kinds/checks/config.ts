@@ -27,7 +27,7 @@ export const headersSchema = z
     for (const [name, value] of Object.entries(headers)) {
       if (isSecretName(name)) {
         const remedy =
-          "The configuration is replicated and shown, so it must not hold secrets: open the health path for the witnesses' addresses, or use an exec probe that reads its own secret.";
+          "The configuration is replicated and shown, so it must not hold secrets: allow the witnesses' addresses to access the health path, or use an exec probe that reads its own secret.";
         report(
           context,
           value,

@@ -34,8 +34,8 @@ export function connect(
       self.onEnd(() => (end.destroyed || end.writableEnded ? end.destroy() : end.resetAndDestroy()));
       self.on(end, "error", fail);
       // Linux lets a connect to a closed local port meet itself, if the kernel happens to choose that very port.
-      const meetsItself = end.localPort === end.remotePort && end.localAddress === end.remoteAddress;
-      if (!meetsItself) return then(end);
+      const isSelfConnection = end.localPort === end.remotePort && end.localAddress === end.remoteAddress;
+      if (!isSelfConnection) return then(end);
       self.end({ kind: "definite", rttMs: self.elapsedMs(), text: `nothing listens at ${where}` });
     });
     self.onEnd(dial({ to: { host, port }, lookup, timeoutMs }, onDialled));

@@ -43,7 +43,7 @@ export function getFrom(
   };
 }
 
-export function notThat(product: string, { status, where, bytes }: Answer): ProbeResult {
+export function invalidResponse(product: string, { status, where, bytes }: Answer): ProbeResult {
   return noOpinion(
     `HTTP ${status} from ${where} is not a valid ${product} answer: ${quote(bytes.toString())}`,
   );

@@ -116,14 +116,14 @@ export function linesOf({ notices, omitted, test }: Message, maxChars = Number.P
 
 function lineOf(notice: Notice): string {
   const { event, group, text, count, firstWallMs, wallMs } = notice;
-  const often = count === 1 ? "" : ` (${count} times since ${clock(firstWallMs)})`;
+  const repeats = count === 1 ? "" : ` (${count} times since ${clock(firstWallMs)})`;
   const next =
     event === "proposal"
       ? ` To approve: pointsman approve ${group} --to ${notice.switch?.to}`
       : severityOf(event) === "critical"
         ? ` See: pointsman explain ${group}`
         : "";
-  const sentence = oneLine(`${clock(wallMs)}${often}: ${text}`, LINE_MAX);
+  const sentence = oneLine(`${clock(wallMs)}${repeats}: ${text}`, LINE_MAX);
   return next === "" ? sentence : `${sentence.replace(/\.$/, "")}.${next}`;
 }
 

@@ -85,7 +85,7 @@ export const zoneId = leaf(
     const found = typeof value === "string" ? /^(?:\/?hostedzone\/)?([A-Za-z0-9]{1,32})$/.exec(value) : null;
     return (
       found?.[1] ??
-      new Refused("is not a zone id", "Copy it from the provider's page of the zone: letters and digits.")
+      new Refused("is not a zone id", "Copy it from the zone's page at the provider: letters and digits.")
     );
   },
   TEXT,
@@ -100,14 +100,14 @@ export function adviseClearText(
     "key_clear_text",
     [...path, "url"],
     "the key is sent over http",
-    "Use https, or see that the line is private.",
+    "Use https, or make sure that the network is private.",
   );
 }
 
 /** For a target that cannot compare epochs. With a fence, a late order causes a short outage, never two primaries. */
-export function adviseLateOrder({ group, path }: RouteUse<unknown>, warn: Warn): void {
+export function adviseStaleRequest({ group, path }: RouteUse<unknown>, warn: Warn): void {
   if (group.fence.kind !== "none") return;
   const message =
-    "an order from a former leader that is still in flight can win over the newer one (docs/routes.md says for how long)";
+    "a request from a former leader that is still in flight can win over the newer one (docs/routes.md says for how long)";
   warn("cannot_compare", path, message, "Fence the old site, or accept it for stateless services.");
 }

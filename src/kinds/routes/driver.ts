@@ -7,7 +7,7 @@ import type { Secrets } from "../../io/secrets/secret.js";
 import type { AskBalancer } from "../balancers/contract.js";
 import type { StepContext } from "../step-context.js";
 import type { CompletedRoutes } from "./completed-routes.js";
-import type { Check, RouteResult } from "./preflight-context.js";
+import type { PreflightContext, RouteResult } from "./preflight-context.js";
 import type { DnsRouteRequest } from "./rfc2136/update.js";
 import type { EpochMark } from "./zone/epoch.js";
 import type { Throttle } from "./zone/provider-route.js";
@@ -20,7 +20,7 @@ export interface RouteDriver<R> {
   /** Points the route at `target`. It may be repeated, and must refuse an older epoch where the server lets it. */
   move(route: R, target: GroupSite, context: StepContext, tools: RouteTools): Promise<StepOutcome>;
   /** The harmless form of `move`. May reject with any error that `findingOf` knows. */
-  preflight?(route: R, check: Check): Promise<RouteResult>;
+  preflight?(route: R, context: PreflightContext): Promise<RouteResult>;
   /** Stops new sessions to the old site, and waits for the open ones. Called if the route has `drain`. */
   drain?(route: R, context: StepContext, tools: RouteTools): Promise<StepOutcome>;
   /** Waits until the move is in force. Zones are verified by asking their name servers instead. */

@@ -7,14 +7,14 @@
 
 import { type RouteConfig, serverLimitsOf } from "../../core/model/route.js";
 
-interface Line {
+interface Queue {
   running: number;
   /** In order of arrival. */
   readonly waiting: Set<() => void>;
 }
 
 export class Pacer {
-  readonly #lines = new Map<string, Line>();
+  readonly #queues = new Map<string, Queue>();
   readonly #limit: number;
   readonly #holdMs: number;
 
@@ -32,27 +32,27 @@ export class Pacer {
 
   /** Does the work when it has a slot at `server`, which may take fewer than others: `limit`. */
   async run<T>(server: string, work: () => Promise<T>, limit = this.#limit): Promise<T> {
-    const line = this.#lines.get(server) ?? { running: 0, waiting: new Set() };
-    this.#lines.set(server, line);
-    if (line.running < Math.min(limit, this.#limit)) line.running++;
-    else await new Promise<void>((resolve) => line.waiting.add(resolve));
-    let hasPlace = true;
-    const giveUp = (): void => {
-      if (!hasPlace) return;
-      hasPlace = false;
+    const queue = this.#queues.get(server) ?? { running: 0, waiting: new Set() };
+    this.#queues.set(server, queue);
+    if (queue.running < Math.min(limit, this.#limit)) queue.running++;
+    else await new Promise<void>((resolve) => queue.waiting.add(resolve));
+    let hasSlot = true;
+    const release = (): void => {
+      if (!hasSlot) return;
+      hasSlot = false;
       clearTimeout(timer);
-      const [next] = line.waiting;
+      const [next] = queue.waiting;
       if (next !== undefined) {
-        line.waiting.delete(next);
+        queue.waiting.delete(next);
         // In a later turn: work that ends at once must not block the event loop for the whole queue.
         setImmediate(next);
-      } else if (--line.running === 0) this.#lines.delete(server);
+      } else if (--queue.running === 0) this.#queues.delete(server);
     };
-    const timer = setTimeout(giveUp, this.#holdMs);
+    const timer = setTimeout(release, this.#holdMs);
     try {
       return await work();
     } finally {
-      giveUp();
+      release();
     }
   }
 }

@@ -28,8 +28,8 @@ export interface Subject {
   readonly epoch: Epoch;
 }
 
-/** One running check. */
-export interface Check extends Subject {
+/** One running preflight check. */
+export interface PreflightContext extends Subject {
   readonly witness: string;
   readonly secrets: Secrets;
   readonly cache: ResultCache;
@@ -75,3 +75,6 @@ export interface RouteResult {
   /** Null: the names could not be read. */
   readonly states: readonly NameState[] | null;
 }
+
+/** The name that src/witness/preflight uses. */
+export type Check = PreflightContext;

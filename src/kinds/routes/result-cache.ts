@@ -16,7 +16,7 @@ interface Entry {
   hasFailed: boolean;
 }
 
-export interface Question<T> {
+export interface CacheLookup<T> {
   readonly key: readonly unknown[];
   /** A result for another version does not count: a serial number, an epoch. */
   readonly version?: readonly unknown[];
@@ -45,9 +45,9 @@ export class ResultCache {
   }
 
   /** The remembered result, or that of `work`, which gets the last value for the key. Rejections are remembered too. */
-  async recall<T>(question: Question<T>, work: (last: T | null, nowMs: number) => Promise<T>): Promise<T> {
-    const { lifetime, maxAgeMs, isFailure, beforeWork } = question;
-    const [key, version] = [JSON.stringify(question.key), JSON.stringify(question.version ?? [])];
+  async recall<T>(lookup: CacheLookup<T>, work: (last: T | null, nowMs: number) => Promise<T>): Promise<T> {
+    const { lifetime, maxAgeMs, isFailure, beforeWork } = lookup;
+    const [key, version] = [JSON.stringify(lookup.key), JSON.stringify(lookup.version ?? [])];
     const nowMs = this.#nowMs();
     this.#sweep(nowMs);
     const known = this.#entries.get(key);
@@ -69,8 +69,8 @@ export class ResultCache {
       hasFailed: false,
     };
     this.#entries.set(key, entry);
-    const end = (hasFailed: boolean, mayBeChance: boolean): void => {
-      const isFirst = mayBeChance && known?.hasFailed !== true;
+    const end = (hasFailed: boolean, mayBeTransient: boolean): void => {
+      const isFirst = mayBeTransient && known?.hasFailed !== true;
       const failedMs = isFirst ? Math.min(FIRST_FAILURE_MS, lifetime.failedMs) : lifetime.failedMs;
       entry.hasFailed = hasFailed;
       entry.expiresAtMs = this.#nowMs() + (hasFailed ? failedMs : lifetime.okMs);

@@ -54,7 +54,7 @@ test("PowerDNS, unless it has no secondaries", { skip: skipPowerdns() }, async (
   const rrsets = [{ name: `${ZONE}.`, type: "NS", ttl: 60, changetype: "REPLACE", records }];
   await server.api("PATCH", `/zones/${ZONE}.`, { rrsets });
   assert.deepEqual(await advise(server.address, 1), [
-    "secondaries_late: Run there, once: pdnsutil set-meta example.com NOTIFY-DNSUPDATE 1",
+    "secondaries_late: Run once on that server: pdnsutil set-meta example.com NOTIFY-DNSUPDATE 1",
   ]);
 });
 

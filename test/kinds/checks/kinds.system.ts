@@ -164,7 +164,7 @@ test("alertmanager: an alert fires and is silenced", {
     `alertmanager: { url: "http://${address}", alert: DiskFailing, labels: { site: ${JSON.stringify(site)} } }`;
   const odd = 'a "b", \\ c';
   alertmanager.start([...words, `--web.listen-address=${address}`]);
-  await awaitEnd(ask(odd), "ok", /does not fire/);
+  await awaitEnd(ask(odd), "ok", /is not firing/);
   // More of them than the probe reads.
   await post(
     "alerts",
@@ -172,13 +172,13 @@ test("alertmanager: an alert fires and is silenced", {
       labels: { alertname: "DiskFailing", site: odd, disk: `${at}` },
     })),
   );
-  await expectEnd(ask(odd), "definite", /alert "DiskFailing" fires/);
-  await expectEnd(ask("b"), "ok", /does not fire/);
+  await expectEnd(ask(odd), "definite", /alert "DiskFailing" is firing/);
+  await expectEnd(ask("b"), "ok", /is not firing/);
   await expectEnd(`prometheus: { url: "http://${address}", query: up, below: 1 }`, "failed", /./);
   const [startsAt, endsAt] = [new Date(0), new Date(Date.now() + 3_600_000)];
   const matchers = [{ name: "alertname", value: "DiskFailing", isRegex: false }];
   await post("silences", { matchers, startsAt, endsAt, createdBy: "test", comment: "maintenance" });
-  await awaitEnd(ask(odd), "ok", /does not fire/);
+  await awaitEnd(ask(odd), "ok", /is not firing/);
   await alertmanager.frozen(() => awaitEnd(ask(odd), "failed", /gave no answer/));
   await alertmanager.kill();
   await expectEnd(ask(odd), "failed", /gave no answer: connection refused/);

@@ -113,9 +113,9 @@ test("prometheus and alertmanager: a limit, and an alert that fires", async (t) 
   await expectEnd(`prometheus: { ${url}, query: lag, above: 5 }`, "ok", /is 3$/);
   await expectEnd(`prometheus: { ${url}, query: lag, above: 2 }`, "definite", /is 3, above 2/);
   body = [];
-  await expectEnd(`alertmanager: { ${url}, alert: X }`, "ok", /does not fire/);
+  await expectEnd(`alertmanager: { ${url}, alert: X }`, "ok", /is not firing/);
   body = [{ fingerprint: "1", labels: { alertname: "X" } }];
-  await expectEnd(`alertmanager: { ${url}, alert: X }`, "definite", /alert "X" fires/);
+  await expectEnd(`alertmanager: { ${url}, alert: X }`, "definite", /alert "X" is firing/);
 });
 
 test("dns: the expected address, another one, and a missing name", async (t) => {

@@ -281,7 +281,7 @@ describe("http", () => {
       return `http://127.0.0.1:${await listen(server)}/`;
     };
     const interim = await flood("", "HTTP/1.1 103 Early Hints\r\n\r\n");
-    await expectEnd(httpSpec(interim), "definite", /interim answers \(HTTP 1xx\) without end/, 60_000);
+    await expectEnd(httpSpec(interim), "definite", /keeps sending interim responses \(HTTP 1xx\)/, 60_000);
     const bytes = await flood("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n", "1\r\nx\r\n");
     const expectBody = { kind: "contains", text: "ready" } as const;
     await expectEnd(httpSpec(bytes, { expectBody }), "failed", /more than 10000 pieces/, 60_000);
@@ -399,7 +399,7 @@ describe("exec", () => {
     clock.jump(400);
     const result = await running;
     assert.equal(result.kind, "ambiguous", result.text);
-    assert.match(result.text, /did not end in 400 ms/);
+    assert.match(result.text, /did not finish in 400 ms/);
   });
 });
 

@@ -6,7 +6,7 @@ import { isIPv6 } from "node:net";
 import { ipv6Hex } from "../../../core/base/ipv6.js";
 import { formatHostPort, readHostPort } from "../../../io/net/host-port.js";
 import { type Balancer, type BalancerBase, BalancerError, type Server, type Setting } from "../contract.js";
-import { readText, runBalancerTool, settingIn, settingLine, writeText } from "../tools.js";
+import { parseSetting, readText, runBalancerTool, settingLine, writeText } from "../tools.js";
 
 interface Rule {
   readonly server: Server;
@@ -36,10 +36,10 @@ export class Ipvs implements Balancer {
 
   /** Weights are lost with a reboot. One server that a person has taken out does not count as that. */
   async read(): ReturnType<Balancer["read"]> {
-    const setting = settingIn(await readText(this.#config.file));
+    const setting = parseSetting(await readText(this.#config.file));
     const open = (await this.#rules()).filter(({ weight }) => weight > 0);
-    const isRight = open.every(({ server }) => server.site === setting?.site);
-    return { setting, isInForce: isRight && (open.length > 0 || setting?.site === null) };
+    const isExclusive = open.every(({ server }) => server.site === setting?.site);
+    return { setting, isInForce: isExclusive && (open.length > 0 || setting?.site === null) };
   }
 
   async check(): Promise<void> {
@@ -59,7 +59,7 @@ export class Ipvs implements Balancer {
     await runBalancerTool(["ipvsadm", "-R"], [...closed, ...opened].join(""));
     if (!(await this.read()).isInForce)
       throw new BalancerError(
-        "the weights are not as they were just set: does another program, such as Keepalived, set them too?",
+        "the weights differ from those just set: does another program, such as Keepalived, set them too?",
       );
   }
 

@@ -14,10 +14,10 @@ import { BALANCER_TOOL_MS_MAX } from "../../../io/limits/host.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import { formatHostPort } from "../../../io/net/host-port.js";
 import { type Balancer, type BalancerBase, BalancerError, type Server, type Setting } from "../contract.js";
-import { readText, runBalancerTool, settingIn, settingLine, unwritable, writeText } from "../tools.js";
+import { parseSetting, readText, runBalancerTool, settingLine, unwritable, writeText } from "../tools.js";
 
 const LOADED = "# loaded\n";
-const LOOK_EVERY_MS = 20;
+const POLL_INTERVAL_MS = 20;
 
 export interface NginxConfig extends BalancerBase {
   readonly kind: "nginx";
@@ -44,7 +44,7 @@ export class Nginx implements Balancer {
 
   async read(): ReturnType<Balancer["read"]> {
     const text = await readText(this.#config.file);
-    const setting = settingIn(text);
+    const setting = parseSetting(text);
     return { setting, isInForce: setting !== null && text === this.#textOf(setting) + LOADED };
   }
 
@@ -98,9 +98,7 @@ export class Nginx implements Balancer {
     const { file, config } = this.#config;
     const dump = await runBalancerTool(["nginx", "-T", "-q", ...(config === null ? [] : ["-c", config])]);
     if (dump?.includes(`# configuration file ${file}:`) === false)
-      throw new BalancerError(
-        `nginx does not read ${file}: write \`include ${file};\` into the upstream block`,
-      );
+      throw new BalancerError(`nginx does not read ${file}: add \`include ${file};\` to the upstream block`);
   }
 
   async #reload(): Promise<void> {
@@ -109,7 +107,7 @@ export class Nginx implements Balancer {
     signal(master, "SIGHUP");
     const deadline = Deadline.in(BALANCER_TOOL_MS_MAX);
     while (deadline.leftMs > 0) {
-      await sleep(LOOK_EVERY_MS);
+      await sleep(POLL_INTERVAL_MS);
       const workers = await workersOf(master);
       if (workers.length > 0 && !workers.some((pid) => old.includes(pid))) return;
     }

@@ -2,7 +2,7 @@
 import type { ProbeResult } from "../../../core/model/observation.js";
 import type { CheckDriver } from "../driver.js";
 import { quote } from "../http/response.js";
-import { type Get, getFrom, notThat } from "../monitors.js";
+import { type Get, getFrom, invalidResponse } from "../monitors.js";
 import type { AlertmanagerProbe } from "./spec.js";
 
 export const alertmanager: CheckDriver<AlertmanagerProbe> = {
@@ -19,8 +19,8 @@ async function askAlertmanager({ alert, labels }: AlertmanagerProbe, get: Get): 
   const { status, where, rttMs } = answer;
   const body = status === 200 ? answer.bytes.toString().trim() : "";
   if (/^\[\s*\]$/.test(body))
-    return { kind: "ok", rttMs, text: `alert ${quote(alert)} does not fire at ${where}` };
+    return { kind: "ok", rttMs, text: `alert ${quote(alert)} is not firing at ${where}` };
   return /^\[\s*\{/.test(body) && body.includes('"fingerprint"')
-    ? { kind: "definite", rttMs, text: `alert ${quote(alert)} fires at ${where}` }
-    : notThat("Alertmanager", answer);
+    ? { kind: "definite", rttMs, text: `alert ${quote(alert)} is firing at ${where}` }
+    : invalidResponse("Alertmanager", answer);
 }

@@ -22,27 +22,27 @@ function probeDns(spec: DnsProbe, options: ProbeOptions): Promise<ProbeResult> {
       const ended = new AbortController();
       self.onEnd(() => ended.abort());
       // The attempt's own timer comes first.
-      const asking = { timeoutMs: 2 * options.timeoutMs, recursion: true, signal: ended.signal };
-      queryDns(formatHostPort({ host, port: spec.port }), spec.name, spec.type, asking).then(
-        self.guard((answer) => self.end(judge(spec, answer, where, self.elapsedMs()))),
+      const queryOptions = { timeoutMs: 2 * options.timeoutMs, recursion: true, signal: ended.signal };
+      queryDns(formatHostPort({ host, port: spec.port }), spec.name, spec.type, queryOptions).then(
+        self.guard((answer) => self.end(evaluate(spec, answer, where, self.elapsedMs()))),
         self.guard((error: unknown) => self.end(classifyDns(error, where, self.elapsedMs()))),
       );
     }),
   );
 }
 
-function judge(
+function evaluate(
   { name, type, expect }: DnsProbe,
   answer: QueryAnswer,
   where: string,
   rttMs: number,
 ): ProbeResult {
-  const asked = `${name} ${type} at ${where}`;
-  if (answer.rcode !== "NOERROR") return { kind: "definite", rttMs, text: `${asked}: ${answer.rcode}` };
+  const query = `${name} ${type} at ${where}`;
+  if (answer.rcode !== "NOERROR") return { kind: "definite", rttMs, text: `${query}: ${answer.rcode}` };
   // The owner may differ from the name: a CNAME leads there.
   const values = answer.answers.filter((record) => record.type === type).map(({ value }) => value);
-  if (values.length === 0) return { kind: "definite", rttMs, text: `${asked}: no such record` };
-  const text = `${asked}: ${oneLine(values.join(", "), 120)}`;
+  if (values.length === 0) return { kind: "definite", rttMs, text: `${query}: no such record` };
+  const text = `${query}: ${oneLine(values.join(", "), 120)}`;
   const found = new Set(values.map((value) => plainValue(type, value)));
   const missing = expect.find((value) => !found.has(plainValue(type, value)));
   return missing === undefined

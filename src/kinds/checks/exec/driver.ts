@@ -35,15 +35,16 @@ async function probeExec(spec: ExecProbe, options: CheckContext): Promise<ProbeR
     signal,
     leftovers: "kill",
   });
-  const said = oneLine(result.output.trimEnd().split("\n").at(-1) ?? "", 160);
-  const tail = said === "" ? "" : `: ${said}`;
+  const lastLine = oneLine(result.output.trimEnd().split("\n").at(-1) ?? "", 160);
+  const tail = lastLine === "" ? "" : `: ${lastLine}`;
   if (result.spawnError !== null) {
     const fault = await startFault(spec.command[0] ?? "");
     const why = fault === null ? result.spawnError.message : `${fault.message}: ${fault.remedy}`;
     return { kind: "failed", text: `cannot run ${program}: ${oneLine(why)} (${result.spawnError.code})` };
   }
   if (result.aborted) return { kind: "failed", text: "this witness is stopping" };
-  if (result.timedOut) return { kind: "ambiguous", text: `${program} did not end in ${timeoutMs} ms${tail}` };
+  if (result.timedOut)
+    return { kind: "ambiguous", text: `${program} did not finish in ${timeoutMs} ms${tail}` };
   const { exitCode, durationMs: rttMs } = result;
   if (exitCode === null) return { kind: "failed", text: `${program} was killed by ${result.signal}${tail}` };
   const expected = [spec.expectExit, ...(spec.alsoExpectExit ?? [])];

@@ -21,9 +21,14 @@ import type { CheckDriver } from "../driver.js";
 import { quote } from "../http/response.js";
 import type { GrpcProbe } from "./spec.js";
 
-type Check = MethodDefinition<{ readonly service: string }, object, object, { readonly status?: unknown }>;
+type CheckMethod = MethodDefinition<
+  { readonly service: string },
+  object,
+  object,
+  { readonly status?: unknown }
+>;
 
-let check: Check | undefined;
+let check: CheckMethod | undefined;
 
 /** Makes one call. Never rejects. */
 function probeGrpc(spec: GrpcProbe, options: ProbeOptions): Promise<ProbeResult> {
@@ -39,12 +44,12 @@ function probeGrpc(spec: GrpcProbe, options: ProbeOptions): Promise<ProbeResult>
   });
 }
 
-function loadCheck(): Check {
+function loadCheck(): CheckMethod {
   const definition = loadSync(protoPath, { enums: String, defaults: true });
-  return (definition["grpc.health.v1.Health"] as ServiceDefinition)["Check"] as Check;
+  return (definition["grpc.health.v1.Health"] as ServiceDefinition)["Check"] as CheckMethod;
 }
 
-function call(self: Attempt, socket: Socket, spec: GrpcProbe, method: Check): void {
+function call(self: Attempt, socket: Socket, spec: GrpcProbe, method: CheckMethod): void {
   const where = formatHostPort(spec);
   const who = spec.service === "" ? where : `${oneLine(spec.service, 80)} at ${where}`;
   const refuse = (text: string): void => self.end({ kind: "definite", rttMs: self.elapsedMs(), text });

@@ -16,12 +16,12 @@ import {
 } from "../../../io/limits/probes.js";
 import { type Found, type Queried, tasks } from "../../../io/worker/tasks.js";
 import { TaskError, TaskThread } from "../../../io/worker/thread.js";
-import { withoutFirstLoop } from "./pattern.js";
+import { stripLeadingRepetition } from "./pattern.js";
 
 /** Longer than any interval at which health is usually asked. Unit: ms. */
 const IDLE_MS = 60_000;
 /** After this time, a slow pattern is tried as if it were new. Unit: ms. */
-const FORGOTTEN_MS = 600_000;
+const EXPIRY_MS = 600_000;
 /** One for all probes of the process. */
 const thread = new TaskThread({ memoryMb: MATCH_MEMORY_MB, idleMs: IDLE_MS });
 const BUDGET = { timeMs: MATCH_TIMEOUT_MS, waitMs: MATCH_WAIT_MS };
@@ -66,16 +66,16 @@ export async function matches(body: string, pattern: string, target: string): Pr
   const ageMs = ({ atMs }: Slow): number => performance.now() - atMs;
   // A single timeout may be this machine's fault.
   if (isKnown && known.times > 1 && ageMs(known) < SLOW_PATTERN_PAUSE_MS)
-    throw new TaskError("late", "it took too long before");
+    throw new TaskError("late", "it took too long on an earlier probe");
   try {
-    const quick = withoutFirstLoop(pattern);
+    const quick = stripLeadingRepetition(pattern);
     const found = await thread.run("matches", [quick, body], { ...BUDGET, isSlow: isKnown });
     if (isKnown) slow.delete(key);
     return found;
   } catch (error) {
     if (error instanceof TaskError && error.why === "late") {
       // Some targets are no longer probed, or have a different pattern.
-      for (const [old, one] of slow) if (ageMs(one) > FORGOTTEN_MS) slow.delete(old);
+      for (const [old, one] of slow) if (ageMs(one) > EXPIRY_MS) slow.delete(old);
       const times = isKnown ? known.times + 1 : 1;
       slow.set(key, { times, length: body.length, atMs: performance.now() });
     }

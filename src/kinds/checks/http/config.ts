@@ -34,11 +34,11 @@ const pattern = leaf(
       new RegExp(value, "u");
       if (!/^\/.+\/[imsu]{0,4}$/.test(value)) return value;
       const remedy = "Write it without the slashes: 'ok'. If the page has them, write the first as [/].";
-      return new Doubted(value, "stands between slashes, which would have to be in the page", remedy);
+      return new Doubted(value, "is enclosed in slashes, which would be matched literally", remedy);
     } catch {
       return new Refused(
         "is not a regular expression",
-        "Write one of JavaScript's form, without slashes, in single quotes.",
+        "Use JavaScript syntax, without slashes, in single quotes.",
       );
     }
   },
@@ -57,9 +57,9 @@ const jsonPath = leaf(
       .replace(/\.(\d+)(?=$|[.[])/g, "[$1]")
       .replace(/^\./, "");
     const message = isPointer
-      ? "is a JSON Pointer, and would be looked for as one key"
-      : "has a number that would be looked for as a key, not as a position";
-    const remedy = `Write '${withoutSecrets(meant).slice(0, 200)}'. A key that is really called so goes in brackets and quotes: ["0"].`;
+      ? "is a JSON Pointer, and would be treated as a single key"
+      : "has a number that would be treated as a key, not as an index";
+    const remedy = `Write '${withoutSecrets(meant).slice(0, 200)}'. A key that really has this name goes in brackets and quotes: ["0"].`;
     return new Doubted(value, message, remedy);
   },
   TEXT,

@@ -11,15 +11,15 @@ import { BODY_MAX, MATCH_WAIT_MS } from "../../../io/limits/probes.js";
 import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
 
 /** A body that was cut off is unpacked as far as it goes. */
-const AS_FAR_AS_IT_GOES = { finishFlush: constants.Z_SYNC_FLUSH };
+const ALLOW_TRUNCATED = { finishFlush: constants.Z_SYNC_FLUSH };
 
-const gunzip = (): Transform => createGunzip(AS_FAR_AS_IT_GOES);
+const gunzip = (): Transform => createGunzip(ALLOW_TRUNCATED);
 
 const DECODERS: Readonly<Record<string, (bytes: Buffer) => Transform>> = {
   gzip: gunzip,
   "x-gzip": gunzip,
   // The standard means zlib's format; some servers send the bare data.
-  deflate: (bytes) => (hasZlibHeader(bytes) ? createInflate : createInflateRaw)(AS_FAR_AS_IT_GOES),
+  deflate: (bytes) => (hasZlibHeader(bytes) ? createInflate : createInflateRaw)(ALLOW_TRUNCATED),
   br: () => createBrotliDecompress({ finishFlush: constants.BROTLI_OPERATION_FLUSH }),
 };
 

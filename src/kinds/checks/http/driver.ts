@@ -1,7 +1,7 @@
 /**
  * HTTP probe: one request on a connection of its own, one budget over lookup, connect, TLS, headers and body.
  *
- * Redirects are judged by their status and not followed: the probe is about this target. Certificates are
+ * Redirects are evaluated by status and not followed: the probe is about this target. Certificates are
  * verified unless the operator says otherwise; a bad one is the target's answer and definite.
  *
  * An answer that is whole counts, however its connection ends. A body that stops midway is silence if the connection
@@ -33,9 +33,9 @@ const HEADERS: readonly (readonly [string, string[]])[] = [
 ];
 const KEEP_ALIVE: readonly [string, string[]] = ["connection", ["keep-alive"]];
 
-type Judge = (answer: Answer) => Promise<ProbeResult>;
+type Evaluator = (answer: Answer) => Promise<ProbeResult>;
 type Keep = (socket: Socket) => void;
-type Asked = HttpProbe & { readonly judge: Judge | undefined; readonly keep: Keep | undefined };
+type ProbeRequest = HttpProbe & { readonly evaluate: Evaluator | undefined; readonly keep: Keep | undefined };
 
 export class HttpProber {
   readonly #lookup: LookupFunction;
@@ -45,14 +45,14 @@ export class HttpProber {
   }
 
   /**
-   * Sends one request. Never rejects. `judge`: reads the whole answer, in place of `spec.expectBody`. `keep`: is given
+   * Sends one request. Never rejects. `evaluate`: checks the answer instead of `spec.expectBody`. `keep`: is given
    * the connection after a whole answer with the expected status, if the server keeps it alive.
    */
   run(
     spec: HttpProbe,
     timeoutMs: number,
     signal: AbortSignal,
-    judge?: Judge,
+    evaluate?: Evaluator,
     keep?: Keep,
   ): Promise<ProbeResult> {
     let url: URL;
@@ -74,7 +74,7 @@ export class HttpProber {
       self.onEnd(() => connection.stop());
       const { request } = url.protocol === "https:" ? https : plain;
       const options = { ...connection.options, ...requestOptions(spec, url, keep !== undefined) };
-      exchange(self, { ...spec, judge, keep }, request(options), where, progress);
+      exchange(self, { ...spec, evaluate, keep }, request(options), where, progress);
     });
   }
 }
@@ -112,7 +112,7 @@ function joinSingles(headers: ReadonlyMap<string, string[]>): plain.OutgoingHttp
 
 function exchange(
   self: Attempt,
-  spec: Asked,
+  spec: ProbeRequest,
   request: plain.ClientRequest,
   where: string,
   progress: { stage: string },
@@ -136,7 +136,7 @@ function exchange(
   let interim = 0;
   self.on(request, "information", () => {
     if (++interim <= INTERIM_ANSWERS_MAX) return;
-    const text = `${where} sends interim answers (HTTP 1xx) without end`;
+    const text = `${where} keeps sending interim responses (HTTP 1xx)`;
     self.end({ kind: "definite", rttMs: self.elapsedMs(), text });
   });
   self.on(request, "upgrade", (response: plain.IncomingMessage, socket: Duplex) => {
@@ -166,7 +166,7 @@ function exchange(
 
 function onResponse(
   self: Attempt,
-  spec: Asked,
+  spec: ProbeRequest,
   response: plain.IncomingMessage,
   where: string,
   progress: { stage: string },
@@ -178,26 +178,26 @@ function onResponse(
   }
   const coding = codingOf(response.headers);
   const received = new BoundedBytes(BODY_MAX);
-  const judge = (cut: boolean): void => {
+  const evaluate = (cut: boolean): void => {
     const answer = { status, bytes: received.bytes, coding, cut, rttMs: self.elapsedMs(), where };
-    self.end(spec.judge?.(answer) ?? judgeAnswer(spec, answer));
+    self.end(spec.evaluate?.(answer) ?? judgeAnswer(spec, answer));
   };
-  if (spec.expectBody === null && spec.judge === undefined && !hasLength(response)) {
+  if (spec.expectBody === null && spec.evaluate === undefined && !hasLength(response)) {
     // Only the end of the connection would end the body, and nobody asked for that.
-    judge(false);
+    evaluate(false);
     return;
   }
   progress.stage = `HTTP ${status} from ${where}, but its body did not end`;
   let pieces = 0;
   self.on(response, "data", (chunk: Buffer) => {
     if (self.ended) return;
-    if (!received.add(chunk)) judge(true);
+    if (!received.add(chunk)) evaluate(true);
     else if (++pieces > BODY_PIECES_MAX) {
       const text = `the body from ${where} came in more than ${BODY_PIECES_MAX} pieces and was not checked`;
       self.end({ kind: "failed", text, ran: true });
     }
   });
-  self.on(response, "end", () => judge(false));
+  self.on(response, "end", () => evaluate(false));
 }
 
 /** Whether the answer itself says where its body ends. */

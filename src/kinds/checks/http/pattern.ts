@@ -5,16 +5,16 @@ import { createContext, Script } from "node:vm";
 import { BODY_MAX, MATCH_TIMEOUT_MS } from "../../../io/limits/probes.js";
 
 /** A class of characters, repeated, at the start of a pattern. */
-const FIRST_LOOP = /^(\.|\\[dDsSwW]|\[(?:[^\]\\]|\\.)+\])([*+])\??/u;
+const LEADING_REPETITION = /^(\.|\\[dDsSwW]|\[(?:[^\]\\]|\\.)+\])([*+])\??/u;
 
 /**
  * An equivalent pattern. `.*ready` matches wherever `ready` does, but tries each character of a
  * long line as the start of a match that runs to the line's end: a page of 64 KiB without `ready` takes seconds.
  */
-export function withoutFirstLoop(pattern: string): string {
+export function stripLeadingRepetition(pattern: string): string {
   let rest = pattern;
   for (;;) {
-    const [loop, one, sign] = FIRST_LOOP.exec(rest) ?? [];
+    const [loop, one, sign] = LEADING_REPETITION.exec(rest) ?? [];
     if (loop === undefined) return rest;
     rest = rest.slice(loop.length);
     if (sign === "+") return `${one}${rest}`;
@@ -34,7 +34,7 @@ const LONG_LINES: Readonly<Record<string, string>> = {
  * milliseconds for a good pattern and half a second for a slow one, so it is only for otherwise idle processes.
  */
 export function slowLine(pattern: string): string | null {
-  const regExp = new RegExp(withoutFirstLoop(pattern), "u");
+  const regExp = new RegExp(stripLeadingRepetition(pattern), "u");
   const script = new Script("regExp.test(line)");
   const isSlow = (line: string): boolean => {
     try {

@@ -92,18 +92,18 @@ export async function judgeBody(spec: HttpProbe, response: Response): Promise<Pr
         const found = await valueAt(body, steps);
         if (found.is === "no JSON") return bad(`is not JSON: ${quote(body)}`);
         if (found.is === "a value" && found.value === expected.equals) return good;
-        const said = found.is === "a value" ? show(found.value) : found.is;
-        return bad(`says ${said} at ${oneLine(expected.path, 60)}, expected ${show(expected.equals)}`);
+        const actual = found.is === "a value" ? show(found.value) : found.is;
+        return bad(`says ${actual} at ${oneLine(expected.path, 60)}, expected ${show(expected.equals)}`);
       }
     }
   } catch (error) {
-    if (error instanceof TaskError) return notJudged(spec, response, error);
+    if (error instanceof TaskError) return notEvaluated(spec, response, error);
     throw error;
   }
 }
 
 /** The target answered, but this witness cannot evaluate the answer: no evidence either way. */
-function notJudged({ expectBody }: HttpProbe, { body, where }: Response, error: TaskError): ProbeResult {
+function notEvaluated({ expectBody }: HttpProbe, { body, where }: Response, error: TaskError): ProbeResult {
   const page = `${body.length} characters from ${where} were not checked`;
   if (expectBody?.kind !== "matches" || error.why !== "late") {
     return { kind: "failed", text: `${page}: ${error.message}`, ran: true };

@@ -29,12 +29,12 @@ function probeIcmp({ host }: IcmpProbe, { timeoutMs, signal, lookup }: ProbeOpti
         timeoutMs: timeoutMs + START_MS,
         signal: ended.signal,
         leftovers: "kill",
-      }).then(self.guard((result) => self.end(judge(result, host))));
+      }).then(self.guard((result) => self.end(evaluate(result, host))));
     }),
   );
 }
 
-function judge(
+function evaluate(
   { exitCode, output, spawnError, durationMs, timedOut }: CommandResult,
   host: string,
 ): ProbeResult {
@@ -49,7 +49,7 @@ function judge(
   const isSilence =
     complaint === undefined ? /packets transmitted/.test(output) : /unreachable|no route/i.test(complaint);
   if (isSilence) return { kind: "ambiguous", text: `no echo reply from ${host}` };
-  const why = oneLine(complaint ?? (timedOut ? "ping did not end in time" : output));
+  const why = oneLine(complaint ?? (timedOut ? "ping timed out" : output));
   const remedy = /EPERM|socket/i.test(why) ? "; give the witness the capability CAP_NET_RAW" : "";
   return { kind: "failed", text: `cannot ping ${host}: ${why}${remedy}` };
 }

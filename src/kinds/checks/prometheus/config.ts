@@ -32,9 +32,12 @@ const schema = describe(
     })
     .superRefine((section, context) => {
       const { above, below } = section;
-      const remedy = "Write the limit apart from the query: { query: error_rate, above: 0.05 }.";
+      const remedy = "Write the limit separately from the query: { query: error_rate, above: 0.05 }.";
       if (/([=!<>]=|[<>])\s*-?[\d.]+\s*$/.test(section.query)) {
-        const refused = new Refused("ends with a comparison, which gives no data while it is false", remedy);
+        const refused = new Refused(
+          "ends with a comparison, which returns no data while it is false",
+          remedy,
+        );
         report(context, section.query, refused, ["query"]);
       } else if (above === undefined && below === undefined) {
         report(context, section, new Refused("has neither above nor below", remedy, { code: "missing" }));

@@ -8,8 +8,8 @@ import type { Long } from "../../config.js";
 import { addressOf, buildTls, type CheckConfig, tlsSchema } from "../config.js";
 import type { TcpProbe } from "./spec.js";
 
-/** What is sent or expected on a TCP connection. `flaw`: what else may be wrong with it. */
-function wireText(what: string, lengthMax: number, flaw?: (value: string) => Refused | null) {
+/** What is sent or expected on a TCP connection. `validate`: what else may be wrong with it. */
+function wireText(what: string, lengthMax: number, validate?: (value: string) => Refused | null) {
   return text(what).superRefine((value, context) => {
     const tooLong = new Refused("is too long", `Write at most ${lengthMax} characters.`, {
       code: "out_of_range",
@@ -19,12 +19,12 @@ function wireText(what: string, lengthMax: number, flaw?: (value: string) => Ref
       'Use double quotes: "PING\\r\\nQUIT".',
     );
     const refused =
-      flaw?.(value) ?? (value.length > lengthMax ? tooLong : /\\[rn]/.test(value) ? unquoted : null);
+      validate?.(value) ?? (value.length > lengthMax ? tooLong : /\\[rn]/.test(value) ? unquoted : null);
     if (refused !== null) report(context, value, refused);
   });
 }
 
-function flawOfSend(value: string): Refused | null {
+function validateSend(value: string): Refused | null {
   if (/^\s*(PASS|(HELLO \d )?AUTH|\S+ LOGIN) /im.test(value)) {
     const remedy =
       "The configuration is replicated and shown, so it must not hold secrets: expect the answer that needs no login, or use an exec probe that reads its own secret.";
@@ -44,7 +44,7 @@ const schema = describe(
       .strictObject({
         address: describe(hostPort(), "Where to connect."),
         send: describe(
-          wireText("the text to send, such as PING", SEND_MAX, flawOfSend).optional(),
+          wireText("the text to send, such as PING", SEND_MAX, validateSend).optional(),
           "Sent as UTF-8 after connecting. CR LF is added unless the text ends with a line break.",
         ),
         expect: describe(

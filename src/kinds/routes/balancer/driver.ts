@@ -11,7 +11,7 @@ const NO_AGENTS: AskBalancer = async () => ({ answer: null, isSent: false });
 export const balancer: RouteDriver<BalancerRoute> = {
   label: ({ agents }) => `the balancer at ${agents.join(", ")}`,
   move: (route, _target, context, { askBalancer = NO_AGENTS }) => switchByAgents(route, context, askBalancer),
-  preflight: async (route, check) => ({ states: [], findings: await checkAgentBalancers(route, check) }),
+  preflight: async (route, context) => ({ states: [], findings: await checkAgentBalancers(route, context) }),
   drain: (route, context, { askBalancer = NO_AGENTS }) => drainByAgents(route, context, askBalancer),
   verify: (route, context, { askBalancer = NO_AGENTS }) => verifyByAgents(route, context, askBalancer),
   repair: async (route, context, { askBalancer = NO_AGENTS }) =>

@@ -1,31 +1,34 @@
 /** The preflight check of a `balancer` route. */
 import type { Fault } from "../../../core/model/readiness.js";
-import type { Check } from "../preflight-context.js";
+import type { PreflightContext } from "../preflight-context.js";
 import { EXCHANGE_MS, standbysOf } from "../preflight-context.js";
 import type { BalancerRoute } from "./spec.js";
 import { unreachableText } from "./steps.js";
 
 /** Has the agent on each balancer's host check a switch to each standby. Never rejects. */
-export async function checkAgentBalancers({ agents }: BalancerRoute, check: Check): Promise<Fault[]> {
-  const { askBalancer, group, epoch, signal } = check;
+export async function checkAgentBalancers(
+  { agents }: BalancerRoute,
+  context: PreflightContext,
+): Promise<Fault[]> {
+  const { askBalancer, group, epoch, signal } = context;
   if (askBalancer === undefined) return [];
   const faultsAt = async (agent: string): Promise<Fault[] | null> => {
     const faults: Fault[] = [];
-    for (const { site } of standbysOf(check)) {
+    for (const { site } of standbysOf(context)) {
       const order = { action: "check", group: group.id, site, epoch: epoch + 1 } as const;
       const { answer } = await askBalancer(agent, order, { timeoutMs: EXCHANGE_MS, signal });
       if (answer === null) return null;
       const { code } = answer;
       if (code === "ok") continue;
-      const isOfSite = code === "balancer_not_configured";
+      const isSiteSpecific = code === "balancer_not_configured";
       const message = `agent ${agent}: ${answer.message}`;
-      faults.push({ step: "route", site: isOfSite ? site : null, stops: "any_witness", code, message });
-      if (!isOfSite) break;
+      faults.push({ step: "route", site: isSiteSpecific ? site : null, stops: "any_witness", code, message });
+      if (!isSiteSpecific) break;
     }
     return faults;
   };
   const found = await Promise.all(agents.map(faultsAt));
-  const isAway = (faults: readonly Fault[] | null): boolean =>
+  const isUnavailable = (faults: readonly Fault[] | null): boolean =>
     faults === null || faults[0]?.code === "balancer_down";
   return agents.flatMap((agent, at) => {
     const own = found[at] ?? null;
@@ -39,7 +42,7 @@ export async function checkAgentBalancers({ agents }: BalancerRoute, check: Chec
       },
     ];
     // A failover skips an unreachable balancer, if there is another one.
-    if (!isAway(own) || found.every(isAway)) return faults;
+    if (!isUnavailable(own) || found.every(isUnavailable)) return faults;
     return faults.map((fault): Fault => ({ ...fault, stops: "nobody", stopsPlannedMove: true }));
   });
 }

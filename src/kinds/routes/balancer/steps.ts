@@ -17,7 +17,7 @@ const INTERVAL_MS = 200;
 const LAST_COUNT_MS = 800;
 
 /** What an answer means; null: ask again. */
-type Judge = (answer: BalancerAnswer) => StepOutcome | null;
+type Evaluator = (answer: BalancerAnswer) => StepOutcome | null;
 
 export function switchByAgents(
   route: BalancerRoute,
@@ -47,7 +47,7 @@ export async function drainByAgents(
   const until = Deadline.in(drain.timeoutMs);
   return askEach(route, context, ask, "drain", drain.timeoutMs + LAST_COUNT_MS, ({ sessions }) => {
     if (sessions <= drain.sessions) return done(`drained: ${sessions} sessions are left`);
-    return until.leftMs === 0 ? done(`the time for draining is over: ${sessions} sessions are left`) : null;
+    return until.leftMs === 0 ? done(`draining timed out: ${sessions} sessions are left`) : null;
   });
 }
 
@@ -78,7 +78,7 @@ async function askEach(
   ask: AskBalancer,
   action: BalancerOrder["action"],
   timeoutMs: number,
-  judge: Judge,
+  evaluate: Evaluator,
 ): Promise<StepOutcome> {
   const { signal } = context;
   const isPlanned = isPlannedMove(context);
@@ -96,7 +96,7 @@ async function askEach(
       const { answer, isSent } = await ask(agent, orderOf(action, context), limits);
       mayHaveArrived ||= isSent;
       last = answer ?? last;
-      const outcome = answer === null ? null : outcomeOf(agent, answer, judge);
+      const outcome = answer === null ? null : outcomeOf(agent, answer, evaluate);
       if (outcome !== null) return { name: agent, outcome, isSilent: outcome.code === "balancer_down" };
       await pause(Math.min(INTERVAL_MS, deadline.leftMs), signal);
     }
@@ -115,11 +115,11 @@ async function askEach(
   return joinInstances(await Promise.all(route.agents.map(askOne)), isPlanned);
 }
 
-function outcomeOf(agent: string, answer: BalancerAnswer, judge: Judge): StepOutcome | null {
+function outcomeOf(agent: string, answer: BalancerAnswer, evaluate: Evaluator): StepOutcome | null {
   if (answer.code === "balancer_not_ready") return null;
   const outcome =
     answer.code === "ok"
-      ? judge(answer)
+      ? evaluate(answer)
       : failed(answer.code, answer.message, ["balancer_failed", "balancer_down"].includes(answer.code));
   return outcome && { ...outcome, message: `agent ${agent}: ${outcome.message}` };
 }

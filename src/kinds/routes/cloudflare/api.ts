@@ -21,7 +21,7 @@ import {
   readJson,
   readValues,
   refusalOf,
-  shownName,
+  tryCanonicalName,
   type ZoneApi,
   type ZoneReading,
   type ZoneSet,
@@ -83,12 +83,12 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
       request({ method: "GET", url, pick: { list: "result", names } }),
       budget,
     );
-    const refusal = refusalOf(product, answer, false, wordsOf(answer));
+    const refusal = refusalOf(product, answer, false, errorTextOf(answer));
     if (refusal !== null) throw refusal;
     const { result, result_info: info } = readJson(product, answer, listSchema);
     if (info !== undefined && info.count < info.total_count) return null;
     return result.flatMap(({ name: shown, type, content, ...rest }): FoundRecord[] => {
-      const name = shownName(shown);
+      const name = tryCanonicalName(shown);
       if (name === null || !names.includes(name) || !isMovedType(type)) return [];
       const [rdata = Buffer.alloc(0)] = readValues(product, name, type, [content]);
       return [{ ...rest, name, type, rdata }];
@@ -137,7 +137,7 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
           const ttl = options.proxied ? TTL_AUTOMATIC : ttlSeconds;
           const body = batchOf(wanted, records, { ttl, proxied: options.proxied });
           const answer = await exchangeHttp(request({ method: "POST", url: `${place}/batch`, body }), part);
-          const words = wordsOf(answer);
+          const words = errorTextOf(answer);
           // Only another read shows whether the refusal is permanent or the records have changed.
           if (REFUSED_BATCH.includes(answer.status)) {
             const message = `${product} refused the change, perhaps because the records had changed (${words})`;
@@ -148,11 +148,11 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
         },
       };
     },
-    async proveRight(_sets, _ttlSeconds, budget) {
+    async checkWriteAccess(_sets, _ttlSeconds, budget) {
       const body = { deletes: [{ id: NO_RECORD_ID }] };
       const answer = await exchangeHttp(request({ method: "POST", url: `${place}/batch`, body }), budget);
       if (REFUSED_BATCH.includes(answer.status)) return;
-      const refusal = refusalOf(product, answer, false, wordsOf(answer));
+      const refusal = refusalOf(product, answer, false, errorTextOf(answer));
       if (refusal !== null) throw refusal;
     },
     close: () => {},
@@ -186,9 +186,11 @@ function batchOf(
   const batch = { deletes: [] as object[], patches: [] as object[], posts: [] as object[] };
   for (const { name, type, rdata, isMark = false } of wanted) {
     const keyOf = (data: Buffer): string => rdataKey(TYPE[type], data);
-    const there = records.filter((one) => one.name === name && one.type === type);
-    const keep = isMark ? [] : there.filter((one) => rdata.some((data) => keyOf(data) === keyOf(one.rdata)));
-    const spare = there.filter((one) => !keep.includes(one));
+    const existing = records.filter((one) => one.name === name && one.type === type);
+    const keep = isMark
+      ? []
+      : existing.filter((one) => rdata.some((data) => keyOf(data) === keyOf(one.rdata)));
+    const spare = existing.filter((one) => !keep.includes(one));
     const missing = rdata.filter((data) => !keep.some((one) => keyOf(data) === keyOf(one.rdata)));
     const changed = isMark ? 0 : Math.min(spare.length, missing.length);
     const facts = { name, type, ttl };
@@ -204,7 +206,7 @@ function batchOf(
 }
 
 /** Cloudflare's own message for a refusal; the actual reason may be nested one level deeper. */
-function wordsOf(answer: HttpAnswer): string {
+function errorTextOf(answer: HttpAnswer): string {
   try {
     const { errors } = readJson("", answer, errorsSchema);
     const reasons = errors.flatMap((error) => [error, ...error.error_chain]);

@@ -78,6 +78,6 @@ export const cloudflare: RouteKindConfig<CloudflareRoute, typeof schema> = {
     }
     // A batch names records by their ids, and an edit keeps the id: no change can depend on a record's content.
     const message = "Cloudflare compares only the epoch record: a manual edit during a move is overwritten";
-    warn("edit_overwritten", path, message, "Let nothing but Pointsman edit the names that it moves.");
+    warn("edit_overwritten", path, message, "Let only Pointsman edit the names that it moves.");
   },
 };

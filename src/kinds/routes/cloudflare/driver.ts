@@ -14,7 +14,7 @@ export const cloudflare = providerDriver<CloudflareRoute>({
   open: async (route, secrets) =>
     (await load()).cloudflareZone({ ...route, token: await secretText(route.secret, secrets) }),
   isMetered: true,
-  hasRightsPerName: false,
+  hasPerNamePermissions: false,
   zone: {
     isVisible: ({ proxied }) => !proxied,
     expect: (records, mark) =>

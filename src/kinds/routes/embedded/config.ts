@@ -33,7 +33,7 @@ function checkZone(zone: string, path: Path, { dns, witnesses }: Draft, find: Fi
     find("unknown_reference", path, "is not a zone of the embedded name server", remedy, zone);
   }
   if (witnesses?.every((witness) => witness.dns === null) === true) {
-    const remedy = "Give each witness that shall answer a `dns: host:port`.";
-    find("contradiction", path, "no witness has a name server to answer it", remedy, zone);
+    const remedy = "Give each witness that should answer a `dns: host:port`.";
+    find("contradiction", path, "no witness has a name server to serve it", remedy, zone);
   }
 }

@@ -5,7 +5,7 @@ import { DEFAULTS } from "../../../schema/defaults.js";
 import { describe, durationDefault } from "../../../schema/describe.js";
 import { command } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
-import { adviseLateOrder, buildLimits, limitKeys, type RouteKindConfig } from "../config.js";
+import { adviseStaleRequest, buildLimits, limitKeys, type RouteKindConfig } from "../config.js";
 import type { ExecRoute } from "./spec.js";
 
 const schema = describe(
@@ -39,6 +39,6 @@ export const exec: RouteKindConfig<ExecRoute, typeof schema> = {
     ...(rehearse === undefined ? {} : { rehearse }),
     ...buildLimits(limits, DEFAULTS.hookTimeoutMs),
   }),
-  advise: adviseLateOrder,
+  advise: adviseStaleRequest,
   passesRecords: true,
 };

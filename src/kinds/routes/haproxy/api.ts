@@ -43,7 +43,7 @@ export interface HaproxyView {
 }
 
 /** One change of a backend; all of it goes in one line. */
-export interface HaproxyOrder {
+export interface HaproxyCommands {
   readonly drain?: readonly string[];
   /** Out of service at once; open sessions are cut. */
   readonly maint?: readonly string[];
@@ -51,7 +51,7 @@ export interface HaproxyOrder {
   /** Words of letters, digits, `=` and `-`; left out: the mark stays. */
   readonly mark?: string;
   /** Sends a command that needs the level `admin`, and has no effect beyond this connection. */
-  readonly provesLevel?: boolean;
+  readonly checksAdminLevel?: boolean;
 }
 
 /** In `srv_admin_state`: forced into maintenance, and forced to drain. */
@@ -66,7 +66,7 @@ const WORD_MAX = 300;
 export async function askHaproxy(
   socket: string,
   backend: string,
-  order: HaproxyOrder,
+  order: HaproxyCommands,
   budget: Budget,
 ): Promise<HaproxyView> {
   const variable = `proc.pointsman_${backend.replace(/[^A-Za-z0-9]/g, (char) => `_${char.charCodeAt(0).toString(16)}`)}`;
@@ -83,9 +83,9 @@ export async function askHaproxy(
     ...(order.maint ?? []).map((name) => `shutdown sessions server ${backend}/${name}`),
     ...set(order.ready, "ready"),
   ];
-  const questions = [`get var ${variable}`, `show servers state ${backend}`, `show stat ${backend} 4 -1`];
-  const proof = order.provesLevel === true ? ["experimental-mode on"] : [];
-  const line = [...proof, ...changes, ...questions].join("; ");
+  const queries = [`get var ${variable}`, `show servers state ${backend}`, `show stat ${backend} 4 -1`];
+  const proof = order.checksAdminLevel === true ? ["experimental-mode on"] : [];
+  const line = [...proof, ...changes, ...queries].join("; ");
   const answer = await exchange(socket, `${line}\n`, changes.length > 0, budget);
   return readAnswer(socket, backend, answer, changes.length > 0);
 }
@@ -124,7 +124,7 @@ function readVariable(line: string): string {
 function readAnswer(socket: string, backend: string, answer: string, isChange: boolean): HaproxyView {
   const servers = new Map<string, HaproxyServer>();
   const adminStates = new Map<string, number>();
-  const complaints: string[] = [];
+  const errors: string[] = [];
   let mark: string | null = null;
   let table: ReturnType<typeof readTable> | null = null;
   const lines = answer.split("\n", HAPROXY_LINES_MAX + 1);
@@ -145,10 +145,10 @@ function readAnswer(socket: string, backend: string, answer: string, isChange: b
     } else if (line.startsWith("proc.")) {
       mark = readVariable(line);
     } else if (line !== "Variable not found." && line !== STATE_VERSION) {
-      complaints.push(line.trim());
+      errors.push(line.trim());
     }
   }
-  const [first] = complaints;
+  const [first] = errors;
   if (first === undefined && answer.includes("# pxname,")) return { mark, servers };
   if (first === undefined) {
     const message = `HAProxy at ${socket} closed the connection without an answer`;

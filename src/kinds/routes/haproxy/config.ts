@@ -10,7 +10,7 @@ import type { Find } from "../../../schema/draft.js";
 import { type Path, repeated } from "../../../schema/problem.js";
 import { leaf, plainHost, Refused, siteName, TEXT } from "../../../schema/values.js";
 import {
-  adviseLateOrder,
+  adviseStaleRequest,
   buildDrain,
   buildLimits,
   drain,
@@ -86,10 +86,10 @@ export const haproxy: RouteKindConfig<HaproxyRoute, typeof schema> = {
     checkSharedBackends(uses, find, findNew);
   },
   advise(use, warn, { witnesses }) {
-    adviseLateOrder(use, warn);
+    adviseStaleRequest(use, warn);
     const local = use.route.sockets.find((socket) => socket.startsWith("/"));
     if (local === undefined || witnesses.length <= 1) return;
-    const remedy = "Open a TCP socket to the witnesses alone: stats socket ipv4@10.1.0.7:9999 level admin.";
+    const remedy = "Open a TCP socket to the witnesses only: stats socket ipv4@10.1.0.7:9999 level admin.";
     warn("local_socket", [...use.path, "socket"], `${local} is on the host of one witness`, remedy);
   },
 };
@@ -134,7 +134,7 @@ function checkSharedBackends(uses: readonly RouteUse<HaproxyRoute>[], find: Find
       complain(
         "duplicate",
         [...path, "backend"],
-        `is moved by group ${owner.group} already`,
+        `is already moved by group ${owner.group}`,
         remedy,
         route.backend,
       );

@@ -7,7 +7,7 @@ import { drainBalancer, reconcileBalancer, switchHaproxy, verifyBalancer } from 
 export const haproxy: RouteDriver<HaproxyRoute> = {
   label: ({ backend }) => `backend ${backend} of HAProxy`,
   move: (route, _target, context) => switchHaproxy(route, context),
-  preflight: async (route, check) => ({ states: [], findings: await checkBalancers(route, check) }),
+  preflight: async (route, context) => ({ states: [], findings: await checkBalancers(route, context) }),
   drain: drainBalancer,
   verify: (route, context) => verifyBalancer(route, context, context.group.verify.timeoutMs),
   repair: async (route, context) =>

@@ -1,22 +1,29 @@
 /** The preflight check of a `haproxy` route: at each instance the socket, its level, the backend and its servers. */
 import type { Fault } from "../../../core/model/readiness.js";
 import { ProviderError } from "../../../io/http/error.js";
-import { type Check, EXCHANGE_MS, findingOf, ONE_ROUND, standbysOf } from "../preflight-context.js";
+import {
+  EXCHANGE_MS,
+  findingOf,
+  ONE_ROUND,
+  type PreflightContext,
+  standbysOf,
+} from "../preflight-context.js";
 import { asForecast } from "../zone/judge-names.js";
 import { askHaproxy, type HaproxyServer, type HaproxyView } from "./api.js";
 import type { HaproxyRoute } from "./spec.js";
-import { judgeBackend } from "./steps.js";
+import { validateBackend } from "./steps.js";
 
 /** Never rejects for external failures. */
-export async function checkBalancers(route: HaproxyRoute, check: Check): Promise<Fault[]> {
-  const views = await Promise.all(route.sockets.map((socket) => look(socket, route, check)));
+export async function checkBalancers(route: HaproxyRoute, context: PreflightContext): Promise<Fault[]> {
+  const views = await Promise.all(route.sockets.map((socket) => readView(socket, route, context)));
   const isSilent = (view: HaproxyView | ProviderError): boolean =>
     view instanceof ProviderError && view.isSilent;
   return views.flatMap((view, at): Fault[] => {
-    if (!(view instanceof ProviderError)) return judgeView(route.sockets[at] ?? "", route, view, check);
+    if (!(view instanceof ProviderError))
+      return findViewFaults(route.sockets[at] ?? "", route, view, context);
     const finding = findingOf(view);
     if (!view.isSilent) return [finding];
-    const message = `${finding.message}: check that it runs, and its stats socket in haproxy.cfg`;
+    const message = `${finding.message}: check that it is running, and check its stats socket in haproxy.cfg`;
     return [
       views.every(isSilent)
         ? { ...finding, message }
@@ -25,15 +32,22 @@ export async function checkBalancers(route: HaproxyRoute, check: Check): Promise
   });
 }
 
-async function look(socket: string, route: HaproxyRoute, check: Check): Promise<HaproxyView | ProviderError> {
-  const { cache, pacer, maxAgeMs, signal } = check;
+async function readView(
+  socket: string,
+  route: HaproxyRoute,
+  context: PreflightContext,
+): Promise<HaproxyView | ProviderError> {
+  const { cache, pacer, maxAgeMs, signal } = context;
   const askOnce = (): Promise<HaproxyView | ProviderError> =>
-    askHaproxy(socket, route.backend, { provesLevel: true }, { timeoutMs: EXCHANGE_MS / 2, signal }).catch(
-      (error: unknown) => {
-        if (error instanceof ProviderError) return error;
-        throw error;
-      },
-    );
+    askHaproxy(
+      socket,
+      route.backend,
+      { checksAdminLevel: true },
+      { timeoutMs: EXCHANGE_MS / 2, signal },
+    ).catch((error: unknown) => {
+      if (error instanceof ProviderError) return error;
+      throw error;
+    });
   const ask = async (): Promise<HaproxyView | ProviderError> => {
     const first = await askOnce();
     return first instanceof ProviderError && first.retriable ? askOnce() : first;
@@ -51,15 +65,20 @@ async function look(socket: string, route: HaproxyRoute, check: Check): Promise<
   return silence ?? own ?? pacer.runAt(route, ask);
 }
 
-function judgeView(socket: string, route: HaproxyRoute, view: HaproxyView, check: Check): Fault[] {
-  const standbys = standbysOf(check).map(({ site }) => site);
-  const mark = { epoch: check.epoch + 1, site: standbys[0] ?? "", group: check.group.id };
-  const problem = judgeBackend(route, mark, view);
+function findViewFaults(
+  socket: string,
+  route: HaproxyRoute,
+  view: HaproxyView,
+  context: PreflightContext,
+): Fault[] {
+  const standbys = standbysOf(context).map(({ site }) => site);
+  const mark = { epoch: context.epoch + 1, site: standbys[0] ?? "", group: context.group.id };
+  const problem = validateBackend(route, mark, view);
   if (problem !== null) {
     const { code } = problem;
     const text =
       code === "stale_epoch"
-        ? `backend ${route.backend} was switched in a newer epoch ("${view.mark}") than the group's (${check.epoch}): if no other cluster moves it, restart HAProxy`
+        ? `backend ${route.backend} was switched in a newer epoch ("${view.mark}") than the group's (${context.epoch}): if no other cluster moves it, restart HAProxy`
         : asForecast(problem.message);
     return [
       { step: "route", site: null, stops: "any_witness", code, message: `HAProxy at ${socket}: ${text}` },
@@ -67,7 +86,7 @@ function judgeView(socket: string, route: HaproxyRoute, view: HaproxyView, check
   }
   return route.servers
     .filter(
-      ({ site, names }) => standbys.includes(site) && names.every((name) => isLost(view.servers.get(name))),
+      ({ site, names }) => standbys.includes(site) && names.every((name) => isDown(view.servers.get(name))),
     )
     .map(({ site, names }) => {
       const shown = names.map(
@@ -79,6 +98,6 @@ function judgeView(socket: string, route: HaproxyRoute, view: HaproxyView, check
 }
 
 /** It would not be up after it is made ready. HAProxy checks no server in maintenance, so little is known of those. */
-function isLost(server: HaproxyServer | undefined): boolean {
+function isDown(server: HaproxyServer | undefined): boolean {
   return /^(DOWN|MAINT \((resolution|via ))/.test(server?.status ?? "");
 }

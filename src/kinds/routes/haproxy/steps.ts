@@ -18,7 +18,7 @@ import { pause } from "../../../io/net/pause.js";
 import { done, failed, join, outcomeOf, type Part, unknown } from "../../../io/outcome.js";
 import { isPlannedMove, type StepContext } from "../../step-context.js";
 import { type EpochMark, formatEpochMark, readEpochMark, staleSwitch } from "../zone/epoch.js";
-import { askHaproxy, type HaproxyOrder, type HaproxyServer, type HaproxyView } from "./api.js";
+import { askHaproxy, type HaproxyCommands, type HaproxyServer, type HaproxyView } from "./api.js";
 import type { HaproxyRoute } from "./spec.js";
 
 /** One exchange; a lost packet costs a try, not the step. Unit: ms. */
@@ -31,7 +31,7 @@ const INTERVAL_MS = 200;
 /** HAProxy checks a server that became ready within its `inter`, which is 2 s unless haproxy.cfg says otherwise. */
 const FIRST_CHECK_S = 3;
 /** With less time left than this, a missing answer proves nothing. Unit: ms. */
-const FAIR_MS = 1000;
+const FULL_ATTEMPT_MS = 1000;
 /** How long an instance may be silent before it counts as dead. Unit: ms. */
 export const SILENCE_MS = 3000;
 
@@ -43,12 +43,12 @@ interface InstanceOutcome {
 }
 
 /** What one read means: an outcome that ends the work, a change to make, or null to look again. */
-type Judge = (view: HaproxyView) => StepOutcome | HaproxyOrder | null;
+type Evaluator = (view: HaproxyView) => StepOutcome | HaproxyCommands | null;
 
 /** Sends the backend's sessions to the plan's target, and to nobody else. Never rejects. */
 export function switchHaproxy(route: HaproxyRoute, context: StepContext): Promise<StepOutcome> {
   const order = orderOf(route, context);
-  return runAtEach(route, context, route.timeoutMs, (view) => judgeSwitch(order, view));
+  return runAtEach(route, context, route.timeoutMs, (view) => evaluateSwitch(order, view));
 }
 
 /** Waits until every instance has the backend as ordered and sees a server of the new site alive. Never rejects. */
@@ -60,9 +60,9 @@ export function verifyBalancer(
   const order = orderOf(route, context);
   return runAtEach(route, context, timeoutMs, (view) => {
     // One that was restarted since has forgotten the switch, and is told again.
-    const judged = judgeSwitch(order, view);
-    if (judged === null || !("kind" in judged) || judged.kind !== "done") return judged;
-    const isAlive = order.ready.some((name) => isProven(view.servers.get(name)));
+    const decision = evaluateSwitch(order, view);
+    if (decision === null || !("kind" in decision) || decision.kind !== "done") return decision;
+    const isAlive = order.ready.some((name) => isHealthy(view.servers.get(name)));
     return isAlive ? done(`sends to ${order.mark.site}: ${show(order.ready, view)}`) : null;
   });
 }
@@ -71,7 +71,7 @@ export function verifyBalancer(
  * Whether a health check has passed since the server became ready, if it has any. Until then HAProxy calls it UP all
  * the same, and shows what its last check found before the maintenance, which may be long ago.
  */
-function isProven(server: HaproxyServer | undefined): boolean {
+function isHealthy(server: HaproxyServer | undefined): boolean {
   if (server?.status === "no check") return true;
   // "UP 1/3" until a check has passed. With `fall 1` there is no such stage: then only time tells. A server that
   // follows the checks of another (`track`) has none of its own to show.
@@ -88,14 +88,14 @@ export async function reconcileBalancer(route: HaproxyRoute, context: StepContex
   const order = orderOf(route, context);
   const repeated = route.sockets.map(async (socket) => {
     let isForgotten = false;
-    const judge: Judge = (view) => {
+    const evaluate: Evaluator = (view) => {
       if (view.mark === formatEpochMark(order.mark)) return done("it remembers");
-      const judged = judgeSwitch(order, view);
-      if (!("kind" in judged)) isForgotten = true;
-      return judged;
+      const decision = evaluateSwitch(order, view);
+      if (!("kind" in decision)) isForgotten = true;
+      return decision;
     };
     const until = Deadline.in(EXCHANGE_MS);
-    const { outcome } = await runAtOne(socket, route.backend, until, false, context.signal, judge);
+    const { outcome } = await runAtOne(socket, route.backend, until, false, context.signal, evaluate);
     return isForgotten && outcome.kind === "done" ? [socket] : [];
   });
   return (await Promise.all(repeated)).flat();
@@ -108,26 +108,26 @@ export async function drainBalancer(route: HaproxyRoute, context: StepContext): 
   const order = orderOf(route, context);
   const until = Deadline.in(drain.timeoutMs);
   return runAtEach(route, context, drain.timeoutMs + EXCHANGE_MS, (view) => {
-    const problem = judgeMark(order, view) ?? judgeNames(order, view);
+    const problem = validateMark(order, view) ?? validateServerNames(order, view);
     if (problem !== null) return problem;
     const open = order.maint.filter((name) => view.servers.get(name)?.ordered === "ready");
     if (open.length > 0) return { drain: open };
     const sessions = order.maint.reduce((sum, name) => sum + (view.servers.get(name)?.sessions ?? 0), 0);
     if (sessions <= drain.sessions) return done(`drained: ${sessions} sessions are left`);
     return until.leftMs === 0
-      ? done(`the time for draining is over: ${sessions} sessions are left, and will be cut`)
+      ? done(`draining timed out: ${sessions} sessions are left, and will be cut`)
       : null;
   });
 }
 
 /** Why the switch with that mark would be refused at an instance, or null. */
-export function judgeBackend(
+export function validateBackend(
   { backend, servers }: HaproxyRoute,
   mark: EpochMark,
   view: HaproxyView,
 ): StepOutcome | null {
   const order = { backend, mark, ready: [], maint: servers.flatMap(({ names }) => names) };
-  return judgeMark(order, view) ?? judgeNames(order, view);
+  return validateMark(order, view) ?? validateServerNames(order, view);
 }
 
 interface Order {
@@ -148,19 +148,19 @@ function orderOf({ backend, servers }: HaproxyRoute, { plan, key }: StepContext)
   };
 }
 
-function judgeSwitch(order: Order, view: HaproxyView): StepOutcome | HaproxyOrder {
-  const problem = judgeMark(order, view) ?? judgeNames(order, view);
+function evaluateSwitch(order: Order, view: HaproxyView): StepOutcome | HaproxyCommands {
+  const problem = validateMark(order, view) ?? validateServerNames(order, view);
   if (problem !== null) return problem;
   const mark = formatEpochMark(order.mark);
   const areAll = (names: readonly string[], state: HaproxyServer["ordered"]): boolean =>
     names.every((name) => view.servers.get(name)?.ordered === state);
-  const isSo = areAll(order.maint, "maint") && areAll(order.ready, "ready");
-  if (view.mark === mark && isSo) return done(`sends to ${order.mark.site}: ${show(order.ready, view)}`);
+  const isApplied = areAll(order.maint, "maint") && areAll(order.ready, "ready");
+  if (view.mark === mark && isApplied) return done(`sends to ${order.mark.site}: ${show(order.ready, view)}`);
   return { mark, maint: order.maint, ready: order.ready };
 }
 
 /** Who changed the backend last, when that forbids this order. */
-function judgeMark({ mark, backend }: Order, view: HaproxyView): StepOutcome | null {
+function validateMark({ mark, backend }: Order, view: HaproxyView): StepOutcome | null {
   if (view.mark === null) return null;
   const found = readEpochMark(view.mark);
   if (
@@ -179,11 +179,11 @@ function judgeMark({ mark, backend }: Order, view: HaproxyView): StepOutcome | n
   return staleSwitch(`backend ${backend}`, found, mark);
 }
 
-function judgeNames({ backend, ready, maint }: Order, view: HaproxyView): StepOutcome | null {
+function validateServerNames({ backend, ready, maint }: Order, view: HaproxyView): StepOutcome | null {
   const missing = [...ready, ...maint].filter((name) => !view.servers.has(name));
   if (missing.length === 0) return null;
-  const there = oneLine([...view.servers.keys()].join(", "), SHOWN_MAX) || "none";
-  const message = `backend ${backend} has no server ${missing.join(", ")} (it has: ${there}): correct haproxy.cfg or the configuration`;
+  const existing = oneLine([...view.servers.keys()].join(", "), SHOWN_MAX) || "none";
+  const message = `backend ${backend} has no server ${missing.join(", ")} (it has: ${existing}): correct haproxy.cfg or the configuration`;
   return failed("haproxy_no_server", message, false);
 }
 
@@ -196,13 +196,13 @@ async function runAtEach(
   route: HaproxyRoute,
   context: StepContext,
   timeoutMs: number,
-  judge: Judge,
+  evaluate: Evaluator,
 ): Promise<StepOutcome> {
   const isPlanned = isPlannedMove(context);
   const deadline = Deadline.in(Math.min(timeoutMs, context.deadlineMs));
   const all = await Promise.all(
     route.sockets.map(async (socket) => {
-      const result = await runAtOne(socket, route.backend, deadline, isPlanned, context.signal, judge);
+      const result = await runAtOne(socket, route.backend, deadline, isPlanned, context.signal, evaluate);
       return { name: socket, ...result };
     }),
   );
@@ -226,37 +226,37 @@ async function runAtOne(
   deadline: Deadline,
   isPlanned: boolean,
   signal: AbortSignal,
-  judge: Judge,
+  evaluate: Evaluator,
 ): Promise<InstanceOutcome> {
   const silence = isPlanned ? deadline : deadline.within(SILENCE_MS);
-  let hasSpoken = false;
+  let hasAnswered = false;
   let maybeDone: ProviderError | null = null;
   let last: ProviderError | null = null;
   let view: HaproxyView | null = null;
-  const ask = async (order: HaproxyOrder): Promise<HaproxyView> => {
+  const ask = async (order: HaproxyCommands): Promise<HaproxyView> => {
     const timeoutMs = Math.max(1, Math.min(EXCHANGE_MS, deadline.leftMs));
     const seen = await askHaproxy(socket, backend, order, { timeoutMs, signal });
-    hasSpoken = true;
+    hasAnswered = true;
     return seen;
   };
-  while (!signal.aborted && (hasSpoken ? deadline : silence).leftMs > 0) {
+  while (!signal.aborted && (hasAnswered ? deadline : silence).leftMs > 0) {
     const { leftMs } = deadline;
     try {
       const readAt = performance.now();
       view = await ask({});
-      const judged = judge(view);
-      if (judged !== null && "kind" in judged) return { outcome: judged, isSilent: false };
-      if (judged !== null) {
+      const decision = evaluate(view);
+      if (decision !== null && "kind" in decision) return { outcome: decision, isSilent: false };
+      if (decision !== null) {
         if (performance.now() - readAt > FRESH_MS) continue;
-        view = await ask(judged);
-        const after = judge(view);
+        view = await ask(decision);
+        const after = evaluate(view);
         if (after !== null && "kind" in after) return { outcome: after, isSilent: false };
       }
       last = null;
     } catch (error) {
       if (!(error instanceof ProviderError)) throw error;
       // A request cut short by the deadline says nothing; the previous observation does.
-      if (view === null || leftMs > FAIR_MS) last = error;
+      if (view === null || leftMs > FULL_ATTEMPT_MS) last = error;
       if (error.maybeDone) maybeDone = error;
       // Of a line of commands some may have been taken before one was refused.
       if (!error.retriable) return { outcome: outcomeOf(error), isSilent: false };
@@ -264,7 +264,7 @@ async function runAtOne(
     await pause(Math.min(INTERVAL_MS, deadline.leftMs), signal);
   }
   if (maybeDone !== null) return { outcome: unknown(maybeDone.code, maybeDone.message), isSilent: false };
-  if (last !== null) return { outcome: failed(last.code, last.message, true), isSilent: !hasSpoken };
+  if (last !== null) return { outcome: failed(last.code, last.message, true), isSilent: !hasAnswered };
   const shown = [...(view?.servers ?? [])]
     .map(([name, { status, check }]) => `${name} ${status} ${check}`.trimEnd())
     .join(", ");

@@ -49,9 +49,9 @@ export interface PowerdnsOptions {
 const NOTIFY_MS = 1000;
 
 /** How one zone is named in messages and addressed in requests. */
-function talkTo({ url, zone, key, caFile }: PowerdnsOptions) {
+function apiClient({ url, zone, key, caFile }: PowerdnsOptions) {
   const product = `PowerDNS at ${url}`;
-  const place = `${url}/api/v1/servers/localhost/zones/${zone}.`;
+  const zoneUrl = `${url}/api/v1/servers/localhost/zones/${zone}.`;
   const request = (facts: Pick<HttpRequest, "method" | "url" | "body" | "pick">): HttpRequest => ({
     product,
     caFile,
@@ -60,7 +60,7 @@ function talkTo({ url, zone, key, caFile }: PowerdnsOptions) {
   });
   /** The zone with at least the sets at `name`, and of the others those at `names`. */
   const get = async (name: string, names: readonly string[], budget: Budget) => {
-    const rrsets = `${place}?rrset_name=${encodeURIComponent(`${name}.`)}`;
+    const rrsets = `${zoneUrl}?rrset_name=${encodeURIComponent(`${name}.`)}`;
     // The zone's own name: it is there when the answer is the whole zone.
     const pick = { list: "rrsets", names: [zone, ...names] };
     const answer = await exchangeHttp(request({ method: "GET", url: rrsets, pick }), budget);
@@ -69,7 +69,7 @@ function talkTo({ url, zone, key, caFile }: PowerdnsOptions) {
     const found = readJson(product, answer, zoneSchema);
     return { ...found, isTransferred: /^(master|primary)$/i.test(found.kind ?? "") };
   };
-  return { product, place, request, get };
+  return { product, zoneUrl, request, get };
 }
 
 /**
@@ -78,7 +78,7 @@ function talkTo({ url, zone, key, caFile }: PowerdnsOptions) {
  */
 export async function findSerialFault(options: PowerdnsOptions, budget: Budget): Promise<string | null> {
   const { zone } = options;
-  const { product, get } = talkTo(options);
+  const { product, get } = apiClient(options);
   const found = await askHedged((part) => get(zone, [], part), budget);
   const servers = found.rrsets.filter(({ name, type }) => type === "NS" && isNamed(name, zone));
   const hasOthers = servers.some(({ records }) => records.length > 1);
@@ -86,13 +86,13 @@ export async function findSerialFault(options: PowerdnsOptions, budget: Budget):
   return (
     `${product} does not raise the serial number of zone ${zone} when the API changes it, so secondaries keep the old ` +
     `records: run \`pdnsutil set-meta ${zone} SOA-EDIT-API DEFAULT\` there, and \`pdnsutil increase-serial ${zone}\` if ` +
-    "they are behind already"
+    "they are already behind"
   );
 }
 
 /** The zone as one that can be read and changed. */
 export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
-  const { product, place, request, get } = talkTo(options);
+  const { product, zoneUrl, request, get } = apiClient(options);
 
   /** The records at `names`, as far as PowerDNS tells when it is asked for `name`. */
   const ask = async (name: string, names: readonly string[], budget: Budget) => {
@@ -109,7 +109,7 @@ export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
 
   /** Notifies the secondaries. Failing to do so does not fail the change. */
   const notify = async ({ signal }: Budget): Promise<void> => {
-    const order = request({ method: "PUT", url: `${place}/notify` });
+    const order = request({ method: "PUT", url: `${zoneUrl}/notify` });
     try {
       await askHedged((part) => exchangeHttp(order, part), { timeoutMs: NOTIFY_MS, signal });
     } catch (error) {
@@ -127,7 +127,7 @@ export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
     }));
     // Deletions first: a CNAME is refused while an address exists at the same name.
     rrsets.sort((a, b) => a.records.length - b.records.length);
-    const answer = await exchangeHttp(request({ method: "PATCH", url: place, body: { rrsets } }), budget);
+    const answer = await exchangeHttp(request({ method: "PATCH", url: zoneUrl, body: { rrsets } }), budget);
     const refusal = refusalOf(product, answer, true, answer.text);
     if (refusal !== null) throw refusal;
   };
@@ -158,10 +158,10 @@ export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
       );
       return { sets: [...answer.sets, ...found.flatMap(({ sets }) => sets)], replace };
     },
-    async proveRight(_sets, _ttlSeconds, budget) {
+    async checkWriteAccess(_sets, _ttlSeconds, budget) {
       // An unknown kind of change: even an empty PATCH would raise the serial number.
       const rrsets = [{ name: `${options.zone}.`, type: "TXT", changetype: "PREFLIGHT" }];
-      const answer = await exchangeHttp(request({ method: "PATCH", url: place, body: { rrsets } }), budget);
+      const answer = await exchangeHttp(request({ method: "PATCH", url: zoneUrl, body: { rrsets } }), budget);
       const refusal = answer.status === 422 ? null : refusalOf(product, answer, false, answer.text);
       if (refusal !== null) throw refusal;
     },

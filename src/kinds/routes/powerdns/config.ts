@@ -63,7 +63,7 @@ export const powerdns: RouteKindConfig<PowerdnsRoute, typeof schema> = {
       "cannot_compare",
       use.path,
       message,
-      "Let the same server take dynamic updates (dnsupdate=yes) and use rfc2136.",
+      "Let the same server accept dynamic updates (dnsupdate=yes) and use rfc2136.",
     );
   },
 };

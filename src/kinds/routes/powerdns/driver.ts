@@ -11,6 +11,6 @@ export const powerdns = providerDriver<PowerdnsRoute>({
   open: async (route, secrets) =>
     (await load()).powerdnsZone({ ...route, key: await secretText(route.secret, secrets) }),
   isMetered: false,
-  hasRightsPerName: false,
+  hasPerNamePermissions: false,
   zone: { findSecondariesFault },
 });

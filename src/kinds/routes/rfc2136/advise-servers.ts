@@ -38,12 +38,12 @@ async function adviseWriters({ groups }: ClusterConfig): Promise<Advice[]> {
 
 /** One warning per server that notifies its secondaries late by default; its actual settings are not visible here. */
 async function adviseSecondaries({ groups }: ClusterConfig): Promise<Advice[]> {
-  const movers = new Map<string, number>();
+  const groupCounts = new Map<string, number>();
   const places = new Map<string, { zone: string; server: string; path: Advice["path"] }>();
   for (const { id, route } of groups) {
     for (const [at, one] of route.entries()) {
       if (one.kind !== "rfc2136") continue;
-      movers.set(one.zone, (movers.get(one.zone) ?? 0) + 1);
+      groupCounts.set(one.zone, (groupCounts.get(one.zone) ?? 0) + 1);
       const path = ["groups", id, "route", at, "rfc2136", "server"];
       for (const server of one.servers)
         if (!places.has(`${one.zone} ${server}`))
@@ -55,7 +55,7 @@ async function adviseSecondaries({ groups }: ClusterConfig): Promise<Advice[]> {
       const [names, version] = await Promise.all([ask(server, zone, "NS", CLASS.IN), versionOf(server)]);
       // With a single name server, no secondary is ever queried.
       if ((names?.answers.length ?? 0) < 2) return [];
-      const lateness = latenessOf(version, zone, (movers.get(zone) ?? 0) > 1);
+      const lateness = latenessOf(version, zone, (groupCounts.get(zone) ?? 0) > 1);
       return lateness === null ? [] : [{ code: "secondaries_late", path, ...lateness }];
     }),
   );
@@ -70,7 +70,7 @@ function latenessOf(
   if (/powerdns/i.test(version)) {
     return {
       message: `is PowerDNS: secondaries of ${zone} follow up to a minute late unless NOTIFY-DNSUPDATE is set`,
-      remedy: `Run there, once: pdnsutil set-meta ${zone} NOTIFY-DNSUPDATE 1`,
+      remedy: `Run once on that server: pdnsutil set-meta ${zone} NOTIFY-DNSUPDATE 1`,
     };
   }
   if (isShared && /^"?9\.\d+\.\d+/.test(version)) {

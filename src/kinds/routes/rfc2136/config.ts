@@ -68,7 +68,7 @@ export const rfc2136: RouteKindConfig<Rfc2136Route, typeof schema> = {
         "unsigned_update",
         use.path,
         "updates are not signed",
-        "Give a TSIG key: key: { name, secretFile }.",
+        "Add a TSIG key: key: { name, secretFile }.",
       );
     adviseUnderscores(use, warn);
     adviseBelowWildcards(use, wildcardsOf(config), warn);
@@ -111,7 +111,7 @@ function adviseBelowWildcards(use: RouteUse<Rfc2136Route>, wildcards: ReadonlySe
   for (const name of new Set(first.records.map((set) => set.name))) {
     const wildcard = wildcardsOver(name).find((one) => one !== name && wildcards.has(one));
     if (wildcard === undefined || !isOwn(name)) continue;
-    const message = `lies below ${wildcard}: until the name exists, the wildcard answers for it and its first move fails`;
+    const message = `is below ${wildcard}: until the name exists, the wildcard answers for it and its first move fails`;
     const remedy = "Create the name at the name server, with the records of its primary site.";
     warn("below_wildcard", ["groups", id, "sites", first.site, "records", name], message, remedy);
   }

@@ -34,11 +34,11 @@ type Result = "done" | "alone" | DnsError;
 export class JointUpdates {
   /** What waits, by server, zone and key; there for as long as an update to them is under way. */
   readonly #waiting = new Map<string, Set<Part>>();
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
 
-  /** `patienceMs`: how long a joint update may be unanswered. */
-  constructor(patienceMs = JOINT_MS) {
-    this.#patienceMs = patienceMs;
+  /** `timeoutMs`: how long a joint update may be unanswered. */
+  constructor(timeoutMs = JOINT_MS) {
+    this.#timeoutMs = timeoutMs;
   }
 
   /** As `sendUpdate`. */
@@ -73,17 +73,17 @@ export class JointUpdates {
   async #sendAfter(first: Promise<unknown>, lane: string): Promise<void> {
     const waiting = new Set<Part>();
     this.#waiting.set(lane, waiting);
-    await endOrPatience(first);
+    await settledOrTimeout(first);
     while (waiting.size > 0) {
       const messages = pack(waiting);
       waiting.clear();
-      await endOrPatience(Promise.all(messages.map((parts) => sendJointly(parts, this.#patienceMs))));
+      await settledOrTimeout(Promise.all(messages.map((parts) => sendJointly(parts, this.#timeoutMs))));
     }
     this.#waiting.delete(lane);
   }
 }
 
-function endOrPatience(work: Promise<unknown>): Promise<void> {
+function settledOrTimeout(work: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, GATHER_MS);
     const end = (): void => {
@@ -130,7 +130,7 @@ function pack(waiting: Iterable<Part>): Part[][] {
 }
 
 /** Over the connection of the first part, which is open already. Never rejects. */
-async function sendJointly(parts: readonly Part[], patienceMs: number): Promise<void> {
+async function sendJointly(parts: readonly Part[], timeoutMs: number): Promise<void> {
   const [first] = parts;
   if (first === undefined || parts.length === 1) return first?.resolve("alone");
   const stop = new AbortController();
@@ -141,9 +141,7 @@ async function sendJointly(parts: readonly Part[], patienceMs: number): Promise<
     changes: parts.flatMap((part) => part.update.changes),
   };
   // Half of each part's time is kept for going alone.
-  const deadline = Deadline.in(
-    Math.min(patienceMs, ...parts.map((part) => part.context.deadline.leftMs / 2)),
-  );
+  const deadline = Deadline.in(Math.min(timeoutMs, ...parts.map((part) => part.context.deadline.leftMs / 2)));
   const result = await sendUpdate(update, { ...first.context, deadline, signal: stop.signal }).then(
     (): Result => "done",
     // One that cannot be encoded was not sent, and its owner is told when it goes alone.

@@ -21,17 +21,17 @@ import { change, prerequisite, sendUpdate } from "../../../io/dns-client/update.
 import { Deadline } from "../../../io/net/deadline.js";
 import type { RouteResult } from "../preflight-context.js";
 import {
-  type Check,
   EXCHANGE_MS,
   findingOf,
   ONE_ROUND,
   PROOF,
+  type PreflightContext,
   standbysOf,
   UNTIL_SERIAL_CHANGES,
 } from "../preflight-context.js";
 import { fingerprint } from "../result-cache.js";
 import { epochRecordName } from "../zone/epoch.js";
-import { judgeNames, nextOrder } from "../zone/judge-names.js";
+import { findNameFaults, nextSwitch } from "../zone/judge-names.js";
 import { buildUpdate, type NameState, type Switch } from "../zone/switch.js";
 import { tsigKeyOf } from "./key.js";
 import type { Rfc2136Route } from "./spec.js";
@@ -47,12 +47,12 @@ interface Access {
 }
 
 /** Rejects with `SecretError`. */
-export async function checkNameServers(route: Rfc2136Route, check: Check): Promise<RouteResult> {
-  const key = await tsigKeyOf(route, check.secrets);
+export async function checkNameServers(route: Rfc2136Route, context: PreflightContext): Promise<RouteResult> {
+  const key = await tsigKeyOf(route, context.secrets);
   const results = await Promise.all(
     route.servers.map((server) => {
       const id = [server, route.zone, key?.name, key?.algorithm, fingerprint(key?.secret)];
-      return checkServer({ route, server, key, id }, check);
+      return checkServer({ route, server, key, id }, context);
     }),
   );
   // The step goes on to the next server after any failure, but not after records that it may not overwrite.
@@ -64,41 +64,44 @@ export async function checkNameServers(route: Rfc2136Route, check: Check): Promi
   const failures = results
     .flatMap(({ findings }) => findings)
     .map((one): Fault => (isAvoided(one) ? { ...one, stops: "nobody" } : one));
-  return { states, findings: [...(states === null ? [] : judgeNames(route, check, states)), ...failures] };
+  return {
+    states,
+    findings: [...(states === null ? [] : findNameFaults(route, context, states)), ...failures],
+  };
 }
 
-async function checkServer(access: Access, check: Check): Promise<RouteResult> {
+async function checkServer(access: Access, context: PreflightContext): Promise<RouteResult> {
   const { route, server, key, id } = access;
-  const { cache, pacer, maxAgeMs, signal } = check;
+  const { cache, pacer, maxAgeMs, signal } = context;
   try {
     const serial = await cache.recall({ key: ["serial", id], lifetime: ONE_ROUND, maxAgeMs }, () =>
-      converse(access, check, (context) => readSerial(route.zone, context)),
+      withChannel(access, context, (session) => readSerial(route.zone, session)),
     );
-    const order = nextOrder(route, check);
+    const order = nextSwitch(route, context);
     const states = await cache.recall<readonly NameState[]>(
       {
-        key: ["names", id, check.group.id],
-        version: [serial, check.epoch, check.config.version, check.routed, order.names],
+        key: ["names", id, context.group.id],
+        version: [serial, context.epoch, context.config.version, context.routed, order.names],
         lifetime: serial === null ? ONE_ROUND : UNTIL_SERIAL_CHANGES,
         maxAgeMs,
-        isFailure: (read) => judgeNames(route, check, read).length > 0,
+        isFailure: (read) => findNameFaults(route, context, read).length > 0,
       },
       () =>
         pacer.runAt(route, () =>
           readNames(order, { servers: [server], key, timeoutMs: EXCHANGE_MS }, signal),
         ),
     );
-    return { states, findings: await proveUpdates(access, states, check) };
+    return { states, findings: await proveUpdates(access, states, context) };
   } catch (error) {
     return { states: null, findings: [findingOf(error, `zone ${route.zone}`)] };
   }
 }
 
 /** Over the same kind of connection as the step's: a firewall may treat TCP and UDP differently. */
-async function converse<T>(
+async function withChannel<T>(
   { server, key }: Access,
-  { signal }: Check,
-  work: (context: AskContext) => Promise<T>,
+  { signal }: PreflightContext,
+  work: (session: AskContext) => Promise<T>,
 ): Promise<T> {
   const deadline = Deadline.in(EXCHANGE_MS);
   const channel = openHedged(parseEndpoint(server), deadline);
@@ -110,9 +113,9 @@ async function converse<T>(
 }
 
 /** Null: the server has no SOA record at that name; reading the names will tell why. Throws `DnsError`. */
-async function readSerial(zone: string, context: AskContext): Promise<number | null> {
-  const answer = await ask(queryMessage(zone, TYPE.SOA, { recursion: false, edns: false }), context);
-  const error = refusal(answer, context.channel.server.text, [RCODE.NOERROR, RCODE.NXDOMAIN]);
+async function readSerial(zone: string, session: AskContext): Promise<number | null> {
+  const answer = await ask(queryMessage(zone, TYPE.SOA, { recursion: false, edns: false }), session);
+  const error = refusal(answer, session.channel.server.text, [RCODE.NOERROR, RCODE.NXDOMAIN]);
   if (error !== null) throw error;
   return answer.authoritative ? serialIn(answer, zone) : null;
 }
@@ -125,19 +128,25 @@ export function serialIn(answer: DnsMessage, zone: string): number | null {
 }
 
 /** One proof for all sites that need the same names and types. */
-async function proveUpdates(access: Access, states: readonly NameState[], check: Check): Promise<Fault[]> {
+async function proveUpdates(
+  access: Access,
+  states: readonly NameState[],
+  context: PreflightContext,
+): Promise<Fault[]> {
   const { route, id } = access;
-  const { cache, pacer, maxAgeMs, group } = check;
+  const { cache, pacer, maxAgeMs, group } = context;
   const proofs = new Map<string, { readonly changes: ResourceRecord[]; readonly sites: SiteId[] }>();
-  for (const target of standbysOf(check)) {
-    const changes = undoneChanges(nextOrder(route, check, target), states);
+  for (const target of standbysOf(context)) {
+    const changes = undoneChanges(nextSwitch(route, context, target), states);
     const rights = [...new Set(changes.map(({ name, type }) => `${name} ${type}`))].sort().join();
     proofs.set(rights, { changes, sites: [...(proofs.get(rights)?.sites ?? []), target.site] });
   }
   const found = [...proofs].map(async ([rights, { changes, sites }]): Promise<Fault[]> => {
     try {
       await cache.recall({ key: ["proof", id, group.id, rights], lifetime: PROOF, maxAgeMs }, () =>
-        pacer.runAt(route, () => converse(access, check, (context) => prove(route.zone, changes, context))),
+        pacer.runAt(route, () =>
+          withChannel(access, context, (session) => prove(route.zone, changes, session)),
+        ),
       );
       return [];
     } catch (error) {
@@ -167,9 +176,9 @@ function undoneChanges(order: Switch, states: readonly NameState[]): ResourceRec
   ];
 }
 
-async function prove(zone: string, changes: readonly ResourceRecord[], context: AskContext): Promise<void> {
+async function prove(zone: string, changes: readonly ResourceRecord[], session: AskContext): Promise<void> {
   try {
-    await sendUpdate({ zone, prerequisites: prerequisite.setAbsent(zone, TYPE.SOA), changes }, context);
+    await sendUpdate({ zone, prerequisites: prerequisite.setAbsent(zone, TYPE.SOA), changes }, session);
   } catch (error) {
     if (!(error instanceof DnsError) || error.code !== "dns_yxrrset") throw error;
   }

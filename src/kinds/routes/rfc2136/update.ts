@@ -81,7 +81,7 @@ const ROUNDS_MAX = 3;
  * How long a server may be silent before the next of the list has its turn; it has another at the
  * end. Unit: ms.
  */
-const FIRST_WORD_MS = 1000;
+const FIRST_RESPONSE_MS = 1000;
 
 const PREREQUISITE_CODES: readonly string[] = ["dns_nxrrset", "dns_yxrrset", "dns_nxdomain", "dns_yxdomain"];
 /** Failures that a second try within the same step may cure. */
@@ -176,17 +176,17 @@ function outcomeWithoutUpdate(
   states: readonly NameState[],
   server: Endpoint,
 ): StepOutcome | null {
-  const judgement = judgeState(order, states);
-  switch (judgement.kind) {
+  const verdict = judgeState(order, states);
+  switch (verdict.kind) {
     case "already":
       return done(
         `nothing to change: the names already point to ${order.mark.site} (epoch ${order.mark.epoch})`,
         describeChange(order, states, server),
       );
     case "stale":
-      return staleSwitch(judgement.name, judgement.found, order.mark);
+      return staleSwitch(verdict.name, verdict.found, order.mark);
     case "foreign":
-      return failed("foreign_change", judgement.message, false);
+      return failed("foreign_change", verdict.message, false);
     case "update":
       return null;
   }
@@ -210,9 +210,9 @@ async function confirm(
     if (!(error instanceof DnsError)) throw error;
     return done(message, `${describeChange(order, before, server)}\nnot read back: ${error.message}`);
   }
-  const judgement = judgeState(order, states);
-  if (judgement.kind === "already") return done(message, describeChange(order, before, server));
-  if (judgement.kind === "stale") return outcomeWithoutUpdate(order, states, server) ?? done(message, "");
+  const verdict = judgeState(order, states);
+  if (verdict.kind === "already") return done(message, describeChange(order, before, server));
+  if (verdict.kind === "stale") return outcomeWithoutUpdate(order, states, server) ?? done(message, "");
   if (!states.every((state) => isMarked(order, state))) {
     return {
       kind: "unknown",
@@ -225,7 +225,7 @@ async function confirm(
   const shown = states.map((state) => `${state.name} has ${showFound(state.sets)}`).join("; ");
   return failed(
     "dns_not_applied",
-    `name server ${server.text} accepted the update but applied only a part of it: ${shown}; name servers ignore a CNAME where ` +
+    `name server ${server.text} accepted the update but applied only part of it: ${shown}; name servers ignore a CNAME where ` +
       "the name has other records (MX, TXT, NS): move those to another name, or use A and AAAA",
     false,
     describeChange(order, before, server),
@@ -241,14 +241,14 @@ interface PendingUpdate {
 async function switchAt(
   order: Switch,
   context: AskContext,
-  firstWordBy: Deadline,
+  firstResponseBy: Deadline,
   pending: PendingUpdate,
   joint: JointUpdates | undefined,
 ): Promise<StepOutcome> {
   const earlier = pending.maybeDone;
   let last: DnsError | null = null;
   for (let round = 1; round <= ROUNDS_MAX; round++) {
-    const first = round === 1 ? { ...context, deadline: firstWordBy } : context;
+    const first = round === 1 ? { ...context, deadline: firstResponseBy } : context;
     const states = await readSettled(order, context, first);
     const outcome = outcomeWithoutUpdate(order, states, context.channel.server);
     if (outcome !== null) return outcome;
@@ -312,7 +312,7 @@ export async function routeDns(
   const attempt = async (
     server: Endpoint,
     until: Deadline,
-    firstWordBy: Deadline,
+    firstResponseBy: Deadline,
   ): Promise<StepOutcome | null> => {
     const channel = options.transport === "udp" ? openUdp(server) : openHedged(server, until);
     try {
@@ -320,7 +320,7 @@ export async function routeDns(
       return await switchAt(
         order,
         { channel, key: request.key, wallClockMs, deadline: until, signal },
-        firstWordBy,
+        firstResponseBy,
         pending,
         options.joint,
       );
@@ -338,7 +338,7 @@ export async function routeDns(
   for (const [at, server] of servers.entries()) {
     const until = deadline.within(deadline.leftMs / (servers.length - at + 1));
     const isLast = at === servers.length - 1;
-    const outcome = await attempt(server, until, isLast ? until : until.within(FIRST_WORD_MS));
+    const outcome = await attempt(server, until, isLast ? until : until.within(FIRST_RESPONSE_MS));
     if (outcome !== null) return outcome;
   }
   const again = servers.filter((server) => TRANSIENT_CODES.includes(errors.get(server.text)?.code ?? ""));

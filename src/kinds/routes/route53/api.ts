@@ -24,7 +24,7 @@ import {
   isNamed,
   presentValue,
   readValues,
-  shownName,
+  tryCanonicalName,
   type ZoneApi,
   type ZoneReading,
   type ZoneSet,
@@ -93,7 +93,7 @@ const changeSchema = z.object({ ChangeInfo: z.object({ Id: z.string(), Status: z
 /** One exchange, from the moment when the request leaves. Unit: ms. */
 const EXCHANGE_MS = 10_000;
 const CONNECT_MS = 3000;
-const LOOK_EVERY_MS = 2000;
+const POLL_INTERVAL_MS = 2000;
 /**
  * AWS allows five requests a second for a whole account, and all groups of a lost site move at once. So this process
  * sends four at once and then one each quarter of a second; the rest is left for the account's other users.
@@ -107,39 +107,39 @@ const privacy = new Map<string, Promise<boolean>>();
 
 /** Requests that wait, each with what lets it leave. Changes go first, preflight checks last. */
 const moves = new Set<() => void>();
-const looks = new Set<() => void>();
+const polls = new Set<() => void>();
 const checks = new Set<() => void>();
 let wakeUp: NodeJS.Timeout | null = null;
 
 /** Releases the requests that the rate allows, and schedules the rest. */
-function letLeave(): void {
+function releaseRequests(): void {
   wakeUp = null;
   for (;;) {
-    const [leave] = [moves, looks].find(({ size }) => size > 0) ?? checks;
-    if (leave === undefined) return;
+    const [release] = [moves, polls].find(({ size }) => size > 0) ?? checks;
+    if (release === undefined) return;
     const nowMs = performance.now();
     if (!rate.take(nowMs)) {
-      wakeUp = setTimeout(letLeave, rate.waitMs(nowMs));
+      wakeUp = setTimeout(releaseRequests, rate.waitMs(nowMs));
       return;
     }
-    leave();
+    release();
   }
 }
 
 /** Resolves with true when a request may leave, with false when it was given up before. */
 function waitForRateLimit(queue: Set<() => void>, signal: AbortSignal): Promise<boolean> {
   return new Promise((resolve) => {
-    const end = (mayLeave: boolean): void => {
-      queue.delete(leave);
+    const end = (maySend: boolean): void => {
+      queue.delete(release);
       signal.removeEventListener("abort", giveUp);
-      resolve(mayLeave);
+      resolve(maySend);
     };
-    const leave = (): void => end(true);
+    const release = (): void => end(true);
     const giveUp = (): void => end(false);
     signal.addEventListener("abort", giveUp);
-    queue.add(leave);
+    queue.add(release);
     if (signal.aborted) giveUp();
-    else if (wakeUp === null) letLeave();
+    else if (wakeUp === null) releaseRequests();
   });
 }
 
@@ -179,20 +179,20 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
     const abortSignal = AbortSignal.any([budget.signal, late.signal]);
     let timer = setTimeout(() => late.abort(), budget.timeoutMs);
     // Before that the client looks for credentials and signs.
-    let hasLeft = false;
+    let wasSent = false;
     const send: Middleware = (next) => (request) => {
-      hasLeft = true;
+      wasSent = true;
       return limitAnswers(next)(request);
     };
     const startedAt = performance.now();
     try {
       if (
         !(await waitForRateLimit(
-          budget.isBackground === true ? checks : name === "GetChangeCommand" ? looks : moves,
+          budget.isBackground === true ? checks : name === "GetChangeCommand" ? polls : moves,
           abortSignal,
         ))
       ) {
-        const message = `${product} was not asked in time: AWS allows few requests a second, and others went first`;
+        const message = `${product} was not called in time: AWS allows only a few requests per second, and others went first`;
         throw new ProviderError("api_busy", message, { maybeDone: false, retriable: true });
       }
       clearTimeout(timer);
@@ -203,7 +203,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
       return shape.parse(await client.send(command, { abortSignal }));
     } catch (error) {
       const isChange = name === "ChangeResourceRecordSetsCommand";
-      throw errorOf(product, error, isChange && hasLeft, abortSignal.aborted);
+      throw errorOf(product, error, isChange && wasSent, abortSignal.aborted);
     } finally {
       clearTimeout(timer);
     }
@@ -217,8 +217,8 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
       return new ProviderError("api_pending", message, { maybeDone: true, retriable: true });
     };
     for (let status = first; status !== "INSYNC"; ) {
-      if (endAt - performance.now() <= LOOK_EVERY_MS || budget.signal.aborted) throw pending("");
-      await pause(LOOK_EVERY_MS, budget.signal);
+      if (endAt - performance.now() <= POLL_INTERVAL_MS || budget.signal.aborted) throw pending("");
+      await pause(POLL_INTERVAL_MS, budget.signal);
       const part = { timeoutMs: endAt - performance.now(), signal: budget.signal };
       try {
         status = (await ask("GetChangeCommand", { Id: id }, changeSchema, part)).ChangeInfo.Status;
@@ -243,7 +243,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
       const later = next === null ? [] : open.slice(1).filter((name) => sortKey(name) >= next);
       const asked = new Set(open.filter((name) => !later.includes(name)));
       for (const set of page.ResourceRecordSets) {
-        const name = shownName(fromOctal(set.Name));
+        const name = tryCanonicalName(fromOctal(set.Name));
         if (name !== null && asked.has(name) && isMovedType(set.Type))
           found.push({ set, name, type: set.Type });
       }
@@ -274,7 +274,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
       const records = (await Promise.all(parts.map((part) => readSets(part, budget)))).flat();
       const special = records.find(({ set }) => set.ResourceRecords === undefined || "SetIdentifier" in set);
       if (special !== undefined) {
-        const message = `${special.name} ${special.type} is an alias or has a routing policy: replace it with a plain record, as Pointsman moves no others`;
+        const message = `${special.name} ${special.type} is an alias or has a routing policy: replace it with a plain record, as Pointsman moves only plain records`;
         throw new ProviderError("api_rejected", message, { maybeDone: false, retriable: false });
       }
       return {
@@ -308,7 +308,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
         },
       };
     },
-    async proveRight(sets, ttlSeconds, budget) {
+    async checkWriteAccess(sets, ttlSeconds, budget) {
       const wanted = new Map(
         sets.filter(({ rdata }) => rdata.length > 0).map((set) => [`${set.name} ${set.type}`, set]),
       );
@@ -422,8 +422,8 @@ interface ClientError extends Partial<Error> {
   readonly Messages?: { readonly Message?: string | readonly string[] };
 }
 
-/** The same in our form: AWS's own words, never the request. `hasLeft`: it was a change that may have arrived. */
-function errorOf(product: string, error: unknown, hasLeft: boolean, isLate: boolean): ProviderError {
+/** The same in our form: AWS's own words, never the request. `wasSent`: it was a change that may have arrived. */
+function errorOf(product: string, error: unknown, wasSent: boolean, isLate: boolean): ProviderError {
   if (error instanceof ProviderError) return error;
   const {
     name = "Error",
@@ -435,12 +435,12 @@ function errorOf(product: string, error: unknown, hasLeft: boolean, isLate: bool
     Messages,
   } = error as ClientError;
   const status = $metadata?.httpStatusCode;
-  const said = Messages === undefined ? message : [Messages.Message ?? []].flat().join("; ");
+  const reason = Messages === undefined ? message : [Messages.Message ?? []].flat().join("; ");
   const isRefusedBatch = name === "InvalidChangeBatch" || Messages !== undefined;
-  const words = oneLine(`${isRefusedBatch ? "InvalidChangeBatch" : name}: ${said}`, 300);
+  const words = oneLine(`${isRefusedBatch ? "InvalidChangeBatch" : name}: ${reason}`, 300);
   const make = (kind: string, what: string, retriable: boolean, maybeDone = false): ProviderError =>
     new ProviderError(kind, `${product} ${what}`, {
-      maybeDone: hasLeft && maybeDone,
+      maybeDone: wasSent && maybeDone,
       retriable,
       isSilent: status === undefined,
       retryAfterMs: readRetryAfter($response?.headers?.["retry-after"]),

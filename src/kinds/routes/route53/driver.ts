@@ -16,7 +16,7 @@ export const route53 = providerDriver<Route53Route>({
   load,
   open,
   isMetered: true,
-  hasRightsPerName: true,
+  hasPerNamePermissions: true,
   zone: { isPrivate },
 });
 

@@ -6,7 +6,13 @@ import { describe, durationDefault } from "../../../schema/describe.js";
 import { buildOptionalSecret, secretPlaces } from "../../../schema/secret-place.js";
 import { filePath, httpUrl, Refused } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
-import { adviseClearText, adviseLateOrder, buildLimits, limitKeys, type RouteKindConfig } from "../config.js";
+import {
+  adviseClearText,
+  adviseStaleRequest,
+  buildLimits,
+  limitKeys,
+  type RouteKindConfig,
+} from "../config.js";
 import type { WebhookRoute } from "./spec.js";
 
 const schema = describe(
@@ -51,7 +57,7 @@ export const webhook: RouteKindConfig<WebhookRoute, typeof schema> = {
   }),
   advise(use, warn) {
     adviseClearText(use, warn);
-    adviseLateOrder(use, warn);
+    adviseStaleRequest(use, warn);
   },
   passesRecords: true,
 };

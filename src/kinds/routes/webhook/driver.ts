@@ -22,7 +22,7 @@ export const webhook: RouteDriver<WebhookRoute> = {
   label: ({ url }) => `webhook ${showUrl(url)}`,
   move: (route, target, context, { completed, secrets }) =>
     completed.once(context.key, route, () => callWebhook(route, target, context, secrets)),
-  preflight: async (route, check) => ({ states: [], findings: await checkWebhook(route, check) }),
+  preflight: async (route, context) => ({ states: [], findings: await checkWebhook(route, context) }),
 };
 
 /** Posts the order. Rejects with `SecretError` only. */
@@ -46,26 +46,26 @@ async function callWebhook(
       { product, method: "POST", url: route.url, caFile: route.caFile, headers, body },
       { timeoutMs, signal: context.signal },
     );
-    return judgeStatus(product, answer, facts.epoch);
+    return statusOutcome(product, answer, facts.epoch);
   } catch (error) {
     if (!(error instanceof ProviderError)) throw error;
     return outcomeOf(error);
   }
 }
 
-function judgeStatus(product: string, { status, text }: HttpAnswer, epoch: number): StepOutcome {
+function statusOutcome(product: string, { status, text }: HttpAnswer, epoch: number): StepOutcome {
   const code = `webhook_${status}`;
-  const words = oneLine(text, 1000);
+  const detail = oneLine(text, 1000);
   const message = `${product} answered ${status}`;
-  if (status >= 200 && status < 300) return done(message, words);
+  if (status >= 200 && status < 300) return done(message, detail);
   if (status === 409)
     return failed(
       "stale_epoch",
       `${message}: it knows of a newer switch than this one (epoch ${epoch}), so nothing was changed`,
       false,
-      words,
+      detail,
     );
   // A gateway may have timed out while the server behind it is still working.
-  if (status >= 500) return unknown(code, message, words);
-  return failed(code, message, status === 408 || status === 429, words);
+  if (status >= 500) return unknown(code, message, detail);
+  return failed(code, message, status === 408 || status === 429, detail);
 }

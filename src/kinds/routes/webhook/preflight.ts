@@ -2,12 +2,15 @@
 import type { Fault } from "../../../core/model/readiness.js";
 import { connectHttp } from "../../../io/http/exchange.js";
 import { showUrl } from "../../../io/http/webhook.js";
-import { type Check, EXCHANGE_MS, findingOf, ONE_ROUND } from "../preflight-context.js";
+import { EXCHANGE_MS, findingOf, ONE_ROUND, type PreflightContext } from "../preflight-context.js";
 import type { WebhookRoute } from "./spec.js";
 
 /** Never rejects for external failures. */
-export async function checkWebhook({ url, caFile }: WebhookRoute, check: Check): Promise<Fault[]> {
-  const { cache, maxAgeMs, signal } = check;
+export async function checkWebhook(
+  { url, caFile }: WebhookRoute,
+  context: PreflightContext,
+): Promise<Fault[]> {
+  const { cache, maxAgeMs, signal } = context;
   const product = `webhook ${showUrl(url)}`;
   try {
     await cache.recall({ key: [product, caFile], lifetime: ONE_ROUND, maxAgeMs }, () =>

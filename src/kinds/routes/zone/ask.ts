@@ -10,7 +10,7 @@ import { type QueryAnswer, type QueryType, queryDns } from "../../../io/dns-clie
 import type { Deadline } from "../../../io/net/deadline.js";
 
 /** Timeout of one query, and so the longest that a dead server delays the others. Unit: ms. */
-export const QUESTION_TIMEOUT_MS = 1_000;
+export const QUERY_TIMEOUT_MS = 1_000;
 
 /** An answer that never came; anything else is an answer, if a bad one. */
 const SILENT_CODES: readonly string[] = ["dns_unreachable", "dns_timeout", "dns_closed", "dns_aborted"];
@@ -48,7 +48,7 @@ export async function askOnce(
 ): Promise<QueryAnswer | DnsError> {
   const { recursion, key = null, deadline, signal } = options;
   try {
-    const timeoutMs = Math.min(QUESTION_TIMEOUT_MS, deadline.leftMs);
+    const timeoutMs = Math.min(QUERY_TIMEOUT_MS, deadline.leftMs);
     return await queryDns(server, name, type, { timeoutMs, recursion, key, signal });
   } catch (error) {
     if (error instanceof DnsError) return error;

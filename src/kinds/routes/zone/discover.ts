@@ -14,7 +14,7 @@ import { ZONE_SERVERS_MAX } from "../../../io/limits/dns.js";
 import { mapInBatches } from "../../../io/map-in-batches.js";
 import type { Deadline } from "../../../io/net/deadline.js";
 import { pause } from "../../../io/net/pause.js";
-import { askOnce, QUESTION_TIMEOUT_MS, type ZoneQuestions } from "./ask.js";
+import { askOnce, QUERY_TIMEOUT_MS, type ZoneQuestions } from "./ask.js";
 
 /** Between two questions to one server. Unit: ms. */
 export const DEFAULT_INTERVAL_MS = 250;
@@ -80,10 +80,10 @@ async function addressesOf(name: string, askers: readonly Asker[]): Promise<Look
 }
 
 /** The addresses that this host has a route to, if any. */
-async function nearOf(addresses: readonly string[]): Promise<readonly string[]> {
-  const isNear = await mapInBatches(addresses, hasRoute);
-  const near = addresses.filter((_, at) => isNear[at]);
-  return near.length > 0 ? near : addresses;
+async function preferRoutable(addresses: readonly string[]): Promise<readonly string[]> {
+  const isRoutable = await mapInBatches(addresses, hasRoute);
+  const routable = addresses.filter((_, at) => isRoutable[at]);
+  return routable.length > 0 ? routable : addresses;
 }
 
 /** Servers to ask, and those that cannot be asked. */
@@ -124,12 +124,12 @@ async function serversIn(
   const count = new Set(found.flatMap(({ addresses }) => addresses)).size;
   if (count > ZONE_SERVERS_MAX) return tooMany(count);
   // A host without IPv6 need not reach a server's IPv6 address: its other address is enough.
-  const near = await mapInBatches(found, ({ addresses }) => nearOf(addresses));
+  const routable = await mapInBatches(found, ({ addresses }) => preferRoutable(addresses));
   const why =
     "an NS record names this server, but its address was not found: list the servers to check in `verify.servers`, " +
     "or resolvers that know it in `verify.resolvers`";
   return {
-    servers: near.flat().map((address) => endpoint(address, request.nameServerPort ?? 53).text),
+    servers: routable.flat().map((address) => endpoint(address, request.nameServerPort ?? 53).text),
     lost: found
       .filter(({ addresses }) => addresses.length === 0)
       .map(({ name, isSilent }) => ({ server: name, why, isSilent })),
@@ -163,15 +163,15 @@ export async function discover(
   for (;;) {
     for (const source of sources) {
       const { leftMs } = deadline;
-      const said = await askSource(source)(zone, "NS");
-      const answers = said.flatMap((answer) => (answer instanceof DnsError ? [] : [answer]));
-      const [failure] = said.flatMap((answer) => (answer instanceof DnsError ? [answer.message] : []));
+      const responses = await askSource(source)(zone, "NS");
+      const answers = responses.flatMap((answer) => (answer instanceof DnsError ? [] : [answer]));
+      const [failure] = responses.flatMap((answer) => (answer instanceof DnsError ? [answer.message] : []));
       const found =
-        answers.length === 0 ? (failure ?? "it said nothing") : await serversIn(answers, request, askers);
+        answers.length === 0 ? (failure ?? "it gave no answer") : await serversIn(answers, request, askers);
       if (typeof found !== "string")
         return { servers: [...new Set([...servers, ...found.servers])], lost: found.lost };
       // The last query is cut short by the deadline; the previous reason is more informative.
-      if (leftMs >= QUESTION_TIMEOUT_MS || !reasons.has(source)) reasons.set(source, found);
+      if (leftMs >= QUERY_TIMEOUT_MS || !reasons.has(source)) reasons.set(source, found);
     }
     if (signal.aborted || deadline.leftMs === 0) {
       const why = (server: string): string => reasons.get(server) ?? "was not asked";

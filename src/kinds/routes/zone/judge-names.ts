@@ -3,7 +3,7 @@
 import type { GroupSite } from "../../../core/model/config.js";
 import type { Fault } from "../../../core/model/readiness.js";
 import type { ExternalZoneRoute } from "../../../core/model/route.js";
-import { type Check, standbysOf } from "../preflight-context.js";
+import { type PreflightContext, standbysOf } from "../preflight-context.js";
 import { epochRecordName } from "./epoch.js";
 import { knownRecords, recordsOf } from "./records.js";
 import {
@@ -17,42 +17,48 @@ import {
 } from "./switch.js";
 
 /** The order of the next switch, if it goes to `target`. Throws `DnsFormatError`. */
-export function nextOrder(
+export function nextSwitch(
   route: ExternalZoneRoute,
-  check: Check,
-  target: (Pick<GroupSite, "site"> & Partial<Pick<GroupSite, "records">>) | undefined = standbysOf(check)[0],
+  context: PreflightContext,
+  target: (Pick<GroupSite, "site"> & Partial<Pick<GroupSite, "records">>) | undefined = standbysOf(
+    context,
+  )[0],
 ): Switch {
-  const { group, epoch } = check;
+  const { group, epoch } = context;
   return planSwitch({
     zone: route.zone,
     ttlSeconds: route.ttlSeconds,
     mark: { epoch: epoch + 1, site: target?.site ?? "", group: group.id },
     records: recordsOf(target ?? {}, route, group.route),
-    known: knownRecords(route, check),
+    known: knownRecords(route, context),
     adopts: group.adoptRecords,
   });
 }
 
 /** What the route step would refuse to overwrite; or a warning if the names are not as they were written last. */
-export function judgeNames(route: ExternalZoneRoute, check: Check, states: readonly NameState[]): Fault[] {
-  const { group, routed, epoch, formerRecords = [] } = check;
+export function findNameFaults(
+  route: ExternalZoneRoute,
+  context: PreflightContext,
+  states: readonly NameState[],
+): Fault[] {
+  const { group, routed, epoch, formerRecords = [] } = context;
   const stop = (code: string, message: string): Fault[] => [
     { step: "route", site: null, stops: "any_witness", code, message },
   ];
-  const judgement = judgeState(nextOrder(route, check), states);
-  if (judgement.kind === "foreign") return stop("foreign_change", asForecast(judgement.message));
-  if (judgement.kind === "stale") {
-    const record = `${epochRecordName(judgement.name)} TXT`;
+  const verdict = judgeState(nextSwitch(route, context), states);
+  if (verdict.kind === "foreign") return stop("foreign_change", asForecast(verdict.message));
+  if (verdict.kind === "stale") {
+    const record = `${epochRecordName(verdict.name)} TXT`;
     return stop(
       "stale_epoch",
-      `${record} has epoch ${judgement.found.epoch}, but the group is at epoch ${epoch}, so a switch would be refused ` +
+      `${record} has epoch ${verdict.found.epoch}, but the group is at epoch ${epoch}, so a switch would be refused ` +
         "as outdated: if no other cluster moves this name, delete that record",
     );
   }
   const configured = group.sites.find(({ site }) => site === routed?.site);
   // With former records the names are being brought up to a new configuration.
   if (routed === null || configured === undefined || formerRecords.length > 0) return [];
-  const written = nextOrder(route, check, { ...configured, ...routed });
+  const written = nextSwitch(route, context, { ...configured, ...routed });
   const state = findDifference(written, states);
   if (state === null) return [];
   const message =

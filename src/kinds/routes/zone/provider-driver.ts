@@ -17,7 +17,7 @@ export function providerDriver<R extends ProviderRoute>(provider: Provider<R>): 
   return {
     label,
     move: (route, target, context, tools) => move(provider, route, target, context, tools),
-    preflight: (route, check) => checkProvider(provider, route, check),
+    preflight: (route, context) => checkProvider(provider, route, context),
     async repair(route, context, tools) {
       const target = targetSite(context);
       if (target === undefined) return [];

@@ -6,18 +6,18 @@ import { type ProviderRoute, secretOf } from "../../../core/model/route.js";
 import { type Budget, ProviderError } from "../../../io/http/error.js";
 import type { RouteResult } from "../preflight-context.js";
 import {
-  type Check,
   EXCHANGE_MS,
   findingOf,
   ONE_ROUND,
   PROOF,
+  type PreflightContext,
   standbysOf,
   UNTIL_SERIAL_CHANGES,
 } from "../preflight-context.js";
 import { REQUEST_INTERVAL_MS } from "../request-budget.js";
-import { fingerprint, type Lifetime, type Question } from "../result-cache.js";
+import { type CacheLookup, fingerprint, type Lifetime } from "../result-cache.js";
 import { epochRecordName } from "./epoch.js";
-import { judgeNames, nextOrder } from "./judge-names.js";
+import { findNameFaults, nextSwitch } from "./judge-names.js";
 import type { Provider } from "./provider.js";
 import { setsOf, statesOf } from "./provider-route.js";
 import type { NameState } from "./switch.js";
@@ -27,56 +27,56 @@ import type { ZoneApi } from "./zone-api.js";
 export async function checkProvider<R extends ProviderRoute>(
   kind: Provider<R>,
   route: R,
-  check: Check,
+  context: PreflightContext,
 ): Promise<RouteResult> {
-  const { group, cache, maxAgeMs } = check;
+  const { group, cache, maxAgeMs } = context;
   const place = secretOf(route);
-  const secret = place === null ? undefined : await check.secrets(place.ref, place.form);
+  const secret = place === null ? undefined : await context.secrets(place.ref, place.form);
   const id = [route, fingerprint(secret)];
   const provider = providerOf(route);
   const { isMetered } = kind;
   const recall = <T>(
-    question: Omit<Question<T>, "maxAgeMs">,
+    lookup: Omit<CacheLookup<T>, "maxAgeMs">,
     work: (api: ZoneApi, budget: Budget) => Promise<T>,
   ): Promise<T> => {
     const beforeWork = (): void => {
-      const refusal = check.budget.refusalOf(provider);
+      const refusal = context.budget.refusalOf(provider);
       if (refusal !== null) throw refusal;
-      if (isMetered) check.budget.spend(provider, maxAgeMs === Number.POSITIVE_INFINITY);
+      if (isMetered) context.budget.spend(provider, maxAgeMs === Number.POSITIVE_INFINITY);
     };
-    return cache.recall({ ...question, maxAgeMs, beforeWork }, () => request(kind, route, check, work));
+    return cache.recall({ ...lookup, maxAgeMs, beforeWork }, () => request(kind, route, context, work));
   };
   let states: readonly NameState[] | null = null;
   const findings: Fault[] = [];
   try {
-    const order = nextOrder(route, check);
+    const order = nextSwitch(route, context);
     const names = order.names.flatMap(({ name }) => [name, epochRecordName(name)]);
     const serial = isMetered
       ? null
       : await recall({ key: ["serial", id], lifetime: ONE_ROUND }, async (api, budget) => {
           return (await api.serial?.(budget)) ?? null;
         });
-    const paced = pacedLifetime(route, check.config);
+    const paced = pacedLifetime(route, context.config);
     states = await recall<readonly NameState[]>(
       {
         key: ["names", id, group.id],
-        version: [serial, check.epoch, check.config.version, check.routed, order.names],
+        version: [serial, context.epoch, context.config.version, context.routed, order.names],
         lifetime: isMetered ? paced : serial === null ? ONE_ROUND : UNTIL_SERIAL_CHANGES,
-        isFailure: (read) => judgeNames(route, check, read).length > 0,
+        isFailure: (read) => findNameFaults(route, context, read).length > 0,
       },
       async (api, budget) => statesOf(order, (await api.read(names, budget)).sets),
     );
-    findings.push(...judgeNames(route, check, states));
-    const sets = standbysOf(check).flatMap((target) => setsOf(nextOrder(route, check, target)));
-    const scope = kind.hasRightsPerName ? order.names : null;
+    findings.push(...findNameFaults(route, context, states));
+    const sets = standbysOf(context).flatMap((target) => setsOf(nextSwitch(route, context, target)));
+    const scope = kind.hasPerNamePermissions ? order.names : null;
     const lifetime = {
       ...PROOF,
       failedMs: isMetered ? Math.max(PROOF.failedMs, paced.failedMs) : PROOF.failedMs,
     };
     await recall({ key: ["proof", id, scope], lifetime }, (api, budget) =>
-      api.proveRight(sets, route.ttlSeconds, budget),
+      api.checkWriteAccess(sets, route.ttlSeconds, budget),
     );
-    findings.push(...(await checkSecondaries(kind, route, id, check)));
+    findings.push(...(await checkSecondaries(kind, route, id, context)));
   } catch (error) {
     findings.push(findingOf(error, `zone ${route.zone}${states === null ? "" : " cannot be changed"}`));
   }
@@ -90,7 +90,7 @@ function providerOf({ kind, url }: ProviderRoute): string {
 async function request<R extends ProviderRoute, T>(
   kind: Provider<R>,
   route: R,
-  { pacer, secrets, signal, budget }: Check,
+  { pacer, secrets, signal, budget }: PreflightContext,
   work: (api: ZoneApi, budget: Budget) => Promise<T>,
 ): Promise<T> {
   const api = await kind.open(route, secrets);
@@ -115,15 +115,15 @@ async function checkSecondaries<R>(
   { zone }: Provider<R>,
   route: R,
   id: unknown,
-  check: Check,
+  context: PreflightContext,
 ): Promise<Fault[]> {
   const { findSecondariesFault } = zone;
   if (findSecondariesFault === undefined) return [];
-  const { group, cache, maxAgeMs, secrets, signal } = check;
+  const { group, cache, maxAgeMs, secrets, signal } = context;
   const message = await cache.recall<string | null>(
     {
       key: ["secondaries", id, group.id],
-      version: [check.epoch],
+      version: [context.epoch],
       lifetime: { ...UNTIL_SERIAL_CHANGES, failedMs: ONE_ROUND.okMs },
       maxAgeMs,
       isFailure: (fault) => fault !== null,

@@ -25,9 +25,9 @@ const FRESH_MS = 2000;
 const PAUSE_MS = 250;
 const PAUSE_MAX_MS = 4000;
 /** No request is sent with less time left: a sleep until the deadline may end slightly early. Unit: ms. */
-const LEAST_MS = 10;
+const MIN_ATTEMPT_MS = 10;
 /** With less time left than this, a missing answer proves nothing. Unit: ms. */
-const FAIR_MS = 1000;
+const FULL_ATTEMPT_MS = 1000;
 /** Maximum length of foreign zone content quoted in a message. Unit: characters. */
 const SHOWN_MAX = 1000;
 /** One exchange; a provider whose changes take their time has all that is left, and limits its exchanges itself. */
@@ -74,23 +74,23 @@ export async function routeByProvider(
     last = throttle.asked.error;
     await rest();
   }
-  while (!signal.aborted && deadline.leftMs > LEAST_MS) {
+  while (!signal.aborted && deadline.leftMs > MIN_ATTEMPT_MS) {
     const { leftMs } = deadline;
     let states: readonly NameState[] | null = null;
     try {
       const askedAt = performance.now();
       const reading = await api.read(names, budget());
       states = statesOf(order, reading.sets);
-      const judgement = judgeState(order, states);
-      if (judgement.kind === "stale") return staleSwitch(judgement.name, judgement.found, order.mark);
-      if (judgement.kind === "foreign") {
+      const verdict = judgeState(order, states);
+      if (verdict.kind === "stale") return staleSwitch(verdict.name, verdict.found, order.mark);
+      if (verdict.kind === "foreign") {
         // Where names are read one by one, what another order changes meanwhile can look like a foreign change.
         if (api.compares || (suspect !== null && isSameState(suspect, states)))
-          return failed("foreign_change", shorten(judgement.message), false);
+          return failed("foreign_change", shorten(verdict.message), false);
         suspect = states;
         continue;
       }
-      if (judgement.kind === "already" && !api.settles) return switched(order, before, api);
+      if (verdict.kind === "already" && !api.settles) return switched(order, before, api);
       before ??= states;
       if (isAccepted) {
         // The accepted change is not visible: not yet, or someone else writes there too.
@@ -107,13 +107,13 @@ export async function routeByProvider(
     } catch (error) {
       if (!(error instanceof ProviderError)) throw error;
       // A request cut short by the deadline says nothing; the previous reason does.
-      if (last === null || !error.retriable || leftMs > FAIR_MS) last = error;
+      if (last === null || !error.retriable || leftMs > FULL_ATTEMPT_MS) last = error;
       if (error.maybeDone) maybeDone = error;
       // What is only on its way to all servers has had its time: another change would begin anew.
       if (!error.retriable || error.code === "api_pending") break;
       if (error.code === "api_changed") {
         if (refusedAt !== null && isDeepStrictEqual(states, refusedAt)) {
-          const message = `${api.product} refuses the change, and nobody has changed the records meanwhile: ${error.words}`;
+          const message = `${api.product} refuses the change, and the records have not changed in the meantime: ${error.words}`;
           last = new ProviderError("api_rejected", message, { maybeDone: false, retriable: false });
           break;
         }
@@ -166,12 +166,17 @@ export function setsOf(order: Switch): ZoneSet[] {
   ]);
 }
 
-function switched(order: Switch, before: readonly NameState[] | null, api: ZoneApi, doubt = ""): StepOutcome {
+function switched(
+  order: Switch,
+  before: readonly NameState[] | null,
+  api: ZoneApi,
+  caveat = "",
+): StepOutcome {
   const { names, mark } = order;
   const detail = names.map(({ name }) => {
     const was = oneLine(showSets(before?.find((state) => state.name === name)?.sets), SHOWN_MAX);
     const is = showSets(order.wanted.get(name));
     return `${name}: ${before === null ? "" : `${was} -> `}${is} (${formatEpochMark(mark)}, at ${api.product})`;
   });
-  return done(`${describeSwitch(order)}${doubt}`, detail.join("\n"));
+  return done(`${describeSwitch(order)}${caveat}`, detail.join("\n"));
 }

@@ -13,7 +13,7 @@ export interface Provider<R> {
   /** It limits requests by account, so preflight checks must be sparing. */
   readonly isMetered: boolean;
   /** It grants rights for single names, so each group has to prove its own. */
-  readonly hasRightsPerName: boolean;
+  readonly hasPerNamePermissions: boolean;
   /** Where its zones differ from the usual. */
   readonly zone: Omit<ZoneDriver<R>, "read">;
 }

@@ -56,7 +56,7 @@ export interface NameState {
 }
 
 /** What the state of the zone means for the order. */
-export type Judgement =
+export type StateVerdict =
   /** Everything is as ordered. */
   | { readonly kind: "already" }
   /** A newer epoch was here: this order is stale. */
@@ -167,7 +167,7 @@ export function showFound(sets: Sets | undefined): string {
   return oneLine(showSets(sets), FOUND_SHOWN_MAX);
 }
 
-function foreign(order: Switch, state: NameState, expected: string): Judgement {
+function foreign(order: Switch, state: NameState, expected: string): StateVerdict {
   const epochName = epochRecordName(state.name);
   return {
     kind: "foreign",
@@ -179,7 +179,7 @@ function foreign(order: Switch, state: NameState, expected: string): Judgement {
 }
 
 /** Classifies one name apart from the question of "already". */
-function judgeName(order: Switch, owned: OwnedName, state: NameState): Judgement {
+function evaluateName(order: Switch, owned: OwnedName, state: NameState): StateVerdict {
   const { mark } = order;
   const epochName = epochRecordName(owned.name);
   if (state.epochData.length === 0) {
@@ -254,17 +254,17 @@ function withStates(order: Switch, states: readonly NameState[]): { owned: Owned
 }
 
 /** What the state of all names means; a newer epoch anywhere outranks everything, a foreign change comes second. */
-export function judgeState(order: Switch, states: readonly NameState[]): Judgement {
-  const judged = withStates(order, states).map(({ owned, state }) => ({
+export function judgeState(order: Switch, states: readonly NameState[]): StateVerdict {
+  const evaluated = withStates(order, states).map(({ owned, state }) => ({
     owned,
     state,
-    judgement: judgeName(order, owned, state),
+    verdict: evaluateName(order, owned, state),
   }));
-  const stale = judged.find((one) => one.judgement.kind === "stale");
-  if (stale !== undefined) return stale.judgement;
-  const foreign = judged.find((one) => one.judgement.kind === "foreign");
-  if (foreign !== undefined) return foreign.judgement;
-  const isDone = judged.every(
+  const stale = evaluated.find((one) => one.verdict.kind === "stale");
+  if (stale !== undefined) return stale.verdict;
+  const foreign = evaluated.find((one) => one.verdict.kind === "foreign");
+  if (foreign !== undefined) return foreign.verdict;
+  const isDone = evaluated.every(
     ({ owned, state }) => isMarked(order, state) && isEqual(owned, state.sets, order.wanted.get(owned.name)),
   );
   return isDone ? { kind: "already" } : { kind: "update" };

@@ -22,7 +22,7 @@ import { oneLine } from "../../../io/log/printable.js";
 import { mapInBatches } from "../../../io/map-in-batches.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import { pause } from "../../../io/net/pause.js";
-import { askOnce, isSilence, QUESTION_TIMEOUT_MS, ZoneQuestions } from "./ask.js";
+import { askOnce, isSilence, QUERY_TIMEOUT_MS, ZoneQuestions } from "./ask.js";
 import { DEFAULT_INTERVAL_MS, discover, type LostServer, type ZoneServersRequest } from "./discover.js";
 
 /** Records that must be seen. */
@@ -93,16 +93,20 @@ function expectations(records: readonly ExpectedSet[]): Expectation[] {
 }
 
 /** Queries one server once: true with its answer, or false with what is wrong. */
-interface Look {
+interface PollResult {
   readonly isAgreed: boolean;
   readonly isSilent: boolean;
   readonly text: string;
   readonly ttlSeconds: number | null;
 }
 
-function judgeAnswer(expected: Expectation, answer: QueryAnswer, role: DnsVerifyReport["role"]): Look {
+function compareAnswer(
+  expected: Expectation,
+  answer: QueryAnswer,
+  role: DnsVerifyReport["role"],
+): PollResult {
   const what = `${expected.name} ${expected.type}`;
-  const wrong = (text: string, ttlSeconds: number | null = null): Look => ({
+  const wrong = (text: string, ttlSeconds: number | null = null): PollResult => ({
     isAgreed: false,
     isSilent: false,
     text: `${what}: ${text}`,
@@ -125,11 +129,11 @@ function judgeAnswer(expected: Expectation, answer: QueryAnswer, role: DnsVerify
   return wrong(text, ttls.length === 0 ? null : Math.max(...ttls));
 }
 
-async function look(
+async function poll(
   expected: readonly Expectation[],
   role: DnsVerifyReport["role"],
   ask: (one: Expectation) => Promise<readonly (QueryAnswer | DnsError)[]>,
-): Promise<Look> {
+): Promise<PollResult> {
   const texts = new Set<string>();
   const open = [...expected];
   for (let one = open.shift(); one !== undefined; one = open.shift()) {
@@ -144,7 +148,7 @@ async function look(
         open.unshift(...one.orElse);
         continue;
       }
-      const result = judgeAnswer(one, answer, role);
+      const result = compareAnswer(one, answer, role);
       if (!result.isAgreed) return result;
       texts.add(result.text);
     }
@@ -159,7 +163,7 @@ function reportOf({ server, why, isSilent }: LostServer): DnsVerifyReport {
 }
 
 /** The first few and a count of the rest, because the text goes into every witness's log. */
-function few(lines: readonly string[], separator: string): string {
+function joinLimited(lines: readonly string[], separator: string): string {
   const more = lines.length - REPORTS_SHOWN_MAX;
   return more <= 0
     ? lines.join(separator)
@@ -174,7 +178,7 @@ function showReport(report: DnsVerifyReport): string {
 }
 
 /** "all 3 authoritative servers agree after 120 ms". */
-function announcedWords(reports: readonly DnsVerifyReport[]): string {
+function formatAnnounced(reports: readonly DnsVerifyReport[]): string {
   const own = reports.filter((report) => report.role === "authoritative");
   if (own.length === 0) return "the provider says that all servers of this private zone have the change";
   const afterMs = Math.round(Math.max(0, ...own.map((report) => report.agreedAfterMs ?? 0)));
@@ -187,11 +191,11 @@ function conclude(reports: readonly DnsVerifyReport[], tookMs: number, isAborted
   const open = reports.filter((report) => report.agreedAfterMs === null);
   const isMany = reports.length > REPORTS_SHOWN_MAX;
   const agreed = isMany ? reports.filter((report) => report.agreedAfterMs !== null) : [];
-  const detail = few((isMany ? [...open, ...agreed] : reports).map(showReport), "\n");
+  const detail = joinLimited((isMany ? [...open, ...agreed] : reports).map(showReport), "\n");
   const count = `${reports.length} ${reports.length === 1 ? "server" : "servers"}`;
   const resolvers = reports.filter((report) => report.role === "resolver");
   const isAnnounced = open.every((report) => report.role === "resolver");
-  const announced = `announced: ${announcedWords(reports)}`;
+  const announced = `announced: ${formatAnnounced(reports)}`;
   const done = (reached: "announced" | "observed", message: string): DnsVerifyOutcome => {
     return { kind: "done", code: "ok", message, retriable: false, detail, reached, reports };
   };
@@ -215,7 +219,7 @@ function conclude(reports: readonly DnsVerifyReport[], tookMs: number, isAborted
       "dns_aborted",
       `the check was stopped after ${Math.round(tookMs)} ms, before all servers had the new records`,
     );
-  const who = few(
+  const who = joinLimited(
     open.map((report) => `${report.server} (${report.answer})`),
     "; ",
   );
@@ -230,7 +234,7 @@ function conclude(reports: readonly DnsVerifyReport[], tookMs: number, isAborted
     }
     return failed(
       "dns_resolver_cached",
-      `${announced}; but ${open.length} of ${resolvers.length} listed resolvers still give the old answer although its TTL is over: ${who}; ` +
+      `${announced}; but ${open.length} of ${resolvers.length} listed resolvers still give the old answer although its TTL has expired: ${who}; ` +
         "check which servers they ask",
     );
   }
@@ -252,14 +256,14 @@ let pausing = 0;
  * server, which is passed over soon and must have had its questions by then.
  */
 async function pauseAmongOthers(
-  leastMs: number,
+  minMs: number,
   isSilent: boolean,
   deadline: Deadline,
   signal: AbortSignal,
 ): Promise<void> {
   pausing++;
   const sharedMs = isSilent ? 0 : Math.min(pausing * ZONE_QUESTION_MS, deadline.leftMs / 2);
-  await pause(Math.min(Math.max(leastMs, sharedMs), deadline.leftMs), signal);
+  await pause(Math.min(Math.max(minMs, sharedMs), deadline.leftMs), signal);
   pausing--;
 }
 
@@ -296,24 +300,24 @@ export async function verifyDns(
       };
       for (;;) {
         const { leftMs } = deadline;
-        const seen = await look(expected, role, async ({ name, type }) =>
+        const seen = await poll(expected, role, async ({ name, type }) =>
           role === "authoritative"
             ? questions.ask(server, name, type)
             : [await askOnce(server, name, type, { recursion: true, deadline, signal })],
         );
         // The last query is cut short by the deadline, whose timer may fire slightly early; the server's
         // previous answer is more informative.
-        const isLast = deadline.leftMs === 0 || (seen.isSilent && leftMs < QUESTION_TIMEOUT_MS);
+        const isLast = deadline.leftMs === 0 || (seen.isSilent && leftMs < QUERY_TIMEOUT_MS);
         const isCut = isLast && !seen.isAgreed && report.answer !== "not asked yet";
         if (!isCut) {
-          const isNews = seen.isAgreed || seen.text !== report.answer;
+          const hasChanged = seen.isAgreed || seen.text !== report.answer;
           const agreedAfterMs = seen.isAgreed ? tookMs() : null;
           const { isSilent, ttlSeconds } = seen;
           const oldEndsAtMs =
             report.oldEndsAtMs ?? (ttlSeconds === null ? null : tookMs() + ttlSeconds * 1000);
           const old = { oldTtlSeconds: ttlSeconds, oldEndsAtMs };
           report = { server, role, agreedAfterMs, answer: seen.text, isSilent, ...old };
-          if (isNews) onProgress(report);
+          if (hasChanged) onProgress(report);
         }
         if (seen.isAgreed || signal.aborted || deadline.leftMs === 0) return report;
         await pauseAmongOthers(pauseMs, seen.isSilent, deadline, signal);

@@ -47,7 +47,7 @@ export interface ZoneApi {
    * Sends a change that the provider refuses after it has checked the right to write these sets; nothing is changed.
    * Rejects with `ProviderError` if the right is missing.
    */
-  proveRight(sets: readonly ZoneSet[], ttlSeconds: number, budget: Budget): Promise<void>;
+  checkWriteAccess(sets: readonly ZoneSet[], ttlSeconds: number, budget: Budget): Promise<void>;
   /** The zone's serial number; null, or left out: changes through the API do not raise it. */
   serial?(budget: Budget): Promise<number | null>;
   /** Whether nobody but resolvers in a network of the provider answers for the zone; left out: never. */
@@ -104,7 +104,7 @@ export function readValues(
 }
 
 /** The canonical form of a name as an API shows it; null for one that cannot be read, which is somebody else's. */
-export function shownName(text: string): string | null {
+export function tryCanonicalName(text: string): string | null {
   try {
     return canonicalName(text);
   } catch (error) {
@@ -115,7 +115,7 @@ export function shownName(text: string): string | null {
 
 /** Whether an API's spelling of a name means `name`, which is canonical. */
 export function isNamed(text: string, name: string): boolean {
-  return shownName(text) === name;
+  return tryCanonicalName(text) === name;
 }
 
 const [QUOTE, BACKSLASH] = [0x22, 0x5c];
@@ -151,17 +151,17 @@ function digitAt(bytes: Buffer, at: number): number {
   return digit > 9 ? -1 : digit;
 }
 
-/** Why an API refused, as an error; null on success. `said` is the API's own message. */
+/** Why an API refused, as an error; null on success. `reason` is the API's own message. */
 export function refusalOf(
   product: string,
   answer: HttpAnswer,
   isChange: boolean,
-  said: string,
+  reason: string,
 ): ProviderError | null {
   const { status, retryAfterMs = 0 } = answer;
   if (status >= 200 && status < 300) return null;
   const error = (code: string, remedy: string, retriable: boolean, maybeDone = false): ProviderError => {
-    const words = oneLine(said, 300);
+    const words = oneLine(reason, 300);
     return new ProviderError(
       code,
       `${product} answered ${status}${words === "" ? "" : ` (${words})`}: ${remedy}`,
@@ -179,11 +179,15 @@ export function refusalOf(
     return error("api_not_found", "it has no such zone; check the zone's name or id, and the URL", false);
   if (status === 429) {
     const wait = retryAfterMs === 0 ? "" : ` and asks to wait ${Math.ceil(retryAfterMs / 1000)} s`;
-    return error("api_busy", `it gets too many requests${wait}; find out what else uses this key`, true);
+    return error(
+      "api_busy",
+      `it is receiving too many requests${wait}; find out what else uses this key`,
+      true,
+    );
   }
   // A gateway may have timed out while the server behind it is still working.
   if (status >= 500)
-    return error("api_busy", "it has an internal problem; read its log if this goes on", true, true);
+    return error("api_busy", "it has an internal problem; check its log if this continues", true, true);
   return error("api_rejected", "it does not accept the request", false);
 }
 

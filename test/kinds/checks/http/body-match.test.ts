@@ -6,7 +6,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { ProbeResult } from "../../../../src/core/model/observation.js";
 import { MATCH_TIMEOUT_MS } from "../../../../src/io/limits/probes.js";
-import { withoutFirstLoop } from "../../../../src/kinds/checks/http/pattern.js";
+import { stripLeadingRepetition } from "../../../../src/kinds/checks/http/pattern.js";
 import { judgeBody } from "../../../../src/kinds/checks/http/response.js";
 import type { HttpProbe } from "../../../../src/kinds/checks/http/spec.js";
 import { stoppedClock } from "../../../support/loop-clock.js";
@@ -54,7 +54,7 @@ test("without its first loop a pattern is found in just the same texts", () => {
   fc.assert(
     fc.property(loop, loop, word, text, (first, second, rest, line) => {
       const pattern = `${first}${second}${rest}`;
-      const quick = withoutFirstLoop(pattern);
+      const quick = stripLeadingRepetition(pattern);
       assert.equal(new RegExp(quick, "u").test(line), new RegExp(pattern, "u").test(line), quick);
     }),
     { numRuns: scaled(3000), seed: 7 },

@@ -244,7 +244,7 @@ describe("HAProxy", { concurrency: true, skip: skipHaproxy() }, () => {
     await visit(haproxy, held);
     const options = { kind: "switchover" } as const;
     const over = await step(context, ROUTE([haproxy.socket], ", drain: 500ms"), "drain", options);
-    assert.match(over.message, /the time for draining is over: 1 sessions are left/);
+    assert.match(over.message, /draining timed out: 1 sessions are left/);
     const few = ", drain: { timeout: 1m, sessions: 1 }";
     const outcome = await step(context, ROUTE([haproxy.socket], few), "drain", options);
     assert.match(outcome.message, /drained: 1 sessions are left/);

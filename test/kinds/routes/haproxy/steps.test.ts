@@ -68,7 +68,7 @@ test("verify repeats a forgotten switch and waits for a health check to pass", a
 test("a drain ends at its timeout, or when no session is left", async (t) => {
   const { backend, run } = await scene(t);
   backend.sessions = 2;
-  assert.match((await run("drain", { kind: "switchover" })).message, /time for draining is over: 2/);
+  assert.match((await run("drain", { kind: "switchover" })).message, /draining timed out: 2/);
   assert.deepEqual(backend.states, { a1: "drain", b1: "maint" });
   backend.sessions = 0;
   assert.match((await run("drain", { kind: "switchover" })).message, /drained: 0/);
