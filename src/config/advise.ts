@@ -13,7 +13,7 @@ import { BODY_MAX } from "../io/limits/probes.js";
 import { isSecretName } from "../io/secrets/detect.js";
 import { modeWarning } from "../io/tls/warnings.js";
 import { checkConfigOf } from "../kinds/checks/configs.js";
-import { slowLine } from "../kinds/checks/http/pattern.js";
+import { findSlowInput } from "../kinds/checks/http/pattern.js";
 import { checkSpecOf } from "../kinds/checks/specs.js";
 import { isInside } from "../kinds/routes/zone/zone-names.js";
 import type { Advice, Warn } from "../schema/advice-codes.js";
@@ -284,7 +284,7 @@ function advisePatterns({ groups }: ClusterConfig, warn: Warn): void {
     const found = probe && checkConfigOf(probe).pattern?.(probe);
     if (!found) return;
     const { pattern } = found;
-    if (!tried.has(pattern) && performance.now() < untilMs) tried.set(pattern, slowLine(pattern));
+    if (!tried.has(pattern) && performance.now() < untilMs) tried.set(pattern, findSlowInput(pattern));
     const line = tried.get(pattern) ?? null;
     if (line === null) return;
     const message = `takes too long on a page of ${BODY_MAX / 1024} KiB (${line})`;

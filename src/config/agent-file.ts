@@ -19,13 +19,13 @@ import { parseSection, withPlacesOfKeys } from "../schema/finding.js";
 import { type ConfigProblem, type ConfigUse, type Finding, inOrder, isError } from "../schema/problem.js";
 import {
   command,
-  Doubted,
   duration,
   filePath,
   hostPort,
   id,
   leaf,
   Refused,
+  Suspicious,
   scalarText,
   siteName,
   TEXT,
@@ -95,7 +95,7 @@ const interfaceName = leaf(
         ? name
         : new Refused("is not the name of an interface", "Write it as `ip link` shows it, such as eth0.");
     const explanation = ["has the parent interface after its @", `Write ${own}.`] as const;
-    return isName ? new Doubted(name, ...explanation) : new Refused(...explanation);
+    return isName ? new Suspicious(name, ...explanation) : new Refused(...explanation);
   },
   TEXT,
 );

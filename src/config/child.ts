@@ -1,10 +1,10 @@
 /** The child process of load-in-child.ts: checks the text on its standard input and writes the result. */
 import { text } from "node:stream/consumers";
 import { serialize } from "node:v8";
-import { type ConfigFiles, parseHere } from "./load-in-child.js";
+import { type ConfigFiles, parseInProcess } from "./load-in-child.js";
 
 // The YAML library reads a debugging variable for every token, which is slow in the real environment.
 process.env = { ...process.env };
 const [, , kind, path, version] = process.argv as [string, string, keyof ConfigFiles, string, string];
 // A value that is refused may be no JSON (`.nan`).
-process.stdout.write(serialize(await parseHere(kind, await text(process.stdin), path, Number(version))));
+process.stdout.write(serialize(await parseInProcess(kind, await text(process.stdin), path, Number(version))));

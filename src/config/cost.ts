@@ -11,12 +11,12 @@ import { singleProbes } from "./single-probes.js";
 /** On a virtual machine with two cores (docs/performance.md). */
 export const COSTS = {
   /** Of one core, without groups. */
-  restCores: 0.015,
+  idleCores: 0.015,
   /** Processor time of one probe over TCP or HTTP. Unit: ms. */
   probeMs: 0.32,
   /** The same for starting a program, without what the program itself takes. Unit: ms. */
   execProbeMs: 2,
-  restBytes: 80e6,
+  idleBytes: 80e6,
   targetBytes: 35e3,
   /** Maximum delay that each additional group moving at the same time adds to the last one. Unit: ms. */
   moveMs: 30,
@@ -38,7 +38,7 @@ export interface WitnessCost {
 
 export function witnessCost({ groups }: Pick<ClusterConfig, "groups">): WitnessCost {
   const targets = groups.flatMap(({ sites }) => sites.flatMap((at) => at.targets));
-  let [probesPerSecond, cpuCores]: [number, number] = [0, COSTS.restCores];
+  let [probesPerSecond, cpuCores]: [number, number] = [0, COSTS.idleCores];
   for (const { probe: spec, intervalMs } of targets)
     for (const { probe } of singleProbes(spec)) {
       probesPerSecond += 1000 / intervalMs;
@@ -48,7 +48,7 @@ export function witnessCost({ groups }: Pick<ClusterConfig, "groups">): WitnessC
     targets: targets.length,
     probesPerSecond: Math.round(probesPerSecond * 100) / 100,
     cpuCores: Math.round(cpuCores * 1000) / 1000,
-    memoryBytes: COSTS.restBytes + targets.length * COSTS.targetBytes,
+    memoryBytes: COSTS.idleBytes + targets.length * COSTS.targetBytes,
   };
 }
 

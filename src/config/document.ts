@@ -35,17 +35,17 @@ import {
   type Path,
   type ProblemCode,
   TOO_LONG_REMEDY,
-  TYPOGRAPHIC_QUOTES_WORDS,
-  UNFILLED_WORDS,
+  TYPOGRAPHIC_QUOTES,
+  UNFILLED_TEMPLATE,
 } from "../schema/problem.js";
 import { writtenPlace } from "../schema/written-path.js";
 import {
   copyingFault,
-  HTML_WORDS,
+  HTML_ENTITIES,
   lostLayout,
   type SyntaxFault,
   syntaxFault,
-  WILDCARD_WORDS,
+  UNQUOTED_WILDCARD,
 } from "./syntax-error.js";
 
 /** A document that was read. */
@@ -93,10 +93,10 @@ export function readDocument(
   const message = `there is ${characterName(text.charAt(offset))} here, and one of them became part of a value`;
   const remedy =
     "Type plain spaces instead, and delete invisible characters. If one is meant, put its value in quotes.";
-  return { ...literal, doubts: [...literal.doubts, doubtAt(offset, message, remedy)] };
+  return { ...literal, doubts: [...literal.doubts, suspicionAt(offset, message, remedy)] };
 }
 
-function doubtAt(offset: number, message: string, remedy: string): Finding {
+function suspicionAt(offset: number, message: string, remedy: string): Finding {
   return { code: "syntax", path: [], offset, message, remedy, value: null, wasAccepted: true };
 }
 
@@ -143,7 +143,7 @@ function readYaml(text: string, file: string): Reading {
     ];
     if (problems.length > 0) return { problems };
     if (expandedLength(document.contents, targets, new Map()) > EXPANDED_LENGTH_MAX) {
-      const message = "expands its aliases too often or in a circle";
+      const message = "expands its aliases too often or in a cycle";
       return { problems: [problemAt(file, 1, 1, "syntax", message, "Write the values out.")] };
     }
     value = document.toJS({ maxAliasCount: -1 });
@@ -154,7 +154,7 @@ function readYaml(text: string, file: string): Reading {
   if (document.directives.yaml.version === "1.1") {
     const message = "asks for YAML 1.1, in which `no` is false and 010 is 8";
     doubts.push(
-      doubtAt(Math.max(0, text.search(/^%YAML/m)), message, "Delete the line: the file is YAML 1.2."),
+      suspicionAt(Math.max(0, text.search(/^%YAML/m)), message, "Delete the line: the file is YAML 1.2."),
     );
   }
   const pairs: PairsOf = new Map();
@@ -328,14 +328,14 @@ function refusedParts(
       if (node.anchor !== undefined) anchors.set(node.anchor, node);
       // `&quot;text&quot;` is an anchor without a value.
       if (/^(quot|lt|nbsp|#\d+);/.test(node.anchor ?? ""))
-        doubts.push(doubtAt(startOf(node) ?? 0, ...HTML_WORDS));
+        doubts.push(suspicionAt(startOf(node) ?? 0, ...HTML_ENTITIES));
       if (isScalar(node) && node.type === "PLAIN" && /^[“”„‘’«]/.test(node.source ?? ""))
-        doubts.push(doubtAt(startOf(node) ?? 0, ...TYPOGRAPHIC_QUOTES_WORDS));
+        doubts.push(suspicionAt(startOf(node) ?? 0, ...TYPOGRAPHIC_QUOTES));
     },
     Alias(_, alias) {
       const target = anchors.get(alias.source);
       if (target !== undefined) targets.set(alias, target);
-      else if (alias.source.startsWith(".")) refuse(alias, ...WILDCARD_WORDS);
+      else if (alias.source.startsWith(".")) refuse(alias, ...UNQUOTED_WILDCARD);
       else
         refuse(
           alias,
@@ -348,7 +348,7 @@ function refusedParts(
     Pair(_, pair) {
       const { key } = pair;
       if (!isScalar(key) || typeof key.value !== "string") {
-        refuse(key ?? pair.value, ...oddKeyWords(pair, text));
+        refuse(key ?? pair.value, ...explainInvalidKey(pair, text));
       } else if (key.value === "<<") {
         refuse(
           key,
@@ -364,17 +364,17 @@ function refusedParts(
 }
 
 /** Message and remedy for a key that is not a string. */
-function oddKeyWords({ key, value }: Pair, text: string): readonly [string, string] {
+function explainInvalidKey({ key, value }: Pair, text: string): readonly [string, string] {
   if (isAlias(key))
     return key.source.startsWith(".")
-      ? WILDCARD_WORDS
+      ? UNQUOTED_WILDCARD
       : ["an alias (*name) cannot be a key", "Write the key out."];
   // `{{ name }}` is a mapping whose key is a mapping.
-  if (isMap(key) && text[(startOf(key) ?? 0) - 1] === "{") return UNFILLED_WORDS;
+  if (isMap(key) && text[(startOf(key) ?? 0) - 1] === "{") return UNFILLED_TEMPLATE;
   if (!isScalar(key) || typeof key.value !== "number")
     return ["a key is not text", "Write keys as plain words."];
   if (value === null)
-    return ["a number stands alone between commas", "Write several values as a list: [80, 443]."];
+    return ["a number appears on its own between commas", "Write several values as a list: [80, 443]."];
   return ["a key is a number", "Names begin with a letter: write dc1 for 1."];
 }
 

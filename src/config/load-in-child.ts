@@ -61,7 +61,7 @@ export async function parseInChild<K extends keyof ConfigFiles>(
   for (const timeoutMs of patienceMs) {
     const end = await runChild(kind, text, [path, String(version)], timeoutMs);
     if (end.kind === "answer") return end.result;
-    if (end.kind === "absent") return await parseHere(kind, text, path, version);
+    if (end.kind === "absent") return await parseInProcess(kind, text, path, version);
     if (end.kind === "too_costly") return { kind: "refused", errors: [refusal(path, end.what)] };
   }
   const seconds = patienceMs.map((ms) => ms / 1000).join(" and ");
@@ -128,7 +128,7 @@ function endOf({ signal, code }: { signal?: string | null; code?: unknown }): En
 }
 
 /** Checks the text in this process, for a start; `path` is only a name for messages. */
-export async function parseHere<K extends keyof ConfigFiles>(
+export async function parseInProcess<K extends keyof ConfigFiles>(
   kind: K,
   text: string,
   path: string,

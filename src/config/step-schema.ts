@@ -68,7 +68,7 @@ export const fenceSchema = shortOr(
     .superRefine(rehearseNeedsExec)
     .superRefine(({ agent, timeout }, context) => {
       if (agent === undefined || timeout === undefined) return;
-      const remedy = "Write the time of each hook: { agent: { drain: 10s, promote: 30s } }.";
+      const remedy = "Write a timeout for each hook: { agent: { drain: 10s, promote: 30s } }.";
       report(context, timeout, new Refused("belongs to exec", remedy, { code: "contradiction" }), [
         "timeout",
       ]);

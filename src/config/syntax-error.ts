@@ -6,7 +6,7 @@
  * error taken literally. No message repeats the text, which may be a secret.
  */
 import { CST, Lexer, type YAMLError } from "yaml";
-import { TYPOGRAPHIC_QUOTES_WORDS, UNFILLED_WORDS } from "../schema/problem.js";
+import { TYPOGRAPHIC_QUOTES, UNFILLED_TEMPLATE } from "../schema/problem.js";
 
 /** What is wrong with a text, and where. */
 export interface SyntaxFault {
@@ -80,7 +80,7 @@ export function copyingFault(text: string): SyntaxFault | null {
 }
 
 /** Message and remedy for `&quot;`. */
-export const HTML_WORDS: Explanation = [
+export const HTML_ENTITIES: Explanation = [
   "the text contains HTML entities",
   "Copy it from the file, not from a page's source.",
 ];
@@ -99,7 +99,7 @@ const COPIED: readonly (readonly [RegExp, ...Explanation])[] = [
     "Keep one side, and delete the marker lines.",
   ],
   [/^> .*\r?\n>( |\r?\n)/m, "the lines begin with >, as in a quoted email", "Delete it from every line."],
-  [/&(nbsp|quot|amp|lt|gt|#\d{2,4});/, ...HTML_WORDS],
+  [/&(nbsp|quot|amp|lt|gt|#\d{2,4});/, ...HTML_ENTITIES],
   [
     /^"[^"\n]*: .*"[,;\t]*\r?$/m,
     "a whole line is in quotes, as a spreadsheet saves it",
@@ -119,11 +119,11 @@ const COPIED: readonly (readonly [RegExp, ...Explanation])[] = [
   ],
   [/^ *[\w-]+：/m, "the colon is a full-width character", "Type a plain colon and a space."],
   [/^\{\\rtf/, "the file is rich text (RTF)", "Save it as plain text."],
-  [/^ *\{%/m, ...UNFILLED_WORDS],
+  [/^ *\{%/m, ...UNFILLED_TEMPLATE],
 ];
 
 /** Message and remedy for `*.example.com` without quotes. */
-export const WILDCARD_WORDS: Explanation = [
+export const UNQUOTED_WILDCARD: Explanation = [
   "a wildcard is not in quotes",
   'Write "*.example.com": without quotes, * begins an alias.',
 ];
@@ -144,13 +144,13 @@ function explainTopLine(line: string, code: YAMLError["code"]): Explanation | nu
 }
 
 const IN_LINE: readonly (readonly [RegExp, Explanation])[] = [
-  [/(?<!["'][^"']*)(\{\{|\$\{)/, UNFILLED_WORDS],
+  [/(?<!["'][^"']*)(\{\{|\$\{)/, UNFILLED_TEMPLATE],
   [
     /(?<![\w"'])https?:\/\/\[/,
     ["a URL with brackets is not in quotes", 'Put the URL in quotes: "http://[2001:db8::5]/".'],
   ],
-  [/(?<=^|[\s[{,])\*\.\w/, WILDCARD_WORDS],
-  [/(?<=[\s[{,])[“”„‘’«]/, TYPOGRAPHIC_QUOTES_WORDS],
+  [/(?<=^|[\s[{,])\*\.\w/, UNQUOTED_WILDCARD],
+  [/(?<=[\s[{,])[“”„‘’«]/, TYPOGRAPHIC_QUOTES],
   [/(?<=^ *)[A-Za-z][\w-]*:[^\s/\d][^:]*$/, NO_SPACE],
 ];
 

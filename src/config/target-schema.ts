@@ -67,7 +67,7 @@ export const targetSchema = z
       report(
         context,
         target[key],
-        new Refused(`does not go with ${other}`, remedy, { code: "contradiction" }),
+        new Refused(`cannot be combined with ${other}`, remedy, { code: "contradiction" }),
         [key],
       );
     };
@@ -91,11 +91,13 @@ export const targetSchema = z
   })
   .superRefine(({ passesAt, required }, context) => {
     if (passesAt === undefined || required === undefined || required === false) return;
-    const remedy =
-      "Leave it out: a check that passes only at the primary cannot be asked of a site that waits.";
-    report(context, required, new Refused("does not go with passesAt", remedy, { code: "contradiction" }), [
-      "required",
-    ]);
+    const remedy = "Leave it out: a check that passes only at the primary cannot be required of a standby.";
+    report(
+      context,
+      required,
+      new Refused("cannot be combined with passesAt", remedy, { code: "contradiction" }),
+      ["required"],
+    );
   });
 
 export type ProbesSection = z.output<typeof probesSchema>;

@@ -52,7 +52,7 @@ export interface HookCall {
   /** Where it has to be installed, for the message when it is not. */
   readonly whose: string;
   /** It comes from an agent's own file, which needs no allowlist entry. */
-  readonly isOfAgent?: true;
+  readonly isAgentHook?: true;
   readonly deadlineMs: number;
   readonly signal: AbortSignal;
 }
@@ -62,7 +62,7 @@ export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<St
   const timeoutMs = Math.max(1, Math.min(hook.timeoutMs, call.deadlineMs));
   const result = await runCommand({
     command: await bounded(hook.command, timeoutMs),
-    configured: call.isOfAgent === true ? null : hook.command,
+    configured: call.isAgentHook === true ? null : hook.command,
     env: baseEnvironment(call.environment),
     stdinJson: call.facts,
     timeoutMs,
@@ -72,7 +72,8 @@ export async function runHookProgram(hook: ExecHook, call: HookCall): Promise<St
     outputLimit: HOOK_OUTPUT_BYTES_MAX,
   });
   const program = hook.command[0] ?? "";
-  const refusal = result.spawnError === null || call.isOfAgent === true ? null : commandRefusal(hook.command);
+  const refusal =
+    result.spawnError === null || call.isAgentHook === true ? null : commandRefusal(hook.command);
   if (refusal !== null) return failed("hook_not_started", refusal, true);
   const fault = result.spawnError === null ? null : await startFault(program);
   return hookOutcome(program, { ...result, fault }, timeoutMs, call.whose);

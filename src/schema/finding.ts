@@ -7,7 +7,7 @@
 import type { z } from "zod";
 import { shortened } from "../core/base/shortened.js";
 import { lookup } from "../core/model/group.js";
-import { PROBLEMS_ALIKE_MAX, PROBLEMS_MAX } from "../io/limits/files.js";
+import { PROBLEMS_MAX, SIMILAR_PROBLEMS_MAX } from "../io/limits/files.js";
 import { isSecretName } from "../io/secrets/detect.js";
 import { jsonSchemaOf, placesOfKeys } from "./json-form.js";
 import { oddCharacterIn } from "./plain-text.js";
@@ -19,7 +19,7 @@ import {
   type Path,
   type ProblemCode,
   showValue,
-  UNFILLED_WORDS,
+  UNFILLED_TEMPLATE,
 } from "./problem.js";
 import { acceptingSuspicious, type Refused, TEMPLATE_VARIABLE } from "./values.js";
 import { writtenPlace } from "./written-path.js";
@@ -81,10 +81,10 @@ function toFindings(issue: z.core.$ZodIssue, section: unknown, base: Path): Find
     const { keys } = issue;
     if (keys.length <= PROBLEMS_MAX) return keys.map((key) => unknownKey(path, key, known));
     // Another program's file may have tens of thousands.
-    const next = [...path, keys[PROBLEMS_ALIKE_MAX] ?? ""];
+    const next = [...path, keys[SIMILAR_PROBLEMS_MAX] ?? ""];
     return [
-      ...keys.slice(0, PROBLEMS_ALIKE_MAX).map((key) => unknownKey(path, key, known)),
-      { ...moreProblems(keys.length - PROBLEMS_ALIKE_MAX), path: next },
+      ...keys.slice(0, SIMILAR_PROBLEMS_MAX).map((key) => unknownKey(path, key, known)),
+      { ...moreProblems(keys.length - SIMILAR_PROBLEMS_MAX), path: next },
     ];
   }
   if (issue.code === "invalid_key") {
@@ -170,7 +170,7 @@ function causeOf(value: unknown, isAlone: boolean): Pick<Finding, "message" | "r
   if (odd !== null) return { message: `has ${odd}`, remedy: "Retype the value." };
   if (/[\u2010-\u2015\u2212]/.test(value))
     return { message: "has a typographic dash", remedy: "Type a hyphen (-)." };
-  if (TEMPLATE_VARIABLE.test(value)) return { message: UNFILLED_WORDS[0], remedy: UNFILLED_WORDS[1] };
+  if (TEMPLATE_VARIABLE.test(value)) return { message: UNFILLED_TEMPLATE[0], remedy: UNFILLED_TEMPLATE[1] };
   if (isAlone && /^[^,]+,[^,]/.test(value))
     return { message: "is several values in one", remedy: "Put them in brackets, as a list: [a, b]." };
   return null;

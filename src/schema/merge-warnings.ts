@@ -25,7 +25,7 @@ export function alike<T>(items: readonly T[], keyOf: (item: T) => string): [T, .
 }
 
 /** The warnings to show; `more`: what follows the path of one that stands for others too, else empty. */
-export function sumUpWarnings<W extends { readonly code: string; readonly message: string }>(
+export function mergeWarnings<W extends { readonly code: string; readonly message: string }>(
   warnings: readonly W[],
 ): { readonly warning: W; readonly more: string }[] {
   const lines: { readonly warning: W; readonly same: number; similar: number }[] = [];

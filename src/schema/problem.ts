@@ -7,7 +7,7 @@
  */
 
 import { shortened } from "../core/base/shortened.js";
-import { NAMES_SHOWN_MAX, PROBLEMS_ALIKE_MAX, PROBLEMS_MAX } from "../io/limits/files.js";
+import { NAMES_SHOWN_MAX, PROBLEMS_MAX, SIMILAR_PROBLEMS_MAX } from "../io/limits/files.js";
 import { isSecretName, withoutSecrets } from "../io/secrets/detect.js";
 import { alike } from "./merge-warnings.js";
 
@@ -85,13 +85,13 @@ export const TOO_LONG_REMEDY =
   "If this is the right file, make it shorter (write short mappings on one line as { key: value }, and what all targets share in `probes`), or split the groups between clusters.";
 
 /** Message and remedy for `{{ host }}` or `$HOST` in a file. */
-export const UNFILLED_WORDS = [
+export const UNFILLED_TEMPLATE = [
   "has a template variable that was not filled in",
   "Pointsman does not expand variables: write the value, or render the file with helm template, Ansible or envsubst first.",
 ] as const;
 
 /** Message and remedy for typographic quotes, which YAML treats as part of the value. */
-export const TYPOGRAPHIC_QUOTES_WORDS = [
+export const TYPOGRAPHIC_QUOTES = [
   "has typographic quotes",
   `Type straight quotes (" or '). If these belong to the value, put straight ones around it.`,
 ] as const;
@@ -110,7 +110,7 @@ export function formatProblem(problem: Omit<ConfigProblem, "code">): string {
 const GROUP_PATH = /^groups(\.[\w-]+|\["[^"]*"\])/;
 
 /** Of a problem that many groups have at one key, the first. Values, and remedies that quote them, may differ. */
-export function sumUpProblems<P extends Omit<ConfigProblem, "code">>(problems: readonly P[]): P[] {
+export function mergeProblems<P extends Omit<ConfigProblem, "code">>(problems: readonly P[]): P[] {
   const keyOf = (problem: P): string =>
     GROUP_PATH.test(problem.path)
       ? `${problem.path.replace(GROUP_PATH, "")} ${problem.message}`
@@ -133,7 +133,7 @@ export function inOrder(problems: readonly ConfigProblem[]): ConfigProblem[] {
   const once = new Map(causes.map((problem) => [formatProblem(problem), problem]));
   const sorted = [...once.values()].sort((a, b) => a.line - b.line || a.column - b.column);
   // One mistake that was copied into every group must not push the others out.
-  const all = sorted.length > PROBLEMS_MAX ? sumUpProblems(sorted) : sorted;
+  const all = sorted.length > PROBLEMS_MAX ? mergeProblems(sorted) : sorted;
   if (all.length <= PROBLEMS_MAX) return all;
   const shown: ConfigProblem[] = [];
   const omitted: ConfigProblem[] = [];
@@ -141,7 +141,7 @@ export function inOrder(problems: readonly ConfigProblem[]): ConfigProblem[] {
   for (const problem of all) {
     const count = (counts.get(problem.message) ?? 0) + 1;
     counts.set(problem.message, count);
-    (count <= PROBLEMS_ALIKE_MAX && shown.length < PROBLEMS_MAX ? shown : omitted).push(problem);
+    (count <= SIMILAR_PROBLEMS_MAX && shown.length < PROBLEMS_MAX ? shown : omitted).push(problem);
   }
   const [next] = omitted;
   if (next === undefined) return shown;

@@ -15,7 +15,7 @@ import { ID_PATTERN, type SiteId, siteId, type WitnessId, witnessId } from "../c
 import { formatHostPort, isHostName, normalHostName, readHostPort } from "../io/net/host-port.js";
 import { isSecretName, withoutSecrets } from "../io/secrets/detect.js";
 import { type JsonSchema, withForm } from "./json-form.js";
-import { type ProblemCode, UNFILLED_WORDS } from "./problem.js";
+import { type ProblemCode, UNFILLED_TEMPLATE } from "./problem.js";
 
 /** Why a value was refused. */
 export class Refused {
@@ -34,7 +34,7 @@ export class Refused {
 }
 
 /** A likely mistake that earlier releases accepted: a check refuses it, a start warns and uses the value. */
-export class Doubted<T> {
+export class Suspicious<T> {
   readonly value: T;
   readonly refused: Refused;
 
@@ -63,17 +63,17 @@ export function acceptingSuspicious<T>(parse: () => T): T {
  */
 export function leaf<T>(
   what: string,
-  read: (value: NonNullable<unknown>) => T | Refused | Doubted<T>,
+  read: (value: NonNullable<unknown>) => T | Refused | Suspicious<T>,
   form: JsonSchema = {},
 ) {
   const schema = z.unknown().transform((value, context): T => {
     let result = value === undefined || value === null ? absent(value, what) : read(value);
     const unquoted = result instanceof Refused ? withoutQuotes(value) : null;
     if (unquoted !== null) result = read(unquoted);
-    if (result instanceof Doubted && acceptsSuspicious) return result.value;
-    if (!(result instanceof Refused || result instanceof Doubted)) return result;
-    const { code, message, remedy, hide } = result instanceof Doubted ? result.refused : result;
-    const params = { code, remedy, hide, wasAccepted: result instanceof Doubted };
+    if (result instanceof Suspicious && acceptsSuspicious) return result.value;
+    if (!(result instanceof Refused || result instanceof Suspicious)) return result;
+    const { code, message, remedy, hide } = result instanceof Suspicious ? result.refused : result;
+    const params = { code, remedy, hide, wasAccepted: result instanceof Suspicious };
     context.issues.push({ code: "custom", input: value, message, params });
     return z.NEVER;
   });
@@ -389,20 +389,20 @@ export const httpUrl = leaf(
 );
 
 /** A valid URL that does not lead where it seems to. */
-function suspiciousUrl(written: string, { hostname }: URL): Doubted<string> | null {
+function suspiciousUrl(written: string, { hostname }: URL): Suspicious<string> | null {
   const host = /^\s*\w+:[/\\]*([^/\\:?#\s]*)/.exec(written)?.[1] ?? "";
   // A path may have a `$` of its own.
   if (/[${}]/.test(hostname) || /\$\{\w+\}|\{\{[^{}]{1,200}\}\}/.test(written))
-    return new Doubted(written, ...UNFILLED_WORDS);
+    return new Suspicious(written, ...UNFILLED_TEMPLATE);
   if (!isIPv4(hostname) || host.replace(/\.$/, "") === hostname) return null;
   const address = withoutLeadingZeros(host);
   return address === null
-    ? new Doubted(
+    ? new Suspicious(
         written,
         `has an incomplete or unusual address, which is read as ${hostname}`,
         "Write all four numbers of the address, in decimal.",
       )
-    : new Doubted(written, `${LEADING_ZERO}: the request would go to ${hostname}`, `Write ${address}.`);
+    : new Suspicious(written, `${LEADING_ZERO}: the request would go to ${hostname}`, `Write ${address}.`);
 }
 
 /** Program and arguments. */
@@ -423,7 +423,7 @@ export const command = leaf(
     const dashed = parts.findIndex((part) => /^[\u2010-\u2015\u2212]-?[A-Za-z]/.test(part));
     if (dashed < 0) return parts;
     const message = `item ${dashed + 1} begins with a typographic dash`;
-    return new Doubted(parts, message, "Type a hyphen (-), or two (--).", { hide: true });
+    return new Suspicious(parts, message, "Type a hyphen (-), or two (--).", { hide: true });
   },
   { title: "command", type: "array", items: TEXT, minItems: 1 },
 );
@@ -451,12 +451,12 @@ export const filePath = leaf(
 );
 
 /** One key in 64 begins with a slash. */
-function suspiciousPath(path: string): Doubted<string> | null {
+function suspiciousPath(path: string): Suspicious<string> | null {
   if (/^[A-Za-z0-9+/]{22,}={1,2}$/.test(path)) {
     const remedy = "Write the path of a file that holds it, and replace the secret: it may have been seen.";
-    return new Doubted(path, "looks like a secret, not a path", remedy, { hide: true });
+    return new Suspicious(path, "looks like a secret, not a path", remedy, { hide: true });
   }
-  return /\$\{\w+\}|\{\{/.test(path) ? new Doubted(path, ...UNFILLED_WORDS) : null;
+  return /\$\{\w+\}|\{\{/.test(path) ? new Suspicious(path, ...UNFILLED_TEMPLATE) : null;
 }
 
 /** Name of an environment variable. */
@@ -469,7 +469,7 @@ export const envName = leaf(
       return new Refused("is not the name of an environment variable", remedy, { hide: true });
     if (value === value.toUpperCase() || withoutSecrets(value) === value) return value;
     const advice = "Write the variable's name, in capitals, and replace a secret that was written here.";
-    return new Doubted(value, "looks like a secret, not a variable name", advice, { hide: true });
+    return new Suspicious(value, "looks like a secret, not a variable name", advice, { hide: true });
   },
   { ...TEXT, title: "variable name" },
 );

@@ -31,7 +31,7 @@ import { EXIT_CONFIG, EXIT_UNAVAILABLE, logFailure } from "../runtime/failure.js
 import { boottimeClock } from "../runtime/sleep-clock.js";
 import { type Closer, closeAll, onStopSignal } from "../runtime/stop.js";
 import { reportTls, watchFiles } from "../runtime/tls.js";
-import { sumUpWarnings } from "../schema/merge-warnings.js";
+import { mergeWarnings } from "../schema/merge-warnings.js";
 import { formatPath, formatProblem } from "../schema/problem.js";
 import { defaultLocalFile, LocalFile, LocalRules } from "./config/local.js";
 import { listeningOf } from "./config/own-settings.js";
@@ -168,7 +168,7 @@ async function loadOwn(configFile: string, witness: string, log: Log): Promise<L
     for (const problem of cluster.errors) log.error({ code: problem.code }, formatProblem(problem));
     return null;
   }
-  for (const { warning, more } of sumUpWarnings(cluster.warnings)) {
+  for (const { warning, more } of mergeWarnings(cluster.warnings)) {
     const { code, path, message, remedy } = warning;
     log.warn({ code }, `${formatPath(path)}${more}: ${message}. ${remedy}`);
   }

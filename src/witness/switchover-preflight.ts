@@ -61,7 +61,7 @@ export interface SwitchoverPreflight {
   /** Name of this witness. */
   readonly witness: string;
   readonly isLeader: () => boolean;
-  readonly actuator: Pick<Actuator, "lookAhead" | "admit">;
+  readonly actuator: Pick<Actuator, "freshPreflight" | "admit">;
   readonly state: () => Pick<State, "config" | "groups" | "witnesses">;
   /** Reports a fresh check to the core, so that `status` shows it immediately. */
   readonly report: (result: PreflightResult) => void;
@@ -171,7 +171,7 @@ async function findObstacles(
   { actuator, state, report }: SwitchoverPreflight,
 ): Promise<readonly Fault[]> {
   const { group, config, epoch, routed, primary } = subject;
-  const findings = await actuator.lookAhead(subject, urgency);
+  const findings = await actuator.freshPreflight(subject, urgency);
   if (urgency !== DESPITE_CHECKS)
     report({ group: group.id, epoch, configVersion: config.version, faults: findings });
   const current = lookup(state().groups, group.id);

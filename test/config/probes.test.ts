@@ -57,7 +57,7 @@ const REFUSED: readonly (readonly [string, RegExp])[] = [
   ['alertmanager: { url: "http://a/#/alerts", alert: X }', /is not the root of the server/],
   ['alertmanager: { url: "http://a", alert: X, labels: { "a b": c } }', /is not the name of a label/],
   ["heartbeat: { name: jobs }", /heartbeat\.every/],
-  ["heartbeat: { name: jobs, every: 1m }, confirm: 1s", /confirm: .*does not go with heartbeat/],
+  ["heartbeat: { name: jobs, every: 1m }, confirm: 1s", /confirm: .*cannot be combined with heartbeat/],
   ["tcp: h:1, weight: 0", /weight/],
   ["icmp: h, grpc: h:1", /has grpc and icmp/],
   ["any: []", /any: is an empty list/],
@@ -148,8 +148,11 @@ test("a heartbeat has its own period and no confirm, and needs log version 8, as
 
 test("a weight on a required target, and one heartbeat at two sites, are refused", () => {
   const errorsOf = (text: string): string => refuse(text).map(formatProblem).join("\n");
-  assert.match(errorsOf(withCheck("tcp: h:1, weight: 2, required: true")), /does not go with weight/);
-  assert.match(errorsOf(withCheck("tcp: h:1, weight: 2, required: promotion")), /does not go with weight/);
+  assert.match(errorsOf(withCheck("tcp: h:1, weight: 2, required: true")), /cannot be combined with weight/);
+  assert.match(
+    errorsOf(withCheck("tcp: h:1, weight: 2, required: promotion")),
+    /cannot be combined with weight/,
+  );
   const twice = GOOD.replaceAll(/http: "http:[^"]*"/g, "heartbeat: { name: jobs, every: 1m }");
   assert.match(errorsOf(twice), /is also a heartbeat of site a.*such as jobs-b/s);
 });

@@ -12,7 +12,7 @@ import { CachedLookup, TARGET_NAMES } from "../../src/io/net/cached-lookup.js";
 import { hostPortOf } from "../../src/io/net/host-port.js";
 import { queried } from "../../src/kinds/checks/http/body-match.js";
 import { HttpProber } from "../../src/kinds/checks/http/driver.js";
-import { judgeAnswer, judgeBody } from "../../src/kinds/checks/http/response.js";
+import { evaluateBody, evaluateResponse } from "../../src/kinds/checks/http/response.js";
 import type { HttpProbe } from "../../src/kinds/checks/http/spec.js";
 import { createProber } from "../../src/kinds/checks/prober.js";
 import { anyBytes, anyText, damagedJson, nested, run } from "./damage.js";
@@ -127,7 +127,13 @@ export const readers = [
     name: "bodies of health answers",
     inputs: fc.record({ expectBody: expected, body: healthText }),
     call: ({ expectBody, body }) =>
-      judgeBody(probeOf("http://h/", expectBody), { status: 200, body, cut: false, rttMs: 1, where: "h:80" }),
+      evaluateBody(probeOf("http://h/", expectBody), {
+        status: 200,
+        body,
+        cut: false,
+        rttMs: 1,
+        where: "h:80",
+      }),
     holds: isVerdict,
     worst: {
       "lists in each other": withStatus(json, (size) => `{"status":${nested(size - 11)}}`),
@@ -149,7 +155,7 @@ export const readers = [
     name: "compressed health answers",
     inputs: compressed,
     call: (answer) =>
-      judgeAnswer(probeOf("http://h/", json), {
+      evaluateResponse(probeOf("http://h/", json), {
         ...answer,
         status: 200,
         cut: false,

@@ -53,7 +53,7 @@ async function ask(
     {
       witness: "w-a",
       isLeader: () => leads,
-      actuator: { lookAhead: async () => findings, admit: () => asked.push("admit") },
+      actuator: { freshPreflight: async () => findings, admit: () => asked.push("admit") },
       state: () => current,
       report: (result) => reported.push(result),
       ask: async (request): Promise<AdminResponse> => {
@@ -124,7 +124,7 @@ test("a switchover that a follower forwards is looked at as well", async () => {
     refuseForwarded(forward, {
       witness: witnessId("w-a"),
       isLeader: () => leads,
-      actuator: { lookAhead: async () => obstacles, admit: () => {} },
+      actuator: { freshPreflight: async () => obstacles, admit: () => {} },
       state: () => state,
       report: () => {},
       ask: async (request): Promise<AdminResponse> => {

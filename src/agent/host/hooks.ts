@@ -49,7 +49,7 @@ export async function runAgentHook(
       POINTSMAN_SITE: facts.site,
     },
     whose: `the host of agent ${config.agent}`,
-    isOfAgent: true,
+    isAgentHook: true,
     deadlineMs: order.deadlineMs,
     signal,
   });

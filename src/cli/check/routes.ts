@@ -2,7 +2,7 @@
 import type { ClusterConfig } from "../../core/model/config.js";
 import { lacksMeans } from "../../core/model/step.js";
 import type { Path } from "../../schema/problem.js";
-import { checkAfresh } from "../../witness/preflight/preflight.js";
+import { checkUnappliedConfig } from "../../witness/preflight/preflight.js";
 
 export interface RouteFinding {
   /** The code with which the route step would fail. */
@@ -17,7 +17,10 @@ export interface RouteFinding {
 /** Each message once, at the first group that has it. Keys in variables are tried only if this process has them. */
 export async function checkRoutes(config: ClusterConfig, witness: string): Promise<RouteFinding[]> {
   const findings = new Map<string, RouteFinding>();
-  for (const [group, faults] of await checkAfresh(config, config.groups, null, { witness, routesOnly: true }))
+  for (const [group, faults] of await checkUnappliedConfig(config, config.groups, null, {
+    witness,
+    routesOnly: true,
+  }))
     for (const fault of faults) {
       const { code, message, stops } = fault;
       if (findings.has(message)) continue;

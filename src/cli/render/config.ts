@@ -4,8 +4,8 @@
  * everything.
  */
 import type { FailoverBound } from "../../config/failover-bound.js";
-import { alike, sumUpWarnings } from "../../schema/merge-warnings.js";
-import { formatProblem, sumUpProblems } from "../../schema/problem.js";
+import { alike, mergeWarnings } from "../../schema/merge-warnings.js";
+import { formatProblem, mergeProblems } from "../../schema/problem.js";
 import { plural, span } from "../../text/format.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import type { ConfigCheck, Totals } from "../check/config.js";
@@ -17,9 +17,9 @@ const SHOWN_MAX = 10;
 export function renderConfigCheck(result: ConfigCheck, paint: Paint): string {
   const check = printable(result);
   const lines: string[] = [];
-  for (const error of sumUpProblems(check.errors))
+  for (const error of mergeProblems(check.errors))
     lines.push(`${paint.red("error")}    ${formatProblem(error)}`);
-  for (const { warning, more } of sumUpWarnings(check.warnings)) {
+  for (const { warning, more } of mergeWarnings(check.warnings)) {
     const place = warning.line === 0 ? check.file : `${check.file}:${warning.line}`;
     lines.push(
       `${paint.yellow("warning")}  ${place}: ${warning.path}${more}: ${warning.message} [${warning.code}]. ${warning.remedy}`,

@@ -21,7 +21,7 @@ export const EXPANDED_LENGTH_MAX = 8 * 1024 * 1024;
 export const PROBLEMS_MAX = 50;
 
 /** Problems reported with the same message, when a file has more than `PROBLEMS_MAX` problems. */
-export const PROBLEMS_ALIKE_MAX = 5;
+export const SIMILAR_PROBLEMS_MAX = 5;
 
 /** Names that are listed, or searched for a near match, in an error about an unknown name. */
 export const NAMES_SHOWN_MAX = 50;

@@ -75,6 +75,3 @@ export interface RouteResult {
   /** Null: the names could not be read. */
   readonly states: readonly NameState[] | null;
 }
-
-/** The name that src/witness/preflight uses. */
-export type Check = PreflightContext;

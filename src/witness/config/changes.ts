@@ -29,7 +29,7 @@ import type {
   ConfigReport,
   ConfigTrial,
 } from "../../protocol/admin/wire-config.js";
-import { sumUpWarnings } from "../../schema/merge-warnings.js";
+import { mergeWarnings } from "../../schema/merge-warnings.js";
 import { formatPath, formatProblem } from "../../schema/problem.js";
 import type { Runtime } from "../runtime.js";
 import { itemsOf, refusalOfItems, restartSettings, runningRefusal } from "./judge.js";
@@ -249,7 +249,7 @@ export class ConfigChanges implements ConfigBackend {
     const plain = (text: string): string => withVersionLine(text, 1) ?? text;
     const described = {
       ...untried,
-      warnings: sumUpWarnings(read.warnings).map(
+      warnings: mergeWarnings(read.warnings).map(
         ({ warning: { code, line, path, message, remedy }, more }) => {
           return { code, line, column: 0, path: `${formatPath(path)}${more}`, message, remedy, value: null };
         },

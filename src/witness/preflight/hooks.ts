@@ -7,7 +7,7 @@ import { STEP_ORDER } from "../../core/model/step.js";
 import { oneLine } from "../../io/log/printable.js";
 import { protectedSecrets, scrubLine } from "../../io/log/redact.js";
 import { hookEnvironment, runHookProgram } from "../../kinds/hook.js";
-import { type Check, ONE_ROUND, standbysOf } from "../../kinds/routes/preflight-context.js";
+import { ONE_ROUND, type PreflightContext, standbysOf } from "../../kinds/routes/preflight-context.js";
 import type { StepDescription } from "../../kinds/step-context.js";
 import { findObstacles } from "../steps/precheck.js";
 
@@ -17,13 +17,13 @@ const REHEARSAL_MS = 8000;
 const OUTPUT_SHOWN_MAX = 200;
 
 /** Hooks that cannot start, and secrets that cannot be read. */
-export async function checkFiles({ group, secrets }: Check): Promise<Fault[]> {
+export async function checkFiles({ group, secrets }: PreflightContext): Promise<Fault[]> {
   const obstacles = await findObstacles(group, STEP_ORDER, secrets);
   return obstacles.map((one) => ({ ...one, site: null, stops: "this_witness" }));
 }
 
 /** Runs the rehearsals: those of `promote` and `route` for each standby, the others once. */
-export async function checkRehearsals(check: Check): Promise<Fault[]> {
+export async function checkRehearsals(check: PreflightContext): Promise<Fault[]> {
   const standbys = standbysOf(check);
   const found = hooksOf(check.group).flatMap((one) =>
     (isForTarget(one) ? standbys : standbys.slice(0, 1)).map((target) => rehearse(one, target, check)),
@@ -35,7 +35,7 @@ function isForTarget({ step }: StepHook): boolean {
   return step === "promote" || step === "route";
 }
 
-async function rehearse(one: StepHook, target: GroupSite, check: Check): Promise<Fault[]> {
+async function rehearse(one: StepHook, target: GroupSite, check: PreflightContext): Promise<Fault[]> {
   const { step, at, hook } = one;
   const { group, primary, epoch, cache, pacer, maxAgeMs, signal } = check;
   const command = hook.rehearse;

@@ -16,7 +16,7 @@ import { resolveSecret, SecretError, type Secrets } from "../../io/secrets/secre
 import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
 import { Pacer } from "../../kinds/routes/pacer.js";
 import type { RouteResult } from "../../kinds/routes/preflight-context.js";
-import { type Check, findingOf, type Subject } from "../../kinds/routes/preflight-context.js";
+import { findingOf, type PreflightContext, type Subject } from "../../kinds/routes/preflight-context.js";
 import { Postponed, RequestBudget } from "../../kinds/routes/request-budget.js";
 import { ResultCache } from "../../kinds/routes/result-cache.js";
 import type { Throttle } from "../../kinds/routes/zone/provider-route.js";
@@ -31,7 +31,7 @@ export interface PreflightOptions {
   readonly secrets?: Secrets;
   /** What providers have told the steps about waiting. */
   readonly throttles?: ReadonlyMap<string, Throttle>;
-  readonly askBalancer?: Check["askBalancer"];
+  readonly askBalancer?: PreflightContext["askBalancer"];
   /** Called with an error that no check should raise. */
   readonly onBug?: (error: unknown) => void;
   /** Default: the monotonic clock. Unit: ms. */
@@ -64,7 +64,10 @@ const HOLD_MS = 250;
 const CONCURRENT_GROUPS = 16;
 
 export class Preflights {
-  readonly #tools: Pick<Check, "witness" | "secrets" | "cache" | "pacer" | "budget" | "askBalancer">;
+  readonly #tools: Pick<
+    PreflightContext,
+    "witness" | "secrets" | "cache" | "pacer" | "budget" | "askBalancer"
+  >;
   readonly #options: PreflightOptions;
   /** What each part found last, by group and position. */
   readonly #last = new WeakMap<GroupConfig, Map<number, readonly Fault[]>>();
@@ -137,7 +140,7 @@ export class Preflights {
     const controller = new AbortController();
     setMaxListeners(0, controller.signal);
     this.#running.add(controller);
-    const check: Check = { ...subject, ...this.#tools, maxAgeMs, signal: controller.signal };
+    const check: PreflightContext = { ...subject, ...this.#tools, maxAgeMs, signal: controller.signal };
     const last = this.#lastOf(subject);
     const parts = partsOf(check, this.#options.routesOnly === true).map(({ name, step, work }, at): Part => {
       const fault = (code: string, what: string): Fault[] => [
@@ -146,9 +149,7 @@ export class Preflights {
       const run = async (): Promise<readonly Fault[] | null> => {
         try {
           const found = await withDeadline(work, CHECK_MS, "late" as const);
-          return found === "late"
-            ? fault("preflight_timeout", "did not end in time: see what is slow")
-            : found;
+          return found === "late" ? fault("preflight_timeout", "timed out") : found;
         } catch (error) {
           if (error instanceof Postponed) return null;
           this.#options.onBug?.(error);
@@ -189,7 +190,7 @@ export class Preflights {
  * Each group takes at most 10 s, and 16 are checked at a time. Cloudflare and Route 53 get at most 30 requests, so of
  * many groups there only the first are checked.
  */
-export async function checkAfresh(
+export async function checkUnappliedConfig(
   config: ClusterConfig,
   groups: readonly GroupConfig[],
   state: Pick<State, "config" | "groups"> | null,
@@ -238,7 +239,7 @@ interface Work {
   readonly work: Promise<readonly Fault[]>;
 }
 
-function partsOf(check: Check, routesOnly: boolean): Work[] {
+function partsOf(check: PreflightContext, routesOnly: boolean): Work[] {
   const { route: routes } = check.group;
   const results = routes.map((route) => ({ route, result: checkRoute(route, check) }));
   const routeParts = results.map(({ route, result }): Work => {
@@ -265,7 +266,7 @@ function partsOf(check: Check, routesOnly: boolean): Work[] {
   ];
 }
 
-async function checkRoute(route: RouteConfig, check: Check): Promise<RouteResult> {
+async function checkRoute(route: RouteConfig, check: PreflightContext): Promise<RouteResult> {
   try {
     return (await routeDriverOf(route).preflight?.(route, check)) ?? { states: [], findings: [] };
   } catch (error) {

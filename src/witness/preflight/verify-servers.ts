@@ -15,14 +15,14 @@ import { mapInBatches } from "../../io/map-in-batches.js";
 import { Deadline } from "../../io/net/deadline.js";
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import {
-  type Check,
   EXCHANGE_MS,
   ONE_ROUND,
+  type PreflightContext,
   UNTIL_SERIAL_CHANGES,
 } from "../../kinds/routes/preflight-context.js";
 import { fingerprint } from "../../kinds/routes/result-cache.js";
-import { serialIn } from "../../kinds/routes/rfc2136/preflight.js";
-import { askOnce, isSilence, ZoneQuestions } from "../../kinds/routes/zone/ask.js";
+import { soaSerialOf } from "../../kinds/routes/rfc2136/preflight.js";
+import { askOnce, isSilence, ZoneQueries } from "../../kinds/routes/zone/ask.js";
 import { discover, type ZoneServersRequest } from "../../kinds/routes/zone/discover.js";
 import { epochRecordName } from "../../kinds/routes/zone/epoch.js";
 import type { NameState } from "../../kinds/routes/zone/switch.js";
@@ -58,7 +58,7 @@ export async function checkVerifyServers(
   zone: string,
   routes: readonly ZoneRoute[],
   states: readonly NameState[],
-  check: Check,
+  check: PreflightContext,
 ): Promise<Fault[]> {
   const { cache, maxAgeMs, group } = check;
   const targets = serversToQuery(zone, routes, { ...check, deadlineMs: 0 });
@@ -113,7 +113,11 @@ export async function checkVerifyServers(
 }
 
 /** One witness that answers is enough for the step, and a witness that is lost is reported elsewhere. */
-async function checkEmbedded(zone: string, servers: readonly string[], check: Check): Promise<Fault[]> {
+async function checkEmbedded(
+  zone: string,
+  servers: readonly string[],
+  check: PreflightContext,
+): Promise<Fault[]> {
   const { cache, maxAgeMs, signal } = check;
   const answers = async (server: string): Promise<void> => {
     const limits = { recursion: false, deadline: Deadline.in(EXCHANGE_MS), signal };
@@ -143,7 +147,7 @@ async function survey(
 ): Promise<Survey> {
   const { zone } = request;
   const deadline = Deadline.in(DISCOVERY_MS + EXCHANGE_MS);
-  const questions = new ZoneQuestions(keys, deadline, signal);
+  const questions = new ZoneQueries(keys, deadline, signal);
   const { servers, lost } = await discover(request, questions, deadline.within(DISCOVERY_MS), signal);
   const [primary] = request.servers;
   const asked = [...new Set([...servers, ...(primary === undefined ? [] : [primary])])];
@@ -189,7 +193,7 @@ async function askSoa(
       return { ...reply, problem: `answers ${answer.rcode}: ${remedy}` };
     if (role === "name server" && !answer.authoritative)
       return { ...reply, problem: `is not authoritative: ${remedy}` };
-    return { ...reply, problem: null, serial: serialIn(answer.message, zone) };
+    return { ...reply, problem: null, serial: soaSerialOf(answer.message, zone) };
   }
   return { ...reply, isSilent: true, problem: SILENT };
 }
@@ -202,7 +206,7 @@ async function findOutdated(
   signal: AbortSignal,
 ): Promise<string[]> {
   const record = epochRecordName(name);
-  const questions = new ZoneQuestions(keys, Deadline.in(EXCHANGE_MS), signal);
+  const questions = new ZoneQueries(keys, Deadline.in(EXCHANGE_MS), signal);
   const differs = (answer: QueryAnswer | DnsError): boolean =>
     !(answer instanceof DnsError) &&
     !recordSet(answer.message, record, TYPE.TXT).some(({ rdata }) => expected?.equals(rdata));

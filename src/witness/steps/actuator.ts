@@ -66,7 +66,7 @@ export interface Actuator {
   /** The routine preflight check of a group; null: it has no result yet. Never rejects. */
   preflight(subject: Omit<Subject, "config">): Promise<readonly Fault[] | null>;
   /** A fresh preflight check, for somebody who waits for it. Never rejects. */
-  lookAhead(subject: Subject, urgency: Urgency): Promise<readonly Fault[]>;
+  freshPreflight(subject: Subject, urgency: Urgency): Promise<readonly Fault[]>;
   /** The group's switchover to `to`, in the epoch after the subject's, has just been checked or needs no check. */
   admit(subject: Subject, to: SiteId): void;
   /** Stops what runs for that key, as far as it can be stopped; its outcome is `unknown`. */
@@ -304,7 +304,7 @@ export function createActuator(options: ActuatorOptions): Actuator {
       discoveries.set(group, found);
       return found;
     },
-    lookAhead: (subject, urgency) => preflights.fresh(subject, urgency),
+    freshPreflight: (subject, urgency) => preflights.fresh(subject, urgency),
     admit({ group, epoch }, to) {
       admitted.set(group.id, { epoch: epoch + 1, to, until: Deadline.in(ADMISSION_MS) });
     },

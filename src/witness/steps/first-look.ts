@@ -17,7 +17,7 @@ import { labelOf, routeDriverOf } from "../../kinds/routes/drivers.js";
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import type { Pacer } from "../../kinds/routes/pacer.js";
 import { recordsOf } from "../../kinds/routes/zone/records.js";
-import { judgeState, type NameState, planSwitch, type Switch } from "../../kinds/routes/zone/switch.js";
+import { evaluateState, type NameState, planSwitch, type Switch } from "../../kinds/routes/zone/switch.js";
 
 /** Time limit for the whole discovery, from when its turn starts. Unit: ms. */
 const DISCOVERY_MS = 4000;
@@ -39,7 +39,7 @@ export async function discoverPrimary(
       if (read === null) return { signs: [], problem: `${labelOf(route)}: this witness is stopping` };
       const { order, states } = read;
       // The route step would refuse to overwrite it, with the new site promoted already.
-      const verdict = judgeState(order, states);
+      const verdict = evaluateState(order, states);
       const problem = verdict.kind === "foreign" ? `${labelOf(route)}: ${verdict.message}` : "";
       return { signs: signsIn(order, states), problem };
     } catch (error) {

@@ -44,8 +44,8 @@ test("the totals count every probe, and the last group waits for all waves befor
     allMovedWithElectionMs: ownMs + 3 * 5400 + 4000,
     servers: [{ server: "https://api.example", groups: 100, concurrency: 32, waves: 4 }],
   });
-  assert.ok(Math.abs(cpuCores - COSTS.restCores - 0.15 * COSTS.probeMs) < 0.001);
-  assert.equal(memoryBytes, COSTS.restBytes + 200 * COSTS.targetBytes);
+  assert.ok(Math.abs(cpuCores - COSTS.idleCores - 0.15 * COSTS.probeMs) < 0.001);
+  assert.equal(memoryBytes, COSTS.idleBytes + 200 * COSTS.targetBytes);
   assert.equal(all.groups[7]?.bound.totalMs, ownMs + 5400, "the most important waits for one wave");
 
   const text = renderConfigCheck(all, plain);

@@ -183,7 +183,7 @@ test("what was applied while a witness was down is not run there, until its list
   );
   await assert.rejects(resolveSecret(secret, {}, "text"), /may not be sent to https:\/\/api\.example\.com/);
   assert.equal(existsSync(mark), false);
-  assert.equal((await runHookProgram(hook, { ...call, isOfAgent: true })).kind, "done");
+  assert.equal((await runHookProgram(hook, { ...call, isAgentHook: true })).kind, "done");
 
   writeFileSync(
     file.path,

@@ -1,7 +1,7 @@
 /** What preflight checks ask of providers, webhooks and hooks, how often, and that they change nothing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkAfresh, Preflights } from "../../../src/witness/preflight/preflight.js";
+import { checkUnappliedConfig, Preflights } from "../../../src/witness/preflight/preflight.js";
 import { startCloudflare } from "../../support/cloudflare.js";
 import { startHttpsServer } from "../../support/https-server.js";
 import { runningClock, stoppedClock } from "../../support/loop-clock.js";
@@ -73,7 +73,7 @@ test("the proof at Route 53 is a batch that is refused", async (t) => {
     `    route: [{ route53: { zone: ${ZONE}, hostedZoneId: ${aws.zoneId}, url: "${aws.url}", key: { id: ${aws.id}, secretEnv: K } } }]`,
   );
   const codes = async (secret: string) => {
-    const found = await checkAfresh(config, config.groups, null, {
+    const found = await checkUnappliedConfig(config, config.groups, null, {
       ...checksWith(secret).options,
       routesOnly: true,
     });

@@ -6,7 +6,7 @@ import { encodeValue, TYPE } from "../../../src/io/dns/rdata.js";
 import { done } from "../../../src/io/outcome.js";
 import { encodeEpochMark } from "../../../src/kinds/routes/zone/epoch.js";
 import { knownRecords } from "../../../src/kinds/routes/zone/records.js";
-import { judgeState, planSwitch } from "../../../src/kinds/routes/zone/switch.js";
+import { evaluateState, planSwitch } from "../../../src/kinds/routes/zone/switch.js";
 import type { VerifyDns } from "../../../src/witness/steps/verify-step.js";
 import { ANY_ROUTE, actuatorOf, configure, order } from "./fixture.js";
 
@@ -67,7 +67,7 @@ test("a repeated route attempt knows the records that the first one wrote", () =
       const sets = new Map([[TYPE.A, values.map((value) => encodeValue("A", value))]]);
       return { name, epochData: values.length === 0 ? [] : [encodeEpochMark(mark)], sets };
     });
-    return judgeState(wanted, states).kind;
+    return evaluateState(wanted, states).kind;
   };
   assert.deepEqual([judged(formerRecords), judged([])], ["update", "foreign"]);
 });

@@ -4,7 +4,7 @@ import { withoutSecrets } from "../../../io/secrets/detect.js";
 import { always, exactlyOne, oneOrMore, report, shortOr } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
 import { describe } from "../../../schema/describe.js";
-import { Doubted, httpUrl, leaf, Refused, scalarText, TEXT, text, word } from "../../../schema/values.js";
+import { httpUrl, leaf, Refused, Suspicious, scalarText, TEXT, text, word } from "../../../schema/values.js";
 import type { Long } from "../../config.js";
 import { buildTls, type CheckConfig, headersSchema, trustSchema } from "../config.js";
 import { parseJsonPath } from "./json-path.js";
@@ -34,7 +34,7 @@ const pattern = leaf(
       new RegExp(value, "u");
       if (!/^\/.+\/[imsu]{0,4}$/.test(value)) return value;
       const remedy = "Write it without the slashes: 'ok'. If the page has them, write the first as [/].";
-      return new Doubted(value, "is enclosed in slashes, which would be matched literally", remedy);
+      return new Suspicious(value, "is enclosed in slashes, which would be matched literally", remedy);
     } catch {
       return new Refused(
         "is not a regular expression",
@@ -60,7 +60,7 @@ const jsonPath = leaf(
       ? "is a JSON Pointer, and would be treated as a single key"
       : "has a number that would be treated as a key, not as an index";
     const remedy = `Write '${withoutSecrets(meant).slice(0, 200)}'. A key that really has this name goes in brackets and quotes: ["0"].`;
-    return new Doubted(value, message, remedy);
+    return new Suspicious(value, message, remedy);
   },
   TEXT,
 );

@@ -22,7 +22,7 @@ import { type Attempt, attempt } from "../attempt.js";
 import { classify } from "../classify.js";
 import type { CheckDriver } from "../driver.js";
 import { codingOf } from "./decode.js";
-import { type Answer, isExpectedStatus, judgeAnswer, wrongStatus } from "./response.js";
+import { type Answer, evaluateResponse, isExpectedStatus, wrongStatus } from "./response.js";
 import type { HttpProbe } from "./spec.js";
 
 /** Defaults that the operator can override. Without the last one, a server may use any compression. */
@@ -180,7 +180,7 @@ function onResponse(
   const received = new BoundedBytes(BODY_MAX);
   const evaluate = (cut: boolean): void => {
     const answer = { status, bytes: received.bytes, coding, cut, rttMs: self.elapsedMs(), where };
-    self.end(spec.evaluate?.(answer) ?? judgeAnswer(spec, answer));
+    self.end(spec.evaluate?.(answer) ?? evaluateResponse(spec, answer));
   };
   if (spec.expectBody === null && spec.evaluate === undefined && !hasLength(response)) {
     // Only the end of the connection would end the body, and nobody asked for that.

@@ -33,7 +33,7 @@ const LONG_LINES: Readonly<Record<string, string>> = {
  * The kind of line on which a probe with this pattern would time out; null: none was found. Takes some
  * milliseconds for a good pattern and half a second for a slow one, so it is only for otherwise idle processes.
  */
-export function slowLine(pattern: string): string | null {
+export function findSlowInput(pattern: string): string | null {
   const regExp = new RegExp(stripLeadingRepetition(pattern), "u");
   const script = new Script("regExp.test(line)");
   const isSlow = (line: string): boolean => {

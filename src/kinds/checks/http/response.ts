@@ -45,13 +45,13 @@ export interface Answer extends Omit<Response, "body"> {
 }
 
 /** The verdict on an answer whose status was expected. */
-export async function judgeAnswer(spec: HttpProbe, answer: Answer): Promise<ProbeResult> {
+export async function evaluateResponse(spec: HttpProbe, answer: Answer): Promise<ProbeResult> {
   const { bytes, coding, ...rest } = answer;
   const isPlain = coding === "" || spec.expectBody === null;
   const decoded = isPlain ? null : await decode(bytes, coding);
   // .NET and others begin with a byte order mark, which is no part of the text.
   const body = (decoded?.bytes ?? bytes).toString("utf8").replace(/^\uFEFF/, "");
-  const result = await judgeBody(spec, { ...rest, body, cut: rest.cut || decoded?.cut === true });
+  const result = await evaluateBody(spec, { ...rest, body, cut: rest.cut || decoded?.cut === true });
   if (isPlain || decoded !== null || result.kind !== "definite") return result;
   // Some servers declare an encoding but send plain text, which may still contain the expected text.
   const text = `HTTP ${rest.status} from ${rest.where}, but its body was not checked: it cannot be read as ${quote(coding)}, its Content-Encoding`;
@@ -59,7 +59,7 @@ export async function judgeAnswer(spec: HttpProbe, answer: Answer): Promise<Prob
 }
 
 /** The verdict on a whole response whose status was expected. Never rejects. */
-export async function judgeBody(spec: HttpProbe, response: Response): Promise<ProbeResult> {
+export async function evaluateBody(spec: HttpProbe, response: Response): Promise<ProbeResult> {
   const { status, body, cut, rttMs, where } = response;
   const good: ProbeResult = { kind: "ok", rttMs, text: `HTTP ${status} from ${where}` };
   const bad = (why: string): ProbeResult => {

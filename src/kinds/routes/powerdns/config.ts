@@ -4,7 +4,7 @@ import { always, exactlyOne } from "../../../schema/combine.js";
 import { DEFAULTS } from "../../../schema/defaults.js";
 import { describe, durationDefault, profileDefault } from "../../../schema/describe.js";
 import { buildSecret, SECRET_PLACES, secretPlaces } from "../../../schema/secret-place.js";
-import { Doubted, dnsName, filePath, leaf, ttl } from "../../../schema/values.js";
+import { dnsName, filePath, leaf, Suspicious, ttl } from "../../../schema/values.js";
 import { adviseClearText, buildLimits, limitKeys, type RouteKindConfig, url } from "../config.js";
 import type { PowerdnsRoute } from "./spec.js";
 
@@ -14,7 +14,7 @@ const powerdnsUrl = url.pipe(
     const text = String(value);
     const remedy = "Write the URL without /api/v1 and what follows it.";
     return /\/api\/v1(\/|$)/.test(text)
-      ? new Doubted(text, "has the path of the API, so requests would go to /api/v1/api/v1/…", remedy)
+      ? new Suspicious(text, "has the path of the API, so requests would go to /api/v1/api/v1/…", remedy)
       : text;
   }) as unknown as z.ZodType<string, string>,
 );

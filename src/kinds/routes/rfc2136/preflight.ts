@@ -117,11 +117,11 @@ async function readSerial(zone: string, session: AskContext): Promise<number | n
   const answer = await ask(queryMessage(zone, TYPE.SOA, { recursion: false, edns: false }), session);
   const error = refusal(answer, session.channel.server.text, [RCODE.NOERROR, RCODE.NXDOMAIN]);
   if (error !== null) throw error;
-  return answer.authoritative ? serialIn(answer, zone) : null;
+  return answer.authoritative ? soaSerialOf(answer, zone) : null;
 }
 
 /** The serial number of the zone in an answer, or null. */
-export function serialIn(answer: DnsMessage, zone: string): number | null {
+export function soaSerialOf(answer: DnsMessage, zone: string): number | null {
   const rdata = recordSet(answer, zone, TYPE.SOA)[0]?.rdata;
   // An SOA record ends with five numbers of four bytes; the serial number is the first.
   return rdata === undefined || rdata.length < 20 ? null : rdata.readUInt32BE(rdata.length - 20);

@@ -30,9 +30,9 @@ import { epochRecordName, formatEpochMark, staleSwitch } from "../zone/epoch.js"
 import {
   buildUpdate,
   describeSwitch,
+  evaluateState,
   isMarked,
   isSameState,
-  judgeState,
   mayBeIgnored,
   type NameState,
   planSwitch,
@@ -128,7 +128,7 @@ async function readState(order: Switch, context: AskContext): Promise<NameState[
  */
 async function readSettled(order: Switch, context: AskContext, first: AskContext): Promise<NameState[]> {
   let states = await readState(order, first);
-  while (judgeState(order, states).kind === "foreign") {
+  while (evaluateState(order, states).kind === "foreign") {
     const again = await readState(order, context);
     if (isSameState(states, again)) break;
     states = again;
@@ -176,7 +176,7 @@ function outcomeWithoutUpdate(
   states: readonly NameState[],
   server: Endpoint,
 ): StepOutcome | null {
-  const verdict = judgeState(order, states);
+  const verdict = evaluateState(order, states);
   switch (verdict.kind) {
     case "already":
       return done(
@@ -210,7 +210,7 @@ async function confirm(
     if (!(error instanceof DnsError)) throw error;
     return done(message, `${describeChange(order, before, server)}\nnot read back: ${error.message}`);
   }
-  const verdict = judgeState(order, states);
+  const verdict = evaluateState(order, states);
   if (verdict.kind === "already") return done(message, describeChange(order, before, server));
   if (verdict.kind === "stale") return outcomeWithoutUpdate(order, states, server) ?? done(message, "");
   if (!states.every((state) => isMarked(order, state))) {

@@ -59,7 +59,7 @@ export async function askOnce(
 }
 
 /** Asks name servers for what they have themselves. */
-export class ZoneQuestions {
+export class ZoneQueries {
   readonly #keys: readonly TsigKey[];
   readonly #limits: { readonly deadline: Deadline; readonly signal: AbortSignal };
   /** By server: the keys that it knows, or null for a question without. */

@@ -14,7 +14,7 @@ import { ZONE_SERVERS_MAX } from "../../../io/limits/dns.js";
 import { mapInBatches } from "../../../io/map-in-batches.js";
 import type { Deadline } from "../../../io/net/deadline.js";
 import { pause } from "../../../io/net/pause.js";
-import { askOnce, QUERY_TIMEOUT_MS, type ZoneQuestions } from "./ask.js";
+import { askOnce, QUERY_TIMEOUT_MS, type ZoneQueries } from "./ask.js";
 
 /** Between two questions to one server. Unit: ms. */
 export const DEFAULT_INTERVAL_MS = 250;
@@ -139,7 +139,7 @@ async function serversIn(
 /** Who is authoritative: the listed servers, or the primary and all that the zone's NS records name. */
 export async function discover(
   request: ZoneServersRequest,
-  questions: ZoneQuestions,
+  questions: ZoneQueries,
   deadline: Deadline,
   signal: AbortSignal,
 ): Promise<ZoneServers> {

@@ -7,8 +7,8 @@ import { type PreflightContext, standbysOf } from "../preflight-context.js";
 import { epochRecordName } from "./epoch.js";
 import { knownRecords, recordsOf } from "./records.js";
 import {
+  evaluateState,
   findDifference,
-  judgeState,
   type NameState,
   planSwitch,
   type Switch,
@@ -45,7 +45,7 @@ export function findNameFaults(
   const stop = (code: string, message: string): Fault[] => [
     { step: "route", site: null, stops: "any_witness", code, message },
   ];
-  const verdict = judgeState(nextSwitch(route, context), states);
+  const verdict = evaluateState(nextSwitch(route, context), states);
   if (verdict.kind === "foreign") return stop("foreign_change", asForecast(verdict.message));
   if (verdict.kind === "stale") {
     const record = `${epochRecordName(verdict.name)} TXT`;

@@ -16,7 +16,14 @@ import { Deadline } from "../../../io/net/deadline.js";
 import { pause } from "../../../io/net/pause.js";
 import { done, failed, unknown } from "../../../io/outcome.js";
 import { encodeEpochMark, epochRecordName, formatEpochMark, staleSwitch } from "./epoch.js";
-import { describeSwitch, isSameState, judgeState, type NameState, type Switch, showSets } from "./switch.js";
+import {
+  describeSwitch,
+  evaluateState,
+  isSameState,
+  type NameState,
+  type Switch,
+  showSets,
+} from "./switch.js";
 import { isMovedType, type ZoneApi, type ZoneSet } from "./zone-api.js";
 
 /** Maximum age of a read that a change may be based on, without compare-and-swap. Unit: ms. */
@@ -81,7 +88,7 @@ export async function routeByProvider(
       const askedAt = performance.now();
       const reading = await api.read(names, budget());
       states = statesOf(order, reading.sets);
-      const verdict = judgeState(order, states);
+      const verdict = evaluateState(order, states);
       if (verdict.kind === "stale") return staleSwitch(verdict.name, verdict.found, order.mark);
       if (verdict.kind === "foreign") {
         // Where names are read one by one, what another order changes meanwhile can look like a foreign change.

@@ -254,7 +254,7 @@ function withStates(order: Switch, states: readonly NameState[]): { owned: Owned
 }
 
 /** What the state of all names means; a newer epoch anywhere outranks everything, a foreign change comes second. */
-export function judgeState(order: Switch, states: readonly NameState[]): StateVerdict {
+export function evaluateState(order: Switch, states: readonly NameState[]): StateVerdict {
   const evaluated = withStates(order, states).map(({ owned, state }) => ({
     owned,
     state,

@@ -22,7 +22,7 @@ import { oneLine } from "../../../io/log/printable.js";
 import { mapInBatches } from "../../../io/map-in-batches.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import { pause } from "../../../io/net/pause.js";
-import { askOnce, isSilence, QUERY_TIMEOUT_MS, ZoneQuestions } from "./ask.js";
+import { askOnce, isSilence, QUERY_TIMEOUT_MS, ZoneQueries } from "./ask.js";
 import { DEFAULT_INTERVAL_MS, discover, type LostServer, type ZoneServersRequest } from "./discover.js";
 
 /** Records that must be seen. */
@@ -285,7 +285,7 @@ export async function verifyDns(
     const resolvers = request.resolvers.map((server) => parseEndpoint(server).text);
     for (const server of [...request.servers, ...request.authoritative, ...(request.finders ?? [])])
       parseEndpoint(server);
-    const questions = new ZoneQuestions(request.keys ?? [], deadline, signal);
+    const questions = new ZoneQueries(request.keys ?? [], deadline, signal);
     const { servers, lost } = await discover(request, questions, deadline, signal);
     const pauseMs = Math.max(request.intervalMs ?? DEFAULT_INTERVAL_MS, servers.length * ZONE_QUESTION_MS);
     const watch = async (server: string, role: DnsVerifyReport["role"]): Promise<DnsVerifyReport> => {

@@ -7,7 +7,7 @@ import fc from "fast-check";
 import type { ProbeResult } from "../../../../src/core/model/observation.js";
 import { MATCH_TIMEOUT_MS } from "../../../../src/io/limits/probes.js";
 import { stripLeadingRepetition } from "../../../../src/kinds/checks/http/pattern.js";
-import { judgeBody } from "../../../../src/kinds/checks/http/response.js";
+import { evaluateBody } from "../../../../src/kinds/checks/http/response.js";
 import type { HttpProbe } from "../../../../src/kinds/checks/http/spec.js";
 import { stoppedClock } from "../../../support/loop-clock.js";
 import { scaled } from "../../../support/scale.js";
@@ -25,7 +25,7 @@ function judge(pattern: string, body: string, url = "http://10.1.0.10/"): Promis
     expectBody: { kind: "matches", pattern },
     tls: { verify: true, caFile: null, serverName: null },
   };
-  return judgeBody(spec, { status: 200, body, cut: false, rttMs: 1, where: "10.1.0.10:80" });
+  return evaluateBody(spec, { status: 200, body, cut: false, rttMs: 1, where: "10.1.0.10:80" });
 }
 
 test("a loop before the word that is looked for costs nothing, and the page is judged", async () => {

@@ -13,7 +13,7 @@ import type { DnsUpdate } from "../../../../src/io/dns-client/update.js";
 import { encodeEpochMark, parseEpochMark } from "../../../../src/kinds/routes/zone/epoch.js";
 import {
   buildUpdate,
-  judgeState,
+  evaluateState,
   type NameState,
   planSwitch,
   type Switch,
@@ -94,10 +94,10 @@ function order(epoch: number, site: string, more: { known?: typeof KNOWN; group?
 /** Carries an order out on the model; asserts that it is done after. */
 function carryOut(zone: Zone, one: Switch): Zone {
   const states = read(zone, one);
-  assert.equal(judgeState(one, states).kind, "update");
+  assert.equal(evaluateState(one, states).kind, "update");
   const next = apply(zone, buildUpdate(one, states));
   assert.ok(next !== null, "the server refuses what was just read");
-  assert.equal(judgeState(one, read(next, one)).kind, "already");
+  assert.equal(evaluateState(one, read(next, one)).kind, "already");
   return next;
 }
 
@@ -178,7 +178,7 @@ test("a newer epoch at one of two names outranks everything, even a stranger's r
     "epoch=9 site=a group=shop",
   );
   const one = order(7, "b");
-  assert.deepEqual(judgeState(one, read(zone, one)), {
+  assert.deepEqual(evaluateState(one, read(zone, one)), {
     kind: "stale",
     name: NAME,
     found: { epoch: 9, site: "a", group: "shop" },
@@ -204,7 +204,7 @@ test("a stranger's record stops the order and is named with what was expected", 
     [zoneWith(A, "epoch=7 site=a group=shop"), /two clusters use this group name/],
     [zoneWith(A, "epoch=6 site=gone group=shop"), /which is no longer in the group/],
   ] as const) {
-    const judgement = judgeState(one, read(zone, one));
+    const judgement = evaluateState(one, read(zone, one));
     assert.equal(judgement.kind, "foreign");
     assert.match(judgement.kind === "foreign" ? judgement.message : "", expected);
   }
@@ -219,10 +219,10 @@ test("an address of a family that no site uses is a stranger's too, as is a CNAM
     [{ name: NAME, type: "TXT", values: ["v=spf1 -all"] }, "update"],
   ] as const) {
     const zone = zoneWith([...only, extra], null);
-    assert.equal(judgeState(one, read(zone, one)).kind, kind);
+    assert.equal(evaluateState(one, read(zone, one)).kind, kind);
   }
   const cname = zoneWith([{ name: NAME, type: "CNAME", values: ["parked.test"] }], null);
-  assert.equal(judgeState(one, read(cname, one)).kind, "foreign");
+  assert.equal(evaluateState(one, read(cname, one)).kind, "foreign");
 });
 
 test("records that stood before this program came are adopted when they are a known site's", () => {
