@@ -51,14 +51,6 @@ const NOT_RUN: Readonly<Record<string, string>> = {
   "balancer ipvs": "it needs ipvsadm and root, and takes neither an abort signal nor a secret",
 };
 
-/** Faults of the product: these repeat a secret that their server echoes. Once one is fixed, its test says so. */
-const KNOWN_LEAKS: readonly string[] = [
-  "route powerdns",
-  "route cloudflare",
-  "route webhook",
-  "notifier mail",
-];
-
 /** Time to clean up after an abort or a deadline. Unit: ms on the fake clock. */
 const GRACE_MS = 1000;
 const CHECK_MS = 600_000;
@@ -146,7 +138,7 @@ function endsUnanswered<T>(
 /** Defines the test that nothing in what `run` gives reveals a secret. */
 function keepsSecrets(name: string, runs: readonly ((server: Server, t: TestContext) => Promise<unknown>)[]) {
   if (runs.length === 0) return;
-  contract(`${name} ${KNOWN_LEAKS.includes(name) ? "still leaks" : "hides"} an echoed secret`, async (t) => {
+  contract(`${name} hides an echoed secret`, async (t) => {
     const texts: string[] = [];
     for (const run of runs) {
       const server = await startServer(t, "echoes", name === "notifier mail");
@@ -155,8 +147,7 @@ function keepsSecrets(name: string, runs: readonly ((server: Server, t: TestCont
       assert.equal(early, undefined, `it ended before it reached the server: ${JSON.stringify(early)}`);
       texts.push(JSON.stringify(await result));
     }
-    if (KNOWN_LEAKS.includes(name)) assert.ok(texts.some(revealsSecret), "fixed: remove it from KNOWN_LEAKS");
-    else assert.deepEqual(texts.filter(revealsSecret), []);
+    assert.deepEqual(texts.filter(revealsSecret), []);
   });
 }
 
@@ -320,7 +311,7 @@ eachKind(
   },
 );
 
-test("no balancer can run here, and NOT_RUN and KNOWN_LEAKS name only kinds that exist", () => {
+test("no balancer can run here, and NOT_RUN names only kinds that exist", () => {
   const registries = {
     check: CHECK_SPECS,
     route: ROUTE_SPECS,
@@ -330,7 +321,7 @@ test("no balancer can run here, and NOT_RUN and KNOWN_LEAKS name only kinds that
   const names = Object.entries(registries).flatMap(([family, registry]) =>
     Object.keys(registry).map((kind) => `${family} ${kind}`),
   );
-  for (const name of [...Object.keys(NOT_RUN), ...KNOWN_LEAKS]) assert.ok(names.includes(name), name);
+  for (const name of Object.keys(NOT_RUN)) assert.ok(names.includes(name), name);
   for (const name of names.filter((one) => one.startsWith("balancer ")))
     assert.ok(name in NOT_RUN, `test ${name} here, or list it in NOT_RUN`);
 });

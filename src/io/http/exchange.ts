@@ -17,6 +17,7 @@ import {
   LIST_MEMORY_MB,
   TEXT_RESPONSE_BYTES_MAX,
 } from "../limits/providers.js";
+import { protectedSecrets, scrubLine } from "../log/redact.js";
 import { BoundedBytes } from "../net/bounded-bytes.js";
 import { httpConnection } from "../net/http-connection.js";
 import { CaFileError, isTlsCode } from "../net/trust.js";
@@ -56,6 +57,11 @@ const thread = new TaskThread({ memoryMb: LIST_MEMORY_MB, idleMs: IDLE_MS });
 const HEDGE_AFTER_MS = 800;
 /** Maximum number of concurrent copies of a read. */
 const COPIES_MAX = 4;
+
+/** For a body that messages will quote: a server may echo the request, with its token. */
+function redacted(body: string): string {
+  return scrubLine(body, protectedSecrets());
+}
 
 /** Sends it once. Rejects with `ProviderError`: `api_unreachable`, `api_timeout`, `api_broken`, `api_tls`. */
 export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<HttpAnswer> {
@@ -127,11 +133,12 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
         void readStart(response, answerStart).then((text) => {
           if (!end()) return;
           sent.destroy();
-          resolve({ status, text, retryAfterMs });
+          resolve({ status, text: redacted(text), retryAfterMs });
         });
         return;
       }
-      const pick = status >= 200 && status < 300 ? request.pick : undefined;
+      const isSuccess = status >= 200 && status < 300;
+      const pick = isSuccess ? request.pick : undefined;
       readUpTo(pick === undefined ? TEXT_RESPONSE_BYTES_MAX : LIST_BYTES_MAX, response).then(
         ({ bytes, isAll }) => {
           if (pick !== undefined && !isAll) {
@@ -145,7 +152,8 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
           if (!end()) return;
           sent.destroy();
           if (pick === undefined || bytes.length <= LIST_INLINE_MAX) {
-            resolve({ status, text: bytes.toString("utf8"), retryAfterMs });
+            const text = bytes.toString("utf8");
+            resolve({ status, text: isSuccess ? text : redacted(text), retryAfterMs });
             return;
           }
           const timeMs = startedAt + budget.timeoutMs - performance.now();

@@ -4,6 +4,7 @@
  */
 import type { Socket } from "node:net";
 import { createTransport } from "nodemailer";
+import { protectSecret } from "../../../io/log/redact.js";
 import { dial } from "../../../io/net/dial.js";
 import { formatHostPort } from "../../../io/net/host-port.js";
 import { trustOf } from "../../../io/net/trust.js";
@@ -22,6 +23,8 @@ export async function sendMail(
 ): Promise<{ readonly text: string; readonly refused: readonly string[] }> {
   const { host, port, security, from, to, login, caFile } = channel;
   const server = `mail server ${formatHostPort({ host, port })}`;
+  // AUTH PLAIN sends both in one base64 text, which a server may echo.
+  if (login !== null) protectSecret(`\0${login.user}\0${password}`);
   let connection: Socket | null = null;
   try {
     const tls = security === "none" ? {} : { secureContext: await trustOf(caFile) };
