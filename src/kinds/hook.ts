@@ -106,6 +106,14 @@ export function hookEnvironment(facts: StepDescription): Record<string, string> 
   };
 }
 
+/** The endings of `hookOutcome`'s messages that apply only to a real switch. */
+const ADVICE = /(: check its output|; it may have done its work).*/;
+
+/** A hook's outcome message as it applies to a rehearsal, which changes nothing and quotes the output itself. */
+export function withoutAdvice(message: string): string {
+  return message.replace(ADVICE, "");
+}
+
 /** `fault`: why it could not be started, where that is known. */
 function hookOutcome(
   program: string,

@@ -28,7 +28,7 @@ export const NAMES_SHOWN_MAX = 50;
 
 /**
  * CPU time of the validation process. However busy the machine is, the worst 1 MiB input takes 19 s, a valid file with
- * 6,500 groups 4 s, and an ordinary file a third of a second. Unit: s.
+ * 7,000 groups 10 s, and an ordinary file a third of a second. Unit: s.
  */
 export const VALIDATION_CPU_S_MAX = 60;
 

@@ -6,7 +6,7 @@ import type { Fault } from "../../core/model/readiness.js";
 import { STEP_ORDER } from "../../core/model/step.js";
 import { oneLine } from "../../io/log/printable.js";
 import { protectedSecrets, scrubLine } from "../../io/log/redact.js";
-import { hookEnvironment, runHookProgram } from "../../kinds/hook.js";
+import { hookEnvironment, runHookProgram, withoutAdvice } from "../../kinds/hook.js";
 import { ONE_ROUND, type PreflightContext, standbysOf } from "../../kinds/routes/preflight-context.js";
 import type { StepDescription } from "../../kinds/step-context.js";
 import { findObstacles } from "../steps/precheck.js";
@@ -78,12 +78,7 @@ async function rehearse(one: StepHook, target: GroupSite, check: PreflightContex
     scrubLine(outcome.detail.split("\n").at(-1) ?? "", protectedSecrets()),
     OUTPUT_SHOWN_MAX,
   );
-  // The hook's own message ends with advice for a real switch.
-  const how =
-    outcome.code === "hook_not_started"
-      ? outcome.message
-      : outcome.message.replace(/(: see |; it may ).*/, "");
   const site = isForTarget(one) ? target.site : null;
-  const message = `the rehearsal of ${step}${site === null ? "" : ` for site ${site}`} fails: ${how}${lastLine === "" ? "" : `: ${lastLine}`}`;
+  const message = `the rehearsal of ${step}${site === null ? "" : ` for site ${site}`} fails: ${withoutAdvice(outcome.message)}${lastLine === "" ? "" : `: ${lastLine}`}`;
   return [{ step, site, stops: "this_witness", code: "rehearsal_failed", message }];
 }
