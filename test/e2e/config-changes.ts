@@ -173,6 +173,14 @@ async function changeUnderFailovers(): Promise<object> {
   );
 }
 
+/** The highest Raft term: each election raises it. */
+async function termOf(cluster: Cluster): Promise<number> {
+  const answers = await Promise.all(
+    WITNESSES.map((id) => cluster.ask(id, { kind: "status", linearizable: false, filter: BRIEF })),
+  );
+  return Math.max(...answers.map((answer) => (answer.kind === "status" ? answer.status.raft.term : 0)));
+}
+
 /** What `config apply` of the document costs; it must end with `exit`. */
 async function timeApply(cluster: Cluster, document: object, exit = 0): Promise<object> {
   const file = `${cluster.configFile}.next`;
@@ -181,6 +189,7 @@ async function timeApply(cluster: Cluster, document: object, exit = 0): Promise<
   // The time of a child counts when it has ended: the command for this process, the reader for its witness.
   const pids = [process.pid, ...WITNESSES.map((id) => cluster.pid(id))];
   const cpu = async () => (await Promise.all(pids.map(cpuSeconds))).reduce((sum, one) => sum + one);
+  const fromTerm = await termOf(cluster);
   const [fromCpu, fromMs] = [await cpu(), performance.now()];
   const ended = await config(cluster, ["apply", file, "--yes", "--wait", "5m"]);
   const [seconds, spent] = [(performance.now() - fromMs) / 1000, (await cpu()) - fromCpu];
@@ -190,6 +199,7 @@ async function timeApply(cluster: Cluster, document: object, exit = 0): Promise<
     kilobytes: Math.round(text.length / 1000),
     seconds: Number(seconds.toFixed(1)),
     cpuSeconds: Number(spent.toFixed(1)),
+    elections: (await termOf(cluster)) - fromTerm,
     // On a screen of 80 columns.
     lines: output
       .trimEnd()
