@@ -11,6 +11,8 @@ const MANY_TARGETS = 1000;
 const BUFFER_GROWTH_MAX = 2 * 1024 * 1024;
 /** How often that is checked. Unit: ms. */
 const BUFFER_CHECK_MS = 100;
+/** How much of a function runs before it is compiled; `usual` is V8's default. Unit: bytes of bytecode. */
+const COMPILE_BUDGET = { early: 20_000, usual: 135_168 };
 
 /**
  * Tunes V8 for a process that does little but runs for years.
@@ -26,9 +28,13 @@ const BUFFER_CHECK_MS = 100;
 export function tuneEngine(): void {
   setFlagsFromString("--semi-space-growth-factor=1");
   setFlagsFromString("--heap-growing-percent=40");
-  // Later versions of Node compile early by themselves, and print an error for this flag.
-  if (process.versions.node.startsWith("20.")) setFlagsFromString("--interrupt-budget=20000");
+  compileAfter(COMPILE_BUDGET.early);
   collectBuffersEarly();
+}
+
+function compileAfter(budget: number): void {
+  // Later versions of Node compile early by themselves, and print an error for this flag.
+  if (process.versions.node.startsWith("20.")) setFlagsFromString(`--interrupt-budget=${budget}`);
 }
 
 /**
@@ -48,8 +54,12 @@ function collectBuffersEarly(): void {
   }, BUFFER_CHECK_MS).unref();
 }
 
-/** With many probes, the young generation may grow again; otherwise each probe would be promoted to the old one. */
+/**
+ * With many probes, the young generation may grow again; otherwise each probe would be promoted to the old one.
+ * Functions are no longer compiled early: they soon run often enough, and compiling so many at once costs CPU time.
+ */
 export function tuneEngineForProbes({ probesPerSecond, targets }: WitnessCost): void {
-  if (probesPerSecond > MANY_PROBES_A_SECOND || targets > MANY_TARGETS)
-    setFlagsFromString("--semi-space-growth-factor=2");
+  if (probesPerSecond <= MANY_PROBES_A_SECOND && targets <= MANY_TARGETS) return;
+  setFlagsFromString("--semi-space-growth-factor=2");
+  compileAfter(COMPILE_BUDGET.usual);
 }
