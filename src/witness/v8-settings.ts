@@ -11,6 +11,10 @@ const MANY_TARGETS = 1000;
 const BUFFER_GROWTH_MAX = 2 * 1024 * 1024;
 /** How often that is checked. Unit: ms. */
 const BUFFER_CHECK_MS = 100;
+/** How much the old generation grows between two collections. */
+const GROWTH_PERCENT = { usual: 40, duringChange: 300 };
+/** A configuration is expected to be in force this long after its trial starts. Unit: ms. */
+const CHANGE_MS = 10_000;
 /** How much of a function runs before it is compiled; `usual` is V8's default. Unit: bytes of bytecode. */
 const COMPILE_BUDGET = { early: 20_000, usual: 135_168 };
 
@@ -27,9 +31,13 @@ const COMPILE_BUDGET = { early: 20_000, usual: 135_168 };
  */
 export function tuneEngine(): void {
   setFlagsFromString("--semi-space-growth-factor=1");
-  setFlagsFromString("--heap-growing-percent=40");
+  collectAfterGrowth(GROWTH_PERCENT.usual);
   compileAfter(COMPILE_BUDGET.early);
   collectBuffersEarly();
+}
+
+function collectAfterGrowth(percent: number): void {
+  setFlagsFromString(`--heap-growing-percent=${percent}`);
 }
 
 function compileAfter(budget: number): void {
@@ -56,10 +64,21 @@ function collectBuffersEarly(): void {
 
 /**
  * With many probes, the young generation may grow again; otherwise each probe would be promoted to the old one.
- * Functions are no longer compiled early: they soon run often enough, and compiling so many at once costs CPU time.
+ * Functions are no longer compiled early: they soon run often enough, and compiling so many at once delays a change.
  */
 export function tuneEngineForProbes({ probesPerSecond, targets }: WitnessCost): void {
   if (probesPerSecond <= MANY_PROBES_A_SECOND && targets <= MANY_TARGETS) return;
   setFlagsFromString("--semi-space-growth-factor=2");
   compileAfter(COMPILE_BUDGET.usual);
+}
+
+let endOfChange: NodeJS.Timeout | undefined;
+
+/** A large configuration multiplies the heap at once, which would start one collection after another. */
+export function tuneEngineForChange(cost: WitnessCost): void {
+  tuneEngineForProbes(cost);
+  if (cost.targets <= MANY_TARGETS) return;
+  collectAfterGrowth(GROWTH_PERCENT.duringChange);
+  clearTimeout(endOfChange);
+  endOfChange = setTimeout(collectAfterGrowth, CHANGE_MS, GROWTH_PERCENT.usual).unref();
 }

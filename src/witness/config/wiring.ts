@@ -7,7 +7,7 @@ import { installGuard } from "../../io/allow/guard.js";
 import { loadRouteDrivers } from "../../kinds/routes/drivers.js";
 import type { Closer } from "../../runtime/stop.js";
 import type { Runtime } from "../runtime.js";
-import { tuneEngineForProbes } from "../v8-settings.js";
+import { tuneEngineForChange, tuneEngineForProbes } from "../v8-settings.js";
 import type { Drivers } from "../world.js";
 import { type ChangesOptions, ConfigChanges } from "./changes.js";
 import type { LocalRules } from "./local.js";
@@ -61,7 +61,7 @@ export function acceptConfigChanges(
     state: () => runtime.state(),
     send,
     tryHere: async (config) => {
-      tuneEngineForProbes(witnessCost(config));
+      tuneEngineForChange(witnessCost(config));
       try {
         return await tryHere(() => runtime.state(), config, { ...drivers, witness: self, started, rules });
       } catch (error) {
