@@ -175,9 +175,9 @@ async function changeUnderFailovers(): Promise<object> {
 
 /** The highest Raft term: each election raises it. */
 async function termOf(cluster: Cluster): Promise<number> {
-  const answers = await Promise.all(
-    WITNESSES.map((id) => cluster.ask(id, { kind: "status", linearizable: false, filter: BRIEF })),
-  );
+  const ask = (id: string) => cluster.ask(id, { kind: "status", linearizable: false, filter: BRIEF });
+  // A witness that is busy with a large change may miss the deadline of a request.
+  const answers = await until("every witness answers", () => Promise.all(WITNESSES.map(ask)));
   return Math.max(...answers.map((answer) => (answer.kind === "status" ? answer.status.raft.term : 0)));
 }
 
