@@ -67,20 +67,22 @@ export class LineSink {
       this.#waitingBytes -= written;
       if (written < next.length) this.#waiting[0] = next.subarray(written);
       else this.#waiting.shift();
-      if (this.#waiting.length === 0 && this.#dropped > 0) this.#reportDropped();
     }
-    return true;
+    return this.#dropped === 0 || this.#reportDropped();
   }
 
-  #reportDropped(): void {
+  /** False when the reader takes no more at this moment. */
+  #reportDropped(): boolean {
     const msg = "log lines were lost: the program that reads them was too slow, or the disk was full";
     const line = { level: "warn", time: new Date().toISOString(), lost: this.#dropped, msg };
     try {
       writeSync(this.#fd, `${JSON.stringify(line)}\n`);
       this.#dropped = 0;
-    } catch {
-      // Still no room: the count is kept.
+    } catch (error) {
+      // Still no room: the count is kept. After any other error, the next line tries again.
+      return (error as NodeJS.ErrnoException).code !== "EAGAIN";
     }
+    return true;
   }
 
   #drainAtExit(): void {
