@@ -511,6 +511,8 @@ export class World {
       case "cancel":
         process.steps.get(keyText(effect.key))?.stop();
         return;
+      case "power_off":
+        return;
       case "notify":
         return this.receivers.send(effect, { witness: process.id, leads: leads(process) }, (result) =>
           this.input(process, incarnation, { kind: "notified", result }),

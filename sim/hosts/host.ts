@@ -6,8 +6,10 @@
  */
 import { Holder } from "../../src/core/agent/agent.js";
 import type { AgentEffect, AgentInput, Memory } from "../../src/core/agent/contract.js";
+import type { HandoverNote } from "../../src/core/agent/note.js";
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { AgentReport } from "../../src/core/model/agent.js";
+import type { PanelMessage } from "../../src/core/model/failsafe.js";
 import { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import { MachineClock } from "../world/clock.js";
@@ -27,6 +29,8 @@ export interface Surroundings {
   readonly maxClockDrift: number;
   /** The agent reports to every witness. */
   report(host: Host, report: AgentReport): void;
+  /** The agent sends to another one, over every path. */
+  send(host: Host, message: PanelMessage): void;
   /** A gate may have opened. */
   changed(host: Host, effect: AgentEffect | null): void;
   /** The agent has taken an input; none of the effects is performed yet. */
@@ -54,6 +58,8 @@ export class Host {
   readonly #dice: Dice;
   #holder: Holder | null = null;
   #incarnation = 0;
+  /** Left by the last process, if it handed over. */
+  #note: HandoverNote | null = null;
   #isStopped = false;
   /** It was asked to stop and has not yet; `again`: it was started meanwhile, and starts when it has stopped. */
   #ending: { again: boolean } | null = null;
@@ -156,7 +162,19 @@ export class Host {
       ),
     });
     this.#tickedAtMs = this.#around.agenda.nowMs;
-    this.#input(incarnation, { kind: "restored", monoMs: this.#monoMs, memory: this.memory });
+    const doors = [...this.gates].flatMap(([group, gate]) => {
+      const door = gate.door(this.#around.agenda.nowMs);
+      return door === null ? [] : [[group, door] as const];
+    });
+    const note = this.#note === null ? {} : { note: this.#note };
+    this.#note = null;
+    this.#input(incarnation, {
+      kind: "restored",
+      monoMs: this.#monoMs,
+      memory: this.memory,
+      doors: Object.fromEntries(doors),
+      ...note,
+    });
     if (this.#isUnable) this.#check(incarnation);
     if (this.processEndedAtMs !== null) this.#watch(incarnation);
     this.#tick(incarnation);
@@ -179,6 +197,13 @@ export class Host {
   stop(): void {
     if (this.#holder !== null) this.#ending ??= { again: false };
     this.#input(this.#incarnation, { kind: "stop" });
+  }
+
+  /** SIGUSR2: the process ends, and leaves its gates and a note to the next one. */
+  handOver(): void {
+    if (this.#holder !== null) this.#ending ??= { again: false };
+    const incarnation = this.#incarnation;
+    this.#when(() => this.#input(incarnation, { kind: "hand_over" }));
   }
 
   /** SIGSTOP: nothing is read and nothing done, between any two orders. */
@@ -220,8 +245,8 @@ export class Host {
     if (!this.#isStopped) this.#goOn();
   }
 
-  /** Delivers the leader's reply, relayed by a witness; it is queued while the agent is not running. */
-  hear(input: Extract<AgentInput, { kind: "reply" }>): void {
+  /** Delivers the leader's reply or another agent's message; it is queued while the agent is not running. */
+  hear(input: Extract<AgentInput, { kind: "reply" | "message" }>): void {
     const incarnation = this.#incarnation;
     this.#when(() => this.#input(incarnation, input));
   }
@@ -278,6 +303,8 @@ export class Host {
       case "report":
         this.#around.changed(this, effect);
         return this.#around.report(this, effect.report);
+      case "send":
+        return this.#around.send(this, effect.message);
       case "hook": {
         this.#around.changed(this, effect);
         const outcome = { kind: "done", code: "ok", message: "done", retriable: false, detail: "" } as const;
@@ -287,7 +314,9 @@ export class Host {
       }
       case "halt": {
         const { again } = this.#ending ?? { again: false };
+        if (effect.note !== undefined) for (const order of this.#orders.splice(0)) this.#do(order);
         this.kill();
+        this.#note = effect.note ?? null;
         return again ? this.start() : undefined;
       }
       case "cancel":

@@ -1,6 +1,7 @@
 /** The hosts of groups that agents fence, connected to every witness over the links of their site. */
 import type { AgentEffect } from "../../src/core/agent/contract.js";
 import type { SiteId } from "../../src/core/base/ids.js";
+import type { PanelMessage } from "../../src/core/model/failsafe.js";
 import { agentsAt, leaseTerms } from "../../src/core/model/lease.js";
 import type { World } from "../world.js";
 import { Host, type Surroundings } from "./host.js";
@@ -31,6 +32,7 @@ export class Hosts {
           maxClockDrift,
           changed: (host, effect) => this.onChange(host, effect),
           stepped: (host, input, effects) => this.onStep(host, input, effects),
+          send: (host, message) => this.#send(world, host, message),
           report: (host, report) => {
             for (const witness of world.processes)
               world.network.send(`site ${host.site}`, witness.id, () =>
@@ -48,6 +50,20 @@ export class Hosts {
         world.network.send(process.id, `site ${host.site}`, () => host.hear({ kind: "reply", reply }));
       },
     });
+  }
+
+  /** Directly, and through every witness that runs, whether or not there is a leader. */
+  #send(world: World, from: Host, message: PanelMessage): void {
+    const to = this.all.find(({ agent }) => agent === message.to);
+    if (to === undefined) return;
+    const { network } = world;
+    const [here, there] = [`site ${from.site}`, `site ${to.site}`];
+    network.send(here, there, () => to.hear({ kind: "message", message, isDirect: true }));
+    for (const process of world.processes)
+      network.send(here, process.id, () => {
+        if (process.witness !== null && !process.paused)
+          network.send(process.id, there, () => to.hear({ kind: "message", message, isDirect: false }));
+      });
   }
 
   host(agent: string): Host {

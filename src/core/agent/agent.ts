@@ -2,11 +2,12 @@
  * The holder of leases on one host. Like the witness's, its `step` is synchronous and deterministic.
  *
  * It reports to every witness what it holds and wants, and follows the leader's replies: it requests leases (gate.ts),
- * runs the hooks that plans wait for (orders.ts), and releases. Safety does not depend on its speed: its leases expire
- * in the kernel, whatever happens to this process. docs/protocol.md has the proof.
+ * also from the agents of other sites (panel-exchange.ts), runs the hooks that plans wait for (orders.ts), and
+ * releases. Safety does not depend on its speed: its leases expire in the kernel, whatever happens to this process.
+ * docs/protocol.md has the proof.
  *
  * Invariants: an epoch is on disk before anything is requested or done under it; nothing from a lower epoch is obeyed,
- * even after a restart; after a start, every gate is closed before any lease is requested.
+ * even after a restart; after a start, every gate is adopted or closed before any lease is requested.
  */
 import { assert, assertNever } from "../base/assert.js";
 import { type Epoch, epoch, type LogIndex, logIndex, type SiteId } from "../base/ids.js";
@@ -17,7 +18,10 @@ import { cutFaultText, FAULTS_MAX, type HostFault } from "../model/readiness.js"
 import type { AgentEffect, AgentInput, GroupMemory, Memory } from "./contract.js";
 import { Gate } from "./gate.js";
 import { HolderContext } from "./holder-context.js";
+import type { HandoverNote, NotedReply, PromisesNote } from "./note.js";
 import { Orders } from "./orders.js";
+import { PanelExchange, type PanelGroup } from "./panel-exchange.js";
+import { Promises } from "./promises.js";
 import { Watches, type WatchRule } from "./watches.js";
 
 export interface HolderOptions {
@@ -29,6 +33,8 @@ export interface HolderOptions {
   readonly incarnation: number;
   /** The groups for which it can hold a lease. */
   readonly groups: readonly string[];
+  /** Where it listens for other agents, as host:port; absent: nowhere. */
+  readonly address?: string;
   /** By group: a description of what was serving it on this host when the process started. */
   readonly found?: Readonly<Record<string, string>>;
   /** By group: the processes that it needs here. Absent: none. */
@@ -45,9 +51,7 @@ export interface GateStatus {
 }
 
 /** A group whose ticket this host may hold. */
-interface HeldGroup {
-  readonly id: string;
-  readonly gate: Gate;
+interface HeldGroup extends PanelGroup {
   readonly orders: Orders;
   readonly watches: Watches;
   memory: GroupMemory;
@@ -57,6 +61,8 @@ interface HeldGroup {
   isRefusing: boolean;
   /** The configuration lists this agent at a site other than its own; a warning was issued. */
   isMisplaced: boolean;
+  /** The leader's last reply, kept for a successor; null: none yet. */
+  reply: NotedReply | null;
   /** What the leader last ordered; obeyed when the highest epoch is on disk. */
   ordered: readonly Order[];
   /** An epoch that this host served under and that has ended: `demote` runs once the gate is closed. */
@@ -71,11 +77,14 @@ const NOTHING: GroupMemory = { seen: NONE, own: NONE };
 const SUSPEND_MAX_MS = 50;
 /** How long a stop waits for the gates to close; after that they are left to expire. */
 const STOP_PATIENCE_MS = 3_000;
+/** An overdue renewal is repeated this many times as often as reports are, to catch a link or a peer that returns. */
+const OVERDUE_REPEATS = 4;
 
 export class Holder {
   private readonly options: HolderOptions;
   private readonly context = new HolderContext();
   private groups: readonly HeldGroup[] = [];
+  private exchange: PanelExchange;
   private terms: LeaseTerms = LEASE_DEFAULTS.wan;
   private monoMs = 0;
   private asleepMs: number | null = null;
@@ -87,18 +96,30 @@ export class Holder {
   private heardIndex: LogIndex = logIndex(0);
   private reportedAtMonoMs = Number.NEGATIVE_INFINITY;
   private stoppingUntilMonoMs: number | null = null;
+  /** The time at which a handover stops waiting for its last renewal; null: none was asked for. */
+  private handingOverUntilMonoMs: number | null = null;
   private isHalted = false;
 
   constructor(options: HolderOptions) {
     this.options = options;
+    this.exchange = new PanelExchange(options, this.context, [], 0);
   }
 
-  private heldGroup(id: string, memory: GroupMemory): HeldGroup {
+  private heldGroup(id: string, memory: GroupMemory, note?: PromisesNote): HeldGroup {
     const orders = new Orders(id, this.context);
     const gate = new Gate(id, memory.own, this.context);
-    const nothing = { isRefusing: false, isMisplaced: false, ordered: [], ended: null, faults: [] };
+    const nothing = {
+      isRefusing: false,
+      isMisplaced: false,
+      reply: null,
+      ordered: [],
+      ended: null,
+      faults: [],
+    };
     const watches = new Watches(lookup(this.options.watches ?? {}, id) ?? []);
-    return { id, gate, orders, watches, memory, durable: memory, ...nothing };
+    // The incarnation is random, so it also serves as a new token.
+    const promises = new Promises(id, this.options.incarnation, this.monoMs, note);
+    return { id, gate, promises, orders, watches, memory, durable: memory, ...nothing };
   }
 
   /** The status of each group, for display. */
@@ -128,6 +149,12 @@ export class Holder {
         return this.onTick(input.monoMs, input.asleepMs);
       case "reply":
         return this.onReply(input.reply);
+      case "message":
+        if (this.stoppingUntilMonoMs === null) this.exchange.onMessage(input.message, input.isDirect, monoMs);
+        return;
+      case "reconnected":
+        this.context.isReportDue = true;
+        return;
       case "performed":
         for (const { gate } of this.groups) gate.onPerformed(input.op, input.failure, monoMs);
         return;
@@ -146,17 +173,35 @@ export class Holder {
       case "stop":
         this.stoppingUntilMonoMs ??= monoMs + STOP_PATIENCE_MS;
         return this.closeAll("the agent was asked to stop");
+      case "hand_over":
+        if (this.handingOverUntilMonoMs === null) for (const { gate } of this.groups) gate.renewNow();
+        this.handingOverUntilMonoMs ??= monoMs + this.terms.renewEveryMs;
+        return;
       default:
         assertNever(input, "agent input");
     }
   }
 
-  /** First closes whatever was open before a restart; the kernel would do so too, but later. */
-  private onRestored({ monoMs, memory }: Extract<AgentInput, { kind: "restored" }>): void {
+  /** Adopts the doors that are open, closes every other gate, and continues from the predecessor's note. */
+  private onRestored({ monoMs, memory, doors = {}, note }: Extract<AgentInput, { kind: "restored" }>): void {
     assert(this.groups.length === 0, "restored twice");
     this.monoMs = monoMs;
-    this.groups = this.options.groups.map((id) => this.heldGroup(id, lookup(memory, id) ?? NOTHING));
-    this.closeAll("a new incarnation of the agent begins");
+    this.heardIndex = note?.heardIndex ?? this.heardIndex;
+    this.terms = note?.terms ?? this.terms;
+    const noted = new Map(note?.groups.map((one) => [one.group, one]));
+    this.groups = this.options.groups.map((id) =>
+      this.heldGroup(id, lookup(memory, id) ?? NOTHING, noted.get(id)?.promises),
+    );
+    this.exchange = new PanelExchange(this.options, this.context, this.groups, monoMs);
+    for (const group of this.groups) {
+      const door = lookup(doors, group.id);
+      const { own } = group.memory;
+      if (door === undefined || own === NONE) group.gate.close("a new incarnation of the agent begins");
+      else group.gate.adopt(door, own, monoMs);
+      const reply = noted.get(group.id)?.reply ?? null;
+      if (reply !== null)
+        this.onGroupReply(group, this.placed(group, { ...reply, renewed: null, orders: [] }));
+    }
   }
 
   private onTick(monoMs: number, asleepMs: number): void {
@@ -191,6 +236,7 @@ export class Holder {
       const groupReply = reply.groups.find((each) => each.group === group.id);
       if (groupReply !== undefined) this.onGroupReply(group, this.placed(group, groupReply));
     }
+    this.exchange.onReplies(reply.groups, this.monoMs);
   }
 
   /**
@@ -209,6 +255,9 @@ export class Holder {
   }
 
   private onGroupReply(group: HeldGroup, reply: AgentGroupReply): void {
+    const { renewed: _, orders, ...kept } = reply;
+    group.reply = kept;
+    if (group.promises.onReply(reply, this.monoMs)) this.context.isReportDue = true;
     const { seen, own } = group.memory;
     const isPast = reply.held !== null && reply.held < seen;
     if (isPast !== group.isRefusing) this.refuse(group, isPast ? reply.held : null);
@@ -219,7 +268,7 @@ export class Holder {
     const mine = isPast ? NONE : (reply.held ?? coming);
     group.memory = { seen: epoch(Math.max(seen, mine, next)), own: epoch(Math.max(own, mine)) };
     group.ended = group.gate.onReply(reply, isPast ? null : reply.held, this.monoMs) ?? group.ended;
-    group.ordered = reply.orders.filter(({ key }) => key.epoch >= group.memory.seen);
+    group.ordered = orders.filter(({ key }) => key.epoch >= group.memory.seen);
   }
 
   /**
@@ -272,7 +321,15 @@ export class Holder {
       this.runHooks(group);
       if (group.watches.judge(monoMs, group.gate.serving(monoMs) !== null)) this.context.isReportDue = true;
     }
-    if (this.context.isReportDue || monoMs - this.reportedAtMonoMs >= terms.renewEveryMs) this.report();
+    const isOverdue = this.groups.some(({ gate }) => gate.isOverdue(monoMs, terms));
+    const everyMs = terms.renewEveryMs / (isOverdue ? OVERDUE_REPEATS : 1);
+    if (this.context.isReportDue || monoMs - this.reportedAtMonoMs >= everyMs) {
+      this.report();
+      this.exchange.ask(monoMs);
+    }
+    // After the report, so that the leader also hears of an ask that needs no promise.
+    this.exchange.open(monoMs);
+    if (this.handingOverUntilMonoMs !== null) this.handOver(this.handingOverUntilMonoMs);
   }
 
   private persist(): void {
@@ -291,12 +348,15 @@ export class Holder {
   private report(): void {
     this.context.isReportDue = false;
     this.reportedAtMonoMs = this.monoMs;
-    const { agent, incarnation } = this.options;
+    const { agent, incarnation, address } = this.options;
+    const failsafe = this.exchange.reports(this.terms, this.monoMs);
     const report: AgentReport = {
       agent,
       incarnation,
       seq: ++this.seq,
       groups: this.groups.map((group) => this.claim(group)),
+      ...(failsafe.length === 0 ? {} : { failsafe }),
+      ...(address === undefined ? {} : { address }),
     };
     this.context.emit({ kind: "report", report });
   }
@@ -325,6 +385,25 @@ export class Holder {
         : (gate.trouble(this.monoMs) ?? watches.trouble),
       outcomes: orders.outcomes,
     };
+  }
+
+  private handOver(untilMonoMs: number): void {
+    const { heardIndex, terms, monoMs } = this;
+    if (monoMs < untilMonoMs && !this.groups.every(({ gate }) => gate.isRenewed)) return;
+    // The witnesses count the successor's silence from here.
+    this.report();
+    this.isHalted = true;
+    const groups = this.groups.map(({ id, reply, promises }) => ({
+      group: id,
+      reply,
+      promises: promises.note(monoMs),
+    }));
+    const note: HandoverNote = { heardIndex, terms, groups };
+    this.context.emit({
+      kind: "halt",
+      reason: "handed over; open gates stay open until their leases expire",
+      note,
+    });
   }
 
   private stop(untilMonoMs: number): void {

@@ -15,11 +15,23 @@
  */
 import type { Epoch } from "../base/ids.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
+import type { PanelMessage } from "../model/failsafe.js";
 import type { HostFault } from "../model/readiness.js";
 import type { PlanKind, StepOutcome } from "../model/state.js";
+import type { HandoverNote } from "./note.js";
 
 /** One of a gate's two slots. */
 export type Slot = 0 | 1;
+
+/** No input is delivered more than this long after the last tick. Unit: ms. */
+export const TICK_MAX_MS = 60;
+
+/** A door that an earlier process left open, and that still lets traffic in. */
+export interface OpenDoor {
+  readonly slot: Slot;
+  /** Time until it stops doing so. Unit: ms. */
+  readonly leftMs: number;
+}
 
 /** What an agent must persist, by group. */
 export type Memory = Readonly<Record<string, GroupMemory>>;
@@ -32,8 +44,18 @@ export interface GroupMemory {
 }
 
 export type AgentInput =
-  /** First input of an incarnation. `memory`: what the last `persist` wrote; empty on a blank disk. */
-  | { readonly kind: "restored"; readonly monoMs: number; readonly memory: Memory }
+  /**
+   * First input of an incarnation, once no earlier process can change the gate any more. `memory`: what the last
+   * `persist` wrote; empty on a blank disk. `doors`: by group; the gates of all other groups are closed. `note`: from
+   * the process just before this one, if it handed over and nothing has touched the gate since.
+   */
+  | {
+      readonly kind: "restored";
+      readonly monoMs: number;
+      readonly memory: Memory;
+      readonly doors?: Readonly<Record<string, OpenDoor>>;
+      readonly note?: HandoverNote;
+    }
   /**
    * Time. `monoMs`: monotonic, excluding suspend. `asleepMs`: the total time that the machine has been suspended
    * (CLOCK_BOOTTIME minus CLOCK_MONOTONIC). A due tick is delivered before any other input.
@@ -41,6 +63,10 @@ export type AgentInput =
   | { readonly kind: "tick"; readonly monoMs: number; readonly asleepMs: number }
   /** The leader's reply, passed on by a witness. */
   | { readonly kind: "reply"; readonly reply: AgentReply }
+  /** From another agent, including copies that took another path. `isDirect`: no witness relayed it. */
+  | { readonly kind: "message"; readonly message: PanelMessage; readonly isDirect: boolean }
+  /** A link to a witness or an agent works again: what was sent over it may have been lost. */
+  | { readonly kind: "reconnected" }
   /** The `arm`, `open` or `close` with that number has ended. `failure`: the error message, if it failed. */
   | { readonly kind: "performed"; readonly op: number; readonly failure: string | null }
   | { readonly kind: "persisted"; readonly write: number }
@@ -55,7 +81,9 @@ export type AgentInput =
       readonly absent: string | null;
     }
   /** The process was asked to stop: everything is closed, then `halt`. */
-  | { readonly kind: "stop" };
+  | { readonly kind: "stop" }
+  /** A successor is about to start: open gates are renewed once more and stay open, then `halt` with a note. */
+  | { readonly kind: "hand_over" };
 
 export type AgentEffect =
   /** Shut the slot's door, if it is open, and start its timer: it runs out `forMs` from now. */
@@ -84,13 +112,21 @@ export type AgentEffect =
   | { readonly kind: "persist"; readonly write: number; readonly memory: Memory }
   /** To every witness, over every connection; a newer report replaces one that still waits to be sent. */
   | { readonly kind: "report"; readonly report: AgentReport }
+  /**
+   * To another agent, over every path: through each witness, over any connection that the other agent has opened, and
+   * directly to `address` unless that is null. It may be lost.
+   */
+  | { readonly kind: "send"; readonly message: PanelMessage; readonly address: string | null }
   /** Run the agent's hook of that name; if it has none, report success at once. */
   | { readonly kind: "hook"; readonly run: number; readonly hook: HookOrder }
   /** Stop that hook if possible: it is no longer needed. */
   | { readonly kind: "cancel"; readonly run: number }
   | { readonly kind: "publish"; readonly event: AgentEvent }
-  /** Stop the process: every gate is closed, or could not be closed and will expire. */
-  | { readonly kind: "halt"; readonly reason: string };
+  /**
+   * Stop the process. Without a note, every gate is closed, or could not be closed and will expire. With one, finish
+   * the kernel operations already given, leave gates, addresses and routes in place, and save the note last of all.
+   */
+  | { readonly kind: "halt"; readonly reason: string; readonly note?: HandoverNote };
 
 /** What is passed to a hook in its environment. */
 export interface HookOrder {

@@ -7,7 +7,7 @@
  *
  * Invariants, which docs/protocol.md builds on:
  * - a lease is requested only after its timer has started, and only under an epoch that is on disk;
- * - a reply opens only the slot that was armed for exactly that request;
+ * - a reply, or the promises that replace it, open only the slot that was armed for exactly that request;
  * - `released` is claimed only for epochs under which no lease will ever be granted again, and only while nothing is
  *   open and nothing in flight could open it.
  *
@@ -18,7 +18,7 @@ import { assert } from "../base/assert.js";
 import { type Epoch, epoch } from "../base/ids.js";
 import type { AgentGroupReply, LeaseRequest } from "../model/agent.js";
 import { holderTimerMs, type LeaseTerms } from "../model/lease.js";
-import type { Slot } from "./contract.js";
+import type { OpenDoor, Slot } from "./contract.js";
 import type { HolderContext } from "./holder-context.js";
 
 interface Lease {
@@ -69,6 +69,8 @@ export class Gate {
   /** The `close` that has not been answered. */
   private closing: number | null = null;
   private failure: Failure | null = null;
+  /** Leases up to this ask are renewed at once. An adopted one has the number 0. */
+  private dueAsk = 0;
   /**
    * The last epoch that this host served under, or may have before a restart; 0 once the leader said that it is over.
    */
@@ -78,6 +80,34 @@ export class Gate {
     this.group = group;
     this.served = served;
     this.context = context;
+  }
+
+  /** Takes over the door that an earlier process left open under that epoch. The next lease uses the other slot. */
+  adopt({ slot, leftMs }: OpenDoor, epoch: Epoch, monoMs: number): void {
+    this.open = { slot, ask: 0, epoch, leaseMs: 0, sinceMonoMs: monoMs, forMs: leftMs, stage: "open", op: 0 };
+    const reason = "taken over from the previous process";
+    this.context.publish({ kind: "gate", group: this.group, epoch, reason });
+  }
+
+  /** Renews the open lease now, so that a successor has a whole lease to start in. */
+  renewNow(): void {
+    this.dueAsk = (this.granted ?? this.open)?.ask ?? 0;
+  }
+
+  /** The gate is shut, or has been renewed since `renewNow`. */
+  get isRenewed(): boolean {
+    return this.open === null || this.open.ask > this.dueAsk;
+  }
+
+  /** The gate is open, and its renewal has had no answer for longer than the interval between renewals. */
+  isOverdue(monoMs: number, { renewEveryMs }: LeaseTerms): boolean {
+    const { asking } = this;
+    return this.open !== null && asking?.stage === "asked" && monoMs - asking.sinceMonoMs >= renewEveryMs;
+  }
+
+  /** Whether the leader last said that this host holds the ticket under that epoch. */
+  isHeld(epoch: Epoch): boolean {
+    return this.held === epoch;
   }
 
   /** The epoch under which traffic is let in; null: none is, as far as is known here. */
@@ -117,14 +147,23 @@ export class Gate {
       this.context.isReportDue = true;
     }
     if (held === null) return this.shutWhenLost();
-    const { asking } = this;
-    if (asking?.stage === "asked" && reply.renewed === asking.ask) {
-      asking.stage = "granted";
-      this.asking = null;
-      this.granted = asking;
-    }
+    if (reply.renewed === this.ask?.ask) this.grant();
     this.openGranted(monoMs);
     return null;
+  }
+
+  /** The whole panel has promised for the pending ask. That replaces the leader's grant, and nothing else it said. */
+  onPromised(monoMs: number): void {
+    this.grant();
+    this.openGranted(monoMs);
+  }
+
+  private grant(): void {
+    const { asking } = this;
+    if (asking === null) return;
+    asking.stage = "granted";
+    this.asking = null;
+    this.granted = asking;
   }
 
   /** The host is being promoted for that epoch, so losing it will require a demotion. */
@@ -240,7 +279,9 @@ export class Gate {
     if (asking !== null) {
       // A late reply is still valid for the rest of the lease, and a new request would be answered just as late.
       if (monoMs < endOf(asking) && asking.epoch === held) return;
-    } else if (newest?.epoch === held && monoMs - newest.sinceMonoMs < terms.renewEveryMs) return;
+    } else if (newest?.epoch === held && newest.ask > this.dueAsk) {
+      if (monoMs - newest.sinceMonoMs < terms.renewEveryMs) return;
+    }
     assert(held <= durable, () => `epoch ${held} of ${this.group} is asked for, and ${durable} is on disk`);
     const forMs = holderTimerMs(terms);
     // An open slot stays open; a granted lease that is not yet open is replaced only if it is in the other slot.

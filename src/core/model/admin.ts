@@ -46,6 +46,11 @@ export type AdminRequest =
       readonly despiteChecks?: boolean;
       /** Skips the drain; refused (`not_eligible`) unless the witnesses see the primary down. */
       readonly primaryDown?: boolean;
+      /**
+       * The operator vouches that every host of the group whose agent is silent, and may be serving on the failsafe, is
+       * powered off until this request is answered. Also accepted while a plan is running to the same site.
+       */
+      readonly primaryOff?: boolean;
       readonly by: string;
       readonly reason: string;
     } & OnGroup)

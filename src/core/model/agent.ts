@@ -7,6 +7,7 @@
  * causes a delay, and duplicates are harmless. docs/protocol.md has the rules of both sides and their proof.
  */
 import type { Epoch, LogIndex, SiteId } from "../base/ids.js";
+import type { FailsafeReport, Floor, PanelMember } from "./failsafe.js";
 import type { LeaseTerms } from "./lease.js";
 import type { HostFault } from "./readiness.js";
 import type { PlanKind, StepKey, StepOutcome } from "./state.js";
@@ -24,6 +25,10 @@ export interface AgentReport {
    * The hardware addresses of its host, separated by spaces; empty: it has no virtual address. Absent: not reported.
    */
   readonly hardware?: string;
+  /** One for each group; absent: the agent runs a release without the failsafe, or has no group. */
+  readonly failsafe?: readonly FailsafeReport[];
+  /** Where it listens for other agents, as host:port; absent: nowhere. */
+  readonly address?: string;
 }
 
 /** What an agent says of one group. */
@@ -70,7 +75,7 @@ export interface AgentReply {
   /** The last entry of the log that this was made from. A reply older than one already received is stale. */
   readonly index: LogIndex;
   readonly terms: LeaseTerms;
-  /** One for each group of the report, and for each that lists the agent. */
+  /** One for each group of the report, each that lists the agent, and each whose former panels involve it. */
   readonly groups: readonly AgentGroupReply[];
   /**
    * The `hardware` of the agents that hold these groups at other sites: on a shared network they legitimately answer
@@ -96,6 +101,10 @@ export interface AgentGroupReply {
   readonly primary: SiteId | null;
   /** Hooks to run now; each is repeated until its outcome is in the log. */
   readonly orders: readonly Order[];
+  /** Absent: the group has never had a panel. */
+  readonly floor?: Floor;
+  /** For a holder: the panel, whose number is `floor`. Absent: none. */
+  readonly panel?: readonly PanelMember[];
 }
 
 /** One of the agent's own hooks that a plan waits for: `key.step` is `drain` or `promote`. */

@@ -9,6 +9,7 @@ import { REFUSAL_CODE_LIST } from "./code.js";
 import type { Command, DecideCommand, Envelope } from "./command.js";
 import type { ConfigChange } from "./config-change.js";
 import { config, witness } from "./config-shape.js";
+import type { Floor, PanelMember } from "./failsafe.js";
 import type { CredentialWarning } from "./notify.js";
 import type { Evidence, Observation } from "./observation.js";
 import { FAULT_SCOPES, type Fault, type Preflight } from "./readiness.js";
@@ -70,6 +71,9 @@ const preflight = shape<Preflight>({
 
 export const planKind = oneOf(["initial", "failover", "failback", "switchover", "rollback"]);
 
+export const floor = shape<Floor>({ epoch: count, index: count });
+export const panelMembers = list(shape<PanelMember>({ agent: text, token: count, address: optional(text) }));
+
 const decide = {
   group: text,
   epoch: count,
@@ -82,6 +86,7 @@ const decide = {
   by: text,
   approves: optional(count),
   leavesDownSite: since(9, optional(flag)),
+  hostsOff: since(10, optional(list(text))),
 };
 
 const refusalCode = oneOf(REFUSAL_CODE_LIST, {
@@ -136,6 +141,9 @@ const command = union<Command>(
     begin: { key: stepKey, leader: text },
     finish: { key: stepKey, outcome, next: flag },
     lease: { group: text, epoch: count, agents: list(text) },
+    panel: { group: text, epoch: count, after: floor, members: orNull(panelMembers) },
+    panel_end: { group: text, numbers: list(floor), isPoweredOff: optional(flag) },
+    hosts_off: { agents: list(text), by: text },
     grant: { group: text, epoch: count, site: text },
     close: {
       group: text,
@@ -181,6 +189,9 @@ const command = union<Command>(
     notify_warn: 5,
     decide_together: 6,
     maintenance: 6,
+    panel: 10,
+    panel_end: 10,
+    hosts_off: 10,
   },
 );
 

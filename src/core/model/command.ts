@@ -9,6 +9,7 @@ import type { AccessCommand } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig } from "./config.js";
 import type { ConfigAdopt, ConfigChange } from "./config-change.js";
+import type { FailsafeCommand } from "./failsafe.js";
 import type { MaintenanceCommand } from "./maintenance.js";
 import type { MemberCommand } from "./members.js";
 import type { NotifyCommand } from "./notify.js";
@@ -35,6 +36,8 @@ export interface DecideCommand {
   readonly approves?: LogIndex;
   /** As in the plan. */
   readonly leavesDownSite?: boolean;
+  /** As in the command `hosts_off`; absent: none. */
+  readonly hostsOff?: readonly string[];
 }
 
 export type Command =
@@ -42,6 +45,7 @@ export type Command =
   | MemberCommand
   | AccessCommand
   | NotifyCommand
+  | FailsafeCommand
   | ConfigAdopt
   /** The leader's configuration, or one that a person applied, replaces an older version. */
   | {
@@ -191,6 +195,8 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "reject",
   "abort",
   "lease",
+  "panel",
+  "panel_end",
   "grant",
   "close",
   "hold",

@@ -121,6 +121,8 @@ const group = shape<GroupConfig>({
     exec: { hook },
     agent: { drainMs: orNull(amount), promoteMs: orNull(amount) },
   }),
+  failsafe: since(10, optional(oneOf(["always", "off"]))),
+  powerOff: since(10, optional(hook)),
   drain: orNull(hook),
   promote: orNull(hook),
   route: list(unionOfSpecs(ROUTE_SPECS)),

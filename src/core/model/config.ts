@@ -152,6 +152,10 @@ export interface GroupConfig {
         readonly within?: readonly string[];
       };
   readonly fence: FenceConfig;
+  /** With `fence: agent`: what keeps the primary serving without a leader. Absent: the agents of the other sites. */
+  readonly failsafe?: "always" | "off";
+  /** Powers off every host of the primary site, when its agents are silent and may be serving on the failsafe. */
+  readonly powerOff?: ExecHook;
   readonly drain: ExecHook | null;
   readonly promote: ExecHook | null;
   readonly route: readonly RouteConfig[];

@@ -27,8 +27,9 @@ import type { State } from "./state.js";
  *   7  witnesses ask each other to probe again (witness/first-refusals.ts)
  *   8  witnesses pass beats on, and a switchover by policy counts as automatic (model/group.ts)
  *   9  a step that keeps failing is noted, which notifies people (witness/conductor.ts)
+ *  10  a first ticket waits until no panel of an earlier cluster is in use (state-machine/apply-failsafe.ts)
  */
-const BEHAVIOUR_VERSION = 9;
+const BEHAVIOUR_VERSION = 10;
 
 const ADDED = entryPaths().filter(({ since }) => since > 0);
 

@@ -10,6 +10,7 @@ import type { Access } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { ConfigVersion } from "./config-change.js";
+import type { Failsafe } from "./failsafe.js";
 import type { Maintenance } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Notifications } from "./notify.js";
@@ -177,6 +178,8 @@ export interface GroupState {
   readonly notReady?: string;
   /** Its last plans that have ended, oldest first, each as one string (move.ts); absent: none. */
   readonly moves?: readonly string[];
+  /** Absent: the group has never had a panel. */
+  readonly failsafe?: Failsafe;
 }
 
 /** A switch that policy wants and a person has to approve. It has no epoch yet: that is the plan's. */

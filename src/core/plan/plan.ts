@@ -35,6 +35,7 @@ import { assert } from "../base/assert.js";
 import type { SiteId } from "../base/ids.js";
 import type { PlanPreview } from "../model/admin.js";
 import type { GroupConfig } from "../model/config.js";
+import { hasUnknownPanels } from "../model/failsafe.js";
 import { currentStep, grantEpoch, isGrantDue, runningPlan } from "../model/group.js";
 import type {
   AuditRecord,
@@ -136,7 +137,14 @@ export function nextAction(input: PlanInput): PlanAction {
 
 function ownAction(input: PlanInput, plan: Plan): PlanAction {
   const { state } = input;
-  if (isGrantDue(state, plan)) return { kind: "grant", epoch: plan.epoch, site: plan.to };
+  if (isGrantDue(state, plan))
+    return hasUnknownPanels(state)
+      ? {
+          kind: "wait",
+          untilMs: null,
+          why: "another site may be serving on the failsafe of an earlier cluster",
+        }
+      : { kind: "grant", epoch: plan.epoch, site: plan.to };
   const record = currentStep(plan);
   if (record === null) {
     return {

@@ -26,6 +26,8 @@ export interface PolicyInput {
   readonly maintenance?: readonly Maintenance[] | undefined;
   /** The failback windows that are open now, as written in the configuration. Absent: none. */
   readonly openWindows?: readonly string[] | undefined;
+  /** Whether the leader hears nothing from that agent. Absent: only the leader's last note tells. */
+  readonly isSilent?: (agent: string) => boolean;
 }
 
 /** What this witness knows about one witness's view. */

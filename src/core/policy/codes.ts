@@ -15,6 +15,8 @@ export const POLICY_CODES = {
   primary_unknown: "no majority agrees on whether the primary is up or down",
   agents_missing:
     "an agent that the configuration lists at the primary site has never run: nothing moves until all have",
+  primary_silent:
+    "the primary is down, but its agents are silent, and it may still be serving on the failsafe",
   all_down:
     "a majority sees every site down: each lacks a service, or the witnesses' own network is at fault",
   hold_down: "the primary is down, but the last switch was too recent",
@@ -43,6 +45,7 @@ export const NOTEWORTHY: ReadonlySet<PolicyCode> = new Set<PolicyCode>([
   "primary_unknown",
   "primary_degraded",
   "agents_missing",
+  "primary_silent",
   "all_down",
   "hold_down",
   "budget_spent",

@@ -1,6 +1,7 @@
 /** The decision for a group: its running plan and rollback first, then what policy wants, then the group's mode. */
 import type { SiteId } from "../base/ids.js";
 import type { PolicyStatus } from "../model/admin.js";
+import { hasUnknownPanels } from "../model/failsafe.js";
 import { rollbackOwed, runningPlan } from "../model/group.js";
 import { sharesOf } from "../model/together.js";
 import { type Decision, type Move, requireApproval, type Wanted } from "./approval.js";
@@ -9,6 +10,7 @@ import { allEvidence, stay, switchTo } from "./decisions.js";
 import { degrading } from "./degraded.js";
 import { names } from "./evidence-text.js";
 import { decideAlone } from "./failover.js";
+import { whyPanelsRun, whyPrimaryMayServe } from "./failsafe.js";
 import { runningPlanStatus } from "./plan-status.js";
 import { betterSites } from "./site-order.js";
 import { decideTogether, isPrimaryDown, membersOf } from "./together.js";
@@ -59,6 +61,23 @@ export function isAtRest(input: PolicyInput): boolean {
 
 /** What policy wants, whether or not it may act automatically. */
 export function wantedOf(input: PolicyInput): Wanted {
+  const wanted = wantedMove(input);
+  if (wanted.kind === "stay") return wanted;
+  const others =
+    input.partners?.filter(({ group }) => wanted.others?.some((move) => move.group === group.id)) ?? [];
+  for (const mover of [input, ...others]) {
+    const { state, group } = mover;
+    if (state.ticket.site === null && hasUnknownPanels(state))
+      return stay(input, "initial_waits", `there is no primary yet; ${whyPanelsRun(mover, wanted.to)}`);
+    // An approval also allows the hook to run.
+    const why =
+      state.mode === "approve" && group.powerOff !== undefined ? null : whyPrimaryMayServe(mover, wanted.to);
+    if (why !== null) return stay(input, "primary_silent", `no ${wanted.plan} to ${wanted.to}: ${why}`);
+  }
+  return wanted;
+}
+
+function wantedMove(input: PolicyInput): Wanted {
   if (input.partners === undefined) return decideAlone(input);
   const decision = decideTogether(input, decideAlone);
   if (decision.kind === "wait") return stay(input, decision.code, decision.message);

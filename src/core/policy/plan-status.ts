@@ -1,18 +1,22 @@
 /** Describes a running plan, for status and for refusals. */
 import type { PolicyStatus } from "../model/admin.js";
+import { hasUnknownPanels, PRIMARY_SILENT } from "../model/failsafe.js";
 import { currentStep } from "../model/group.js";
 import type { Plan, StepRecord } from "../model/state.js";
 import { awaitedBy } from "../model/together.js";
 import type { PolicyInput } from "./candidates.js";
 import type { PolicyCode } from "./codes.js";
 import { duration } from "./evidence-text.js";
+import { whyPanelsRun } from "./failsafe.js";
 
 export function runningPlanStatus(input: PolicyInput, plan: Plan): PolicyStatus {
   const awaited = awaitedBy(input.config, { state: input.state, plan }, input.partners ?? []);
+  const isBlocked = input.state.notedCode === PRIMARY_SILENT || hasUnknownPanels(input.state);
+  const panels = isBlocked ? whyPanelsRun(input, plan.to) : null;
   return {
     action: "plan",
     code: "plan_running" satisfies PolicyCode,
-    message: `${describePlan(plan)}${awaited === null ? "" : `, when ${awaited}`}; begun ${duration(input.nowMs - plan.startedAtMs)} ago, because ${plan.reason}`,
+    message: `${describePlan(plan)}${awaited === null ? "" : `, when ${awaited}`}; begun ${duration(input.nowMs - plan.startedAtMs)} ago, because ${plan.reason}${panels === null ? "" : `. It is waiting: ${panels}`}`,
     evidence: plan.evidence,
     noteworthy: false,
   };

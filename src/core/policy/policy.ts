@@ -26,6 +26,7 @@
 import { POLICY_CODES } from "./codes.js";
 import { decide, isAtRest, standing } from "./decide.js";
 import { explainMissing } from "./explain.js";
+import { whyPanelsRun } from "./failsafe.js";
 import { judgeApproval, judgeOwnSwitchover, judgeSwitchover } from "./requests.js";
 import { ifPrimaryFailed } from "./what-if.js";
 
@@ -42,4 +43,5 @@ export {
   judgeSwitchover,
   POLICY_CODES,
   standing,
+  whyPanelsRun,
 };

@@ -8,6 +8,7 @@ import { type PolicyInput, verdictOn, whyNotUp, whyUnable, whyUnfit } from "./ca
 import { wantedOf } from "./decide.js";
 import { allEvidence } from "./decisions.js";
 import { names } from "./evidence-text.js";
+import { whyPrimaryMayServe } from "./failsafe.js";
 import { whyUngated } from "./limits.js";
 import { describePlan } from "./plan-status.js";
 
@@ -83,6 +84,8 @@ export function judgeOwnSwitchover(
   }
   const ungated = ticket.site === to ? null : whyUngated(input);
   if (ungated !== null) return refuse("not_eligible", "repair", ungated);
+  const mayServe = whyPrimaryMayServe(input, to);
+  if (mayServe !== null) return refuse("not_eligible", "repair", mayServe);
   const why = whyNotUp(input, to, group.stabilityMs);
   if (why !== null) {
     const remedy = verdictOn(input, to).verdict === "up" ? "wait" : "repair";

@@ -18,10 +18,12 @@ import {
   type GroupConfig,
 } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
+import { failsafeOf } from "../model/failsafe.js";
 import { lookup, rollbackOwed, runningPlan, workingMode } from "../model/group.js";
 import { allWatched, newAgentsAt } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { GroupState, RecordedObservation, Routed, State, WitnessRecord } from "../model/state.js";
+import { withFirstPanels, withoutPanel } from "./apply-failsafe.js";
 import { ticketOfRetiredGroup, ticketUnderConfig } from "./apply-lease.js";
 import { configMembersRefusal, firstMembers, membersAfterConfig } from "./apply-members.js";
 import { withChangedRecords } from "./apply-records.js";
@@ -127,8 +129,8 @@ export function configure(
   const isGone = (id: string): boolean =>
     logVersionOf(state) >= 1 ? !Object.hasOwn(groups, id) : groups[id] === undefined;
   for (const old of Object.values(state.groups))
-    if (isGone(old.id) && old.lastEpoch > 0)
-      retired[old.id] = { ...old, routed: routedUnder(undefined, old, state.config) };
+    if (isGone(old.id) && (old.lastEpoch > 0 || failsafeOf(old).floor.index > 0))
+      retired[old.id] = { ...withoutPanel(old, stamp), routed: routedUnder(undefined, old, state.config) };
   for (const [id, old] of Object.entries(retired))
     retired[id] = { ...old, ticket: ticketOfRetiredGroup(config, old.ticket, state.config) };
   const membership =
@@ -146,7 +148,7 @@ export function configure(
     shortened(names, logVersionOf(state) >= 4 ? NAMED_MAX : names.length);
   return {
     kind: "changed",
-    state: {
+    state: withFirstPanels({
       ...state,
       config,
       configHash: command.hash,
@@ -155,7 +157,7 @@ export function configure(
       witnesses,
       groups,
       ...(state.retired === undefined && Object.keys(retired).length === 0 ? {} : { retired }),
-    },
+    }),
     events: [
       {
         kind: "config",

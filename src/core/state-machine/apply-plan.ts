@@ -42,6 +42,7 @@ import type {
   Ticket,
 } from "../model/state.js";
 import { isSkippable, needsTicket, STEP_ORDER } from "../model/step.js";
+import { hostsOff, withoutPanel, withPanelsEnded } from "./apply-failsafe.js";
 import { withRecordsWritten } from "./apply-records.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withMove } from "./moves.js";
@@ -50,6 +51,14 @@ type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
 /** Starts a plan under the next epoch and takes the ticket away. */
 export function decide(state: State, stamp: Stamp, command: Of<"decide">): Change {
+  const change = startPlan(state, stamp, command);
+  if (change.kind === "refused" || command.hostsOff === undefined) return change;
+  const off = hostsOff(change.state, stamp, { agents: command.hostsOff, by: command.by });
+  if (off.kind === "refused") return off;
+  return { ...off, events: [...change.events, ...off.events] };
+}
+
+function startPlan(state: State, stamp: Stamp, command: Of<"decide">): Change {
   const group = lookup(state.groups, command.group);
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
@@ -213,10 +222,10 @@ export function begin(state: State, stamp: Stamp, command: Of<"begin">): Change 
     by: command.leader,
     outcome: null,
   };
-  const ticket = step === "fence" ? revoked(group.ticket) : group.ticket;
+  const after = step === "fence" ? { ...withoutPanel(group, stamp), ticket: revoked(group.ticket) } : group;
   return withGroup(
     state,
-    { ...group, ticket, plan: withStep(plan, begun, plan.cursor) },
+    { ...after, plan: withStep(plan, begun, plan.cursor) },
     planEvent(plan, "step_begun", `${title(plan)}: ${step} begun by ${command.leader}${again}`, [], step),
   );
 }
@@ -250,9 +259,10 @@ export function finish(state: State, stamp: Stamp, command: Of<"finish">): Chang
   const words = `${outcome.kind}${outcome.kind === "done" ? "" : ` [${outcome.code}]`}: ${outcome.message}`;
   const { unpromoted: _, ...promoted } = group.ticket;
   const ticket = step === "promote" && next ? promoted : group.ticket;
+  const after = step === "fence" && outcome.kind === "done" ? withPanelsEnded(written, stamp) : written;
   return withGroup(
     state,
-    { ...written, ticket, routed, plan: withStep(plan, finished, plan.cursor + (next ? 1 : 0)) },
+    { ...after, ticket, routed, plan: withStep(plan, finished, plan.cursor + (next ? 1 : 0)) },
     planEvent(
       plan,
       "step_finished",

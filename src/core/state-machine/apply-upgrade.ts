@@ -7,6 +7,7 @@
 import type { Command } from "../model/command.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { State } from "../model/state.js";
+import { withFirstPanels } from "./apply-failsafe.js";
 import { memberLabel } from "./apply-members.js";
 import { type AuditEvent, type Change, refused } from "./change.js";
 
@@ -27,5 +28,9 @@ export function upgrade(state: State, command: Extract<Command, { kind: "upgrade
   };
   // A cluster that has only its first configuration was never run by an older release.
   const isNew = state.history.length <= 1;
-  return { kind: "changed", state: { ...state, logVersion: version }, events: isNew ? [] : [note] };
+  return {
+    kind: "changed",
+    state: withFirstPanels({ ...state, logVersion: version }),
+    events: isNew ? [] : [note],
+  };
 }

@@ -16,6 +16,7 @@ import { type AuditRecord, HISTORY_MAX, type State, type WriteOutcome } from "..
 import { abort } from "./abort.js";
 import { changeAccess } from "./apply-access.js";
 import { configure } from "./apply-config.js";
+import { hostsOff, panel, panelEnd } from "./apply-failsafe.js";
 import { hold, note, readiness, resume } from "./apply-group.js";
 import { lease } from "./apply-lease.js";
 import { changeMaintenance } from "./apply-maintenance.js";
@@ -144,6 +145,12 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return finish(state, stamp, command);
     case "lease":
       return lease(state, command);
+    case "panel":
+      return panel(state, stamp, command);
+    case "panel_end":
+      return panelEnd(state, stamp, command);
+    case "hosts_off":
+      return hostsOff(state, stamp, command);
     case "grant":
       return grant(state, stamp, command);
     case "close":

@@ -7,6 +7,7 @@
  */
 import { assert } from "../base/assert.js";
 import type { Command } from "../model/command.js";
+import { compareFloors, failsafeOf } from "../model/failsafe.js";
 import { lookup, runningPlan } from "../model/group.js";
 import { votersOf } from "../model/members.js";
 import type { GroupState, Plan, State } from "../model/state.js";
@@ -41,6 +42,7 @@ function assertGroup(from: GroupState, to: GroupState, command: Command): void {
   assert(isNextStep(from, to), explain("a step was left out, or repeated after its end"));
   assert(isBegunInOrder(from, to), explain("a step began before the one before it had ended"));
   assert(isLeaseKept(from, to), explain("a lease that may still run was forgotten, or made shorter"));
+  assert(compareFloors(failsafeOf(from).floor, failsafeOf(to).floor) <= 0, explain("the floor went back"));
 }
 
 /** A plan begins under the epoch after the last one, and only when no other plan runs. */

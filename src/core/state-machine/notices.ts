@@ -5,6 +5,7 @@
  * Invariant: an outbox is bounded, and counts every event that it was given, in a notice or as omitted.
  */
 import type { Command } from "../model/command.js";
+import { PRIMARY_SILENT } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
 import {
   NO_NOTIFICATIONS,
@@ -48,6 +49,7 @@ const BLOCKED: ReadonlySet<string | null> = new Set([
   "hold_blocks",
   "partner_blocks",
   STEP_RETRIED,
+  PRIMARY_SILENT,
 ]);
 
 /** The events that follow from the kind of an audit record alone. */

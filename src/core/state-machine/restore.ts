@@ -7,7 +7,8 @@
  *
  * The old cluster may have decided, and carried out, more than is known here. So nothing moves automatically until an
  * operator has checked: every group is on hold, and a running plan or pending rollback is closed as failed, leaving the
- * ticket as it is (a resume decides afresh from there). Agents get no lease until then. Every group also skips more
+ * ticket as it is (a resume decides afresh from there). Agents get no lease until then, nor while a panel of the
+ * old cluster may be in use (apply-failsafe.ts). Every group also skips more
  * epochs than can have been used meanwhile, so that each epoch is still used by only one plan, and targets that compare
  * epochs accept the next.
  *
@@ -22,8 +23,10 @@ import {
   type Term,
   type WitnessId,
 } from "../base/ids.js";
-import type { ClusterConfig } from "../model/config.js";
+import { type ClusterConfig, findGroup } from "../model/config.js";
+import { FAILSAFE_VERSION } from "../model/failsafe.js";
 import { isLeased, rollbackOwed, runningPlan } from "../model/group.js";
+import { logVersionOf } from "../model/log-version.js";
 import type { Member } from "../model/members.js";
 import {
   type AuditRecord,
@@ -34,6 +37,7 @@ import {
   type Ticket,
   type WitnessRecord,
 } from "../model/state.js";
+import { withRestoredPanels } from "./apply-failsafe.js";
 import type { AuditEvent } from "./change.js";
 import { withMove } from "./moves.js";
 
@@ -126,8 +130,13 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
   );
   // The new cluster begins with a file, so that is where its configuration comes from.
   const { configSource: _, ...inFiles } = state;
+  const hasAgents = [...Object.values(groups), ...retired.map(([, group]) => group)].some(
+    ({ failsafe }) => failsafe !== undefined,
+  );
   return {
     ...inFiles,
+    // A backup may be older than the failsafe although the old cluster was not, and an older release would not wait.
+    ...(hasAgents && logVersionOf(state) < FAILSAFE_VERSION ? { logVersion: FAILSAFE_VERSION } : {}),
     appliedIndex: index,
     appliedTerm: term,
     config: state.config === null ? null : { ...state.config, cluster, witnesses },
@@ -145,7 +154,7 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
 function groupAfter(
   state: State,
   group: GroupState,
-  { what, skippedEpochs, wallMs }: RestoreOptions,
+  { what, skippedEpochs, wallMs, config, index }: RestoreOptions,
 ): { readonly group: GroupState; readonly told: readonly AuditEvent[] } {
   const lastEpoch = epoch(group.lastEpoch + skippedEpochs);
   const before =
@@ -175,7 +184,12 @@ function groupAfter(
           ),
         ];
   const left = `epochs up to ${lastEpoch} are left out`;
-  const held: GroupState = { ...group, ticket, mode: "hold", holdReason, proposal: null, lastEpoch, plan };
+  const hasAgents =
+    group.failsafe !== undefined ||
+    isLeased(group.ticket) ||
+    findGroup(config, group.id)?.fence.kind === "agent";
+  const onHold: GroupState = { ...group, ticket, mode: "hold", holdReason, proposal: null, lastEpoch, plan };
+  const held = hasAgents ? withRestoredPanels(onHold, { index }) : onHold;
   return {
     group: plan === group.plan ? held : withMove(state, held, wallMs),
     told: [...closed, told("hold", null, `${group.id} is on hold: ${holdReason}; ${left}`)],

@@ -116,6 +116,6 @@ export function outcomeOf(
     kind: "accepted",
     index,
     epoch: command.kind === "decide" ? command.epoch : null,
-    message: records.at(-1)?.message ?? "done",
+    message: records.at(command.kind === "decide" ? 0 : -1)?.message ?? "done",
   };
 }

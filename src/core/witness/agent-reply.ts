@@ -6,7 +6,8 @@
  */
 import { type Epoch, epoch } from "../base/ids.js";
 import type { AgentGroupReply, AgentReport, Order } from "../model/agent.js";
-import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
+import { findGroup, type GroupConfig } from "../model/config.js";
+import { hasUnknownPanels, involves } from "../model/failsafe.js";
 import { currentStep, isGranted, lookup, runningPlan } from "../model/group.js";
 import { agentHookMs, agentsAt, holdersOf } from "../model/lease.js";
 import type { GroupState, Plan, State, StepName } from "../model/state.js";
@@ -18,25 +19,32 @@ export function replyTo(state: State, agent: string, group: string): AgentGroupR
   const current = lookup(state.groups, group);
   const config = state.config === null ? undefined : findGroup(state.config, group);
   const nothing = { held: null, over: NONE, renewed: null, serve: false, coming: null, primary: null };
-  if (current === undefined || config === undefined) return { group, ...nothing, orders: [] };
+  const { failsafe } = current ?? lookup(state.retired ?? {}, group) ?? {};
+  const floor = failsafe === undefined ? {} : { floor: failsafe.floor };
+  if (current === undefined || config === undefined) return { group, ...nothing, orders: [], ...floor };
+  const isHolder = mayHold(current, config, agent);
   const { ticket } = current;
   const plan = runningPlan(current);
   const isComing = plan !== null && !isGranted(current, plan) && agentsAt(config, plan.to).includes(agent);
   return {
     group,
-    held: mayHold(current, config, agent) ? ticket.epoch : null,
+    held: isHolder ? ticket.epoch : null,
     over: ticket.status === "held" ? epoch(ticket.epoch - 1) : ticket.epoch,
     renewed: null,
     serve: ticket.unpromoted !== true,
     coming: isComing ? plan.epoch : null,
     primary: ticket.status === "held" ? ticket.site : null,
     orders: plan === null ? [] : ordersTo(current, config, plan, agent),
+    ...floor,
+    ...(isHolder && failsafe?.panel !== undefined ? { panel: failsafe.panel } : {}),
   };
 }
 
 /** Whether the ticket is held and the agent is allowed a lease on it. */
-export function mayHold({ ticket }: GroupState, config: GroupConfig, agent: string): boolean {
-  return ticket.status === "held" && ticket.unconfirmed !== true && holdersOf(config, ticket).includes(agent);
+export function mayHold(state: GroupState, config: GroupConfig, agent: string): boolean {
+  const { ticket } = state;
+  if (ticket.status !== "held" || ticket.unconfirmed === true || hasUnknownPanels(state)) return false;
+  return holdersOf(config, ticket).includes(agent);
 }
 
 /** The agents whose own hook the step waits for. */
@@ -60,16 +68,19 @@ function ordersTo(state: GroupState, config: GroupConfig, plan: Plan, agent: str
   return [{ key, plan: kind, from, to, reason, deadlineMs }];
 }
 
-/** The groups included in the agent's reply: those it reports, and those that list it. */
+/** The groups included in the agent's reply: those it reports, those that list it, and those that await its floor. */
 export function groupsOf(
-  config: ClusterConfig | null,
+  { config, groups, retired = {} }: State,
   agent: string,
   reported: readonly string[],
 ): readonly string[] {
+  const awaiting = [...Object.values(groups), ...Object.values(retired)].filter((group) =>
+    involves(group, agent),
+  );
   const listing = (config?.groups ?? []).filter((group) =>
     group.sites.some(({ site }) => agentsAt(group, site).includes(agent)),
   );
-  return [...new Set([...reported, ...listing.map(({ id }) => id)])];
+  return [...new Set([...reported, ...[...listing, ...awaiting].map(({ id }) => id)])];
 }
 
 /** Unit: UTF-16 units. A longer list would be truncated in transit, and a holder would look like an unknown host. */

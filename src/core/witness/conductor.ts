@@ -16,6 +16,7 @@ import { judgeGroup } from "../health/health.js";
 import { type Command, groupOfCommand, isMemberCommand } from "../model/command.js";
 import { type ClusterConfig, findGroup, type GroupConfig, groupOfTarget } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
+import { hasUnknownPanels, PRIMARY_SILENT } from "../model/failsafe.js";
 import { currentStep } from "../model/group.js";
 import { allWatched, isUngated } from "../model/lease.js";
 import { logVersionOf, RETRY_NOTE_VERSION } from "../model/log-version.js";
@@ -25,12 +26,13 @@ import { STEP_RETRIED } from "../model/step.js";
 import { setOf } from "../model/together.js";
 import { turnsOf } from "../model/turns.js";
 import { judgeOutcome, nextAction, outcomeWithAgents, type PlanInput, retryNote } from "../plan/plan.js";
-import { decide, isAtRest, type PolicyInput } from "../policy/policy.js";
+import { decide, isAtRest, type PolicyInput, whyPanelsRun } from "../policy/policy.js";
 import { newConfigRefusal } from "../state-machine/apply-config.js";
 import type { Founder } from "./bootstrap.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
 import { DueGroups } from "./due-groups.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
+import type { Panels } from "./panels.js";
 import { decideCommand, policyInputOf } from "./policy-input.js";
 import { byPriority, RouteSlots } from "./route-slots.js";
 import type { Tickets } from "./tickets.js";
@@ -47,6 +49,7 @@ type Context = Pick<
 interface Parts {
   readonly views: Views;
   readonly tickets: Pick<Tickets, "judge" | "asking">;
+  readonly panels: Pick<Panels, "running" | "isSilent" | "mayLeave">;
   readonly bootstrap: Pick<BootstrapDriver, "founders">;
   readonly upgrade: Pick<Upgrade, "waitsFor">;
   readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldAfterFailure">;
@@ -220,7 +223,11 @@ export class Conductor {
     if (current === undefined || this.context.isProposed(`group ${group.id}`)) return;
     if (this.lease(group, current)) return;
     let isComplete = true;
-    const present = { nowMs: moment.nowMs, openWindows: this.context.openWindows };
+    const present = {
+      nowMs: moment.nowMs,
+      openWindows: this.context.openWindows,
+      isSilent: this.parts.panels.isSilent,
+    };
     const input = policyInputOf(state, group.id, present, (member, standing) => {
       const judged = this.verdictsOf(config, member, standing);
       isComplete &&= judged.isComplete;
@@ -335,7 +342,13 @@ export class Conductor {
     const propose = (command: Command): void => void this.context.propose(`group ${group.id}`, command);
     const decision = decide(input);
     if (decision.kind === "switch") {
-      propose(decideCommand(input, decision, "policy"));
+      const others = input.partners?.filter((one) =>
+        decision.others?.some((move) => move.group === one.group.id),
+      );
+      const leaving =
+        decision.plan === "rollback" || decision.from === null ? [] : [input, ...(others ?? [])];
+      if (leaving.map((one) => this.parts.panels.mayLeave(one)).every(Boolean))
+        propose(decideCommand(input, decision, "policy"));
       return false;
     }
     // A leader that has not heard from everyone yet would report a problem when it merely lacks information.
@@ -371,7 +384,12 @@ export class Conductor {
   private drive(input: PolicyInput & Pick<PlanInput, "isComplete">, plan: Plan, leadingMs: number): void {
     const { config, group } = input;
     const propose = (command: Command): void => void this.context.propose(`group ${group.id}`, command);
-    const agents = this.parts.tickets.judge(group, input.state, plan);
+    const agents = this.parts.tickets.judge(
+      group,
+      input.state,
+      plan,
+      () => this.parts.panels.running(input.state).length > 0,
+    );
     const turns = turnsOf(this.context.state, config, plan);
     const ended = this.outcomeOf(plan);
     if (ended !== null || currentStep(plan)?.step !== "route") this.slots.release(group.id);
@@ -428,8 +446,29 @@ export class Conductor {
           ...(action.because === undefined ? {} : { because: action.because }),
         });
       case "wait":
-        return;
+        return this.noteSilentPrimary(input, plan);
     }
+  }
+
+  /** Notifies operators of a fence that has waited two leases for former panels: it has no deadline. */
+  private noteSilentPrimary(input: PolicyInput, plan: Plan): void {
+    const { group, state, nowMs } = input;
+    const { step, begunAtMs } = currentStep(plan) ?? {};
+    const isLate = nowMs - (begunAtMs ?? nowMs) > 2 * (state.ticket.lease?.waitMs ?? 0);
+    if (step !== "fence" || !isLate || state.notedCode === PRIMARY_SILENT) return;
+    const isBlocked =
+      state.ticket.lease?.agents.some(this.parts.panels.isSilent) === true || hasUnknownPanels(state);
+    const why =
+      isBlocked && this.parts.panels.running(state).length > 0 ? whyPanelsRun(input, plan.to) : null;
+    if (why === null) return;
+    const message = `the ${plan.kind} to ${plan.to} is waiting: ${why}`;
+    this.context.propose(`group ${group.id}`, {
+      kind: "note",
+      group: group.id,
+      code: PRIMARY_SILENT,
+      message,
+      evidence: [],
+    });
   }
 
   /**

@@ -152,6 +152,7 @@ export type Input =
   /** May also arrive unsolicited, for a check that someone else requested. */
   | { readonly kind: "preflighted"; readonly result: PreflightResult }
   | { readonly kind: "actuated"; readonly key: StepKey; readonly outcome: StepOutcome }
+  | { readonly kind: "powered_off"; readonly group: string; readonly outcome: StepOutcome }
   | { readonly kind: "notified"; readonly result: DeliveryResult }
   /** All known problems with certificates, keys and tokens. */
   | { readonly kind: "credentials"; readonly warnings: readonly CredentialWarning[] }
@@ -234,6 +235,8 @@ export type Effect =
   | ({ readonly kind: "update_records" } & StepEffect)
   /** This witness lost leadership: stop whatever is still running for that key, as far as possible. */
   | { readonly kind: "cancel"; readonly key: StepKey }
+  /** Run the group's `powerOff` hook for the site that holds `epoch`. Answered by `powered_off`, within its timeout. */
+  | { readonly kind: "power_off"; readonly group: GroupConfig; readonly site: SiteId; readonly epoch: Epoch }
   /** Send the message, once. Answered by `notified`, within the receiver's timeout. */
   | {
       readonly kind: "notify";

@@ -19,6 +19,7 @@ import {
 } from "../model/admin.js";
 import type { Command } from "../model/command.js";
 import type { ClusterConfig } from "../model/config.js";
+import { FAILSAFE_VERSION, hasUnknownPanels } from "../model/failsafe.js";
 import { currentStep, runningPlan } from "../model/group.js";
 import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, Plan, State } from "../model/state.js";
@@ -35,6 +36,7 @@ import { abortRefusal } from "../state-machine/abort.js";
 import { newConfigRefusal } from "../state-machine/apply-config.js";
 import { isResumable } from "../state-machine/apply-group.js";
 import { adoptRefusal, changeRefusal } from "../state-machine/config-versions.js";
+import type { Panels } from "./panels.js";
 import { decideCommand, leavesDownSite, type Present, policyInputOf } from "./policy-input.js";
 import { readinessOf } from "./readiness.js";
 
@@ -122,14 +124,38 @@ function refusePrimaryDown(state: State, primary: SiteId): Refusal {
   );
 }
 
+function refusePrimaryOff(state: State, group: string): Refusal {
+  if (logVersionOf(state) < FAILSAFE_VERSION)
+    return refuse(
+      "older_release",
+      "--primary-off is not needed until all witnesses are upgraded; leave it out",
+    );
+  return refuse(
+    "not_eligible",
+    `no agent that may be serving ${group} is silent (see \`pointsman agents\`). If you have just powered off its host, try again in a few seconds; otherwise leave out --primary-off`,
+  );
+}
+
+/** The group needs no new plan to get to `to`: one is under way, or a restored ticket is there already. */
+function isWaitingFor(state: GroupState, to: SiteId): boolean {
+  const plan = runningPlan(state);
+  if (plan !== null) return plan.to === to;
+  return state.ticket.status === "held" && state.ticket.site === to && hasUnknownPanels(state);
+}
+
 /** `known.witnesses`: their records, minus anything this leader cannot confirm is current. `nowMs`: cluster time. */
 export function validateGroupWrite(
   state: State,
-  known: Omit<Present, "nowMs">,
+  {
+    panels,
+    ...known
+  }: Omit<Present, "nowMs"> & { readonly panels?: Pick<Panels, "isSilent" | "silentHosts"> },
   nowMs: number,
   write: GroupWrite,
 ): Command | Refusal {
-  const input = policyInputOf(state, write.group, { ...known, nowMs });
+  const isOff = write.kind === "switchover" && write.primaryOff === true;
+  const isSilent = (agent: string): boolean => !isOff && panels?.isSilent(agent) === true;
+  const input = policyInputOf(state, write.group, { ...known, nowMs, isSilent });
   if (input === null) return unknownGroup(state.config, write.group);
   const { group, state: current } = input;
   const { by, ifEpoch = current.lastEpoch } = write;
@@ -145,6 +171,14 @@ export function validateGroupWrite(
         ? { kind: "resume", group: group.id, by }
         : refuse("not_held", `group ${group.id} is not on hold`);
     case "switchover": {
+      const members = [input, ...(input.partners ?? [])];
+      const hostsOff = isOff
+        ? [...new Set(members.flatMap((one) => panels?.silentHosts(one) ?? []))]
+        : undefined;
+      if (hostsOff !== undefined && (hostsOff.length === 0 || logVersionOf(state) < FAILSAFE_VERSION))
+        return refusePrimaryOff(state, group.id);
+      if (hostsOff !== undefined && isWaitingFor(current, write.to))
+        return { kind: "hosts_off", agents: hostsOff, by };
       const judged = judgeSwitchover(input, write.to, write.despiteChecks);
       if (judged.kind === "refused") return refuse(judged.code, judged.message);
       const asked = write.reason === "" ? `asked for by ${by}` : `${write.reason} (asked for by ${by})`;
@@ -159,7 +193,11 @@ export function validateGroupWrite(
       const isDown = (from: SiteId | null): boolean => leavesDownSite(state, group, from);
       if (write.primaryDown === true && judged.from !== null && !isDown(judged.from))
         return refusePrimaryDown(state, judged.from);
-      const how = { isDown, maySkipDrain: write.despiteChecks === true || write.primaryDown === true };
+      const how = {
+        isDown,
+        maySkipDrain: write.despiteChecks === true || write.primaryDown === true || isOff,
+        hostsOff,
+      };
       return decideCommand(input, { ...moveOf(judged, asked), others }, by, how);
     }
     case "approve": {

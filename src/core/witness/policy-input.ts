@@ -11,7 +11,7 @@ import { planSteps, rollbackSteps } from "../plan/plan.js";
 import type { Move, PolicyInput } from "../policy/policy.js";
 
 /** What a witness knows besides the replicated state. */
-export interface Present extends Pick<PolicyInput, "nowMs" | "heard" | "openWindows"> {
+export interface Present extends Pick<PolicyInput, "nowMs" | "heard" | "openWindows" | "isSilent"> {
   /** The witness records to evaluate. Absent: those in the state. */
   readonly witnesses?: State["witnesses"];
 }
@@ -62,11 +62,13 @@ interface Asked {
   readonly isDown?: (from: SiteId | null) => boolean;
   /** A drain may guard data, so it is skipped only if the site is down and the operator accepts that risk. */
   readonly maySkipDrain?: boolean;
+  /** The agents whose hosts the operator has powered off. */
+  readonly hostsOff?: readonly string[] | undefined;
 }
 
 /** The command that begins the move, and those that go with it. */
 export function decideCommand(input: PolicyInput, move: Move, by: string, asked: Asked = {}): Command {
-  const { isApproval = false, isDown = () => false, maySkipDrain = false } = asked;
+  const { isApproval = false, isDown = () => false, maySkipDrain = false, hostsOff } = asked;
   const isRun = (step: StepName, from: SiteId | null): boolean =>
     !(step === "drain" && maySkipDrain && isDown(from));
   const decisionOf = (
@@ -93,7 +95,7 @@ export function decideCommand(input: PolicyInput, move: Move, by: string, asked:
     const own = move.others?.find(({ group }) => group === partner.group.id);
     return own === undefined ? [] : [decisionOf(partner, own)];
   });
-  const first = decisionOf(input, move);
+  const first = { ...decisionOf(input, move), ...(hostsOff === undefined ? {} : { hostsOff }) };
   return others.length === 0 ? first : { kind: "decide_together", decisions: [first, ...others] };
 }
 

@@ -35,12 +35,14 @@ import {
 } from "./judge-write.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
 import type { Membership } from "./membership.js";
+import type { Panels } from "./panels.js";
 import { entryOf, type Origin, type PendingRequests, responseOf } from "./pending-requests.js";
 import { explain, movesReport } from "./report.js";
 import type { WitnessContext } from "./witness-context.js";
 
 /** What requests are validated against, besides the replicated state. */
 export interface LeaderKnowledge {
+  readonly panels: Pick<Panels, "isSilent" | "silentHosts">;
   /** The witnesses' records, minus anything this leader cannot confirm is current. */
   readonly currentRecords: () => State["witnesses"];
   readonly status: (filter?: StatusFilter) => AdminResponse;
@@ -272,7 +274,7 @@ export class RequestHandler {
     const known = { witnesses: this.knowledge.currentRecords(), heard: this.knowledge.heard() };
     return validateGroupWrite(
       state,
-      { ...known, openWindows: this.context.openWindows },
+      { ...known, openWindows: this.context.openWindows, panels: this.knowledge.panels },
       moment.nowMs,
       write,
     );

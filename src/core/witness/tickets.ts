@@ -21,12 +21,14 @@ import type {
   LeaseRequest,
 } from "../model/agent.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
+import { hasUnknownPanels } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
-import { agentsAt, LEASE_DEFAULTS, leaseTerms } from "../model/lease.js";
+import { agentsAt, LEASE_DEFAULTS, type LeaseTerms, leaseTerms } from "../model/lease.js";
 import type { GroupState, Plan, State, StepOutcome, TicketLease } from "../model/state.js";
 import type { AgentsJudge } from "../plan/plan.js";
 import { groupsOf, hardwareOfHolders, mayHold, replyTo } from "./agent-reply.js";
 import { agentsOutcome, done } from "./agent-steps.js";
+import type { AgentContact } from "./panel-ends.js";
 import type { WitnessContext } from "./witness-context.js";
 
 type Context = Pick<WitnessContext, "state" | "awakeMs" | "timings" | "emit" | "send" | "readIndex" | "warn">;
@@ -34,10 +36,11 @@ type Context = Pick<WitnessContext, "state" | "awakeMs" | "timings" | "emit" | "
 /** The witness through which an agent is reached; null: this one, over the agent's own stream. */
 type Relay = WitnessId | null;
 
-interface AgentRecord {
-  /** The newest one. */
+interface AgentRecord extends AgentContact {
   report: AgentReport;
   arrivedAtMonoMs: number;
+  firstAtMonoMs: number;
+  steadySinceMonoMs: number;
   /** The newest report of each incarnation, oldest incarnation first: copies and late reports are dropped. */
   readonly seqs: Map<number, number>;
   /** When each relay last brought a report. */
@@ -82,12 +85,15 @@ const DUPLICATE_AGENT_RESTARTS = 6;
 const DUPLICATE_AGENT_WINDOW_MS = 10_000;
 /** A relay that has delivered nothing for this long is no longer used. */
 const RELAY_MS = 10_000;
+/** A gap of more than this many intervals between two reports interrupts steady contact. */
+const STEADY_GAPS = 3;
 
 export class Tickets {
   private readonly context: Context;
   private readonly agents = new Map<string, AgentRecord>();
   private readonly leases = new Map<string, readonly GivenLease[]>();
-  private leadingSinceMonoMs: number | null = null;
+  /** Null: this witness does not lead. */
+  leadingSinceMonoMs: number | null = null;
   private roundCount = 0;
   /** The rounds under way, oldest first. */
   private rounds: readonly Round[] = [];
@@ -121,6 +127,15 @@ export class Tickets {
     this.repliedFor = null;
   }
 
+  get terms(): LeaseTerms {
+    const { config } = this.context.state;
+    return config === null ? LEASE_DEFAULTS.wan : leaseTerms(config.timings);
+  }
+
+  contactOf(agent: string): AgentContact | undefined {
+    return this.agents.get(agent);
+  }
+
   /** No input since the last tick is later than this. */
   private get afterTickMonoMs(): number {
     return this.context.awakeMs + this.context.timings.tickMs;
@@ -142,6 +157,8 @@ export class Tickets {
     record.seqs.set(report.incarnation, report.seq);
     if (record.report.incarnation !== report.incarnation) this.onRestarted(record, report);
     record.report = report;
+    if (this.afterTickMonoMs - record.arrivedAtMonoMs > STEADY_GAPS * this.terms.renewEveryMs)
+      record.steadySinceMonoMs = this.afterTickMonoMs;
     record.arrivedAtMonoMs = this.afterTickMonoMs;
     const asks = report.groups.filter(
       ({ group, renew }) => renew !== null && !isGranted(record, group, renew),
@@ -157,6 +174,8 @@ export class Tickets {
     const record: AgentRecord = {
       report,
       arrivedAtMonoMs: 0,
+      firstAtMonoMs: this.afterTickMonoMs,
+      steadySinceMonoMs: this.afterTickMonoMs,
       seqs: new Map(),
       relays: new Map(),
       granted: new Map(),
@@ -173,6 +192,7 @@ export class Tickets {
    */
   private onRestarted(record: AgentRecord, { agent, incarnation }: AgentReport): void {
     const { awakeMs } = this.context;
+    record.firstAtMonoMs = this.afterTickMonoMs;
     record.granted.clear();
     record.pending.clear();
     if (record.seqs.size > INCARNATIONS_MAX) record.seqs.delete([...record.seqs.keys()][0] ?? incarnation);
@@ -302,8 +322,7 @@ export class Tickets {
   }
 
   private replyBody(record: AgentRecord): Pick<AgentReply, "terms" | "groups" | "holderHardware"> {
-    const { config } = this.context.state;
-    const terms = config === null ? LEASE_DEFAULTS.wan : leaseTerms(config.timings);
+    const { terms } = this;
     const groups = this.groupReplies(record);
     if (record.report.hardware === undefined) return { terms, groups };
     const holderHardware = hardwareOfHolders(
@@ -318,7 +337,7 @@ export class Tickets {
     const { state } = this.context;
     const { agent, groups } = record.report;
     const names = groupsOf(
-      state.config,
+      state,
       agent,
       groups.map(({ group }) => group),
     );
@@ -343,19 +362,23 @@ export class Tickets {
     });
   }
 
-  /** The agents' progress on their part of the running plan, as far as this leader knows. */
-  judge(group: GroupConfig, state: GroupState, plan: Plan): AgentsJudge {
+  /**
+   * The agents' progress on their part of the running plan, as far as this leader knows. `isPanelRunning`: whether a
+   * former panel may still be in use.
+   */
+  judge(group: GroupConfig, state: GroupState, plan: Plan, isPanelRunning: () => boolean): AgentsJudge {
     return {
-      fenced: () => this.fenced(group, state),
+      fenced: () => this.fenced(group, state, isPanelRunning),
       done: (key) => agentsOutcome(group, state, plan, key, (agent, id) => this.reportOf(agent, id)),
     };
   }
 
   /**
    * A revoked ticket is free when every agent that could hold it has said that it holds nothing and never will, or when
-   * every lease that was ever granted has expired.
+   * every lease that was ever granted has expired and every panel has ended.
    */
-  private fenced(group: GroupConfig, { id, ticket }: GroupState): StepOutcome | null {
+  private fenced(group: GroupConfig, state: GroupState, isPanelRunning: () => boolean): StepOutcome | null {
+    const { id, ticket } = state;
     const monoMs = this.context.awakeMs;
     const { lease, epoch, site } = ticket;
     if (ticket.status === "held" || this.leadingSinceMonoMs === null) return null;
@@ -367,6 +390,8 @@ export class Tickets {
         (one) => one.agent !== agent || one.incarnation === this.agents.get(agent)?.report.incarnation,
       );
     const holders = lease?.agents ?? (site === null ? [] : agentsAt(group, site));
+    // Unknown panels may be in use at any site.
+    if (hasUnknownPanels(state) && isPanelRunning()) return null;
     if (holders.every(isReleased))
       return done(
         "released",
@@ -375,6 +400,7 @@ export class Tickets {
     // Service that began before there were agents ends only when they release it.
     if (lease === undefined || running.length > 0 || monoMs < this.leadingSinceMonoMs + lease.waitMs)
       return null;
+    if (isPanelRunning()) return null;
     return done("expired", `the lease of epoch ${epoch} at ${site ?? "nobody"} has run out`);
   }
 }

@@ -29,8 +29,10 @@ import { FirstRefusals } from "./first-refusals.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
 import { isFromLeader, Membership, type Sender } from "./membership.js";
 import { Notifier } from "./notifier.js";
+import { Panels } from "./panels.js";
 import { PendingRequests } from "./pending-requests.js";
 import type { Present } from "./policy-input.js";
+import { PowerOff } from "./power-off.js";
 import { PreflightSchedule } from "./preflights.js";
 import { ReadinessNotes } from "./readiness-notes.js";
 import { RecordUpdates } from "./record-updates.js";
@@ -62,6 +64,8 @@ export class Witness {
   private readonly preflights: PreflightSchedule;
   private readonly readinessNotes: ReadinessNotes;
   private readonly tickets: Tickets;
+  private readonly panels: Panels;
+  private readonly powerOff: PowerOff;
   private readonly bootstrap: BootstrapDriver;
   private readonly leadershipTransfer: LeadershipTransfer;
   private readonly membership: Membership;
@@ -101,9 +105,12 @@ export class Witness {
     this.leadershipTransfer = new LeadershipTransfer(context, this.requests);
     this.membership = new Membership(context, this.leadershipTransfer);
     this.tickets = new Tickets(context);
+    this.panels = new Panels(context, this.tickets);
+    this.powerOff = new PowerOff(context, this.panels);
     this.conductor = new Conductor(context, {
       views,
       tickets: this.tickets,
+      panels: this.panels,
       bootstrap: this.bootstrap,
       upgrade: this.membership.upgrade,
       leadershipTransfer: this.leadershipTransfer,
@@ -141,6 +148,7 @@ export class Witness {
         heard: () => this.viewExchange.heard(),
         configRefusal: () => this.conductor.configRefusal(),
         status: (filter) => this.status(filter),
+        panels: this.panels,
       },
     });
   }
@@ -236,6 +244,8 @@ export class Witness {
         this.conductDue = true;
         this.recordUpdates.onActuated(input.key, input.outcome);
         return this.conductor.onActuated(input.key, input.outcome);
+      case "powered_off":
+        return this.powerOff.onOutcome(input.group, input.outcome);
       case "notified":
         return this.notifier.onNotified(input.result);
       case "credentials":
@@ -469,6 +479,8 @@ export class Witness {
       if (this.conductDue && context.isReady && this.confirming === null && !context.isStopping) {
         this.conductDue = false;
         const judged = this.conductor.conduct();
+        this.panels.update();
+        this.powerOff.update(judged);
         this.recordUpdates.update();
         this.readinessNotes.update(judged);
         this.notifier.propose();

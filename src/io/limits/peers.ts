@@ -47,6 +47,9 @@ export const SNAPSHOT_MEMBERS_MAX = 1024;
 /** Size of a snapshot's Raft membership. Unit: bytes. */
 export const SNAPSHOT_HEAD_BYTES_MAX = 16 * 1024;
 
+/** Agents in one group's panel: those of all sites but the primary. */
+export const PANEL_MEMBERS_MAX = 1024;
+
 /** Groups of one agent. */
 export const AGENT_GROUPS_MAX = 1024;
 

@@ -193,7 +193,9 @@ const outdatedRecords = message<Omit<OutdatedRecords, "former">>({
   problem: optional(message<NonNullable<OutdatedRecords["problem"]>>({ code: string, message: string })),
 });
 
-const groupState = message<Omit<GroupState, "automaticAtMs" | "newChecks" | "moves" | "notReady">>({
+const groupState = message<
+  Omit<GroupState, "automaticAtMs" | "newChecks" | "moves" | "notReady" | "failsafe">
+>({
   id: string,
   ticket,
   mode: openEnum(["automatic", "approve", "hold"], "MODE"),

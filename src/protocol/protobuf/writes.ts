@@ -66,7 +66,16 @@ export function writeTables(fields: WriteFields): WriteTables {
   const witness = branded(witnessId, group);
   const ifEpoch = optional(epochCount);
   return {
-    switchover: { group, to: site, by, reason, despiteChecks: option, primaryDown: option, ifEpoch },
+    switchover: {
+      group,
+      to: site,
+      by,
+      reason,
+      despiteChecks: option,
+      primaryDown: option,
+      primaryOff: option,
+      ifEpoch,
+    },
     hold: { group, by, reason: requiredReason, ifEpoch },
     resume: { group, by, ifEpoch },
     approve: { group, to: nullable(site), by, reason, ifEpoch },

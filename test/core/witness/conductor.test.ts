@@ -64,6 +64,7 @@ function stage(by = ME, underWay = "") {
   const conductor = new Conductor(context, {
     views: new Views(400),
     tickets: { judge: () => NO_AGENTS, asking: () => [] },
+    panels: { running: () => [], isSilent: () => false, mayLeave: () => true },
     bootstrap: { founders: [] },
     upgrade: { waitsFor: () => null },
     leadershipTransfer: { yieldAfterFailure: () => false },

@@ -114,7 +114,7 @@ class Bench {
 
   fenced(): string | null {
     const { group: state, plan } = this.log;
-    return this.tickets.judge(FENCED, state, plan).fenced()?.code ?? null;
+    return this.tickets.judge(FENCED, state, plan, () => false).fenced()?.code ?? null;
   }
 }
 

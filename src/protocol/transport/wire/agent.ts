@@ -12,10 +12,11 @@ import type {
   Order,
   OrderOutcome,
 } from "../../../core/model/agent.js";
+import type { FailsafeReport, Floor, MemberAnswer, PanelMember } from "../../../core/model/failsafe.js";
 import type { LeaseTerms } from "../../../core/model/lease.js";
 import { FAULTS_MAX, type HostFault } from "../../../core/model/readiness.js";
 import type { StepKey, StepName, StepOutcome } from "../../../core/model/state.js";
-import { AGENT_GROUPS_MAX, GROUP_ORDERS_MAX } from "../../../io/limits/peers.js";
+import { AGENT_GROUPS_MAX, GROUP_ORDERS_MAX, PANEL_MEMBERS_MAX } from "../../../io/limits/peers.js";
 import {
   type Codec,
   checked,
@@ -84,6 +85,20 @@ const claim = message<AgentGroupReport>({
   ),
 });
 
+const floor = message<Floor>({ epoch: epochCount, index: indexCount });
+
+const failsafeReport = message<FailsafeReport>({
+  group: name,
+  floor,
+  quietMs: real(0),
+  token: nullable(count),
+  isInUse: { ...flag, field: "inUse" },
+  answers: list(
+    message<MemberAnswer>({ agent: name, path: oneOf(["direct", "relayed", "none"]) }),
+    PANEL_MEMBERS_MAX,
+  ),
+});
+
 /** AgentReport. */
 export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
   agent: name,
@@ -100,6 +115,8 @@ export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
     AGENT_GROUPS_MAX,
   ),
   hardware: optional(text),
+  failsafe: missingIfEmpty(list(failsafeReport, 2 * AGENT_GROUPS_MAX)),
+  address: optional(name),
 });
 
 const order = message<Order>({
@@ -111,6 +128,18 @@ const order = message<Order>({
   deadlineMs: millis,
 });
 
+const members = message<{ readonly members: readonly PanelMember[] }>({
+  members: list(
+    message<PanelMember>({ agent: name, token: count, address: optional(name) }),
+    PANEL_MEMBERS_MAX,
+  ),
+});
+/** A message of its own, because an empty panel differs from none. */
+const panel: Codec<readonly PanelMember[]> = {
+  encode: (value) => members.encode({ members: value }),
+  decode: (wire) => members.decode(wire).members,
+};
+
 const groupReply = message<AgentGroupReply>({
   group: name,
   held: nullable(epochCount),
@@ -120,6 +149,8 @@ const groupReply = message<AgentGroupReply>({
   coming: nullable(epochCount),
   primary: nullable(site),
   orders: list(order, GROUP_ORDERS_MAX),
+  floor: optional(floor),
+  panel: optional(panel),
 });
 
 /** AgentReply. */

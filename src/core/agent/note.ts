@@ -1,0 +1,65 @@
+/**
+ * What an agent's process hands to its successor on a planned restart, so that the two act as one without a leader.
+ *
+ * A note may count only once, and only if no other process has run in between. The host ensures that by tying it to the
+ * state of the kernel's gate (docs/protocol.md, F7).
+ */
+import type { LogIndex } from "../base/ids.js";
+import type { AgentGroupReply } from "../model/agent.js";
+import { floor, panelMembers } from "../model/command-shape.js";
+import type { Floor } from "../model/failsafe.js";
+import type { LeaseTerms } from "../model/lease.js";
+import { amount, count, flag, list, optional, orNull, shape, text } from "../model/shape.js";
+
+export interface HandoverNote {
+  /** The newest state that a reply was based on. */
+  readonly heardIndex: LogIndex;
+  readonly terms: LeaseTerms;
+  readonly groups: readonly GroupNote[];
+}
+
+export interface GroupNote {
+  readonly group: string;
+  /** The leader's last reply; null: there was none. Its grant and orders were meant for the old process only. */
+  readonly reply: NotedReply | null;
+  readonly promises: PromisesNote;
+}
+
+export type NotedReply = Omit<AgentGroupReply, "renewed" | "orders">;
+
+export interface PromisesNote {
+  readonly token: number | null;
+  readonly floor: Floor;
+  /** A leader has granted a lease to this process, or to one that handed over to it. */
+  readonly isConfirmed: boolean;
+  /** Time since the last such grant, for display. Unit: ms. */
+  readonly sinceGrantMs: number;
+}
+
+const note = shape<HandoverNote>({
+  heardIndex: count,
+  terms: shape<LeaseTerms>({ leaseMs: amount, renewEveryMs: amount, maxClockDrift: amount }),
+  groups: list(
+    shape<GroupNote>({
+      group: text,
+      reply: orNull(
+        shape<NotedReply>({
+          group: text,
+          held: orNull(count),
+          over: count,
+          serve: flag,
+          coming: orNull(count),
+          primary: orNull(text),
+          floor: optional(floor),
+          panel: optional(panelMembers),
+        }),
+      ),
+      promises: shape<PromisesNote>({ token: orNull(count), floor, isConfirmed: flag, sinceGrantMs: amount }),
+    }),
+  ),
+});
+
+/** Whether parsed JSON is a note. */
+export function isHandoverNote(value: unknown): value is HandoverNote {
+  return note(value, "note") === null;
+}

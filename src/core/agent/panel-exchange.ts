@@ -1,0 +1,111 @@
+/** An agent's failsafe for all of its groups: the messages to and from other agents, and its part of each report. */
+import type { AgentGroupReply } from "../model/agent.js";
+import { compareFloors, type FailsafeReport, type PanelAsk, type PanelMessage } from "../model/failsafe.js";
+import type { LeaseTerms } from "../model/lease.js";
+import type { Gate } from "./gate.js";
+import type { HolderContext } from "./holder-context.js";
+import { Promises } from "./promises.js";
+
+/** A group of the agent's file. */
+export interface PanelGroup {
+  readonly id: string;
+  readonly gate: Gate;
+  readonly promises: Promises;
+}
+
+interface Identity {
+  readonly agent: string;
+  readonly incarnation: number;
+}
+
+export class PanelExchange {
+  private readonly self: Identity;
+  private readonly context: HolderContext;
+  private readonly groups: ReadonlyMap<string, PanelGroup>;
+  private readonly startedAtMonoMs: number;
+  /** Groups that were removed from the agent's file. Their former panels end only when it reports their floors. */
+  private strays = new Map<string, Promises>();
+  /** By holder: the last message that was answered. */
+  private readonly answered = new Map<string, Pick<PanelMessage, "incarnation" | "seq">>();
+  private seq = 0;
+
+  constructor(self: Identity, context: HolderContext, groups: readonly PanelGroup[], monoMs: number) {
+    this.self = self;
+    this.context = context;
+    this.groups = new Map(groups.map((group) => [group.id, group]));
+    this.startedAtMonoMs = monoMs;
+  }
+
+  /** Takes the floors of the groups that the leader names and the agent's file does not. */
+  onReplies(replies: readonly AgentGroupReply[], monoMs: number): void {
+    const before = this.strays;
+    this.strays = new Map();
+    for (const reply of replies) {
+      if (this.groups.has(reply.group) || reply.floor === undefined) continue;
+      const promises = before.get(reply.group) ?? new Promises(reply.group, null, this.startedAtMonoMs);
+      this.strays.set(reply.group, promises);
+      if (promises.onReply(reply, monoMs)) this.context.isReportDue = true;
+    }
+  }
+
+  onMessage(message: PanelMessage, isDirect: boolean, monoMs: number): void {
+    if (message.to !== this.self.agent) return;
+    if (message.kind === "ask") return this.answer(message, monoMs);
+    if (message.incarnation !== this.self.incarnation) return;
+    for (const promise of message.asks) {
+      const group = this.groups.get(promise.group);
+      group?.promises.onPromise(message.from, promise, group.gate.ask?.ask ?? null, isDirect, monoMs);
+    }
+  }
+
+  private answer({ from, to, incarnation, seq, asks: asked }: PanelMessage, monoMs: number): void {
+    const last = this.answered.get(from);
+    if (last?.incarnation === incarnation && seq <= last.seq) return;
+    const asks = asked.filter((ask) => {
+      const promises = this.groups.get(ask.group)?.promises;
+      if (promises === undefined) return false;
+      const rises = compareFloors(ask.panel, promises.floor) > 0;
+      const isGiven = promises.give(ask, monoMs);
+      if (isGiven && rises) this.context.isReportDue = true;
+      return isGiven;
+    });
+    if (asks.length === 0) return;
+    this.answered.set(from, { incarnation, seq });
+    const message: PanelMessage = { kind: "promise", from: to, to: from, incarnation, seq, asks };
+    this.context.emit({ kind: "send", message, address: null });
+  }
+
+  /** Sends every pending lease request to its panel, in one message for each member. */
+  ask(monoMs: number): void {
+    const byMember = new Map<string, { address: string | null; readonly asks: PanelAsk[] }>();
+    for (const { gate, promises } of this.groups.values())
+      for (const { member, ask } of gate.ask === null ? [] : promises.asksFor(gate.ask.ask, monoMs)) {
+        const batch = byMember.get(member.agent) ?? { address: null, asks: [] };
+        batch.address ??= member.address ?? null;
+        batch.asks.push(ask);
+        byMember.set(member.agent, batch);
+      }
+    const { agent: from, incarnation } = this.self;
+    for (const [to, { address, asks }] of byMember) {
+      const message: PanelMessage = { kind: "ask", from, to, incarnation, seq: ++this.seq, asks };
+      this.context.emit({ kind: "send", message, address });
+    }
+  }
+
+  /** Opens the gates whose panels have promised. */
+  open(monoMs: number): void {
+    for (const { gate, promises } of this.groups.values()) {
+      const { ask } = gate;
+      if (ask !== null && gate.isHeld(ask.epoch) && promises.use(ask.ask, monoMs)) gate.onPromised(monoMs);
+    }
+  }
+
+  reports(terms: LeaseTerms, monoMs: number): readonly FailsafeReport[] {
+    return [
+      ...[...this.groups.values()].map(({ gate, promises }) =>
+        promises.report(gate.serving(monoMs) !== null, terms, monoMs),
+      ),
+      ...[...this.strays.values()].map((promises) => promises.report(false, terms, monoMs)),
+    ];
+  }
+}

@@ -1,0 +1,157 @@
+/**
+ * One agent's part in one group's failsafe (model/failsafe.ts): the promises that it gives as a member of a panel, and
+ * those that it collects as a holder.
+ *
+ * Invariants, which docs/protocol.md builds on:
+ * - the floor only rises, and no promise below it is given or used; it is forgotten only together with the token;
+ * - a holder uses a panel only after a leader has granted it a lease, so never one from a deposed leader alone;
+ * - a lease needs the promise of every member, each for that very ask.
+ */
+import type { AgentGroupReply } from "../model/agent.js";
+import {
+  compareFloors,
+  type FailsafeReport,
+  type Floor,
+  type MemberAnswer,
+  NO_FLOOR,
+  type PanelAsk,
+  type PanelMember,
+} from "../model/failsafe.js";
+import { holderTimerMs, type LeaseTerms } from "../model/lease.js";
+import { TICK_MAX_MS } from "./contract.js";
+import type { PromisesNote } from "./note.js";
+
+/** When a member was first asked, and when it last answered on any path and on the direct one. */
+interface Contact {
+  readonly askedAtMonoMs: number;
+  answeredAtMonoMs: number;
+  directAtMonoMs: number;
+}
+
+const NEVER = Number.NEGATIVE_INFINITY;
+
+export class Promises {
+  private readonly group: string;
+  private readonly token: number | null;
+  floor: Floor;
+  private isConfirmed: boolean;
+  /** The panel of the last reply; null: it had none. */
+  private panel: { readonly number: Floor; readonly members: readonly PanelMember[] } | null = null;
+  /** When a promise was last given or used: below the floor, and at it. A start counts as one. */
+  private belowAtMonoMs: number;
+  private lastAtMonoMs: number;
+  /** The members that have promised for the ask with that number, under the current floor. */
+  private collected = { ask: 0, from: new Set<string>() };
+  private lastGrant: { readonly ask: number; readonly atMonoMs: number };
+  private readonly contacts = new Map<string, Contact>();
+
+  /** `token`: null if the group is not in the agent's file. `note`: what the previous process handed over. */
+  constructor(group: string, token: number | null, monoMs: number, note?: PromisesNote) {
+    this.group = group;
+    this.token = note?.token ?? token;
+    this.floor = note?.floor ?? NO_FLOOR;
+    this.isConfirmed = note?.isConfirmed ?? false;
+    this.belowAtMonoMs = monoMs;
+    this.lastAtMonoMs = monoMs;
+    this.lastGrant = { ask: 0, atMonoMs: monoMs - (note?.sinceGrantMs ?? 0) };
+  }
+
+  /** Takes floor, panel and grant from the leader's reply. Returns true if the floor rose. */
+  onReply({ floor = NO_FLOOR, panel, renewed }: AgentGroupReply, monoMs: number): boolean {
+    this.panel = panel === undefined ? null : { number: floor, members: panel };
+    if (renewed !== null) {
+      this.isConfirmed = true;
+      if (renewed !== this.lastGrant.ask) this.lastGrant = { ask: renewed, atMonoMs: monoMs };
+    }
+    return this.raise(floor);
+  }
+
+  private raise(floor: Floor): boolean {
+    if (compareFloors(floor, this.floor) <= 0) return false;
+    this.floor = floor;
+    this.belowAtMonoMs = this.lastAtMonoMs;
+    this.collected = { ask: 0, from: new Set() };
+    return true;
+  }
+
+  /** As a member: whether to promise for that ask. */
+  give({ panel, token }: PanelAsk, monoMs: number): boolean {
+    if (token !== this.token || compareFloors(panel, this.floor) < 0) return false;
+    this.raise(panel);
+    this.lastAtMonoMs = monoMs;
+    return true;
+  }
+
+  /** The panel that this holder may use; null: none. */
+  private get members(): readonly PanelMember[] | null {
+    const { panel } = this;
+    if (panel === null || !this.isConfirmed) return null;
+    return compareFloors(panel.number, this.floor) < 0 ? null : panel.members;
+  }
+
+  /** As a holder: what to ask each member that has not yet promised for that ask. */
+  asksFor(ask: number, monoMs: number): readonly { readonly member: PanelMember; readonly ask: PanelAsk }[] {
+    const { group, panel } = this;
+    const missing = (this.members ?? []).filter(({ agent }) => !this.hasPromised(agent, ask));
+    return missing.map((member) => {
+      if (!this.contacts.has(member.agent))
+        this.contacts.set(member.agent, {
+          askedAtMonoMs: monoMs,
+          answeredAtMonoMs: NEVER,
+          directAtMonoMs: NEVER,
+        });
+      return { member, ask: { group, panel: panel?.number ?? NO_FLOOR, token: member.token, ask } };
+    });
+  }
+
+  /** A promise for this incarnation has arrived. `pending`: the ask that is waiting for an answer, if any. */
+  onPromise(
+    from: string,
+    promise: PanelAsk,
+    pending: number | null,
+    isDirect: boolean,
+    monoMs: number,
+  ): void {
+    const isListed = this.members?.some(({ agent, token }) => agent === from && token === promise.token);
+    if (isListed !== true || compareFloors(promise.panel, this.floor) < 0) return;
+    const contact = this.contacts.get(from);
+    if (contact !== undefined) contact.answeredAtMonoMs = monoMs;
+    if (contact !== undefined && isDirect) contact.directAtMonoMs = monoMs;
+    if (promise.ask !== pending) return;
+    if (this.collected.ask !== pending) this.collected = { ask: pending, from: new Set() };
+    this.collected.from.add(from);
+  }
+
+  private hasPromised(agent: string, ask: number): boolean {
+    return this.collected.ask === ask && this.collected.from.has(agent);
+  }
+
+  /** Whether the panel's promises replace the leader's answer to that ask. If so, they count as used. */
+  use(ask: number, monoMs: number): boolean {
+    const isComplete = this.members?.every(({ agent }) => this.hasPromised(agent, ask)) === true;
+    if (isComplete) this.lastAtMonoMs = monoMs;
+    return isComplete;
+  }
+
+  report(isServing: boolean, terms: LeaseTerms, monoMs: number): FailsafeReport {
+    const { group, floor, token } = this;
+    const { members } = this;
+    for (const agent of this.contacts.keys())
+      if (!members?.some((member) => member.agent === agent)) this.contacts.delete(agent);
+    const isRecent = (atMonoMs: number): boolean => monoMs - atMonoMs < holderTimerMs(terms);
+    const answers = [...this.contacts].flatMap(([agent, contact]): MemberAnswer[] => {
+      if (isRecent(contact.directAtMonoMs)) return [{ agent, path: "direct" }];
+      if (isRecent(contact.answeredAtMonoMs)) return [{ agent, path: "relayed" }];
+      return isRecent(contact.askedAtMonoMs) ? [] : [{ agent, path: "none" }];
+    });
+    // A promise is stamped with the last tick, which may be a little earlier.
+    const quietMs = Math.max(0, monoMs - this.belowAtMonoMs - TICK_MAX_MS);
+    const isInUse = isServing && members !== null && !isRecent(this.lastGrant.atMonoMs);
+    return { group, floor, quietMs, token, isInUse, answers };
+  }
+
+  note(monoMs: number): PromisesNote {
+    const { token, floor, isConfirmed } = this;
+    return { token, floor, isConfirmed, sinceGrantMs: monoMs - this.lastGrant.atMonoMs };
+  }
+}

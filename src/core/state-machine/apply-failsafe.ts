@@ -1,0 +1,146 @@
+/**
+ * `panel`, `panel_end` and `hosts_off`, and what other commands do to a group's panels (model/failsafe.ts).
+ *
+ * Invariants: the floor only rises, and is above every former panel that is known. Only a held ticket has a current
+ * panel. A former panel is kept until it has ended or the fence is finished, even if its site regains the ticket or its
+ * group is removed. While panels are unknown the floor does not change, so an agent that reports exactly that floor has
+ * taken part in no panel after it, even if the same backup was restored before.
+ */
+import { logIndex } from "../base/ids.js";
+import { findGroup } from "../model/config.js";
+import {
+  compareFloors,
+  FAILSAFE_VERSION,
+  type Failsafe,
+  type FailsafeCommand,
+  type FormerPanel,
+  failsafeOf,
+  hasUnknownPanels,
+  NO_FLOOR,
+} from "../model/failsafe.js";
+import { lookup } from "../model/group.js";
+import { logVersionOf } from "../model/log-version.js";
+import type { GroupState, State } from "../model/state.js";
+import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
+
+type Of<K extends FailsafeCommand["kind"]> = Extract<FailsafeCommand, { kind: K }>;
+type Position = Pick<Stamp, "index">;
+
+/** Replaces the panel of a held ticket. */
+export function panel(state: State, stamp: Stamp, command: Of<"panel">): Change {
+  const group = lookup(state.groups, command.group);
+  if (group === undefined) return refused(`no group ${command.group} is configured`);
+  const { ticket } = group;
+  if (ticket.status !== "held" || ticket.epoch !== command.epoch || ticket.lease === undefined)
+    return refused(`no agents hold epoch ${command.epoch} of ${group.id}`);
+  if (hasUnknownPanels(group) || compareFloors(failsafeOf(group).floor, command.after) !== 0)
+    return refused(`the panel of ${group.id} has changed`);
+  const { members } = command;
+  const failsafe = { ...raised(group, stamp), ...(members === null ? {} : { panel: members }) };
+  return withGroup(state, { ...group, failsafe });
+}
+
+/** Forgets former panels, also those of a removed group. */
+export function panelEnd(
+  state: State,
+  stamp: Stamp,
+  { group: id, numbers, isPoweredOff }: Of<"panel_end">,
+): Change {
+  const group = lookup(state.groups, id) ?? lookup(state.retired ?? {}, id);
+  if (group === undefined) return refused(`no group ${id} is configured`);
+  const hasEnded = ({ number }: FormerPanel): boolean =>
+    numbers.some((one) => compareFloors(one, number) === 0);
+  if (!failsafeOf(group).former.some(hasEnded)) return refused(`these panels of ${id} have ended already`);
+  const after = withoutFormer(group, stamp, hasEnded);
+  const message = `the powerOff hook of ${id} has powered off site ${group.ticket.site}`;
+  const events = isPoweredOff === true ? [note(id, message)] : [];
+  if (Object.hasOwn(state.groups, id)) return withGroup(state, after, ...events);
+  return { kind: "changed", state: { ...state, retired: { ...state.retired, [id]: after } }, events };
+}
+
+/**
+ * The hosts are off now, so their agents have forgotten every panel so far. The current panel is withdrawn in the same
+ * entry: an agent that starts later needs a grant, and gets a newer panel that this statement does not cover.
+ */
+export function hostsOff(state: State, stamp: Stamp, { agents, by }: Omit<Of<"hosts_off">, "kind">): Change {
+  const struck = (before: GroupState): GroupState => {
+    const isHolder = before.ticket.lease?.agents.some((agent) => agents.includes(agent)) === true;
+    if (before.failsafe === undefined || !(isHolder || hasUnknownPanels(before))) return before;
+    const failsafe = failsafeOf(withoutPanel(before, stamp));
+    const former = failsafe.former.map((one) => ({
+      ...one,
+      off: [...new Set([...(one.off ?? []), ...agents])],
+    }));
+    return { ...before, failsafe: { ...failsafe, former } };
+  };
+  const event = note(
+    null,
+    `${by} confirms that the hosts of these agents are powered off: ${agents.join(", ")}`,
+  );
+  const retired = state.retired === undefined ? {} : { retired: mapGroups(state.retired, struck) };
+  return {
+    kind: "changed",
+    state: { ...state, groups: mapGroups(state.groups, struck), ...retired },
+    events: [event],
+  };
+}
+
+/** Withdraws the current panel, if there is one: the ticket is revoked, or the group removed. */
+export function withoutPanel(group: GroupState, stamp: Position): GroupState {
+  return failsafeOf(group).panel === undefined ? group : { ...group, failsafe: raised(group, stamp) };
+}
+
+/** The fence is finished, so no panel so far can be used again. */
+export function withPanelsEnded(group: GroupState, stamp: Position): GroupState {
+  return failsafeOf(group).former.length === 0 ? group : withoutFormer(group, stamp, () => true);
+}
+
+/** A restored group: the old cluster may have had any panel since the backup. */
+export function withRestoredPanels(group: GroupState, stamp: Position): GroupState {
+  const { floor, former } = raised(group, stamp);
+  const known = former.filter(({ members }) => members !== null);
+  return { ...group, failsafe: { floor, former: [...known, { number: floor, members: null }] } };
+}
+
+/** Marks the groups with agents that have never had a ticket: their agents may be left over from another cluster. */
+export function withFirstPanels(state: State): State {
+  const { config } = state;
+  if (config === null || logVersionOf(state) < FAILSAFE_VERSION) return state;
+  const isFirst = ({ id, ticket, failsafe }: GroupState): boolean =>
+    ticket.status === "none" && failsafe === undefined && findGroup(config, id)?.fence.kind === "agent";
+  if (!Object.values(state.groups).some(isFirst)) return state;
+  const failsafe: Failsafe = { floor: NO_FLOOR, former: [{ number: NO_FLOOR, members: null }] };
+  return {
+    ...state,
+    groups: mapGroups(state.groups, (group) => (isFirst(group) ? { ...group, failsafe } : group)),
+  };
+}
+
+function withoutFormer(
+  group: GroupState,
+  stamp: Position,
+  hasEnded: (one: FormerPanel) => boolean,
+): GroupState {
+  const before = failsafeOf(group);
+  const after = { ...group, failsafe: { ...before, former: before.former.filter((one) => !hasEnded(one)) } };
+  return hasUnknownPanels(group) && !hasUnknownPanels(after)
+    ? { ...after, failsafe: raised(after, stamp) }
+    : after;
+}
+
+/** A higher floor, and no current panel. */
+function raised(group: GroupState, stamp: Position): Failsafe {
+  const { floor, panel: members, former } = failsafeOf(group);
+  // The commands of one entry share its index.
+  const index = logIndex(Math.max(stamp.index, floor.index + 1));
+  const last = members === undefined ? [] : [{ number: floor, members: members.map(({ agent }) => agent) }];
+  return { floor: { epoch: group.lastEpoch, index }, former: [...former, ...last] };
+}
+
+function note(group: string | null, message: string): AuditEvent {
+  return { kind: "note", group, epoch: null, step: null, message, detail: [] };
+}
+
+function mapGroups(groups: State["groups"], change: (group: GroupState) => GroupState): State["groups"] {
+  return Object.fromEntries(Object.entries(groups).map(([id, group]) => [id, change(group)]));
+}
