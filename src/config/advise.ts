@@ -5,7 +5,7 @@
  * time. A warning never stops a witness: a lab may have two sites on one host on purpose.
  */
 
-import type { WitnessId } from "../core/base/ids.js";
+import type { SiteId, WitnessId } from "../core/base/ids.js";
 import type { ClusterConfig, GroupConfig, GroupSite, TargetConfig } from "../core/model/config.js";
 import { isSingleProbe, majority, type SingleProbe } from "../core/model/config.js";
 import { holderTimerMs, KERNEL_SLACK_MS, leaseTerms } from "../core/model/lease.js";
@@ -107,13 +107,9 @@ function adviseWitnesses(config: ClusterConfig, warn: Warn): void {
   for (const site of count < 3 ? [] : config.sites) {
     const here = witnesses.filter((witness) => witness.site === site.id);
     if (count - here.length >= needed) continue;
+    const remedy = remedyForMajorityAt(config, site.id);
     const message = `site ${site.id} holds ${here.length} of ${count} witnesses: without it there is no majority`;
-    warn(
-      "site_holds_majority",
-      ["witnesses"],
-      message,
-      "Move a witness elsewhere, ideally to a third location.",
-    );
+    if (remedy !== null) warn("site_holds_majority", ["witnesses"], message, remedy);
   }
   for (const witness of count < 2 ? [] : witnesses) {
     if (witness.peers.length > 1) continue;
@@ -125,6 +121,20 @@ function adviseWitnesses(config: ClusterConfig, warn: Warn): void {
       "List one address for each carrier.",
     );
   }
+}
+
+/** Null: it is the setup for two locations, where no primary needs the standby site or its witnesses. */
+function remedyForMajorityAt({ groups, witnesses }: ClusterConfig, site: SiteId): string | null {
+  const elsewhere = "Move a witness elsewhere, ideally to a third location.";
+  const hasTwoLocations =
+    witnesses.every((one) => one.site !== null) && new Set(witnesses.map((one) => one.site)).size === 2;
+  const leased = groups.filter(({ fence }) => fence.kind === "agent");
+  if (!hasTwoLocations || leased.length === 0) return elsewhere;
+  if (leased.some(({ failsafe }) => failsafe !== "always"))
+    return `${elsewhere} With only two, write \`failsafe: always\` and keep the third witness at the standby site.`;
+  return groups.some(({ sites }) => sites[0]?.site === site)
+    ? "Move the third witness to the standby site, or better to a third location."
+    : null;
 }
 
 const ANY_ADDRESS = /^(0\.0\.0\.0|\[::\])(:|$)/;

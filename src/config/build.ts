@@ -77,8 +77,9 @@ export function buildGroup(
   findings: Finding[],
 ): GroupConfig {
   const { profile } = defaults;
-  const { failback, fence, verify } = section;
+  const { failback, failsafe, fence, powerOff, verify } = section;
   const own = buildRetry(section.retry ?? {}, DEFAULTS.retry);
+  findings.push(...checkFailsafe(section, path));
   return {
     id,
     mode: section.mode,
@@ -101,6 +102,8 @@ export function buildGroup(
       : { budget: { switches: section.budget.switches, withinMs: section.budget.within } }),
     failback: buildFailback(failback),
     fence: buildFence(fence),
+    ...(failsafe === undefined || failsafe === "standbys" ? {} : { failsafe }),
+    ...(powerOff === undefined ? {} : { powerOff: buildHook(powerOff) }),
     drain: section.drain === undefined ? null : buildHook(section.drain),
     promote: section.promote === undefined ? null : buildHook(section.promote),
     route: (section.route ?? []).map((route) => buildRoute(route, profile)),
@@ -116,6 +119,29 @@ export function buildGroup(
     ...(section.steps === undefined ? {} : { steps: buildSteps(section.steps, own) }),
     onFailure: section.onFailure,
   };
+}
+
+/** Checked as written, because `failsafe: standbys` is stored as absent. */
+function checkFailsafe({ fence, failsafe, powerOff }: GroupSection, path: Path): Finding[] {
+  const unused = (key: string, because: string, remedy: string, value: string | null): Finding[] => [
+    {
+      code: "contradiction",
+      path: [...path, key],
+      message: `has no effect, because ${because}`,
+      remedy,
+      value,
+    },
+  ];
+  if (buildFence(fence).kind === "agent")
+    return powerOff !== undefined && failsafe === "off"
+      ? unused("powerOff", "the failsafe is off", "Leave out `powerOff` or `failsafe: off`.", null)
+      : [];
+  const unfenced = (key: string, value: string | null): Finding[] =>
+    unused(key, "agents do not fence the group", `Write \`fence: agent\`, or leave out \`${key}\`.`, value);
+  return [
+    ...(failsafe === undefined ? [] : unfenced("failsafe", failsafe)),
+    ...(powerOff === undefined ? [] : unfenced("powerOff", null)),
+  ];
 }
 
 /** Where only other sites have a type at one of a site's names, it gets a set without values: a switch deletes it. */

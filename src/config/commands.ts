@@ -77,12 +77,16 @@ export interface StepHook {
   readonly step: StepName;
   readonly at: Path;
   readonly hook: ExecHook;
+  /** The `powerOff` hook: it runs only if the fence is stuck, so a switch may begin without it. */
+  readonly isPowerOff?: true;
 }
 
 /** Every command that a witness runs in a switch of the group. Scripts that call `precheck` may omit `announce`. */
-export function hooksOf({ fence, drain, promote, route, announce = [] }: GroupConfig): StepHook[] {
+export function hooksOf({ fence, powerOff, drain, promote, route, announce = [] }: GroupConfig): StepHook[] {
   const found: StepHook[] = [];
   if (fence.kind === "exec") found.push({ step: "fence", at: ["fence"], hook: fence.hook });
+  if (powerOff !== undefined)
+    found.push({ step: "fence", at: ["powerOff"], hook: powerOff, isPowerOff: true });
   if (drain !== null) found.push({ step: "drain", at: ["drain"], hook: drain });
   if (promote !== null) found.push({ step: "promote", at: ["promote"], hook: promote });
   for (const [at, one] of route.entries()) {
@@ -94,7 +98,7 @@ export function hooksOf({ fence, drain, promote, route, announce = [] }: GroupCo
   return found;
 }
 
-/** Those of the steps that a switch cannot do without, in their order. */
+/** Those of the steps up to the route, in their order. */
 function commandsOfSwitch(group: GroupConfig): (ConfiguredCommand & { readonly step: StepName })[] {
   return hooksOf(group)
     .filter(({ step }) => step !== "announce")

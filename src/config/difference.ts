@@ -64,6 +64,11 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
   const names = ({ sites }: GroupConfig): Set<string> =>
     new Set(sites.flatMap(({ records }) => records.map(({ name }) => name)));
   const kept = names(after);
+  const rest = (group: GroupConfig): object => ({
+    ...group,
+    sites: null,
+    failsafe: group.failsafe ?? "standbys",
+  });
   return [
     ...(was === is ? [] : [`order of the sites ${was} → ${is}${mayMove}`]),
     ...paired(before.sites, after.sites, ({ site }) => site).flatMap(([site, old, next]) =>
@@ -72,7 +77,7 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
     ...[...names(before)]
       .filter((name) => !kept.has(name))
       .map((name) => `${name} is no longer a name of the group, so its records are deleted`),
-    ...ofValues("", { ...before, sites: null }, { ...after, sites: null }),
+    ...ofValues("", rest(before), rest(after)),
   ];
 }
 

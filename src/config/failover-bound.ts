@@ -54,6 +54,10 @@ export interface FailoverBound {
   readonly totalWithElectionMs: number;
   /** With `fence: agent`: `totalMs` when the primary's agent is heard, but too slow to keep its gate open. */
   readonly totalWithSlowGateMs?: number;
+  /** With the failsafe: how much longer it takes if the primary still reaches the standbys, but not the leader. */
+  readonly failsafeMs?: number;
+  /** With `failsafe: always`: the bounds do not hold for a silent site, which must be powered off first. */
+  readonly needsPowerOff?: true;
   /** Where groups share a zone by `rfc2136`: how much later BIND tells its secondaries by default (`notify-delay`). */
   readonly secondariesMs?: number;
 }
@@ -121,6 +125,8 @@ function boundAlone(config: ClusterConfig, group: GroupConfig): FailoverBound {
     totalMs,
     totalWithElectionMs: totalMs + electMs,
     ...(isLeased ? { totalWithSlowGateMs: totalMs - detectMs + detectShutMs } : {}),
+    ...(isLeased && group.failsafe === undefined ? { failsafeMs: grantorWaitMs(terms) } : {}),
+    ...(group.failsafe === "always" ? { needsPowerOff: true } : {}),
     ...(sharesZone ? { secondariesMs: NOTIFY_DELAY_MS } : {}),
   };
 }

@@ -155,6 +155,15 @@ export const groupSchema = z.strictObject({
     "Keeps the old site from serving, with [agents](agents.md) or a [hook](configuration.md#hooks-fence-drain-promote). With `none` the group is `unfenced`: an isolated site keeps serving.",
     { default: "none" },
   ),
+  failsafe: describe(
+    word(["standbys", "always", "off"]).optional(),
+    "With `fence: agent`: what keeps the primary serving [without a leader](configuration.md#the-failsafe). `standbys`: the promises of the other sites' agents. `always`: it needs nobody, but a silent primary is replaced only once its hosts are powered off. `off`: it stops.",
+    { default: "standbys" },
+  ),
+  powerOff: describe(
+    hookSchema.optional(),
+    "With `fence: agent`: a hook that [powers off the primary's hosts](configuration.md#the-failsafe) when their agents are silent and may still be serving on the failsafe.",
+  ),
   drain: describe(
     hookSchema.optional(),
     "A [hook](configuration.md#hooks-fence-drain-promote) that asks the old site to finish its work before a switchover or failback. It runs after the load balancers have drained.",

@@ -45,6 +45,7 @@ export interface World {
   preflight(effect: Extract<Effect, { kind: "preflight" }>): Promise<readonly Fault[] | null>;
   actuate(effect: Extract<Effect, { kind: "actuate" | "update_records" }>): Promise<StepOutcome>;
   cancel(effect: Extract<Effect, { kind: "cancel" }>): void;
+  powerOff(effect: Extract<Effect, { kind: "power_off" }>): Promise<StepOutcome>;
   notify(effect: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult>;
   /** Shuts the process down cleanly; called once. `thrown` is the error that caused it, if any. */
   halt(code: number, reason: string, thrown: unknown): void;
@@ -284,6 +285,11 @@ export class Runtime {
         return;
       case "cancel":
         return this.world.cancel(effect);
+      case "power_off":
+        void this.world
+          .powerOff(effect)
+          .then((outcome) => this.post({ kind: "powered_off", group: effect.group.id, outcome }));
+        return;
       case "notify":
         void this.world.notify(effect).then((result) => this.post({ kind: "notified", result }));
         return;

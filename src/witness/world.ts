@@ -89,6 +89,10 @@ export class WitnessWorld implements World {
     this.#drivers.actuator.cancel(key);
   }
 
+  powerOff(effect: Of<"power_off">): ReturnType<World["powerOff"]> {
+    return this.#drivers.actuator.powerOff(effect);
+  }
+
   notify(effect: Of<"notify">): ReturnType<World["notify"]> {
     return this.#drivers.notifications.send(effect);
   }

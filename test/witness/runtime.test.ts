@@ -57,6 +57,7 @@ function stage(voters: readonly string[] = ["w-a", "w-b", "w-c"]): Stage {
     look: () => new Promise(() => undefined),
     actuate: () => new Promise(() => undefined),
     cancel: () => undefined,
+    powerOff: () => new Promise(() => undefined),
     notify: () => new Promise(() => undefined),
     halt: (code, _reason, thrown) => void halts.push({ code, thrown }),
   };

@@ -178,6 +178,10 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
         "token_expires",
         "in `status` and in the log: a token expires within 14 days; grant a new one, then revoke the old one",
       ],
+      [
+        "power_off_failed",
+        "the [`powerOff` hook](configuration.md#the-failsafe) failed, and is run again; in readiness: it could not start, or its rehearsal fails",
+      ],
       ["agent_twice", "two agents have the same name: give each host its own"],
       [
         "no_voice",

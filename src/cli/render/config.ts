@@ -110,12 +110,18 @@ function boundLines(group: string, bound: FailoverBound): string[] {
   ];
   const caches =
     bound.cacheMs > 0 ? `; afterwards caches may give the old address for ${span(bound.cacheMs)}` : "";
-  const { totalWithSlowGateMs: slowMs = 0, secondariesMs } = bound;
+  const { totalWithSlowGateMs: slowMs = 0, failsafeMs, secondariesMs } = bound;
   return [
     `group ${group}: a failover takes at most ${atMost(bound.totalMs)} (${parts.join(" + ")}),`,
     `  or ${atMost(bound.totalWithElectionMs)} if the leader is lost with the site`,
     ...(slowMs > bound.totalMs
       ? [`  or ${atMost(slowMs)} if the primary's host is too slow to keep its gate open`]
+      : []),
+    ...(failsafeMs === undefined
+      ? []
+      : [`  and up to ${atMost(failsafeMs)} more if the primary is cut off but still reaches its standbys`]),
+    ...(bound.needsPowerOff
+      ? ["  a silent site is replaced only after its hosts are powered off (`failsafe: always`)"]
       : []),
     `  a killed service is detected within ${span(bound.detectKilledMs)}${caches}`,
     ...(secondariesMs === undefined

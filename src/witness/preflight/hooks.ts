@@ -9,7 +9,7 @@ import { protectedSecrets, scrubLine } from "../../io/log/redact.js";
 import { hookEnvironment, runHookProgram, withoutAdvice } from "../../kinds/hook.js";
 import { ONE_ROUND, type PreflightContext, standbysOf } from "../../kinds/routes/preflight-context.js";
 import type { StepDescription } from "../../kinds/step-context.js";
-import { findObstacles } from "../steps/precheck.js";
+import { findObstacles, obstaclesOfHook } from "../steps/precheck.js";
 
 /** A whole check ends within 10 s. Unit: ms. */
 const REHEARSAL_MS = 8000;
@@ -19,7 +19,17 @@ const OUTPUT_SHOWN_MAX = 200;
 /** Hooks that cannot start, and secrets that cannot be read. */
 export async function checkFiles({ group, secrets }: PreflightContext): Promise<Fault[]> {
   const obstacles = await findObstacles(group, STEP_ORDER, secrets);
-  return obstacles.map((one) => ({ ...one, site: null, stops: "this_witness" }));
+  const powerOff = hooksOf(group).find(({ isPowerOff }) => isPowerOff);
+  const ofPowerOff = powerOff === undefined ? [] : await obstaclesOfHook(powerOff);
+  return [
+    ...obstacles.map((one): Fault => ({ ...one, site: null, stops: "this_witness" })),
+    ...ofPowerOff.map(({ message }) => powerOffFault(`the powerOff hook cannot start: ${message}`)),
+  ];
+}
+
+/** Only a warning: most failovers do not need the hook, and an operator can take its place. */
+function powerOffFault(message: string): Fault {
+  return { step: "fence", site: null, stops: "nobody", code: "power_off_failed", message };
 }
 
 /** Runs the rehearsals: those of `promote` and `route` for each standby, the others once. */
@@ -36,7 +46,8 @@ function isForTarget({ step }: StepHook): boolean {
 }
 
 async function rehearse(one: StepHook, target: GroupSite, check: PreflightContext): Promise<Fault[]> {
-  const { step, at, hook } = one;
+  const { step, at, hook, isPowerOff } = one;
+  const name = isPowerOff ? "powerOff" : step;
   const { group, primary, epoch, cache, pacer, maxAgeMs, signal } = check;
   const command = hook.rehearse;
   if (command === undefined) return [];
@@ -46,7 +57,7 @@ async function rehearse(one: StepHook, target: GroupSite, check: PreflightContex
     from: primary,
     to: target.site,
     epoch,
-    step,
+    step: name,
     attempt: 1,
     kind: "rehearsal",
     idempotencyKey: `${group.id}:${epoch}:rehearsal`,
@@ -79,6 +90,7 @@ async function rehearse(one: StepHook, target: GroupSite, check: PreflightContex
     OUTPUT_SHOWN_MAX,
   );
   const site = isForTarget(one) ? target.site : null;
-  const message = `the rehearsal of ${step}${site === null ? "" : ` for site ${site}`} fails: ${withoutAdvice(outcome.message)}${lastLine === "" ? "" : `: ${lastLine}`}`;
+  const message = `the rehearsal of ${name}${site === null ? "" : ` for site ${site}`} fails: ${withoutAdvice(outcome.message)}${lastLine === "" ? "" : `: ${lastLine}`}`;
+  if (isPowerOff) return [powerOffFault(message)];
   return [{ step, site, stops: "this_witness", code: "rehearsal_failed", message }];
 }

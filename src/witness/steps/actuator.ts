@@ -32,6 +32,7 @@ import { Preflights, type Urgency } from "../preflight/preflight.js";
 import { announceFailure, announceStep } from "./announce-step.js";
 import { drainStep } from "./drain-step.js";
 import { discoverPrimary } from "./first-look.js";
+import { type PowerOffOrder, runPowerOff } from "./power-off.js";
 import { type Obstacle, precheck } from "./precheck.js";
 import { reconcileRoutes } from "./reconcile-routes.js";
 import { routeStep } from "./route-step.js";
@@ -61,6 +62,8 @@ export interface Actuator {
   reconcile(groups: readonly GroupState[], isCurrent?: (group: GroupState) => boolean): Promise<void>;
   /** Notifies subscribers that the group's last plan failed; logs who could not be told. Never rejects. */
   announceFailure(group: GroupState): Promise<void>;
+  /** Runs the group's `powerOff` hook. Never rejects. */
+  powerOff(order: PowerOffOrder): Promise<StepOutcome>;
   /** Where the group's names point; touches nothing. Never rejects; ends within seconds of its turn. */
   look(group: GroupConfig): Promise<Look>;
   /** The routine preflight check of a group; null: it has no result yet. Never rejects. */
@@ -292,6 +295,21 @@ export function createActuator(options: ActuatorOptions): Actuator {
         log.warn(fields, `a failed switch could not be announced: ${name}: ${message}`);
       }
       controllers.delete(controller);
+    },
+    async powerOff(order) {
+      const config = options.config();
+      if (isClosed || config === null) return failed("stopping", "this witness is stopping", true);
+      const controller = new AbortController();
+      controllers.add(controller);
+      const fields = { group: order.group.id, epoch: order.epoch };
+      log.info(fields, `running the powerOff hook for site ${order.site}`);
+      const caller = { cluster: config.cluster, witness: options.witness };
+      const outcome = await runPowerOff(order, caller, controller.signal);
+      controllers.delete(controller);
+      // No history keeps what the hook printed.
+      const { kind, code, message, detail } = outcome;
+      if (kind !== "done" && detail !== "") log.warn({ ...fields, code, detail }, message);
+      return outcome;
     },
     async preflight(subject) {
       const config = options.config();

@@ -6,7 +6,7 @@
  * Planned moves, which have a precheck of their own, also need a fresh preflight check of the servers.
  */
 
-import { hooksOf } from "../../config/commands.js";
+import { hooksOf, type StepHook } from "../../config/commands.js";
 import type { GroupConfig } from "../../core/model/config.js";
 import { secretOf } from "../../core/model/route.js";
 import type { StepName, StepOutcome } from "../../core/model/state.js";
@@ -51,6 +51,16 @@ export function describeObstacles(obstacles: readonly Obstacle[]): string {
   return obstacles.map(({ step, message }) => `${step}: ${message}`).join("; ");
 }
 
+/** Why the hook cannot start on this host. */
+export async function obstaclesOfHook({ step, hook }: StepHook): Promise<Obstacle[]> {
+  const refusal = commandRefusal(hook.command);
+  const fault = await startFault(hook.command[0] ?? "");
+  return [
+    ...(refusal === null ? [] : [{ step, code: "hook_not_started", message: refusal }]),
+    ...(fault === null ? [] : [{ step, code: "hook_missing", message: `${fault.message}: ${fault.remedy}` }]),
+  ];
+}
+
 /** The hooks and secrets of these steps that are missing on this host. */
 export async function findObstacles(
   group: GroupConfig,
@@ -58,14 +68,8 @@ export async function findObstacles(
   secrets: Secrets,
 ): Promise<Obstacle[]> {
   const obstacles: Obstacle[] = [];
-  for (const { step, hook } of hooksOf(group)) {
-    if (!steps.includes(step)) continue;
-    const refusal = commandRefusal(hook.command);
-    if (refusal !== null) obstacles.push({ step, code: "hook_not_started", message: refusal });
-    const fault = await startFault(hook.command[0] ?? "");
-    if (fault === null) continue;
-    obstacles.push({ step, code: "hook_missing", message: `${fault.message}: ${fault.remedy}` });
-  }
+  for (const one of hooksOf(group))
+    if (steps.includes(one.step) && one.isPowerOff !== true) obstacles.push(...(await obstaclesOfHook(one)));
   for (const route of steps.includes("route") ? group.route : []) {
     const secret = secretOf(route);
     try {
