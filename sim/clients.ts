@@ -20,6 +20,7 @@ export interface ClientRequest {
     | "resume"
     | "switchover"
     | "force failover"
+    | "primary off"
     | "approve"
     | "reject"
     | "abort"
@@ -85,7 +86,7 @@ export class Clients {
     const process = this.#world.process(wish.at);
     if (process.witness === null && !wish.patient) return;
     // The first release has no such call.
-    if ((wish.wish === "grant" || wish.wish === "revoke") && process.release.logVersion === 0) return;
+    if (["grant", "revoke", "primary off"].includes(wish.wish) && process.release.logVersion === 0) return;
     const name = `client-${String(this.asked.length).padStart(5, "0")}`;
     const session = wish.patient ? { session: { id: `session-of-${name}`, sequence: 1 } } : {};
     const request =
@@ -218,6 +219,8 @@ function requestOf(
       return { kind: "access_revoke", name: to, untilWallMs: wallMs, by, ...named };
     case "force failover":
       return { kind: "switchover", group, to: siteId(to), by, reason: "", primaryDown: true, ...named };
+    case "primary off":
+      return { kind: "switchover", group, to: siteId(to), by, reason: "", primaryOff: true, ...named };
     case "switchover":
       return { kind: "switchover", group, to: siteId(to), by, reason: "", ...named };
   }

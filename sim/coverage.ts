@@ -39,6 +39,8 @@ const NEVER: ReadonlySet<string> = new Set([
   "rollback rolled_back",
 ]);
 
+export const OUTLIVED = "a primary had to outlive its lease without a leader";
+
 /** Every mark that can be reached. */
 export const COVERAGE_MARKS: readonly string[] = [
   ...STEPS.map((step) => `leader lost while ${step} was under way`),
@@ -49,6 +51,9 @@ export const COVERAGE_MARKS: readonly string[] = [
   "two witnesses led at once, in different terms",
   "a snapshot was installed",
   "a log was cut",
+  OUTLIVED,
+  "an operator vouched that hosts are off",
+  "a hook powered a site off",
   "a leader came back from a pause with a plan under way",
   "a witness won back what its disk had lost",
   "a disk was refused",
@@ -58,7 +63,7 @@ export const COVERAGE_MARKS: readonly string[] = [
 ].filter((mark) => !NEVER.has(mark));
 
 export interface Seen {
-  readonly marks: ReadonlySet<string>;
+  readonly marks: Set<string>;
   readonly shapes: ReadonlySet<string>;
 }
 
@@ -111,6 +116,9 @@ function marksOfEvent({ witness }: Process, event: PublishedEvent): string[] {
   if (event.kind !== "audit") return [];
   const { kind, group, message } = event.record;
   if (kind === "member" && message.includes("votes from now on")) return ["a witness joined, and votes"];
+  if (kind === "note" && message.includes("are powered off:"))
+    return ["an operator vouched that hosts are off"];
+  if (kind === "note" && message.includes("has powered off site")) return ["a hook powered a site off"];
   const state = witness?.state.groups[group ?? ""];
   const plan = state?.plan;
   if (plan === undefined || plan === null) return [];

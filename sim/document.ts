@@ -43,6 +43,12 @@ export interface ClusterShape {
   readonly window?: boolean;
   /** One agent of a site is enough. */
   readonly anyAgent?: boolean;
+  /** As in the configuration; absent: the standbys. */
+  readonly failsafe?: "always" | "off";
+  /** The groups have a `powerOff` hook. */
+  readonly powerOff?: boolean;
+  /** Agents reach each other only through witnesses. */
+  readonly relayedOnly?: boolean;
   /** The `confirm` of all targets; `web` is then an HTTP check, whose connection stays open. */
   readonly confirmMs?: number;
   /** The target `api` is a heartbeat. */
@@ -210,6 +216,8 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
         : shape.fence
           ? { kind: "exec", hook }
           : { kind: "none" },
+    ...(shape.failsafe === undefined ? {} : { failsafe: shape.failsafe }),
+    ...(shape.powerOff === true ? { powerOff: hook } : {}),
     drain: hook,
     promote: hook,
     route: [

@@ -6,6 +6,7 @@
  * failover (S4). Without a majority nothing may be decided at all.
  */
 import { siteId } from "../src/core/base/ids.js";
+import { PRIMARY_SILENT } from "../src/core/model/failsafe.js";
 import { agentTarget } from "../src/core/model/lease.js";
 import { LOG_VERSION, logVersionOf } from "../src/core/model/log-version.js";
 import type { GroupState, State } from "../src/core/model/state.js";
@@ -46,6 +47,7 @@ const OPENS_WITHIN_MS = 5000;
 const ALL_ANSWERED_MS = 8000;
 /** Work in progress when the majority was lost may still finish. */
 const GRACE_MS = 3000;
+const OPERATOR_MS = 2000;
 const STARVED_MS = 15_000;
 
 /** Plays the ending; returns whether every patient client must have a definite answer. */
@@ -98,6 +100,7 @@ function heal(
   for (const host of hosts.all) host.start();
   let isOver = false;
   world.watch({ onStep: (process) => (isOver ? undefined : answer(process)) });
+  confirmLostHosts(world, core, clients, () => isOver);
   demand(world, "I17 Convergence", LEADER_WITHIN_MS, "a majority follows a leader", () => isLed(world));
   watchStability(world);
   // Wait for the storm's requests first: an abort that arrives after the resume would put the group on hold again.
@@ -370,6 +373,26 @@ function answerer(world: World, core: readonly Process[], clients: Clients): (pr
       world.agenda.in(1, () => clients.ask({ wish: "approve", group, at: process.id, patient: true }));
     }
   };
+}
+
+/** With `failsafe: always` and no hook, an operator who is paged powers the silent hosts off, and says so. */
+function confirmLostHosts(
+  world: World,
+  core: readonly Process[],
+  clients: Clients,
+  isOver: () => boolean,
+): void {
+  const groups = world.options.config.groups.filter(
+    ({ failsafe, powerOff }) => failsafe === "always" && !powerOff,
+  );
+  if (groups.length === 0 || isOver()) return;
+  for (const { id, sites } of groups) {
+    const { notedCode, plan, ticket } = groupOf(core, id) ?? {};
+    const to = plan?.status === "running" ? plan.to : sites.find(({ site }) => site !== ticket?.site)?.site;
+    if (notedCode === PRIMARY_SILENT && to !== undefined)
+      clients.ask({ wish: "primary off", group: id, to, at: core[0]?.id ?? "", patient: false });
+  }
+  world.agenda.in(OPERATOR_MS, () => confirmLostHosts(world, core, clients, isOver));
 }
 
 /** There is a leader and a majority hears from it. It may be outside the core and unreachable for a core member. */

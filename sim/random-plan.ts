@@ -7,7 +7,7 @@ import { allAgents } from "../src/core/model/lease.js";
 import { Dice } from "./dice.js";
 import { BEATING, type ClusterShape, documentOf, OPTIONAL } from "./document.js";
 import type { Ending, Plan, ReadinessRound } from "./fault-plan.js";
-import { FAULTS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
+import { FAILSAFE_KINDS, FAULTS, HOSTILE_KINDS, kindsIn, OUTSIDER_KINDS } from "./faults/all.js";
 import type { Fault, FaultKind, FaultTargets } from "./faults/faults.js";
 
 export function drawPlan(seed: number): Plan {
@@ -15,9 +15,9 @@ export function drawPlan(seed: number): Plan {
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
   if (new Dice(seed, "readiness").chance(1 / 8)) return drawReadinessPlan(seed);
   if (new Dice(seed, "together").chance(1 / 10))
-    return withReceivers(withChanges(withServed(withOptions(drawTogetherPlan(seed)))));
+    return withReceivers(withChanges(withServed(withFailsafe(withOptions(drawTogetherPlan(seed))))));
   const plan = withEndedProcesses(
-    withOptions(withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed)))))),
+    withFailsafe(withOptions(withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed))))))),
   );
   return withReceivers(
     withChanges(withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan)),
@@ -54,6 +54,45 @@ function withOptions(plan: Plan): Plan {
   return withBursts(
     withHeartbeatsAndWeights({ ...plan, cluster: { ...cluster, ...window, ...anyAgent, ...confirm } }),
   );
+}
+
+/** Most clusters with agents get the faults that the failsafe is about, often with few others, and some its options. */
+function withFailsafe(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "failsafe");
+  if (!plan.cluster.agents || !dice.chance(0.75)) return plan;
+  const failsafe = dice.pick([
+    ...Array.from({ length: 15 }, () => null),
+    "always",
+    "always",
+    "always",
+    "off",
+  ] as const);
+  const options = { ...(failsafe !== null && { failsafe }), ...(dice.chance(0.25) && { powerOff: true }) };
+  const cluster = {
+    ...plan.cluster,
+    ...(plan.firstRelease !== true && options),
+    ...(dice.chance(0.15) && { relayedOnly: true }),
+  };
+  const targets = faultTargetsOf(cluster, dice);
+  const stormMs = Math.max(plan.stormMs, 15_000);
+  const others = [
+    "power_cut",
+    "crash",
+    "pause",
+    "agent_crash",
+    "agent_pause",
+    "isolate",
+    "ask",
+    "service",
+  ] as const;
+  const kinds = ["agent_restart", ...[...FAILSAFE_KINDS, ...others].filter(() => dice.chance(0.5))] as const;
+  const more = Array.from({ length: dice.spread(3, 30) }, () => drawFault(dice, targets, kinds, stormMs));
+  // The agents of a cluster on the first release are old too, and are upgraded one by one.
+  const older = (plan.firstRelease === true ? targets.agents : []).map(
+    (agent): Fault => ({ kind: "agent_older", atMs: 0, forMs: dice.between(500, stormMs), agent }),
+  );
+  const kept = plan.firstRelease !== true && dice.chance(0.4) ? plan.faults.slice(0, 2) : plan.faults;
+  return { ...plan, cluster, stormMs, faults: [...older, ...kept, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
 /** In some small clusters a target sends heartbeats, or has a weight; that target then fails often. */

@@ -17,6 +17,7 @@ import { watchDecisions } from "./checks/decisions.js";
 import { watchDurability } from "./checks/durability.js";
 import { watchElections } from "./checks/elections.js";
 import { watchEpochs } from "./checks/epochs.js";
+import { FailsafeCheck } from "./checks/failsafe.js";
 import { watchFirstPrimary } from "./checks/first-primary.js";
 import { watchHeartbeats } from "./checks/heartbeats.js";
 import { checkHistory } from "./checks/history.js";
@@ -40,11 +41,12 @@ import { watchStates } from "./checks/states.js";
 import { watchTogether } from "./checks/together.js";
 import { watchUnheardLeaders } from "./checks/unheard-leaders.js";
 import { Clients } from "./clients.js";
-import { type Seen, watchCoverage } from "./coverage.js";
+import { OUTLIVED, type Seen, watchCoverage } from "./coverage.js";
 import { documentOf } from "./document.js";
 import type { Plan } from "./fault-plan.js";
 import { FaultPlayer } from "./fault-player.js";
 import { Hosts } from "./hosts/hosts.js";
+import { keepOperatorsHonest } from "./hosts/power.js";
 import { checkLiveness } from "./liveness.js";
 import { drawPlan } from "./random-plan.js";
 import { playReadiness } from "./readiness-rounds.js";
@@ -52,6 +54,9 @@ import { FIRST_RELEASE } from "./releases.js";
 import { inSandbox } from "./sandbox.js";
 import { Violation } from "./violation.js";
 import { World } from "./world.js";
+
+/** Longer than any simulated lease. Unit: ms. */
+const ALONE_MS = 3000;
 
 export interface Found {
   /** The violated invariant: "I1 ElectionSafety"; "I20 NoThrow" if the code under test threw. */
@@ -103,8 +108,10 @@ function run(plan: Plan, options: RunOptions): SimResult {
       watchFirstPrimary(world, served);
     }
     const hosts = new Hosts(world);
+    hosts.hasDirectPath = plan.cluster.relayedOnly !== true;
     options.attach?.(world, hosts);
-    play(plan, world, hosts);
+    const failsafe = play(plan, world, hosts);
+    if (failsafe.longestAloneMs > ALONE_MS) seen.marks.add(OUTLIVED);
   } catch (thrown) {
     const { checker, what } =
       thrown instanceof Violation
@@ -132,7 +139,8 @@ function worldOf({ cluster, seed, loss, delayMs, diskMs, turnMs = 0, firstReleas
 }
 
 /** Every checker watches from the first event to the last. */
-function play(plan: Plan, world: World, hosts: Hosts): void {
+function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
+  if (hosts.all.length > 0) keepOperatorsHonest(world, hosts.all);
   watchElections(world);
   watchUnheardLeaders(world);
   watchDurability(world);
@@ -157,6 +165,7 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   watchCost(world);
   watchRouteSlots(world);
   watchOnePrimary(world, hosts);
+  const failsafe = new FailsafeCheck(world, hosts);
   new Orders(world);
   const audit = new Audit(world);
   const notifications = plan.cluster.notify === true ? new Notifications(world, plan.stormMs) : null;
@@ -182,4 +191,5 @@ function play(plan: Plan, world: World, hosts: Hosts): void {
   );
   if (isOver) checkAnswers(clients, audit.all());
   checkBudget(world.options.config, audit.all());
+  return failsafe;
 }

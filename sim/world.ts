@@ -511,8 +511,6 @@ export class World {
       case "cancel":
         process.steps.get(keyText(effect.key))?.stop();
         return;
-      case "power_off":
-        return;
       case "notify":
         return this.receivers.send(effect, { witness: process.id, leads: leads(process) }, (result) =>
           this.input(process, incarnation, { kind: "notified", result }),
@@ -525,6 +523,7 @@ export class World {
       case "halt":
         return this.crash(process);
       case "agent_reply":
+      case "power_off":
       case "peers":
       case "publish":
         return;

@@ -3,6 +3,7 @@
 import { CLIENTS } from "./clients.js";
 import { CONFIG } from "./config.js";
 import { DISKS } from "./disks.js";
+import { FAILSAFE } from "./failsafe.js";
 import type { Family, Fault, FaultContext, FaultKind, FaultOf, FaultTargets } from "./faults.js";
 import { HOSTILE } from "./hostile.js";
 import { HOSTS } from "./hosts.js";
@@ -19,6 +20,7 @@ export const FAULTS: Family<FaultKind> = {
   ...OUTSIDE,
   ...CLIENTS,
   ...HOSTS,
+  ...FAILSAFE,
   ...HOSTILE,
   ...RELEASES,
   ...CONFIG,
@@ -29,6 +31,8 @@ export const FAULT_KINDS = Object.keys(FAULTS) as readonly FaultKind[];
 
 /** The faults that outsiders can cause, merely by sending requests or answers. */
 export const HOSTILE_KINDS = Object.keys(HOSTILE) as readonly FaultKind[];
+
+export const FAILSAFE_KINDS = Object.keys(FAILSAFE) as readonly FaultKind[];
 
 /** The same plus the routine events that a cluster exists to handle. */
 export const OUTSIDER_KINDS: readonly FaultKind[] = [...HOSTILE_KINDS, "service", "ask"];
@@ -48,6 +52,7 @@ export function kindsIn({ agents }: FaultTargets): readonly FaultKind[] {
       "bursts",
       "group_hook",
       "maintenance",
+      ...FAILSAFE_KINDS,
     ].includes(kind);
   const kinds = FAULT_KINDS.filter((kind) => !HOSTILE_KINDS.includes(kind) && !isDrawnApart(kind));
   return kinds.filter((kind) => (agents.length === 0 ? !isHostFault(kind) : kind !== "clock_rate"));

@@ -127,6 +127,21 @@ export interface FaultParams {
   /** A process that the agent watches has ended. */
   readonly process_ends: { readonly agent: string };
 
+  /** The agent hands over; its successor starts at the end. */
+  readonly agent_restart: { readonly agent: string };
+  /** The agent runs a release without the failsafe until the end. */
+  readonly agent_older: { readonly agent: string };
+  /** The site reaches the other sites, but no witness. `isHeard`: only the witnesses' packets are lost. */
+  readonly site_apart: { readonly site: string; readonly isHeard: boolean };
+  /** The direct link from one site to another. */
+  readonly site_link: {
+    readonly from: string;
+    readonly to: string;
+    readonly state: "cut" | "clogged" | "late";
+  };
+  /** The site's hosts lose power, and an operator moves the group with `--primary-off`. */
+  readonly site_off: { readonly site: string; readonly to: string; readonly group: string };
+
   readonly ask: ClientRequest;
   /**
    * An operator edits the configuration as witness `at` has it. `rivalAt`: a second operator does so at the same

@@ -14,6 +14,7 @@ import { Dice } from "../dice.js";
 import type { Agenda } from "../world/agenda.js";
 import { MachineClock } from "../world/clock.js";
 import { KernelGate } from "./kernel.js";
+import { olderReply, olderReport } from "./older-agent.js";
 
 type Order = Extract<AgentEffect, { kind: "arm" | "open" | "close" }>;
 
@@ -53,6 +54,14 @@ export class Host {
   failedAtMs = Number.NEGATIVE_INFINITY;
   /** Since when its watched process is absent; null: it runs. Unit: ms, virtual. */
   processEndedAtMs: number | null = null;
+  /** When it was last stopped, frozen or asleep, or its clock was set. Unit: ms, virtual. */
+  disturbedAtMs = 0;
+  /** The next process runs a release without the failsafe. */
+  isOlderInstalled = false;
+  /** The current process does. */
+  isOlder = false;
+  /** The last process handed over to the current one, and the host was not reset in between. */
+  isSuccessor = false;
   #isUnable = false;
   readonly #around: Surroundings;
   readonly #dice: Dice;
@@ -63,6 +72,8 @@ export class Host {
   #isStopped = false;
   /** It was asked to stop and has not yet; `again`: it was started meanwhile, and starts when it has stopped. */
   #ending: { again: boolean } | null = null;
+  /** It got SIGTERM. */
+  #isStopping = false;
   #isAsleep = false;
   /** The machine slept, and the agent has not run since. */
   #hasSlept = false;
@@ -95,15 +106,24 @@ export class Host {
     this.start();
   }
 
+  get isRunning(): boolean {
+    return this.#holder !== null;
+  }
+
+  /** The agent runs and reads its messages. */
+  get isResponsive(): boolean {
+    return this.#holder !== null && !this.#isStopped && !this.#isAsleep && !this.#isStopping;
+  }
+
+  /** The kernel does as it is told, and promptly. */
+  get canOpen(): boolean {
+    return this.tools === "work" && !this.#isUnable;
+  }
+
   /** Nothing keeps the agent from its work. */
   get isSound(): boolean {
     return (
-      this.#holder !== null &&
-      !this.#isStopped &&
-      !this.#isAsleep &&
-      this.tools === "work" &&
-      !this.#isUnable &&
-      this.processEndedAtMs === null
+      this.isRunning && !this.#isStopped && !this.#isAsleep && this.canOpen && this.processEndedAtMs === null
     );
   }
 
@@ -162,6 +182,13 @@ export class Host {
       ),
     });
     this.#tickedAtMs = this.#around.agenda.nowMs;
+    this.isOlder = this.isOlderInstalled;
+    if (this.isOlder) {
+      // It replaces the kernel's table, and the note goes with that.
+      for (const gate of this.gates.values()) gate.close();
+      this.#note = null;
+    }
+    this.isSuccessor = this.#note !== null;
     const doors = [...this.gates].flatMap(([group, gate]) => {
       const door = gate.door(this.#around.agenda.nowMs);
       return door === null ? [] : [[group, door] as const];
@@ -182,7 +209,24 @@ export class Host {
 
   /** kill -9. */
   kill(): void {
+    this.#disturb();
+    this.#exit();
+  }
+
+  /** The host loses power, and with it the kernel's gates. `start` boots it. */
+  powerOff(): void {
+    this.kill();
+    for (const gate of this.gates.values()) gate.close();
+    this.#note = null;
+  }
+
+  #disturb(): void {
+    this.disturbedAtMs = this.#around.agenda.nowMs;
+  }
+
+  #exit(): void {
     if (this.#holder === null) return;
+    this.#isStopping = false;
     this.#holder = null;
     this.#incarnation++;
     this.#ending = null;
@@ -195,12 +239,16 @@ export class Host {
 
   /** SIGTERM. */
   stop(): void {
+    this.#disturb();
+    this.#isStopping = this.#holder !== null;
     if (this.#holder !== null) this.#ending ??= { again: false };
     this.#input(this.#incarnation, { kind: "stop" });
   }
 
   /** SIGUSR2: the process ends, and leaves its gates and a note to the next one. */
   handOver(): void {
+    // An older release does not handle the signal.
+    if (this.isOlder) return this.kill();
     if (this.#holder !== null) this.#ending ??= { again: false };
     const incarnation = this.#incarnation;
     this.#when(() => this.#input(incarnation, { kind: "hand_over" }));
@@ -208,6 +256,7 @@ export class Host {
 
   /** SIGSTOP: nothing is read and nothing done, between any two orders. */
   freeze(): void {
+    this.#disturb();
     this.#isStopped = true;
   }
 
@@ -220,6 +269,7 @@ export class Host {
 
   /** The whole machine sleeps: no packet passes, no process runs, and the monotonic clock stops. */
   sleep(): void {
+    this.#disturb();
     if (this.#isAsleep) return;
     this.#isAsleep = true;
     this.#fellAsleepAtMs = this.#around.agenda.nowMs;
@@ -232,11 +282,13 @@ export class Host {
    * (docs/protocol.md).
    */
   setWallClock(byMs: number): void {
+    this.#disturb();
     if (!this.#isAsleep && !(byMs < 0 && this.#hasSlept)) this.clock.wallOffsetMs += byMs;
   }
 
   wake(): void {
     if (!this.#isAsleep) return;
+    this.#disturb();
     this.#isAsleep = false;
     this.#hasSlept = true;
     this.clock.wake(this.#around.agenda.nowMs);
@@ -247,8 +299,11 @@ export class Host {
 
   /** Delivers the leader's reply or another agent's message; it is queued while the agent is not running. */
   hear(input: Extract<AgentInput, { kind: "reply" | "message" }>): void {
+    if (this.isOlder && input.kind === "message") return;
+    const heard =
+      this.isOlder && input.kind === "reply" ? { ...input, reply: olderReply(input.reply) } : input;
     const incarnation = this.#incarnation;
-    this.#when(() => this.#input(incarnation, input));
+    this.#when(() => this.#input(incarnation, heard));
   }
 
   get #monoMs(): number {
@@ -302,7 +357,7 @@ export class Host {
         return;
       case "report":
         this.#around.changed(this, effect);
-        return this.#around.report(this, effect.report);
+        return this.#around.report(this, this.isOlder ? olderReport(effect.report) : effect.report);
       case "send":
         return this.#around.send(this, effect.message);
       case "hook": {
@@ -315,7 +370,7 @@ export class Host {
       case "halt": {
         const { again } = this.#ending ?? { again: false };
         if (effect.note !== undefined) for (const order of this.#orders.splice(0)) this.#do(order);
-        this.kill();
+        this.#exit();
         this.#note = effect.note ?? null;
         return again ? this.start() : undefined;
       }

@@ -2,15 +2,23 @@
 import type { AgentEffect } from "../../src/core/agent/contract.js";
 import type { SiteId } from "../../src/core/base/ids.js";
 import type { PanelMessage } from "../../src/core/model/failsafe.js";
+import { FAILSAFE_VERSION } from "../../src/core/model/failsafe.js";
 import { agentsAt, leaseTerms } from "../../src/core/model/lease.js";
-import type { World } from "../world.js";
+import type { Process, World } from "../world.js";
 import { Host, type Surroundings } from "./host.js";
+import { olderReply, olderReport } from "./older-agent.js";
+import { runPowerOffHooks } from "./power.js";
 
 export class Hosts {
   readonly all: readonly Host[];
   /** Called when a gate may have opened, with the agent's effect that caused it. */
   onChange: (host: Host, effect: AgentEffect | null) => void = () => undefined;
   onStep: Surroundings["stepped"] = () => undefined;
+
+  /** Agents reach each other directly, and not only through witnesses. */
+  hasDirectPath = true;
+  /** By pair of agents: when a message between them last failed to arrive directly and on time. */
+  readonly #lostAtMs = new Map<string, number>();
 
   constructor(world: World) {
     const { config, seed } = world.options;
@@ -36,15 +44,19 @@ export class Hosts {
           report: (host, report) => {
             for (const witness of world.processes)
               world.network.send(`site ${host.site}`, witness.id, () =>
-                world.input(witness, witness.incarnation, { kind: "agent_report", report }),
+                world.input(witness, witness.incarnation, {
+                  kind: "agent_report",
+                  report: isOlder(witness) ? olderReport(report) : report,
+                }),
               );
           },
         }),
     );
+    if (this.all.length > 0) runPowerOffHooks(world, this.all);
     world.watch({
       onEffect: (process, effect) => {
         if (effect.kind !== "agent_reply") return;
-        const { reply } = effect;
+        const reply = isOlder(process) ? olderReply(effect.reply) : effect.reply;
         const host = this.all.find(({ agent }) => agent === reply.agent);
         if (host === undefined) return;
         world.network.send(process.id, `site ${host.site}`, () => host.hear({ kind: "reply", reply }));
@@ -56,14 +68,27 @@ export class Hosts {
   #send(world: World, from: Host, message: PanelMessage): void {
     const to = this.all.find(({ agent }) => agent === message.to);
     if (to === undefined) return;
-    const { network } = world;
+    const { network, agenda } = world;
     const [here, there] = [`site ${from.site}`, `site ${to.site}`];
-    network.send(here, there, () => to.hear({ kind: "message", message, isDirect: true }));
+    let hasArrived = false;
+    if (this.hasDirectPath)
+      network.send(here, there, () => {
+        hasArrived = true;
+        to.hear({ kind: "message", message, isDirect: true });
+      });
+    agenda.in(network.delayMs[1] + 1, () => {
+      if (!hasArrived) this.#lostAtMs.set(pairOf(from, to), agenda.nowMs);
+    });
     for (const process of world.processes)
       network.send(here, process.id, () => {
-        if (process.witness !== null && !process.paused)
+        if (process.witness !== null && !process.paused && !isOlder(process))
           network.send(process.id, there, () => to.hear({ kind: "message", message, isDirect: false }));
       });
+  }
+
+  /** When the two last failed to reach each other directly. Unit: ms, virtual. */
+  lostAtMs(one: Host, other: Host): number {
+    return this.#lostAtMs.get(pairOf(one, other)) ?? 0;
   }
 
   host(agent: string): Host {
@@ -84,4 +109,12 @@ export class Hosts {
     );
     return [...new Set(serving.map(({ site }) => site))];
   }
+}
+
+function isOlder({ release }: Process): boolean {
+  return release.logVersion < FAILSAFE_VERSION;
+}
+
+function pairOf(one: Host, other: Host): string {
+  return one.agent < other.agent ? `${one.agent} ${other.agent}` : `${other.agent} ${one.agent}`;
 }

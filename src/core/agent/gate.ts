@@ -99,10 +99,10 @@ export class Gate {
     return this.open === null || this.open.ask > this.dueAsk;
   }
 
-  /** The gate is open, and its renewal has had no answer for longer than the interval between renewals. */
+  /** The gate is open, and its renewal has had no answer for half the interval between renewals. */
   isOverdue(monoMs: number, { renewEveryMs }: LeaseTerms): boolean {
     const { asking } = this;
-    return this.open !== null && asking?.stage === "asked" && monoMs - asking.sinceMonoMs >= renewEveryMs;
+    return this.open !== null && asking?.stage === "asked" && monoMs - asking.sinceMonoMs >= renewEveryMs / 2;
   }
 
   /** Whether the leader last said that this host holds the ticket under that epoch. */

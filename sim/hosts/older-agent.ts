@@ -1,0 +1,10 @@
+/** What a release without the failsafe makes of reports and replies: it knows none of the failsafe's fields. */
+import type { AgentReply, AgentReport } from "../../src/core/model/agent.js";
+
+export function olderReport({ failsafe: _, address: __, ...report }: AgentReport): AgentReport {
+  return report;
+}
+
+export function olderReply(reply: AgentReply): AgentReply {
+  return { ...reply, groups: reply.groups.map(({ floor: _, panel: __, ...group }) => group) };
+}
