@@ -188,6 +188,8 @@ function run(
       preflight.onReply(reply);
       runtime.post({ kind: "reply", reply });
     },
+    onMessage: (message, isDirect) => runtime.post({ kind: "message", message, isDirect }),
+    onReconnected: () => runtime.post({ kind: "reconnected" }),
     onOrder: (order) => balancers.carryOut(order),
     // Neighbours may have learnt something else while the link was down.
     onBack: () => host.announce(),
@@ -225,6 +227,7 @@ function run(
       }));
       transport.send({ ...report, groups: withHost, hardware: preflight.hardware });
     },
+    send: transport.sendMessage,
     publish: (event) => logEvent(log, event),
     halt: (code, reason, thrown) => {
       if (thrown === null) log.info({}, reason);

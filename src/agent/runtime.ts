@@ -7,6 +7,7 @@
 import type { Holder } from "../core/agent/agent.js";
 import type { AgentEffect, AgentEvent, AgentInput, Memory } from "../core/agent/contract.js";
 import type { AgentReport } from "../core/model/agent.js";
+import type { PanelMessage } from "../core/model/failsafe.js";
 import { EXIT_SOFTWARE } from "../runtime/failure.js";
 import type { Host } from "./host/contract.js";
 
@@ -18,6 +19,7 @@ export interface AgentWorld {
   /** A write failed, and is tried again. */
   onDiskFailed(thrown: unknown): void;
   report(report: AgentReport): void;
+  send(message: PanelMessage, address: string | null): void;
   publish(event: AgentEvent): void;
   /** Called once. `thrown` is what broke, if something did. */
   halt(code: number, reason: string, thrown: unknown): void;
@@ -103,6 +105,8 @@ export class AgentRuntime {
         return;
       case "report":
         return world.report(effect.report);
+      case "send":
+        return world.send(effect.message, effect.address);
       case "hook": {
         const { run } = effect;
         const controller = new AbortController();

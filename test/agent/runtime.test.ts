@@ -30,6 +30,7 @@ function stage(persist: AgentWorld["persist"]) {
       },
       onDiskFailed: () => log.push("disk failed"),
       report: (report) => void reports.push(report),
+      send: () => undefined,
       publish: () => undefined,
       halt: (code, reason) => log.push(`halt ${code}: ${reason}`),
     },

@@ -50,6 +50,14 @@ export const SNAPSHOT_HEAD_BYTES_MAX = 16 * 1024;
 /** Agents in one group's panel: those of all sites but the primary. */
 export const PANEL_MEMBERS_MAX = 1024;
 
+/** Rate limit for the failsafe's messages from one agent to another, on each path. An agent sends a few a second. */
+export const AGENT_MESSAGE_RATE = {
+  /** Failsafe messages per second from one agent to another. Further ones are dropped. */
+  perSecond: 200,
+  /** Burst of failsafe messages from one agent to another. */
+  burst: 400,
+} as const;
+
 /** Groups of one agent. */
 export const AGENT_GROUPS_MAX = 1024;
 

@@ -5,11 +5,17 @@
  * reason, so that the agent's own log shows what to fix. A report may arrive over several connections: the first copy
  * is used, and older reports are dropped, because each is complete. Every frame is acknowledged at once, by count. A
  * reply goes to its incarnation over all of that incarnation's streams; on a full stream, only the newest reply waits.
- * Invariant: memory is bounded by the number of configured agents.
+ *
+ * The failsafe's messages are relayed from agent to agent in the same way, without the core: they need no leader. The
+ * configuration is consulted only at the hello, so an agent that it no longer lists can still end its promises.
+ * Invariant: memory is bounded by the number of configured or still connected agents.
  */
 import { randomInt } from "node:crypto";
 import type { AgentReply, AgentReport } from "../../core/model/agent.js";
+import type { PanelMessage } from "../../core/model/failsafe.js";
+import { AGENT_MESSAGE_RATE } from "../../io/limits/peers.js";
 import type { TlsRefusal } from "../../io/tls/certificate-policy.js";
+import { TokenBucket } from "../../io/token-bucket.js";
 import type { AskBalancer, BalancerAnswer, BalancerOrder } from "../../kinds/balancers/contract.js";
 import { REFUSAL_REASONS, type RefusalReason } from "./errors.js";
 import { LatenessGauge } from "./freshness.js";
@@ -57,6 +63,13 @@ interface KnownAgent {
   /** The newest report: copies and older ones of that incarnation are dropped. */
   incarnation: number;
   seq: number;
+  /** What it has sent to other agents, by kind and receiver. */
+  readonly relayed: Map<string, Relayed>;
+}
+
+/** The newest message of one kind between two agents. */
+interface Relayed extends Pick<PanelMessage, "incarnation" | "seq"> {
+  readonly bucket: TokenBucket;
 }
 
 /** All streams of agents to this witness. */
@@ -138,7 +151,12 @@ export class AgentInbound {
 
   /** Registers a stream whose agent has identified itself. */
   join(agent: string, stream: InboundAgentStream): void {
-    const found = this.known.get(agent) ?? { streams: [], incarnation: stream.incarnation, seq: 0 };
+    const found: KnownAgent = this.known.get(agent) ?? {
+      streams: [],
+      incarnation: stream.incarnation,
+      seq: 0,
+      relayed: new Map(),
+    };
     this.known.set(agent, found);
     found.streams.push(stream);
     const { streamsPerAgent } = this.options;
@@ -155,6 +173,20 @@ export class AgentInbound {
     if (at >= 0) found.streams.splice(at, 1);
     // Forget an agent that is no longer configured.
     if (found.streams.length === 0 && this.options.siteOf(agent) === null) this.known.delete(agent);
+  }
+
+  /** Passes a message on to its receiver, if it is new and the receiver is connected. */
+  relay(message: PanelMessage): void {
+    const { kind, from, to, incarnation, seq } = message;
+    const streams = this.known.get(to)?.streams ?? [];
+    const relayed = this.known.get(from)?.relayed;
+    if (relayed === undefined || streams.length === 0) return;
+    const last = relayed.get(`${kind} ${to}`);
+    if (last?.incarnation === incarnation && seq <= last.seq) return;
+    const bucket = last?.bucket ?? new TokenBucket(AGENT_MESSAGE_RATE);
+    if (!bucket.take(this.options.nowMs())) return;
+    relayed.set(`${kind} ${to}`, { incarnation, seq, bucket });
+    for (const stream of streams) stream.relay(message);
   }
 
   /** Passes a report on if it is new. */
@@ -177,6 +209,8 @@ class InboundAgentStream {
   private heardAtMs = 0;
   /** The newest reply that is waiting for room in the stream. */
   private waiting: AgentReply | null = null;
+  /** The same for the messages of other agents, by kind and sender. */
+  private readonly waitingMessages = new Map<string, PanelMessage>();
   private ended = false;
   /** Since when every report has been late; null: the last one was on time. */
   private staleSinceMs: number | null = null;
@@ -217,6 +251,14 @@ class InboundAgentStream {
     else this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply }));
   }
 
+  /** Sends another agent's message, or keeps it until the stream has room. */
+  relay(panelMessage: PanelMessage): void {
+    if (this.ended) return;
+    if (this.stream.isFull)
+      this.waitingMessages.set(`${panelMessage.kind} ${panelMessage.from}`, panelMessage);
+    else this.stream.write(encodeWitnessFrame({ frames: this.frames, heldMs: 0, reply: null, panelMessage }));
+  }
+
   /** Ends the stream and tells the agent why. */
   refuse(reason: RefusalReason, what: string): void {
     if (this.ended) return;
@@ -244,6 +286,7 @@ class InboundAgentStream {
     else if (frame.value.body.kind === "report") this.onReport(frame.value.body.report, latenessMs, nowMs);
     else if (frame.value.body.kind === "answer")
       this.inbound.onAnswer(this.hello.agent, frame.value.body.answer);
+    else if (frame.value.body.kind === "panel_message") this.onMessage(frame.value.body.message, latenessMs);
     if (this.ended) return;
     this.inbound.options.onAlive(this.remote);
     const told = this.frames === 1 ? { tlsRequired: this.inbound.options.tlsRequired } : {};
@@ -281,6 +324,12 @@ class InboundAgentStream {
     this.inbound.onReport(report);
   }
 
+  private onMessage(message: PanelMessage, latenessMs: number): void {
+    if (message.from !== this.hello?.agent)
+      this.refuse("malformed", "a message names a different sender than the hello");
+    else if (latenessMs <= this.inbound.options.staleMs) this.inbound.relay(message);
+  }
+
   /** After its machine was paused, an agent stays late relative to the stream's clock offset, so it must reconnect. */
   private onStale(latenessMs: number, nowMs: number): void {
     this.staleSinceMs ??= nowMs;
@@ -293,6 +342,9 @@ class InboundAgentStream {
     const { waiting } = this;
     this.waiting = null;
     if (waiting !== null) this.reply(waiting);
+    const messages = [...this.waitingMessages.values()];
+    this.waitingMessages.clear();
+    for (const message of messages) this.relay(message);
   }
 
   private end(status?: StreamStatus): void {

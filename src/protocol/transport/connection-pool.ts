@@ -21,6 +21,8 @@ export interface ConnectionPoolOptions {
   /** The frame that an idle connection sends, so that its failure is detected. */
   readonly ping: (nowMs: number) => Buffer;
   readonly onAck: () => void;
+  /** A connection works, and none did before. Called while the socket is read. */
+  readonly onReconnected?: () => void;
   readonly onWritable: () => void;
   /** A connection ended, for any reason. */
   readonly onLost: (connection: Connection, path: Path, end: ConnectionEnd) => void;
@@ -35,9 +37,14 @@ export class ConnectionPool {
   /** The extra connection, which goes to whichever address works best. */
   private readonly extra: Slot;
   private lastDialMs = Number.NEGATIVE_INFINITY;
+  /** When the peer was last heard, or else when the pool was made. */
+  private heardMs: number;
+  /** No connection works. */
+  private isDown = true;
 
   constructor(options: ConnectionPoolOptions, addresses: readonly HostPort[]) {
     this.options = options;
+    this.heardMs = options.nowMs();
     this.extra = new Slot(
       this.slotHost((failures) => this.pickPath(failures)),
       true,
@@ -68,6 +75,7 @@ export class ConnectionPool {
 
   /** Replaces stalled connections, dials missing ones and pings idle ones. */
   sweep(nowMs: number): void {
+    this.isDown ||= this.up(nowMs) === 0;
     for (const slot of this.allSlots()) slot.sweep(nowMs);
     for (const connection of this.connections()) {
       const isQuiet = nowMs - connection.lastWriteMs >= this.options.timing.pingMs;
@@ -107,12 +115,14 @@ export class ConnectionPool {
 
   private slotHost(pickPath: SlotHost["pickPath"]): SlotHost {
     const { timing, nowMs, method, hello, lookup, secure, onWritable } = this.options;
+    const isHurried = (now: number): boolean => this.isDown && now - this.heardMs < timing.hurryForMs;
     return {
       timing,
+      isHurried,
       pickPath,
       mayDial: (now) => now - this.lastDialMs >= timing.dialMs / (this.slots.length + 1),
-      open: (path, onAck, onClosed) => {
-        this.lastDialMs = nowMs();
+      open: (path, isRetry, onAck, onClosed) => {
+        if (!isRetry) this.lastDialMs = nowMs();
         this.dials += 1;
         return new Connection({
           method,
@@ -120,12 +130,14 @@ export class ConnectionPool {
           hello,
           lookup,
           dialMs: timing.dialMs,
+          repeatMs: isHurried(nowMs()) ? timing.hurryMs : undefined,
           secure,
           roundTrips: path.roundTrips,
           nowMs,
           onAck: () => {
             this.options.onAck();
             onAck();
+            this.onHeard(nowMs());
           },
           onWritable,
           onClosed,
@@ -133,6 +145,13 @@ export class ConnectionPool {
       },
       onLost: (connection, path, end) => this.options.onLost(connection, path, end),
     };
+  }
+
+  private onHeard(nowMs: number): void {
+    this.heardMs = nowMs;
+    if (!this.isDown || this.up(nowMs) === 0) return;
+    this.isDown = false;
+    this.options.onReconnected?.();
   }
 
   /** The path for the extra connection: the best working one, or else round-robin. */

@@ -26,7 +26,10 @@ export interface SlotHost {
   pickPath(failures: number): Path | null;
   /** False while another slot of the same peer has only just dialled. */
   mayDial(nowMs: number): boolean;
-  open(path: Path, onAck: () => void, onClosed: (end: ConnectionEnd) => void): Connection;
+  /** True while no connection works to a peer that was heard a moment ago (`hurryMs` in timing.ts). */
+  isHurried(nowMs: number): boolean;
+  /** `isRetry`: the dial is out of turn, and does not count for `mayDial`. */
+  open(path: Path, isRetry: boolean, onAck: () => void, onClosed: (end: ConnectionEnd) => void): Connection;
   /** A connection ended, for any reason. */
   onLost(connection: Connection, path: Path, end: ConnectionEnd): void;
 }
@@ -49,6 +52,8 @@ export class Slot {
   /** Consecutive dials that got no acknowledgement. */
   private failures = 0;
   private notBeforeMs = 0;
+  /** When the last dial began, if it ended before TCP was up: repeating such a dial costs the peer nothing. */
+  private unansweredAtMs = Number.POSITIVE_INFINITY;
 
   /** `patient`: every fourth failing dial of this slot gets a long timeout, in case the path is unexpectedly slow. */
   constructor(host: SlotHost, patient: boolean) {
@@ -85,7 +90,10 @@ export class Slot {
     if (this.candidate !== null && nowMs > this.candidate.connection.stageMs + this.candidateMs) {
       this.candidate.connection.close("no acknowledgement in time");
     }
-    if (this.candidate === null && nowMs >= this.notBeforeMs && this.host.mayDial(nowMs)) this.dial();
+    if (this.candidate !== null) return;
+    if (nowMs >= this.unansweredAtMs + this.host.timing.hurryMs && this.host.isHurried(nowMs))
+      this.dial(true);
+    else if (nowMs >= this.notBeforeMs && this.host.mayDial(nowMs)) this.dial(false);
   }
 
   /** The peer no longer has that address: closes connections to it, and allows the next dial at once. */
@@ -98,15 +106,17 @@ export class Slot {
 
   /** Closes the slot permanently. */
   close(reason: string): void {
-    this.notBeforeMs = Number.POSITIVE_INFINITY;
     this.candidate?.connection.close(reason, "spared");
     this.active?.connection.close(reason, "spared");
+    this.notBeforeMs = Number.POSITIVE_INFINITY;
+    this.unansweredAtMs = Number.POSITIVE_INFINITY;
   }
 
-  private dial(): void {
+  private dial(isRetry: boolean): void {
     const { timing } = this.host;
     const path = this.host.pickPath(this.failures);
     if (path === null) return;
+    this.unansweredAtMs = Number.POSITIVE_INFINITY;
     const isPatient = this.patient && this.failures % 4 === 3;
     // TCP's handshake and the hello with its acknowledgement are two round trips.
     const expectedMs = 3 * (path.roundTrips.floorMs ?? 0);
@@ -115,6 +125,7 @@ export class Slot {
       path,
       connection: this.host.open(
         path,
+        isRetry,
         () => this.onAck(entry),
         (end) => this.onClosed(entry, end),
       ),
@@ -140,6 +151,7 @@ export class Slot {
       const pauseMs = clamp(redialMinMs * 2 ** Math.min(this.failures - 1, 10), redialMinMs, redialMaxMs);
       // Measured from the start of the dial, so one that used its whole deadline is retried at once.
       this.notBeforeMs = entry.connection.dialledAtMs + pauseMs;
+      if (!entry.connection.wasAnswered) this.unansweredAtMs = entry.connection.dialledAtMs;
       const isRefused = end.kind === "refused" || end.kind === "distrusted";
       // With other credentials the next dial may succeed at once.
       if (isRefused && !entry.connection.isOutdated) this.notBeforeMs = nowMs + refusedRedialMs;

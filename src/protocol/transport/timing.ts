@@ -28,6 +28,12 @@ export interface TransportTiming {
   /** Between two dials of one connection when the peer refuses at once. */
   readonly redialMinMs: number;
   readonly redialMaxMs: number;
+  /**
+   * For `hurryForMs` after a peer was last heard, a lease or an election may depend on it. While no connection to it
+   * works, TCP's handshake is then attempted every `hurryMs`.
+   */
+  readonly hurryMs: number;
+  readonly hurryForMs: number;
   /** Delay after the peer refuses the stream, which only an operator can fix. */
   readonly refusedRedialMs: number;
   /** Minimum interval between acknowledgements. */
@@ -52,9 +58,14 @@ export function transportTiming(heartbeatMs: number): TransportTiming {
     patientDialMs: 6 * dialMs,
     redialMinMs: 50,
     redialMaxMs: 200,
+    hurryMs: 70,
+    hurryForMs: 10_000,
     refusedRedialMs: 2000,
     ackMs: clamp(heartbeatMs / 5, 5, 25),
     helloMs: 5000,
     idleMs: Math.max(10_000, 20 * pingMs),
   };
 }
+
+/** An agent's durations: a stalled connection is replaced after 400 ms, and a dial gets 500 ms. */
+export const AGENT_TIMING = transportTiming(100);

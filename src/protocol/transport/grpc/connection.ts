@@ -1,5 +1,5 @@
 /**
- * One outgoing connection to a witness: a TCP connection carrying one HTTP/2 session with one gRPC stream.
+ * One outgoing connection to a witness or an agent: a TCP connection carrying one HTTP/2 session with one gRPC stream.
  *
  * It speaks gRPC over node:http2 because grpc-js's client cannot abandon a dial: it has no connect timeout, and closing
  * it leaves the socket of an unanswered dial open. Here `close` frees the socket at once (docs/decisions.md, "gRPC over
@@ -55,6 +55,8 @@ export interface ConnectionOptions {
   readonly lookup: LookupFunction;
   /** The normal dial timeout. Unit: ms. */
   readonly dialMs: number;
+  /** Until TCP is up, a further attempt starts at this interval; absent: there is only one. Unit: ms. */
+  readonly repeatMs?: number | undefined;
   /** The first frame, made when TCP is up. */
   readonly hello: () => Buffer;
   /** Null: this process has no TLS. */
@@ -91,7 +93,9 @@ export class Connection {
   lastAckMs: number | null = null;
   lastWriteMs: number;
   private readonly options: ConnectionOptions;
-  private readonly stopDialling: () => void;
+  /** Each cancels one attempt at TCP's handshake. */
+  private readonly attempts: (() => void)[] = [];
+  private readonly repeater: NodeJS.Timeout | undefined;
   private readonly credentials: Credentials | null;
   /** The credentials that the other side presented; null while connecting. */
   private proof: Proof | null = null;
@@ -112,11 +116,14 @@ export class Connection {
     this.lastWriteMs = this.dialledAtMs;
     this.stageMs = this.dialledAtMs;
     this.credentials = options.secure?.credentials ?? null;
-    const { address, lookup, dialMs } = options;
-    this.stopDialling = dial({ to: address, lookup, timeoutMs: dialMs }, (result) => {
-      if (result instanceof Error) this.lose(result.message);
-      else this.onTcp(result);
-    });
+    this.attempt();
+    // The kernel repeats a lost SYN only after a second. Earlier attempts go on, since the path may just be slow.
+    if (options.repeatMs !== undefined) this.repeater = setInterval(() => this.attempt(), options.repeatMs);
+  }
+
+  /** True once TCP's handshake has succeeded. */
+  get wasAnswered(): boolean {
+    return this.socket !== null;
   }
 
   /** True when a new connection would have newer credentials, or TLS where this one has none. */
@@ -174,11 +181,26 @@ export class Connection {
     this.end({ kind, reason });
   }
 
+  private attempt(): void {
+    const { address, lookup, dialMs } = this.options;
+    const stop = dial({ to: address, lookup, timeoutMs: dialMs }, (result) => {
+      if (result instanceof Error) this.lose(result.message);
+      else this.onTcp(result);
+    });
+    this.attempts.push(stop);
+  }
+
+  private stopDialling(): void {
+    clearInterval(this.repeater);
+    for (const stop of this.attempts.splice(0)) stop();
+  }
+
   private onTcp(tcp: Socket): void {
     const { secure, nowMs } = this.options;
+    this.stopDialling();
     this.socket = tcp;
-    if (this.credentials === null) return this.open(tcp, { kind: "plain" });
     this.stageMs = nowMs();
+    if (this.credentials === null) return this.open(tcp, { kind: "plain" });
     const socket = startHandshake(tcp, this.credentials, (result) => {
       if (this.state === "closed") return;
       this.stageMs = nowMs();

@@ -3,6 +3,7 @@
  * with a `WitnessFrame`, which may carry a reply. Both decoders accept any bytes and never throw.
  */
 import type { AgentReply, AgentReport } from "../../../core/model/agent.js";
+import type { PanelMessage } from "../../../core/model/failsafe.js";
 import type { BalancerAnswer, BalancerOrder } from "../../../kinds/balancers/contract.js";
 import {
   count,
@@ -18,7 +19,7 @@ import {
   wireObject,
 } from "../../protobuf/codec.js";
 import { hasTooManyFields } from "../field-count.js";
-import { agentReply, agentReport } from "./agent.js";
+import { agentReply, agentReport, panelMessage } from "./agent.js";
 import { type Ack, clockMs, type Decoded, decodeWire } from "./frame.js";
 import { incarnation, name, text } from "./text.js";
 import { AGENT_FRAME, pack, WITNESS_FRAME } from "./types.js";
@@ -50,6 +51,7 @@ export interface AgentFrame {
     | { readonly kind: "hello"; readonly hello: AgentHello }
     | { readonly kind: "report"; readonly report: AgentReport }
     | { readonly kind: "answer"; readonly answer: Numbered<BalancerAnswer> }
+    | { readonly kind: "panel_message"; readonly message: PanelMessage }
     /** A keepalive. */
     | { readonly kind: "ping" };
 }
@@ -59,6 +61,7 @@ export interface WitnessFrame extends Ack {
   /** In the response to the hello: whether this witness may only be reached with TLS (io/tls/pins.ts). */
   readonly tlsRequired?: boolean;
   readonly order?: Numbered<BalancerOrder>;
+  readonly panelMessage?: PanelMessage;
 }
 
 const FLOOD = { kind: "refused", unreadable: true, reason: "too many fields in one message" } as const;
@@ -76,6 +79,7 @@ type Body = AgentFrame["body"];
 const knownBody = union<Exclude<Body, { kind: "ping" }>>("body", {
   hello: only("hello", hello),
   report: only("report", agentReport),
+  panel_message: only("message", panelMessage),
   answer: only(
     "answer",
     message<Numbered<BalancerAnswer>>({
@@ -92,7 +96,7 @@ const body: MessageCodec<Body> = {
   decode: (wire) => {
     const kind = wireObject(wire)["body"];
     // An unknown body from a newer agent also counts as a keepalive.
-    return kind === "hello" || kind === "report" || kind === "answer"
+    return kind === "hello" || kind === "report" || kind === "answer" || kind === "panelMessage"
       ? knownBody.decode(wire)
       : { kind: "ping" };
   },
@@ -104,6 +108,7 @@ const witnessFrame = message<WitnessFrame>({
   heldMs: clockMs,
   reply: nullable(agentReply),
   tlsRequired: optional(flag),
+  panelMessage: optional(panelMessage),
   order: optional(
     message<Numbered<BalancerOrder>>({
       id: count,

@@ -12,7 +12,14 @@ import type {
   Order,
   OrderOutcome,
 } from "../../../core/model/agent.js";
-import type { FailsafeReport, Floor, MemberAnswer, PanelMember } from "../../../core/model/failsafe.js";
+import type {
+  FailsafeReport,
+  Floor,
+  MemberAnswer,
+  PanelAsk,
+  PanelMember,
+  PanelMessage,
+} from "../../../core/model/failsafe.js";
 import type { LeaseTerms } from "../../../core/model/lease.js";
 import { FAULTS_MAX, type HostFault } from "../../../core/model/readiness.js";
 import type { StepKey, StepName, StepOutcome } from "../../../core/model/state.js";
@@ -171,4 +178,14 @@ export const agentReply: MessageCodec<AgentReply> = message<AgentReply>({
     AGENT_GROUPS_MAX,
   ),
   holderHardware: optional(text),
+});
+
+/** PanelMessage. */
+export const panelMessage: MessageCodec<PanelMessage> = message<PanelMessage>({
+  kind: oneOf(["ask", "promise"]),
+  from: name,
+  to: name,
+  incarnation,
+  seq: count,
+  asks: list(message<PanelAsk>({ group: name, panel: floor, token: count, ask: count }), AGENT_GROUPS_MAX),
 });

@@ -1,0 +1,205 @@
+/**
+ * An agent's link to one witness, or to another agent: its connections (connection-pool.ts), and what waits for them.
+ *
+ * Each report or message replaces the last one of its kind, so only the newest is kept. It goes once over every
+ * connection that has room, including one that opens a moment later: after a cut, that saves a round trip.
+ */
+import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
+import { ConnectionPool } from "./connection-pool.js";
+import { refusalReason } from "./errors.js";
+import type { Connection, ConnectionEnd, ConnectionOptions } from "./grpc/connection.js";
+import type { RateLimitedLog, TransportLog } from "./log.js";
+import { AGENT_TIMING } from "./timing.js";
+import {
+  AGENT_PROTOCOL,
+  type AgentHello,
+  decodeWitnessFrame,
+  encodeAgentFrame,
+  type WitnessFrame,
+} from "./wire/agent-stream.js";
+
+/** What all links of one agent share. */
+export interface LinkContext {
+  readonly self: Omit<AgentHello, "protocol" | "to">;
+  /** Monotonic clock. Unit: ms. */
+  readonly nowMs: () => number;
+  readonly log: TransportLog;
+  readonly quiet: RateLimitedLog;
+  readonly lookup: ConnectionOptions["lookup"];
+  /** A link works for the first time, or again: what was sent over it before may have been lost. */
+  readonly onReconnected: () => void;
+}
+
+export interface AgentLinkOptions {
+  readonly kind: "witness" | "agent";
+  readonly peer: string;
+  readonly addresses: readonly HostPort[];
+  /** The gRPC method, and the size limit of its responses. */
+  readonly method: Omit<ConnectionOptions["method"], "readAnswer">;
+  readonly secure: ConnectionOptions["secure"];
+  /** Called while the socket is read, so it must not close the link. */
+  readonly onFrame: (frame: WitnessFrame, isTls: boolean) => void;
+  /** The peer responds again after it was logged as unreachable. */
+  readonly onBack?: () => void;
+}
+
+/** The state of one link. */
+export interface LinkContact {
+  readonly isUp: boolean;
+  readonly rttMs: number | null;
+  /** Time since the last acknowledgement; null: never. */
+  readonly heardAgeMs: number | null;
+  /** Why the last connection ended; null: none has ended since the link came up. */
+  readonly trouble: string | null;
+}
+
+interface Newest {
+  readonly frame: Buffer;
+  readonly madeMs: number;
+  readonly sentOn: WeakSet<Connection>;
+  isSent: boolean;
+}
+
+/** The key of a report, which waits for a connection however long that takes. */
+export const REPORT = "report";
+/** How long a frame is offered to further connections. A receiver would drop an older one as late. Unit: ms. */
+const FRESH_MS = 900;
+
+export class AgentLink {
+  private readonly context: LinkContext;
+  private readonly options: AgentLinkOptions;
+  private readonly pool: ConnectionPool;
+  private readonly openedMs: number;
+  private readonly newest = new Map<string, Newest>();
+  private lastAckMs: number | null = null;
+  private trouble: string | null = null;
+  /** Null until the first state change is logged. */
+  private wasUp: boolean | null = null;
+
+  constructor(context: LinkContext, options: AgentLinkOptions) {
+    const { self, nowMs, lookup, onReconnected } = context;
+    this.context = context;
+    this.options = options;
+    this.openedMs = nowMs();
+    const hello = { ...self, protocol: AGENT_PROTOCOL, to: options.peer };
+    this.pool = new ConnectionPool(
+      {
+        method: {
+          ...options.method,
+          readAnswer: (bytes, isTls) => {
+            const answer = decodeWitnessFrame(bytes);
+            if (answer.kind === "ok") options.onFrame(answer.value, isTls);
+            return answer;
+          },
+        },
+        hello: () => encodeAgentFrame({ sentMs: nowMs(), body: { kind: "hello", hello } }),
+        lookup,
+        secure: options.secure,
+        timing: AGENT_TIMING,
+        nowMs,
+        ping: (atMs) => encodeAgentFrame({ sentMs: atMs, body: { kind: "ping" } }),
+        onAck: () => {
+          this.lastAckMs = nowMs();
+        },
+        onReconnected,
+        onWritable: () => this.flush(),
+        onLost: (_, path, end) => this.onLost(formatHostPort(path.address), end),
+      },
+      options.addresses,
+    );
+  }
+
+  /** Sends the frame in place of any that still waits under that key. */
+  send(key: string, frame: Buffer): void {
+    this.newest.set(key, { frame, madeMs: this.context.nowMs(), sentOn: new WeakSet(), isSent: false });
+    this.flush();
+  }
+
+  /** Sends the frame over the connections that have room now. */
+  sendOnce(frame: Buffer): void {
+    for (const connection of this.pool.connections())
+      if (connection.canTake(frame.length)) connection.write(frame, null);
+  }
+
+  sweep(nowMs: number): void {
+    for (const [key, { madeMs, isSent }] of this.newest)
+      if (nowMs - madeMs > FRESH_MS && (isSent || key !== REPORT)) this.newest.delete(key);
+    this.pool.sweep(nowMs);
+    this.logReachability(nowMs);
+  }
+
+  contact(nowMs: number): LinkContact {
+    return {
+      isUp: this.isUp(nowMs),
+      rttMs: this.pool.roundTrips().rttMs,
+      heardAgeMs: this.lastAckMs === null ? null : nowMs - this.lastAckMs,
+      trouble: this.trouble,
+    };
+  }
+
+  close(reason: string): void {
+    this.pool.close(reason);
+  }
+
+  /** True if one connection has delivered the newest report, or the peer is unreachable. */
+  isSettled(nowMs: number): boolean {
+    const report = this.newest.get(REPORT);
+    const hasDelivered = (one: Connection): boolean =>
+      (report?.sentOn.has(one) ?? true) && one.unacknowledged().length === 0;
+    return !this.isUp(nowMs) || this.pool.connections().some(hasDelivered);
+  }
+
+  private flush(): void {
+    for (const connection of this.pool.connections())
+      for (const [key, one] of [...this.newest]) {
+        if (one.sentOn.has(connection) || !connection.canTake(one.frame.length)) continue;
+        connection.write(one.frame, null);
+        one.sentOn.add(connection);
+        one.isSent = true;
+        // To the end of the line, so that large reports cannot keep a slow connection to themselves.
+        this.newest.delete(key);
+        this.newest.set(key, one);
+      }
+  }
+
+  private onLost(address: string, end: ConnectionEnd): void {
+    const { quiet, log } = this.context;
+    const { kind, peer } = this.options;
+    if (end.kind === "refused") {
+      this.trouble = `${address}: ${end.details}`;
+      const reason = refusalReason(end.details) ?? "other";
+      quiet.warn(
+        `refused ${kind} ${peer} ${reason}`,
+        { peer, address, reason },
+        `${kind} ${peer} refuses this agent: ${end.details}`,
+      );
+      return;
+    }
+    if (end.kind !== "spared") this.trouble = `${address}: ${end.reason}`;
+    log.debug({ peer, address }, `connection ended: ${end.reason}`);
+  }
+
+  private isUp(nowMs: number): boolean {
+    return this.lastAckMs !== null && nowMs - this.lastAckMs <= AGENT_TIMING.silentMs;
+  }
+
+  /** Logs one line when the peer has long been silent, even if it never responded, and one when it returns. */
+  private logReachability(nowMs: number): void {
+    const isUp = this.isUp(nowMs);
+    const silentMs = Math.round(nowMs - (this.lastAckMs ?? this.openedMs));
+    if (isUp === this.wasUp || (!isUp && silentMs <= AGENT_TIMING.silentMs)) return;
+    const { log } = this.context;
+    const { kind, peer, onBack } = this.options;
+    const how = kind === "agent" ? " directly" : "";
+    if (isUp) {
+      this.trouble = null;
+      log.info({ peer }, `${kind} ${peer} is reachable${how}`);
+      if (this.wasUp === false) onBack?.();
+    } else
+      log.warn(
+        { peer, silentMs, trouble: this.trouble },
+        `${kind} ${peer} is unreachable${how}: ${this.trouble ?? "no answer"}`,
+      );
+    this.wasUp = isUp;
+  }
+}
