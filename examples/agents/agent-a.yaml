@@ -4,6 +4,7 @@ cluster: acme
 agent: a-1
 site: a
 data: /var/lib/pointsman-agent
+listen: 10.1.0.10:7404      # this host's own address, for the agent of the other site
 tls: {}                     # its certificate is in /etc/pointsman/tls
 
 witnesses:                  # all of them, with every address that they have

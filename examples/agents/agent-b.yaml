@@ -4,6 +4,7 @@
 cluster: acme
 agent: b-1
 site: b
+listen: 10.2.0.10:7404
 tls: {}
 
 witnesses:

@@ -164,6 +164,7 @@ function run(
     site,
     incarnation,
     groups: groups.map(({ group }) => group),
+    ...(config.listen === undefined ? {} : { address: config.listen }),
     found,
     watches,
   });
@@ -184,6 +185,7 @@ function run(
     site,
     incarnation,
     witnesses: config.witnesses,
+    listen: config.listen,
     onReply: (reply) => {
       preflight.onReply(reply);
       runtime.post({ kind: "reply", reply });

@@ -34,6 +34,7 @@ import {
 } from "../schema/values.js";
 import { isMapping } from "../schema/written-path.js";
 import { checkAgentGroups, isWritable, mergeRanges, withoutZones } from "./agent-groups.js";
+import { AGENT_PORT, checkListen } from "./agent-listen.js";
 import { balancersSchema, buildBalancers } from "./balancer-file.js";
 import { readDocument } from "./document.js";
 import {
@@ -55,6 +56,8 @@ export interface AgentConfig extends HostConfig {
   /** Where it keeps the highest epochs that it saw. */
   readonly dataDir: string;
   readonly witnesses: readonly PeerAddress[];
+  /** Where it listens for other agents, as host:port. Absent: nowhere. */
+  readonly listen?: string;
   /** Absent: none. */
   readonly balancers?: readonly BalancerConfig[];
   /** Absent: it uses TLS as soon as there are files in the usual directory. */
@@ -290,6 +293,10 @@ export const agentFileSchema = z.strictObject({
     named("witness", oneOrMore(hostPort()), witnessName),
     "Each witness's name, mapped to its `peer` addresses.",
   ),
+  listen: describe(
+    hostPort(AGENT_PORT).optional(),
+    "This host's own address, at which the agents of the other sites reach it. Without it, the failsafe needs a running witness to relay their messages.",
+  ),
   watchdog: describe(
     filePath.optional(),
     "A [device](agents.md#watchdog) that resets the host if the agent hangs.",
@@ -340,6 +347,7 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
     if (written !== null) groups.push(buildGroup(name, written));
   }
   for (const finding of checkAgentGroups(groups)) findings.push(finding);
+  if (root?.listen !== undefined) findings.push(...checkListen(root.listen, groups));
   if (root === null || findings.some((finding) => isError(finding, "start"))) return null;
   const witnesses = Object.entries(root.witnesses).map(([name, addresses]) => ({
     witness: witnessId(name),
@@ -351,6 +359,7 @@ function readAgentConfig(file: unknown, findings: Finding[]): AgentConfig | null
     site: siteId(root.site),
     dataDir: root.data ?? DEFAULTS.agent.dataDir,
     witnesses,
+    ...(root.listen === undefined ? {} : { listen: root.listen }),
     ...(root.tls === undefined ? {} : { tls: root.tls }),
     ...(root.balancers === undefined
       ? {}

@@ -16,6 +16,7 @@ import { openAgentTransport, type WitnessContact } from "../../protocol/transpor
 import { openAgentTls } from "../../runtime/tls.js";
 import type { ConfigProblem } from "../../schema/problem.js";
 import { checkHost } from "./agent-host.js";
+import { checkListen } from "./agent-listen.js";
 import { finding, type HostFinding } from "./finding.js";
 
 /** The whole result; also its JSON form. */
@@ -45,12 +46,21 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
   }
   const { config } = loaded;
   const tls = await openAgentTls(config, SILENT);
-  const [found, witnesses] = await Promise.all([checkHost(config), askWitnesses(config, tls)]);
+  const [found, witnesses, listen] = await Promise.all([
+    checkHost(config),
+    askWitnesses(config, tls),
+    checkListen(config, tls, SILENT),
+  ]);
   const balancers = (config.balancers ?? []).map((one) =>
     finding(`${one.kind} for group ${one.group}`, () => openBalancer(one).check()),
   );
   const watches = config.groups.flatMap((group) => (group.watches ?? []).map(checkWatch));
-  const host = [...found, ...(await Promise.all([...balancers, ...watches])), ...checkCertificate(tls)];
+  const host = [
+    ...found,
+    ...(await Promise.all([...balancers, ...watches])),
+    ...checkCertificate(tls),
+    ...listen,
+  ];
   const isFit = host.every(({ problem, isNeeded }) => problem === null || !isNeeded);
   return {
     // An agent that a majority cannot hear counts as lost.

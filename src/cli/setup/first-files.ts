@@ -1,6 +1,7 @@
 /** The initial configuration and agent files, from the answers to `pointsman init`. Pure. */
 import { isIP, isIPv6 } from "node:net";
 import { Document, isScalar, visit } from "yaml";
+import { AGENT_PORT } from "../../config/agent-listen.js";
 import { formatHostPort } from "../../io/net/host-port.js";
 import { type Answers, EMBEDDED, movesAddress } from "./questions.js";
 
@@ -65,6 +66,7 @@ export function firstFiles(answers: Answers): FirstFiles {
       {
         cluster,
         site: sites[at],
+        listen: formatHostPort({ host: services[at].host, port: AGENT_PORT }),
         tls: {},
         witnesses: Object.fromEntries(witnesses.map(({ id, address }) => [id, address(7400)])),
         groups: { [cluster]: { addresses: { address: move, interface: answers.interface } } },

@@ -1,6 +1,7 @@
 /** Writes everything for an initial deployment into one folder, with the commands that copy it to the machines. */
 import { join } from "node:path";
 import { parseAgentConfig } from "../../config/agent-file.js";
+import { AGENT_PORT } from "../../config/agent-listen.js";
 import { parseConfig } from "../../config/config.js";
 import { TLS_DIRECTORY } from "../../io/tls/credentials.js";
 import { isMachine } from "../../io/tls/verify.js";
@@ -71,7 +72,10 @@ export async function writeDeployment(answers: Answers, out: string, admin: stri
 
 function routeNotes(answers: Answers, delegation: readonly string[]): string[] {
   if (movesAddress(answers))
-    return ["Prepare the hosts that serve first, as docs/agents.md says: they need Pointsman and nftables."];
+    return [
+      "Prepare the hosts that serve first, as docs/agents.md says: they need Pointsman and nftables.",
+      `Let these hosts reach each other on TCP port ${AGENT_PORT}, so that the primary keeps serving without any witness.`,
+    ];
   return [
     delegation.length > 0
       ? [

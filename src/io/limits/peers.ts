@@ -58,6 +58,9 @@ export const AGENT_MESSAGE_RATE = {
   burst: 400,
 } as const;
 
+/** Size of a frame between two agents. It holds a request for each of 1,024 groups. Unit: bytes. */
+export const DIRECT_FRAME_BYTES_MAX = 128 * 1024;
+
 /** Groups of one agent. */
 export const AGENT_GROUPS_MAX = 1024;
 

@@ -1,10 +1,10 @@
 /**
  * TCP ports.
  *
- * Limits on the connections, frames and requests that anyone can send to a witness's TCP ports.
+ * Limits on the connections, frames and requests that anyone can send to the TCP ports of a witness or an agent.
  *
- * A connection counts as unauthenticated until its hello is accepted (peer port) or its first request is complete
- * (other ports).
+ * A connection counts as unauthenticated until its hello is accepted (peer and `listen` ports) or its first request
+ * is complete (other ports).
  */
 
 /**
@@ -79,6 +79,12 @@ export const UNAUTHENTICATED_BYTES_MAX = 96 * 1024;
 
 /** Connections to the peer port in total. Each witness and agent opens two or more. */
 export const PEER_CONNECTIONS_MAX = 4096;
+
+/** Connections to an agent's `listen` port in total. Each agent of a primary site opens two. */
+export const DIRECT_CONNECTIONS_MAX = 512;
+
+/** Streams of one agent at another's `listen` port. A further one replaces the oldest. */
+export const DIRECT_STREAMS_MAX = 16;
 
 /** Connections to the admin port in total. Each client or watch opens one. */
 export const ADMIN_CONNECTIONS_MAX = 1024;

@@ -15,7 +15,7 @@ import { type ListenerLog, Refusals } from "./refusals.js";
 import { sourceOf } from "./source.js";
 
 export interface TcpListenerOptions extends AdmissionOptions {
-  /** Which port this is, for messages: `peer`, `admin`, `metrics` or `dashboard`. */
+  /** Which port this is, for messages: `peer`, `admin`, `metrics`, `dashboard`, or an agent's `listen`. */
   readonly port: string;
   readonly log: ListenerLog;
   /** Monotonic clock. Unit: ms. */

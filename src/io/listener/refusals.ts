@@ -25,6 +25,7 @@ const EXPLANATIONS: Readonly<Record<Reason, string>> = {
 /** The expected clients of each port. */
 const CLIENTS: Readonly<Record<string, string>> = {
   peer: "only witnesses and agents of this cluster need this port",
+  listen: "only the agents of this cluster need this port",
   admin: "only operators and their programs need this port",
   metrics: "only your monitoring needs this port",
 };

@@ -1,5 +1,5 @@
 /**
- * How a witness or an agent connects to one witness: with which credentials, or without TLS in mode `prefer`.
+ * How a witness or an agent connects to one peer: with which credentials, or without TLS in mode `prefer`.
  *
  * Invariant: where TLS is required, no connection without it is made or kept.
  */
@@ -9,6 +9,8 @@ import type { Credentials } from "./credentials.js";
 import { RETRY_MS } from "./files.js";
 
 export class TlsDialer {
+  /** What the peer is. Only a witness's verdict on new credentials counts (files.ts): it knows the revocations. */
+  readonly kind: "witness" | "agent";
   readonly #endpoint: TlsEndpoint;
   readonly #name: string;
   readonly #isPinned: () => boolean;
@@ -16,9 +18,15 @@ export class TlsDialer {
   #accepted: Credentials | null = null;
 
   /** `isPinned`: this witness has said that it is never to be reached without TLS. */
-  constructor(endpoint: TlsEndpoint, witness: string, isPinned: () => boolean = () => false) {
+  constructor(
+    endpoint: TlsEndpoint,
+    peer: string,
+    isPinned: () => boolean = () => false,
+    kind: TlsDialer["kind"] = "witness",
+  ) {
+    this.kind = kind;
     this.#endpoint = endpoint;
-    this.#name = `witness/${witness}`;
+    this.#name = `${kind}/${peer}`;
     this.#isPinned = isPinned;
   }
 
@@ -42,16 +50,16 @@ export class TlsDialer {
   refusalOf(proof: Proof): string | null {
     if (proof.kind === "plain")
       return this.#isRequired()
-        ? `tls_required: ${this.#endpoint.files.problem ?? "this witness is only reached with TLS, for which a certificate is needed here"}`
+        ? `tls_required: ${this.#endpoint.files.problem ?? `this ${this.kind} is only reached with TLS, for which a certificate is needed here`}`
         : null;
     const refusal = refusalOfMachine(this.#endpoint, proof, this.#name);
     return refusal === null ? null : `${refusal.reason}: ${refusal.what}`;
   }
 
-  /** The witness has accepted a hello. */
+  /** The peer has accepted a hello. */
   onAccepted(used: Credentials | null): void {
     this.#accepted = used;
-    if (used !== null) this.#endpoint.files.onAccepted(used);
+    if (used !== null && this.kind === "witness") this.#endpoint.files.onAccepted(used);
   }
 
   onHandshakeFailed(): void {
@@ -62,7 +70,7 @@ export class TlsDialer {
   onFailed(used: Credentials | null, why: string): void {
     // The witness may have been restarted with TLS, and a minute is longer than a lease.
     if (used === null) this.#plainUntilMs = 0;
-    else if (/^(wrong_certificate|revoked):/.test(why))
+    else if (this.kind === "witness" && /^(wrong_certificate|revoked):/.test(why))
       this.#endpoint.files.onRefused(used, this.#accepted, `${this.#name} (${why})`);
   }
 

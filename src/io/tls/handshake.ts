@@ -1,4 +1,4 @@
-/** The connecting side of TLS, for witnesses, agents and the command: the other side has to be a witness. */
+/** The connecting side of TLS, for witnesses, agents and the command: the other side has to be a machine. */
 import type { Socket } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
 import type { ClientTrust } from "./credentials.js";
@@ -12,12 +12,13 @@ export type Handshake =
 
 /**
  * Begins TLS on a connected socket, and calls `done` once. Nothing may be written to the returned socket unless it was
- * `verified`. Closing it is the caller's job.
+ * `verified`. Closing it is the caller's job. `kind`: what the other side must be; both kinds have server certificates.
  */
 export function startHandshake(
   tcp: Socket,
   trust: ClientTrust,
   done: (result: Handshake) => void,
+  kind: "witness" | "agent" = "witness",
 ): TLSSocket {
   const socket = connect({
     socket: tcp,
@@ -27,6 +28,7 @@ export function startHandshake(
     rejectUnauthorized: false,
     checkServerIdentity: () => undefined,
   });
+  const wanted = kind === "witness" ? "a witness" : "an agent";
   let isDone = false;
   const end = (result: Handshake): void => {
     if (isDone) return;
@@ -42,8 +44,8 @@ export function startHandshake(
   socket.once("secureConnect", () => {
     const found = verifySocket(socket, trust, "server") ?? "is missing";
     if (typeof found === "string") end({ kind: "invalid", what: `its certificate ${found}` });
-    else if (found.kind !== "witness")
-      end({ kind: "invalid", what: `its certificate is that of ${found.name}, not of a witness` });
+    else if (found.kind !== kind)
+      end({ kind: "invalid", what: `its certificate is that of ${found.name}, not of ${wanted}` });
     else end({ kind: "verified", identity: found });
   });
   return socket;

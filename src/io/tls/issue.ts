@@ -56,6 +56,8 @@ export function contentsOf(
   hosts: readonly string[],
 ): Contents {
   const named = { commonName: `${kind} ${name}`, uris: [`spiffe://${domain}/${kind}/${name}`] };
+  // Without hosts, so that no program that checks them takes an agent for a witness.
+  if (kind === "agent") return { ...named, hosts: [], usages: [USAGE.server, USAGE.client] };
   if (kind !== "witness") return { ...named, hosts: [], usages: [USAGE.client] };
   return {
     ...named,

@@ -1,9 +1,11 @@
 /** TLS warnings, shared by the checks, the log and `status`. */
+import { X509Certificate } from "node:crypto";
 import { shortened } from "../../core/base/shortened.js";
 import type { ClusterConfig, WitnessConfig } from "../../core/model/config.js";
 import { LOOPBACK, sourceOf } from "../listener/source.js";
 import { splitHostPort } from "../net/host-port.js";
-import { DAY_MS, formatDate, type Identity } from "./verify.js";
+import type { Credentials } from "./credentials.js";
+import { DAY_MS, formatDate, type Identity, USAGE } from "./verify.js";
 
 export interface TlsWarning {
   readonly code: "no_tls" | "tls_prefer" | "certificate_expires";
@@ -46,6 +48,12 @@ export function modeWarning({ tls, witnesses }: ClusterConfig): TlsWarning | nul
     message: "there is no TLS: whoever reaches a port of a witness can vote and move production",
     remedy: "Run `pointsman tls init`, and follow docs/tls.md.",
   };
+}
+
+/** For an agent with `listen`: a warning, with its remedy, if other agents will refuse its certificate; else null. */
+export function clientOnlyWarning({ pem, identity: { name } }: Credentials): string | null {
+  if (new X509Certificate(pem.cert).keyUsage?.includes(USAGE.server)) return null;
+  return `the certificate of ${name} lacks the usage serverAuth, so other agents reach this one only through witnesses: run \`pointsman tls renew ${name}\`, and copy the new files`;
 }
 
 /** The certificates that expire within `days` days, or have expired. */

@@ -1,6 +1,6 @@
 /**
  * The agent's transport: it sends reports to every witness and accepts replies from any. The failsafe's messages to
- * other agents go through every witness too.
+ * other agents go through every witness too, and directly (direct-path.ts).
  *
  * Each witness has its own link (agent-link.ts). Guarantees: `onReply` gets only validated replies for this incarnation
  * of this agent, and `onMessage` only validated messages to this agent. Reports flow again within about 200 ms after a
@@ -19,6 +19,7 @@ import type { TlsPins } from "../../io/tls/pins.js";
 import type { BalancerAnswer, BalancerOrder } from "../../kinds/balancers/contract.js";
 import { parseAddress } from "./address.js";
 import { AgentLink, type LinkContact, type LinkContext, REPORT } from "./agent-link.js";
+import { DirectPath } from "./direct-path.js";
 import { RateLimitedLog, type TransportLog } from "./log.js";
 import { AGENT_TIMING } from "./timing.js";
 import { AGENT_STREAM_PATH, encodeAgentFrame, type Numbered } from "./wire/agent-stream.js";
@@ -30,6 +31,8 @@ export interface AgentTransportOptions {
   /** Random number of this incarnation, from 0 to 2^53 - 1. */
   readonly incarnation: number;
   readonly witnesses: readonly PeerAddress[];
+  /** Where to listen for other agents, as host:port. Absent: nowhere. */
+  readonly listen?: string | undefined;
   /** Called for each reply, including duplicates. Never called during `send` or `openAgentTransport`. */
   readonly onReply: (reply: AgentReply, from: WitnessId) => void;
   /** Called for each copy of another agent's message. `isDirect`: no witness relayed it. Never called during a send. */
@@ -88,7 +91,15 @@ export function openAgentTransport(options: AgentTransportOptions): AgentTranspo
   const links = new Map(
     options.witnesses.map((one) => [one.witness, linkToWitness(one, context, options, defer)]),
   );
+  const direct = new DirectPath(context, {
+    listen: options.listen === undefined ? null : parseAddress(options.listen, "listen"),
+    tls: directTls(options),
+    onMessage: (message) => {
+      if (message.to === agent) defer(() => options.onMessage?.(message, true));
+    },
+  });
   const sweep = (): void => {
+    direct.sweep(nowMs());
     for (const link of links.values()) link.sweep(nowMs());
   };
   const timer = setInterval(sweep, AGENT_TIMING.sweepMs);
@@ -98,8 +109,9 @@ export function openAgentTransport(options: AgentTransportOptions): AgentTranspo
       const frame = encodeAgentFrame({ sentMs: nowMs(), body: { kind: "report", report } });
       for (const link of links.values()) link.send(REPORT, frame);
     },
-    sendMessage(message) {
+    sendMessage(message, address) {
       const frame = encodeAgentFrame({ sentMs: nowMs(), body: { kind: "panel_message", message } });
+      direct.send(message, frame, address);
       for (const link of links.values()) link.send(`${message.kind} ${message.to}`, frame);
     },
     contacts: () => [...links].map(([witness, link]) => ({ witness, ...link.contact(nowMs()) })),
@@ -111,9 +123,22 @@ export function openAgentTransport(options: AgentTransportOptions): AgentTranspo
     close() {
       isClosed = true;
       clearInterval(timer);
+      direct.close();
       for (const link of links.values()) link.close("the agent is stopping");
     },
   };
+}
+
+/** A forged promise is as harmful as a forged reply, so agents require TLS of each other once any witness does. */
+function directTls({ tls, pins, witnesses }: AgentTransportOptions): TlsEndpoint | undefined {
+  return (
+    tls && {
+      ...tls,
+      get mode() {
+        return witnesses.some(({ witness }) => pins?.has(witness)) ? "require" : tls.mode;
+      },
+    }
+  );
 }
 
 function linkToWitness(

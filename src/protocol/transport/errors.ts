@@ -57,6 +57,14 @@ export function listenError(address: string, error: unknown): TransportError {
   }
 }
 
+/** The operating system's error for an agent's `listen`, with the remedy. */
+export function directListenProblem(address: string, error: unknown): string {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === "EADDRINUSE"
+    ? `${address} is in use by another process: stop that process (ss -ltnp shows it), or choose another port for \`listen\``
+    : `cannot listen on ${address} (${code}): set \`listen\` to an address of this host, and check that its interface is up`;
+}
+
 /**
  * Why a stream or message was refused. The keys are stable: they start the gRPC status message and name the counter.
  */
@@ -64,6 +72,8 @@ export const REFUSAL_REASONS = {
   foreign_cluster: "the other side belongs to another cluster; check `cluster` and the addresses in `peer`",
   wrong_witness:
     "the connection was meant for another witness; two addresses in `peer` are swapped or out of date",
+  wrong_agent:
+    "the connection was meant for another agent; check `listen` and `cluster` in the agents' files",
   unknown_peer: "the other side is not a member of this cluster: it was removed, or has not been added yet",
   unknown_agent:
     "the configuration has no such agent at that site; add it to `agents` of the site, or correct the agent's own file",

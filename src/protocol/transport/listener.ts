@@ -1,12 +1,12 @@
 /**
- * The peer port: io/listener/listener.ts admits connections, and a gRPC server (grpc/server.ts) serves them.
+ * The peer port, or an agent's `listen` port: io/listener/listener.ts admits connections, and a gRPC server
+ * (grpc/server.ts) serves them.
  *
  * A connection is identified once a hello on it is accepted. Invariants: a connection that sends no hello is closed
  * after `helloMs`; a peer's connection is closed when it has been idle for `idleMs`, or its certificate is no longer
  * accepted.
  */
 import { isIP, type LookupFunction, type Socket } from "node:net";
-import { PEER_CONNECTIONS_MAX } from "../../io/limits/tcp-ports.js";
 import { TcpListener } from "../../io/listener/listener.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import {
@@ -42,6 +42,8 @@ interface Incoming {
 }
 
 export interface ListenerOptions {
+  readonly port: "peer" | "listen";
+  readonly connectionsMax: number;
   /** Absent: plain TCP. */
   readonly tls?: TlsEndpoint | undefined;
   readonly frameBytes: number;
@@ -77,8 +79,8 @@ export class Listener {
         ),
     });
     this.listener = new TcpListener({
-      port: "peer",
-      connectionsMax: PEER_CONNECTIONS_MAX,
+      port: options.port,
+      connectionsMax: options.connectionsMax,
       authTimeoutMs: timing.helloMs,
       remembers: true,
       log,

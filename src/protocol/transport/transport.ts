@@ -20,6 +20,7 @@ import { LOG_VERSION } from "../../core/model/log-version.js";
 import type { PeerAddress, PeerMessage } from "../../core/witness/contract.js";
 import { everyBeat } from "../../io/aligned-timers.js";
 import { CHUNK_BYTES_MAX, FRAME_BYTES_MAX, SNAPSHOT_BYTES_MAX } from "../../io/limits/peers.js";
+import { PEER_CONNECTIONS_MAX } from "../../io/limits/tcp-ports.js";
 import { CachedLookup, PEER_NAMES } from "../../io/net/cached-lookup.js";
 import { formatHostPort, type HostPort } from "../../io/net/host-port.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
@@ -257,6 +258,8 @@ class GrpcTransport implements Transport {
       },
     });
     this.listener = new Listener({
+      port: "peer",
+      connectionsMax: PEER_CONNECTIONS_MAX,
       tls: options.tls,
       frameBytes: this.limits.frameBytes,
       timing: this.timing,

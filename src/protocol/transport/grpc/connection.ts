@@ -23,7 +23,7 @@ import type { HostPort } from "../../../io/net/host-port.js";
 import type { Proof } from "../../../io/tls/certificate-policy.js";
 import type { Credentials } from "../../../io/tls/credentials.js";
 import type { TlsDialer } from "../../../io/tls/dialer.js";
-import { startHandshake } from "../../../io/tls/handshake.js";
+import { type Handshake, startHandshake } from "../../../io/tls/handshake.js";
 import { refusalReason } from "../errors.js";
 import type { Outgoing } from "../queue.js";
 import type { RoundTrips } from "../statistics.js";
@@ -201,13 +201,14 @@ export class Connection {
     this.socket = tcp;
     this.stageMs = nowMs();
     if (this.credentials === null) return this.open(tcp, { kind: "plain" });
-    const socket = startHandshake(tcp, this.credentials, (result) => {
+    const onHandshake = (result: Handshake): void => {
       if (this.state === "closed") return;
       this.stageMs = nowMs();
       if (result.kind !== "failed") return this.open(socket, result);
       secure?.onHandshakeFailed();
       this.lose(result.what);
-    });
+    };
+    const socket = startHandshake(tcp, this.credentials, onHandshake, secure?.kind);
     this.socket = socket;
   }
 

@@ -26,6 +26,8 @@ import { AGENT_FRAME, pack, WITNESS_FRAME } from "./types.js";
 
 /** Full name of the stream method. */
 export const AGENT_STREAM_PATH = "/pointsman.v1.AgentTransport/Stream";
+/** The same frames between two agents. */
+export const DIRECT_STREAM_PATH = "/pointsman.v1.AgentTransport/Direct";
 /** The oldest protocol version that can read what this agent writes. */
 export const AGENT_PROTOCOL = 1;
 
@@ -35,7 +37,7 @@ export interface AgentHello {
   readonly cluster: string;
   readonly agent: string;
   readonly site: string;
-  /** The witness that the agent expects to reach. */
+  /** The witness or agent that it expects to reach. */
   readonly to: string;
   /** Random number of the agent's incarnation. */
   readonly incarnation: number;
