@@ -53,6 +53,8 @@ export class Member {
   heartbeatElapsed = 0;
   /** Unit: ticks. */
   randomizedElectionTimeout = 0;
+  /** Unit: ticks until a campaign before the election timeout (prompt-election.ts), counted down; 0: none is due. */
+  retryTicks = 0;
   /**
    * Unit: ticks, counted down. A voter that was restarted has forgotten which leader it just supported, and that leader
    * may hold a lease based on that. So it grants no vote for an election timeout, as if it had heard from that leader
@@ -221,6 +223,7 @@ export class Member {
     this.lead = NO_NODE;
     this.electionElapsed = 0;
     this.heartbeatElapsed = 0;
+    this.retryTicks = 0;
     this.randomizedElectionTimeout = this.#drawElectionTimeout();
     this.leadTransferee = NO_NODE;
     this.pendingConfIndex = ZERO_INDEX;

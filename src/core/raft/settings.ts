@@ -81,6 +81,8 @@ export interface RaftConfig {
    * etcd.
    */
   readonly repeatTransfer?: boolean;
+  /** A round of an election that cannot succeed is not waited out (prompt-election.ts). Default false, as in etcd. */
+  readonly promptElections?: boolean;
   /** A leader that a change removes or demotes steps down at once; else it leads until the next election. */
   readonly stepDownOnRemoval?: boolean;
   readonly storage: RaftStorageState;
@@ -96,6 +98,7 @@ type Optional =
   | "disableConfChangeValidation"
   | "joinAppends"
   | "repeatTransfer"
+  | "promptElections"
   | "stepDownOnRemoval";
 
 /** `RaftConfig` with defaults filled in and 0 turned into Infinity. */
@@ -123,6 +126,7 @@ export function settingsOf(config: RaftConfig): Settings {
     disableConfChangeValidation: config.disableConfChangeValidation ?? false,
     joinAppends: config.joinAppends ?? false,
     repeatTransfer: config.repeatTransfer ?? false,
+    promptElections: config.promptElections ?? false,
     stepDownOnRemoval: config.stepDownOnRemoval ?? false,
     maxInflightBytes: limit(config.maxInflightBytes ?? 0),
     maxSizePerMsg: limit(config.maxSizePerMsg),

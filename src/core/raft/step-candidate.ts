@@ -6,6 +6,7 @@ import { NO_NODE } from "../base/ids.js";
 import { campaign } from "./election.js";
 import type { Member } from "./member.js";
 import { NO_BYTES } from "./messages.js";
+import { onVoteRefused } from "./prompt-election.js";
 import { broadcastAppend } from "./replication.js";
 import { handleSnapshot } from "./snapshot.js";
 import { handleAppend, handleHeartbeat } from "./step-follower.js";
@@ -43,6 +44,7 @@ function onVote(r: Member, m: Message): void {
   r.tracker.recordVote(m.from, !m.reject);
   const result = r.tracker.voteResult();
   if (result === "VoteLost") r.becomeFollower(r.term, NO_NODE);
+  if (result === "VotePending" && m.reject) onVoteRefused(r);
   if (result !== "VoteWon") return;
   if (r.state === "StatePreCandidate") {
     campaign(r, "election");

@@ -8,6 +8,7 @@ import { malformed } from "./malformed.js";
 import type { Member } from "./member.js";
 import { leaveJointIfDue } from "./membership.js";
 import { isResponse, isStrayStorageMessage, isToSelf } from "./messages.js";
+import { onRivalPreVote } from "./prompt-election.js";
 import { stepCandidate } from "./step-candidate.js";
 import { stepFollower } from "./step-follower.js";
 import { stepLeader } from "./step-leader.js";
@@ -63,6 +64,7 @@ function dispatch(r: Member, m: Message): StepOutcome {
     case "MsgVote":
     case "MsgPreVote":
       answerVote(r, m);
+      if (m.type === "MsgPreVote") onRivalPreVote(r, m);
       return "stepped";
     case "MsgStorageAppendResp":
       if (m.index !== 0) r.log.stableTo({ index: m.index, term: m.logTerm });

@@ -3,9 +3,9 @@
  * answers.
  */
 import { NO_NODE } from "../base/ids.js";
-import { tryCampaign } from "./election.js";
 import type { Member } from "./member.js";
 import { leaveJointIfDue } from "./membership.js";
+import { campaignOnTimeout, tickRetry } from "./prompt-election.js";
 import { broadcastHeartbeat } from "./replication.js";
 import { repeatTransfer, transferToMostComplete } from "./transfer.js";
 
@@ -18,9 +18,8 @@ export function tick(r: Member): void {
 
 function tickOthers(r: Member): void {
   r.electionElapsed++;
-  if (!r.promotable || r.electionElapsed < r.randomizedElectionTimeout) return;
-  r.electionElapsed = 0;
-  tryCampaign(r, r.settings.preVote ? "pre-election" : "election");
+  if (!r.promotable || r.electionElapsed < r.randomizedElectionTimeout) return tickRetry(r);
+  campaignOnTimeout(r);
 }
 
 function tickLeader(r: Member): void {

@@ -112,6 +112,10 @@ export class Tracker {
     if (!this.#votes.has(id)) this.#votes.set(id, granted);
   }
 
+  hasRefused(id: NodeId): boolean {
+    return this.#votes.get(id) === false;
+  }
+
   voteResult(): VoteResult {
     return jointVote(this.#config, this.#votes);
   }

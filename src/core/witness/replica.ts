@@ -200,6 +200,7 @@ export class Replica {
       asyncStorageWrites: true,
       joinAppends: true,
       repeatTransfer: true,
+      promptElections: true,
       seed: this.options.seed,
       maxSizePerMsg: MAX_SIZE_PER_MSG,
       maxInflightMsgs: MAX_INFLIGHT,

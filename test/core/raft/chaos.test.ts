@@ -18,6 +18,7 @@ const histories = fc.tuple(
     asyncStorageWrites: fc.constantFrom(true, true, true, false),
     joinAppends: fc.boolean(),
     repeatTransfer: fc.boolean(),
+    promptElections: fc.boolean(),
     maxInflightMsgs: fc.constantFrom(0, 1, 3),
     maxSizePerMsg: fc.constantFrom(0, 1, 40),
     maxCommittedSizePerReady: fc.constantFrom(0, 20),
