@@ -23,6 +23,7 @@ import { watchHeartbeats } from "./checks/heartbeats.js";
 import { checkHistory } from "./checks/history.js";
 import { watchHooks } from "./checks/hooks.js";
 import { hasOnlyOutsiderFaults, watchHostileOutsiders } from "./checks/hostile-outsiders.js";
+import { LeaderAlarms } from "./checks/leader-alarm.js";
 import { watchLogs } from "./checks/logs.js";
 import { watchMoves } from "./checks/moves.js";
 import { watchNameServer } from "./checks/name-server.js";
@@ -169,6 +170,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   new Orders(world);
   const audit = new Audit(world);
   const notifications = plan.cluster.notify === true ? new Notifications(world, plan.stormMs) : null;
+  const leaderAlarms = plan.cluster.notify === true ? new LeaderAlarms(world) : null;
   const clients = new Clients(world);
   const checkReads = watchReads(world, clients);
   const checkAccess = watchAccess(world, clients);
@@ -191,5 +193,6 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   );
   if (isOver) checkAnswers(clients, audit.all());
   checkBudget(world.options.config, audit.all());
+  if (isOver) leaderAlarms?.finish();
   return failsafe;
 }

@@ -515,6 +515,10 @@ export class World {
         return this.receivers.send(effect, { witness: process.id, leads: leads(process) }, (result) =>
           this.input(process, incarnation, { kind: "notified", result }),
         );
+      case "alarm":
+        return this.receivers.alarm(effect, leads(process), (result) =>
+          this.input(process, incarnation, { kind: "alarmed", result }),
+        );
       case "reply": {
         const answer = this.#answers.get(effect.id);
         this.#answers.delete(effect.id);

@@ -3,6 +3,7 @@
  * while, no leader can reach `pager`, and `gone` never answers. Those of any other configuration accept everything.
  */
 import {
+  type AlarmResult,
   type DeliveryResult,
   NOTIFY_EVENTS,
   type NotifyEvent,
@@ -13,6 +14,7 @@ import { Dice } from "../dice.js";
 import type { Agenda } from "./agenda.js";
 
 export type NotifyEffect = Extract<Effect, { kind: "notify" }>;
+export type AlarmEffect = Extract<Effect, { kind: "alarm" }>;
 
 function receiver(
   id: string,
@@ -53,9 +55,20 @@ export class Receivers {
   ): void {
     const fate = this.#fateOf(effect.receiver, sender.leads);
     this.onAttempt(effect, sender.witness, fate);
-    const { timeoutMs } = effect.receiver;
-    const tookMs = fate === "accepted" || fate === "refused" ? this.#dice.between(1, timeoutMs) : timeoutMs;
-    this.#agenda.in(tookMs, () => onEnd({ ...effect.key, error: fate === "accepted" ? null : fate }));
+    this.#end(effect.receiver, fate, () =>
+      onEnd({ ...effect.key, error: fate === "accepted" ? null : fate }),
+    );
+  }
+
+  /** One attempt to send a witness's own alarm, as in `send`. */
+  alarm({ receiver }: AlarmEffect, leads: boolean, onEnd: (result: AlarmResult) => void): void {
+    const fate = this.#fateOf(receiver, leads);
+    this.#end(receiver, fate, () => onEnd({ receiver: receiver.id, isAccepted: fate === "accepted" }));
+  }
+
+  #end({ timeoutMs }: ReceiverConfig, fate: Fate, onEnd: () => void): void {
+    const isAnswered = fate === "accepted" || fate === "refused";
+    this.#agenda.in(isAnswered ? this.#dice.between(1, timeoutMs) : timeoutMs, onEnd);
   }
 
   #fateOf({ id, channel }: ReceiverConfig, leads: boolean): Fate {

@@ -3,7 +3,7 @@
 import { z } from "zod";
 import { assert } from "../core/base/assert.js";
 import type { GroupConfig } from "../core/model/config.js";
-import { NOTIFY_EVENTS, RECEIVERS_MAX, type ReceiverConfig } from "../core/model/notify.js";
+import { ALL_EVENTS, NOTIFY_EVENTS, RECEIVERS_MAX, type ReceiverConfig } from "../core/model/notify.js";
 import { matchesGlob } from "../core/model/status-filter.js";
 import { keysOfKinds, writtenKind } from "../kinds/config.js";
 import { NOTIFIER_CONFIGS } from "../kinds/notifiers/configs.js";
@@ -26,8 +26,8 @@ const receiverSchema = z
   .strictObject({
     ...keysOfKinds(channels),
     events: describe(
-      oneOrMore(word(NOTIFY_EVENTS)).optional(),
-      "Which [events](notify.md#events) the receiver gets.",
+      oneOrMore(word(ALL_EVENTS)).optional(),
+      "Which [events](notify.md#events) the receiver gets. Any critical event, and `witness_lost`, implies `no_leader` and `leader_back`.",
       { defaultText: "all; for `pagerduty` and `opsgenie`, only critical events" },
     ),
     groups: describe(

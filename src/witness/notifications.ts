@@ -2,11 +2,11 @@
 import { setMaxListeners } from "node:events";
 import { type Refusal, refuse } from "../core/model/admin.js";
 import type { ClusterConfig } from "../core/model/config.js";
-import type { DeliveryResult, NotifyTestReport, ReceiverConfig } from "../core/model/notify.js";
+import type { AlarmResult, DeliveryResult, NotifyTestReport, ReceiverConfig } from "../core/model/notify.js";
 import type { Effect } from "../core/witness/contract.js";
 import type { Log } from "../io/log/log.js";
 import { deliver } from "../kinds/notifiers/deliver.js";
-import { messageOf, testMessage } from "../kinds/notifiers/message.js";
+import { alarmMessage, type Message, messageOf, testMessage } from "../kinds/notifiers/message.js";
 
 export class Notifications {
   readonly #witness: string;
@@ -27,15 +27,32 @@ export class Notifications {
     receiver,
     message: owed,
   }: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult> {
-    const message = messageOf(cluster, receiver.id, owed);
-    const { attempt } = key;
+    return {
+      ...key,
+      error: await this.#attempt(receiver, messageOf(cluster, receiver.id, owed), key.attempt),
+    };
+  }
+
+  /** Never rejects. */
+  async alarm({
+    cluster,
+    receiver,
+    alarm,
+    attempt,
+  }: Extract<Effect, { kind: "alarm" }>): Promise<AlarmResult> {
+    const message = alarmMessage(cluster, receiver.id, this.#witness, alarm);
+    return { receiver: receiver.id, isAccepted: (await this.#attempt(receiver, message, attempt)) === null };
+  }
+
+  /** Returns why the message was not delivered, or null. */
+  async #attempt(receiver: ReceiverConfig, message: Message, attempt: number): Promise<string | null> {
     const sender = { witness: this.#witness, attempt, signal: this.#closed.signal };
     const { accepted, text } = await deliver(receiver, message, sender);
     const fields = { receiver: receiver.id, id: message.id, attempt };
     if (accepted === "yes")
       this.#log.info({ event: "notified", ...fields }, `${receiver.id} was told: ${message.title}`);
     else this.#log.warn({ code: "notify_failed", ...fields }, `notification to ${receiver.id}: ${text}`);
-    return { ...key, error: accepted === "no" ? text : null };
+    return accepted === "no" ? text : null;
   }
 
   /** Sends a test message to the named receivers, or to all, concurrently. `by`: who requested it. */

@@ -20,7 +20,7 @@ import {
   type StatusFilter,
 } from "../core/model/admin.js";
 import type { AgentReply } from "../core/model/agent.js";
-import type { DeliveryResult } from "../core/model/notify.js";
+import type { AlarmResult, DeliveryResult } from "../core/model/notify.js";
 import type { Look, ProbeResult } from "../core/model/observation.js";
 import type { Fault } from "../core/model/readiness.js";
 import type { AuditRecord, State, StepOutcome } from "../core/model/state.js";
@@ -47,6 +47,7 @@ export interface World {
   cancel(effect: Extract<Effect, { kind: "cancel" }>): void;
   powerOff(effect: Extract<Effect, { kind: "power_off" }>): Promise<StepOutcome>;
   notify(effect: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult>;
+  alarm(effect: Extract<Effect, { kind: "alarm" }>): Promise<AlarmResult>;
   /** Shuts the process down cleanly; called once. `thrown` is the error that caused it, if any. */
   halt(code: number, reason: string, thrown: unknown): void;
 }
@@ -292,6 +293,9 @@ export class Runtime {
         return;
       case "notify":
         void this.world.notify(effect).then((result) => this.post({ kind: "notified", result }));
+        return;
+      case "alarm":
+        void this.world.alarm(effect).then((result) => this.post({ kind: "alarmed", result }));
         return;
       case "reply": {
         const client = this.clients.get(effect.id);

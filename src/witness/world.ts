@@ -97,6 +97,10 @@ export class WitnessWorld implements World {
     return this.#drivers.notifications.send(effect);
   }
 
+  alarm(effect: Of<"alarm">): ReturnType<World["alarm"]> {
+    return this.#drivers.notifications.alarm(effect);
+  }
+
   halt(exit: number, reason: string, thrown: unknown): void {
     const { log } = this.#drivers;
     if (exit === 0) log.info({}, reason);

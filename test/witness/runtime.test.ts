@@ -59,6 +59,7 @@ function stage(voters: readonly string[] = ["w-a", "w-b", "w-c"]): Stage {
     cancel: () => undefined,
     powerOff: () => new Promise(() => undefined),
     notify: () => new Promise(() => undefined),
+    alarm: () => new Promise(() => undefined),
     halt: (code, _reason, thrown) => void halts.push({ code, thrown }),
   };
   const runtime = new Runtime(witness, world, "test");

@@ -22,7 +22,7 @@ import type {
   VerifyConfig,
   WitnessConfig,
 } from "./config.js";
-import { NOTIFY_EVENTS, type ReceiverConfig } from "./notify.js";
+import { ALL_EVENTS, type ReceiverConfig } from "./notify.js";
 import {
   amount,
   count,
@@ -187,7 +187,7 @@ export const witness = shape<WitnessConfig>({
 const receiver = shape<ReceiverConfig>({
   id: name,
   channel: unionOfSpecs(NOTIFIER_SPECS),
-  events: list(oneOf(NOTIFY_EVENTS)),
+  events: list(oneOf(ALL_EVENTS, { no_leader: 10, leader_back: 10 })),
   groups: list(text),
   timeoutMs: amount,
   gatherMs: amount,

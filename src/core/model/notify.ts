@@ -4,6 +4,9 @@
  * An event becomes a *notice* in the outbox of each receiver that wants it. Waiting notices leave together as one
  * *message*. Any witness may send a message, but only after its *claim* of it is in the log; its result goes there too.
  * So what is owed survives every leader, and only one witness sends at a time (docs/notify.md).
+ *
+ * The exception is the *alarm* that there is no leader, and hence no log: each witness sends its own
+ * (witness/leader-alarm.ts).
  */
 
 import { type Notifiers, notifierSpecOf } from "../../kinds/notifiers/specs.js";
@@ -13,7 +16,7 @@ import type { PlanKind } from "./state.js";
 
 export type Severity = "critical" | "warning" | "info";
 
-/** The events that a receiver can ask for, most severe first. */
+/** The events that go through the log, most severe first. This is also the stored default of a receiver's `events`. */
 export const NOTIFY_EVENTS = [
   "switch_failed",
   "switch_blocked",
@@ -28,7 +31,10 @@ export const NOTIFY_EVENTS = [
   "ready",
   "witness_back",
 ] as const;
-export type NotifyEvent = (typeof NOTIFY_EVENTS)[number];
+
+/** The events that a receiver can ask for, most severe first. */
+export const ALL_EVENTS = ["no_leader", ...NOTIFY_EVENTS, "leader_back"] as const;
+export type NotifyEvent = (typeof ALL_EVENTS)[number];
 
 export type Channel = Notifiers[keyof Notifiers];
 
@@ -159,6 +165,24 @@ export interface DeliveryResult extends DeliveryKey {
   readonly error: string | null;
 }
 
+/** What one witness says about a time in which it has no leader. */
+export interface Alarm {
+  readonly event: "no_leader" | "leader_back";
+  /**
+   * Names the incident: the last entry that the witness had applied when it raised the alarm. Witnesses that lose their
+   * leader together usually agree on it. One that was cut off earlier has a lower index, and a later outage a higher.
+   */
+  readonly index: LogIndex;
+  readonly text: string;
+  /** When the event happened. Unit: ms since 1970. */
+  readonly wallMs: number;
+}
+
+export interface AlarmResult {
+  readonly receiver: string;
+  readonly isAccepted: boolean;
+}
+
 /** What `status` reports about one receiver. */
 export interface ReceiverReport {
   readonly receiver: string;
@@ -186,9 +210,20 @@ export const REPORT_WITHIN_MS = 10_000;
 const RETRY_MS = { first: 1000, most: 60_000 } as const;
 
 export function severityOf(event: NotifyEvent): Severity {
-  const rank = NOTIFY_EVENTS.indexOf(event);
-  if (rank <= NOTIFY_EVENTS.indexOf("proposal")) return "critical";
-  return rank <= NOTIFY_EVENTS.indexOf("switch_done") ? "warning" : "info";
+  const rank = ALL_EVENTS.indexOf(event);
+  if (rank <= ALL_EVENTS.indexOf("proposal")) return "critical";
+  return rank <= ALL_EVENTS.indexOf("switch_done") ? "warning" : "info";
+}
+
+/**
+ * Whether the receiver gets `no_leader` and `leader_back`. It need not list them: without a leader, none of the
+ * critical events and lost witnesses that it asks for could be reported. So the lists that earlier releases stored
+ * select the alarm too, and a file builds the same configuration as before.
+ */
+export function wantsAlarm({ events }: ReceiverConfig): boolean {
+  return events.some(
+    (event) => severityOf(event) === "critical" || event === "witness_lost" || event === "leader_back",
+  );
 }
 
 /** How many events it reports. */
@@ -197,7 +232,7 @@ export function countEvents({ notices, omitted }: Digest): number {
 }
 
 /** The pause after the message's last failed attempt, in a cluster of this many witnesses. Unit: ms. */
-export function retryPauseMs({ attempts }: OwedMessage, witnesses: number): number {
+export function retryPauseMs({ attempts }: Pick<OwedMessage, "attempts">, witnesses: number): number {
   return Math.min(RETRY_MS.most, RETRY_MS.first * 2 ** Math.floor(attempts / witnesses));
 }
 

@@ -8,8 +8,8 @@ import type { Command } from "../model/command.js";
 import { PRIMARY_SILENT } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
 import {
+  ALL_EVENTS,
   NO_NOTIFICATIONS,
-  NOTIFY_EVENTS,
   type Notice,
   type NotifyEvent,
   type Outbox,
@@ -204,7 +204,7 @@ function bounded(outbox: Outbox): Outbox {
   const { notices, omitted } = outbox;
   if (notices.length <= NOTICES_MAX) return outbox;
   const least = notices.reduce((found, one) =>
-    NOTIFY_EVENTS.indexOf(one.event) > NOTIFY_EVENTS.indexOf(found.event) ? one : found,
+    ALL_EVENTS.indexOf(one.event) > ALL_EVENTS.indexOf(found.event) ? one : found,
   );
   return {
     ...outbox,

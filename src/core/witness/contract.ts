@@ -12,6 +12,8 @@ import type { GroupConfig, ProbeSpec, TargetKey } from "../model/config.js";
 import type { ConfigMessage } from "../model/config-change.js";
 import type { BeatAge } from "../model/heartbeat.js";
 import type {
+  Alarm,
+  AlarmResult,
   CredentialWarning,
   DeliveryKey,
   DeliveryResult,
@@ -154,6 +156,7 @@ export type Input =
   | { readonly kind: "actuated"; readonly key: StepKey; readonly outcome: StepOutcome }
   | { readonly kind: "powered_off"; readonly group: string; readonly outcome: StepOutcome }
   | { readonly kind: "notified"; readonly result: DeliveryResult }
+  | { readonly kind: "alarmed"; readonly result: AlarmResult }
   /** All known problems with certificates, keys and tokens. */
   | { readonly kind: "credentials"; readonly warnings: readonly CredentialWarning[] }
   | { readonly kind: "request"; readonly id: string; readonly request: AdminRequest | ExerciseRequest }
@@ -244,6 +247,15 @@ export type Effect =
       readonly cluster: string;
       readonly receiver: ReceiverConfig;
       readonly message: OwedMessage;
+    }
+  /** Send this witness's own alarm, once. Answered by `alarmed`, within the receiver's timeout. */
+  | {
+      readonly kind: "alarm";
+      readonly cluster: string;
+      readonly receiver: ReceiverConfig;
+      readonly alarm: Alarm;
+      /** From 1. */
+      readonly attempt: number;
     }
   | { readonly kind: "reply"; readonly id: string; readonly response: AdminResponse }
   /** Send to that incarnation of the agent over all its connections to this witness. Does nothing if there are none. */

@@ -26,6 +26,7 @@ import { Conductor } from "./conductor.js";
 import type { Effect, Input } from "./contract.js";
 import { PrimaryDiscovery } from "./first-look.js";
 import { FirstRefusals } from "./first-refusals.js";
+import { LeaderAlarm } from "./leader-alarm.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
 import { isFromLeader, Membership, type Sender } from "./membership.js";
 import { Notifier } from "./notifier.js";
@@ -70,6 +71,7 @@ export class Witness {
   private readonly leadershipTransfer: LeadershipTransfer;
   private readonly membership: Membership;
   private readonly notifier: Notifier;
+  private readonly leaderAlarm: LeaderAlarm;
   private readonly storageWatch: StorageWatch;
   private readonly requestHandler: RequestHandler;
   private tickedAtMonoMs: number | null = null;
@@ -138,6 +140,7 @@ export class Witness {
       this.leadershipTransfer,
     );
     this.notifier = new Notifier(context);
+    this.leaderAlarm = new LeaderAlarm(context);
     this.storageWatch = new StorageWatch(context);
     this.requestHandler = new RequestHandler(context, {
       requests: this.requests,
@@ -248,6 +251,8 @@ export class Witness {
         return this.powerOff.onOutcome(input.group, input.outcome);
       case "notified":
         return this.notifier.onNotified(input.result);
+      case "alarmed":
+        return this.leaderAlarm.onResult(input.result);
       case "credentials":
         return this.notifier.onWarnings(input.warnings);
       case "request":
@@ -345,6 +350,7 @@ export class Witness {
     this.requests.onTick();
     this.leadershipTransfer.onTick();
     this.notifier.onTick();
+    this.leaderAlarm.onTick(gapMs, this.leaderContactAgeMs(monoMs));
     if (context.isStopping && (!context.isLeader || monoMs >= this.stopByMonoMs)) this.halt("stopped");
   }
 
@@ -373,6 +379,7 @@ export class Witness {
     const { context } = this;
     this.membership.upgrade.onHeard(from, disk, logVersion);
     if (message.kind === "raft") return this.onRaft({ from, disk, logVersion }, message.message);
+    if (message.kind === "refused" && message.code === "no_member") this.leaderAlarm.onRemoved();
     if (message.kind === "refused") return this.membership.onRefused(from, message.code, message.message);
     if (message.kind === "muster") return this.bootstrap.onMessage(from, disk, message);
     if (!context.raft.roster.isKnown(context.state, from, disk)) return;
@@ -583,6 +590,7 @@ export class Witness {
   private onAgentReport(from: WitnessId | null, report: AgentReport): void {
     const { role, isLeader, monoMs } = this.context;
     if (from === null) this.detector.onAgentReport(report, monoMs);
+    this.leaderAlarm.onAgentReport(report);
     if (isLeader) {
       this.conductDue = true;
       this.conductor.onAgentReport();

@@ -1,8 +1,9 @@
 /** A notification as text and as JSON, the same for every channel. docs/notify.md shows it. */
 import { shortened } from "../../core/base/shortened.js";
 import {
+  ALL_EVENTS,
+  type Alarm,
   type Digest,
-  NOTIFY_EVENTS,
   type Notice,
   type NotifyEvent,
   type OwedMessage,
@@ -24,9 +25,12 @@ export interface Message extends Digest {
   readonly wallMs: number;
   /** Not null: it is a test, and this is all its text. */
   readonly test: string | null;
+  /** Present if a later message ends this one's incident, or this one ends it. All witnesses use the same `key`. */
+  readonly incident?: { readonly key: string; readonly isOver: boolean };
 }
 
 const HEADINGS: Readonly<Record<NotifyEvent, string>> = {
+  no_leader: "NO LEADER heard",
   switch_failed: "switch FAILED",
   switch_blocked: "cannot fail over",
   proposal: "switch needs approval",
@@ -39,6 +43,7 @@ const HEADINGS: Readonly<Record<NotifyEvent, string>> = {
   resumed: "resumed",
   ready: "ready again",
   witness_back: "witness back",
+  leader_back: "leader heard again",
 };
 
 /** Maximum number of event kinds in a title, and of subjects for each. */
@@ -50,7 +55,7 @@ const LAST_LINE_MAX = 400;
 
 export function messageOf(cluster: string, receiver: string, owed: OwedMessage): Message {
   const { notices, omitted, index, wallMs } = owed;
-  const events = NOTIFY_EVENTS.filter(
+  const events = ALL_EVENTS.filter(
     (event) => omitted[event] !== undefined || notices.some((one) => one.event === event),
   );
   const headings = events.slice(0, TITLE.events).map((event) => heading(event, owed));
@@ -64,6 +69,33 @@ export function messageOf(cluster: string, receiver: string, owed: OwedMessage):
     notices,
     omitted,
     test: null,
+  };
+}
+
+/** The alarm of one witness, or its end. */
+export function alarmMessage(cluster: string, receiver: string, witness: string, alarm: Alarm): Message {
+  const { event, index, text, wallMs } = alarm;
+  const notice = {
+    event,
+    subject: witness,
+    group: null,
+    text,
+    switch: null,
+    count: 1,
+    firstWallMs: wallMs,
+    wallMs,
+  };
+  return {
+    id: `${event}.${index}.${Math.round(wallMs)}.${witness}.${receiver}.${cluster}`,
+    cluster,
+    receiver,
+    severity: severityOf(event),
+    title: oneLine(`${cluster}: ${HEADINGS[event]} by ${witness}`),
+    wallMs,
+    notices: [notice],
+    omitted: {},
+    test: null,
+    incident: { key: `no_leader.${index}.${receiver}.${cluster}`, isOver: event === "leader_back" },
   };
 }
 
@@ -100,14 +132,14 @@ export function linesOf({ notices, omitted, test }: Message, maxChars = Number.P
   const left = { ...omitted };
   const kept = new Map<Notice, string>();
   let room = maxChars - LAST_LINE_MAX;
-  const rank = ({ event }: Notice): number => NOTIFY_EVENTS.indexOf(event);
+  const rank = ({ event }: Notice): number => ALL_EVENTS.indexOf(event);
   for (const notice of notices.toSorted((a, b) => rank(a) - rank(b))) {
     const line = lineOf(notice);
     room -= line.length + 1;
     if (room >= 0) kept.set(notice, line);
     else left[notice.event] = (left[notice.event] ?? 0) + notice.count;
   }
-  const counts = NOTIFY_EVENTS.flatMap((event) => (left[event] ? [`${left[event]} ${event}`] : []));
+  const counts = ALL_EVENTS.flatMap((event) => (left[event] ? [`${left[event]} ${event}`] : []));
   return [
     ...notices.flatMap((notice) => kept.get(notice) ?? []),
     ...(counts.length === 0 ? [] : [`Not listed: ${counts.join(", ")}. See: pointsman history`]),
@@ -121,7 +153,7 @@ function lineOf(notice: Notice): string {
     event === "proposal"
       ? ` To approve: pointsman approve ${group} --to ${notice.switch?.to}`
       : severityOf(event) === "critical"
-        ? ` See: pointsman explain ${group}`
+        ? ` See: pointsman ${group === null ? "status" : `explain ${group}`}`
         : "";
   const sentence = oneLine(`${clock(wallMs)}${repeats}: ${text}`, LINE_MAX);
   return next === "" ? sentence : `${sentence.replace(/\.$/, "")}.${next}`;
@@ -141,6 +173,7 @@ export function jsonOf(message: Message, witness: string, attempt: number): obje
     witness,
     attempt,
     test: test !== null,
+    ...(message.incident === undefined ? {} : { incident: message.incident.key }),
     events: notices.map(({ firstWallMs, wallMs, ...notice }) => ({
       ...notice,
       severity: severityOf(notice.event),

@@ -80,4 +80,25 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     breaks: TOLD,
     edits: [witness("conductor", "this.noteRetries(input, plan, action.key, turns)", "false")],
   },
+  {
+    id: "N10",
+    what: "an alarm that could not be delivered is not sent again",
+    from: "own",
+    breaks: "S7 AlarmIsTold",
+    edits: [witness("leader-alarm", 'isAccepted ? "accepted" : "failed"', '"accepted"')],
+  },
+  {
+    id: "N11",
+    what: "the alarm is never ended",
+    from: "own",
+    breaks: "S7 AlarmIsTold",
+    edits: [witness("leader-alarm", "last?.unresolved[0]?.ended", "null")],
+  },
+  {
+    id: "N12",
+    what: "the end of an alarm overtakes the alarm",
+    from: "own",
+    breaks: "S7 AlarmIsTrue",
+    edits: [witness("leader-alarm", 'last?.state === "sending"', 'last?.state === "sending" && !hasLeader')],
+  },
 ];

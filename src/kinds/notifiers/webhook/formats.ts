@@ -26,7 +26,8 @@ export function postOf(
   sender: { readonly witness: string; readonly attempt: number },
 ): Post {
   const url = channel.url ?? secret;
-  const { id, cluster, title, severity } = message;
+  const { cluster, title, severity, incident } = message;
+  const id = incident?.key ?? message.id;
   const text = (maxChars: number): string => linesOf(message, maxChars).join("\n");
   const fenced = (maxChars: number): string =>
     `${title}\n\`\`\`\n${text(maxChars).replaceAll("`", "'")}\n\`\`\``;
@@ -51,6 +52,8 @@ export function postOf(
         body: { chat_id: channel.chat, text: `${title}\n${text(TEXT_MAX.chat)}` },
       };
     case "pagerduty": {
+      if (incident?.isOver)
+        return { url, body: { routing_key: secret, event_action: "resolve", dedup_key: id } };
       const payload = {
         summary: title,
         source: cluster,
@@ -60,10 +63,17 @@ export function postOf(
       };
       return { url, body: { routing_key: secret, event_action: "trigger", dedup_key: id, payload } };
     }
-    case "opsgenie":
+    case "opsgenie": {
+      const authorization = `GenieKey ${secret}`;
+      if (incident?.isOver)
+        return {
+          url: closeUrl(url, id),
+          authorization,
+          body: { source: cluster, note: text(TEXT_MAX.pager) },
+        };
       return {
         url,
-        authorization: `GenieKey ${secret}`,
+        authorization,
         body: {
           message: oneLine(title, OPSGENIE_TITLE_MAX),
           alias: id,
@@ -72,7 +82,16 @@ export function postOf(
           priority: PRIORITIES[severity],
         },
       };
+    }
   }
+}
+
+/** Where Opsgenie closes the alert with that alias. `url`: where it creates alerts. */
+function closeUrl(url: string, alias: string): string {
+  const close = new URL(url);
+  close.pathname = `${close.pathname.replace(/\/$/, "")}/${encodeURIComponent(alias)}/close`;
+  close.searchParams.set("identifierType", "alias");
+  return close.href;
 }
 
 function escapeForSlack(text: string): string {
