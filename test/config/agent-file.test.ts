@@ -64,6 +64,10 @@ test("a right file is read with every default filled in", () => {
   });
 });
 
+test("`listen` has a default port", () => {
+  assert.equal(accept(`${GOOD}listen: web-a.example.com\n`).listen, "web-a.example.com:7404");
+});
+
 const refusals: readonly (readonly [string, string, string, RegExp])[] = [
   [
     "an address without prefix",
@@ -84,6 +88,17 @@ const refusals: readonly (readonly [string, string, string, RegExp])[] = [
     "{}",
     /has none of bird, exabgp/,
   ],
+  ...["0.0.0.0", "[0::0]:7404"].map(
+    (host) =>
+      [
+        `listening on ${host}`,
+        "site: a",
+        `site: a\nlisten: "${host}"`,
+        /^agent.yaml:3:.*wildcard.*own address/s,
+      ] as const,
+  ),
+  ["listening on a group's address", "site: a", "site: a\nlisten: 192.0.2.10", /is an address of group shop/],
+  ["listening on a group's port", "site: a", "site: a\nlisten: 10.1.0.9:8099", /has a port of group shop/],
   ["no site", "site: a\n", "", /site: is missing/],
   [
     "an address of two groups",

@@ -25,7 +25,7 @@ import {
   peekFrame,
 } from "../../src/protocol/transport/wire/frame.js";
 import { offerMessage } from "../../src/protocol/transport/wire/snapshot.js";
-import { agentReply, agentReport } from "../protocol/transport/agent-words.js";
+import { agentReply, agentReport, panelMessage } from "../protocol/transport/agent-words.js";
 import { fingerprint, snapMessage, stateOf } from "../protocol/transport/snapshots.js";
 import { anyBytes, damagedBytes, run } from "./damage.js";
 import { reader } from "./reader.js";
@@ -147,12 +147,21 @@ const agentFrame: fc.Arbitrary<Buffer> = fc
         }),
       }),
       fc.record({ kind: fc.constant("report"), report: fc.oneof(agentReport, oneRecorded("reports")) }),
+      fc.record({ kind: fc.constant("panel_message"), message: panelMessage }),
       fc.constant({ kind: "ping" }),
     ) as fc.Arbitrary<AgentFrame["body"]>,
   })
   .map(encodeAgentFrame);
 const witnessFrame = fc
-  .record({ frames: count, heldMs: sentMs, reply: fc.option(fc.oneof(agentReply, oneRecorded("replies"))) })
+  .record(
+    {
+      frames: count,
+      heldMs: sentMs,
+      reply: fc.option(fc.oneof(agentReply, oneRecorded("replies"))),
+      panelMessage,
+    },
+    { requiredKeys: ["frames", "heldMs", "reply"] },
+  )
   .map(encodeWitnessFrame);
 
 /** Messages on a stream, and the pieces in which they arrive. */
@@ -266,6 +275,8 @@ export const readers = [
     worst: {
       "empty claims": flood([3], 4),
       "empty outcomes of a claim": flood([3, 4], 7),
+      "empty answers of members": flood([3, 5], 6),
+      "empty asks": flood([5], 6),
       "one long field": (size) => field(3, Buffer.alloc(Math.max(1, size - 10), 0x61)),
     },
     limit: FRAME_BYTES,
@@ -280,7 +291,12 @@ export const readers = [
       const again = decodeWitnessFrame(bytes);
       assert.ok(again.kind === "ok" && encodeWitnessFrame(again.value).equals(bytes));
     },
-    worst: { "empty words": flood([3], 8), "empty orders": flood([3, 8], 8) },
+    worst: {
+      "empty words": flood([3], 8),
+      "empty orders": flood([3, 8], 8),
+      "empty members": flood([3, 8, 10], 1),
+      "empty asks": flood([6], 6),
+    },
     limit: FRAME_BYTES,
   }),
   reader({

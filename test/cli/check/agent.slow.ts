@@ -59,6 +59,14 @@ test("a host that has all has no problem", { skip }, () => {
   assert.deepEqual(check(NEAR), {});
 });
 
+test("a `listen` address that the host lacks, or that no other host reaches, is a warning", { skip }, () => {
+  const problemsOf = (listen: string): string =>
+    Object.values(check(NEAR, { more: `listen: ${listen}\n` })).join();
+  assert.equal(problemsOf(segment.address(1)), "");
+  assert.match(problemsOf("10.77.0.99"), /^\? cannot listen on 10.77.0.99:7404 .*an address of this host/);
+  assert.match(problemsOf("127.0.1.1"), /^\? .*other hosts cannot reach/);
+});
+
 test("another arping than the one of iputils is no use", { skip }, () => {
   const arping = `echo "ARPing 2.23, by Thomas Habets <thomas@habets.se>" >&2; exit 1`;
   assert.match(

@@ -1,5 +1,5 @@
 /**
- * Arbitrary reports of agents and replies to them, for the tests of every wire that they travel on.
+ * Arbitrary reports of agents, replies to them and messages between them, for the tests of every wire.
  */
 import fc from "fast-check";
 import { epoch, logIndex, siteId } from "../../../src/core/base/ids.js";
@@ -9,6 +9,7 @@ import type {
   AgentReply,
   AgentReport,
 } from "../../../src/core/model/agent.js";
+import type { FailsafeReport, PanelMessage } from "../../../src/core/model/failsafe.js";
 
 const name = fc.stringMatching(/^[a-z][a-z0-9-]{0,12}$/);
 const text = fc.stringMatching(/^[ -~]{0,40}$/);
@@ -22,6 +23,29 @@ const key = (group: string) =>
     step: fc.constantFrom("drain", "promote"),
     attempt: count,
   });
+
+const floor = fc.record({ epoch: at, index: count.map(logIndex) });
+const address = name.map((host) => `${host}:7404`);
+
+const failsafe: fc.Arbitrary<FailsafeReport> = fc.record({
+  group: name,
+  floor,
+  quietMs: ms,
+  token: fc.option(count),
+  isInUse: fc.boolean(),
+  answers: fc.array(fc.record({ agent: name, path: fc.constantFrom("direct", "relayed", "none") }), {
+    maxLength: 3,
+  }),
+});
+
+export const panelMessage: fc.Arbitrary<PanelMessage> = fc.record({
+  kind: fc.constantFrom("ask", "promise"),
+  from: name,
+  to: name,
+  incarnation: count,
+  seq: count,
+  asks: fc.array(fc.record({ group: name, panel: floor, token: count, ask: count }), { maxLength: 3 }),
+});
 
 const claim: fc.Arbitrary<AgentGroupReport> = name.chain((group) =>
   fc.record({
@@ -47,35 +71,48 @@ const claim: fc.Arbitrary<AgentGroupReport> = name.chain((group) =>
   }),
 );
 
-export const agentReport: fc.Arbitrary<AgentReport> = fc.record({
-  agent: name,
-  incarnation: count,
-  seq: count,
-  groups: fc.array(claim, { maxLength: 3 }),
-  hardware: text,
-});
+export const agentReport: fc.Arbitrary<AgentReport> = fc.record(
+  {
+    agent: name,
+    incarnation: count,
+    seq: count,
+    groups: fc.array(claim, { maxLength: 3 }),
+    hardware: text,
+    failsafe: fc.array(failsafe, { minLength: 1, maxLength: 3 }),
+    address,
+  },
+  { requiredKeys: ["agent", "incarnation", "seq", "groups", "hardware"] },
+);
 
 const word: fc.Arbitrary<AgentGroupReply> = name.chain((group) =>
-  fc.record({
-    group: fc.constant(group),
-    held: fc.option(at),
-    over: at,
-    renewed: fc.option(count),
-    serve: fc.boolean(),
-    coming: fc.option(at),
-    primary: fc.option(name.map(siteId)),
-    orders: fc.array(
-      fc.record({
-        key: key(group),
-        plan: fc.constantFrom("initial", "failover", "failback", "switchover", "rollback"),
-        from: fc.option(name.map(siteId)),
-        to: name.map(siteId),
-        reason: text,
-        deadlineMs: ms,
-      }),
-      { maxLength: 2 },
-    ),
-  }),
+  fc.record(
+    {
+      group: fc.constant(group),
+      held: fc.option(at),
+      over: at,
+      renewed: fc.option(count),
+      serve: fc.boolean(),
+      coming: fc.option(at),
+      primary: fc.option(name.map(siteId)),
+      orders: fc.array(
+        fc.record({
+          key: key(group),
+          plan: fc.constantFrom("initial", "failover", "failback", "switchover", "rollback"),
+          from: fc.option(name.map(siteId)),
+          to: name.map(siteId),
+          reason: text,
+          deadlineMs: ms,
+        }),
+        { maxLength: 2 },
+      ),
+      floor,
+      panel: fc.array(
+        fc.record({ agent: name, token: count, address }, { requiredKeys: ["agent", "token"] }),
+        { maxLength: 2 },
+      ),
+    },
+    { requiredKeys: ["group", "held", "over", "renewed", "serve", "coming", "primary", "orders"] },
+  ),
 );
 
 export const agentReply: fc.Arbitrary<AgentReply> = fc.record({

@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { type TestContext, test } from "node:test";
+import { checkListen } from "../../../src/cli/check/agent-listen.js";
+import type { AgentConfig } from "../../../src/config/agent-file.js";
 import { epoch, logIndex } from "../../../src/core/base/ids.js";
 import type { PanelMessage } from "../../../src/core/model/failsafe.js";
 import { AGENT_MESSAGE_RATE } from "../../../src/io/limits/peers.js";
@@ -269,6 +271,16 @@ test("a port that is taken gets a warning, and is bound once it is free", async 
   await logs(b, /is in use by another process/);
   other.close();
   await isPromised(a);
+});
+
+test("`agent check` tells the running agent from another process on its port", async (t) => {
+  const { address } = await listening(t, null, { tls: B });
+  const problemOf = async (name: string, tls: typeof A): Promise<unknown> => {
+    const config = { cluster: "test", agent: name, site: name, listen: address } as AgentConfig;
+    return (await checkListen(config, tls, new MemoryLog()))[0]?.problem;
+  };
+  assert.equal(await problemOf("b", B), null);
+  assert.match(String(await problemOf("a", A)), /is in use by another process/);
 });
 
 test("a member's successor takes over the port, and the holder is told to ask again", async (t) => {
