@@ -7,7 +7,8 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { clockMs, TicketsScene } from "../e2e/tickets/scene.js";
+import { TicketsScene } from "../e2e/tickets/scene.js";
+import { clockMs } from "../e2e/tickets/watched.js";
 import type { NetLab } from "../support/netns.js";
 import { raisePriority } from "./priority.js";
 
@@ -29,7 +30,7 @@ const single: Pattern = async (lab, percent, untilMs) => {
 };
 
 /** The pauses are exponential, so one burst often follows another at once. */
-const bursts: Pattern = async (lab, percent, untilMs) => {
+export const bursts: Pattern = async (lab, percent, untilMs) => {
   const [least, most] = BURST_MS;
   const meanPauseMs = ((least + most) / 2) * (100 / percent - 1);
   const pause = (): number => -meanPauseMs * Math.log(1 - Math.random());

@@ -6,8 +6,9 @@ import { act } from "./act.js";
 import { command } from "./command.js";
 import { other } from "./tickets/acts.js";
 import { HOST, type HostName, VIP } from "./tickets/network.js";
-import { clockMs, GROUP, skipTickets, TicketsScene } from "./tickets/scene.js";
+import { GROUP, skipTickets, TicketsScene } from "./tickets/scene.js";
 import { TEST_OPTIONS } from "./tickets/timings.js";
+import { clockMs } from "./tickets/watched.js";
 
 test("an operator restores the service, and two hosts never serve at once", {
   skip: skipTickets(),

@@ -10,8 +10,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { other } from "./tickets/acts.js";
 import type { HostName } from "./tickets/network.js";
-import { clockMs, skipTickets, TicketsScene } from "./tickets/scene.js";
+import { skipTickets, TicketsScene } from "./tickets/scene.js";
 import { TEST_OPTIONS } from "./tickets/timings.js";
+import { clockMs } from "./tickets/watched.js";
 
 /** The leases of the profiles; elections as calm as the other tests of agents have them. */
 const PLAYED = [

@@ -12,8 +12,9 @@ import { command } from "./command.js";
 import { WITNESSES } from "./document.js";
 import { testimonies } from "./testimony.js";
 import { serviceKilled } from "./tickets/acts.js";
-import { clockMs, FAKETIME, GROUP, skipTickets, TicketsScene } from "./tickets/scene.js";
+import { FAKETIME, GROUP, skipTickets, TicketsScene } from "./tickets/scene.js";
 import { TEST_OPTIONS } from "./tickets/timings.js";
+import { clockMs } from "./tickets/watched.js";
 import { Writers } from "./writers.js";
 
 /** A host that serves this much later has had its lease renewed. */

@@ -10,7 +10,6 @@ import { once } from "node:events";
 import { existsSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { TestContext } from "node:test";
 
 export interface FrozenDisk {
   readonly path: string;
@@ -18,6 +17,12 @@ export interface FrozenDisk {
   freeze(): void;
   /** They go on; nothing happens when they do already. */
   thaw(): void;
+}
+
+/** A test, or a program that stands in for one. */
+interface Owner {
+  after(cleanUp: () => Promise<void>): void;
+  skip(reason: string): void;
 }
 
 /** Unit: bytes of the image, which is sparse. */
@@ -30,7 +35,7 @@ const KEEPER = `trap '' HUP INT TERM; read -r _; fsfreeze --unfreeze "$0"; umoun
  * Mounts an ext4 image for the test; null (after marking the test as skipped) where that is not possible. With CI=true
  * it must be, unless the kernel has no loop devices.
  */
-export function mountFrozenDisk(t: TestContext): FrozenDisk | null {
+export function mountFrozenDisk(t: Owner): FrozenDisk | null {
   const root = mkdtempSync(join(tmpdir(), "pointsman-frozen-"));
   const [image, path] = [join(root, "image"), join(root, "mount")];
   writeFileSync(image, "");

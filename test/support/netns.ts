@@ -17,8 +17,11 @@
  * `managementHost`. Its addresses are from 198.18.0.0/15 (RFC 2544, for tests of networks), chosen by pid.
  */
 import { type ChildProcess, execFileSync, type SpawnOptions, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { existsSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 
+const DELAY_LINE = fileURLToPath(new URL("./delay-line.js", import.meta.url));
 const PREFIX = "pml";
 const MANAGEMENT_SITES_MAX = 8;
 const MANAGEMENT_LABS = 2 ** 17 / 4 / MANAGEMENT_SITES_MAX;
@@ -67,6 +70,7 @@ export class NetLab {
   private readonly managementBlock: number | null;
   private readonly children = new Set<ChildProcess>();
   private faults: Fault[] = [];
+  private isDelayed = false;
   private destroyed = false;
 
   private constructor(options: NetLabOptions) {
@@ -159,6 +163,30 @@ export class NetLab {
       timeout: options.timeoutMs ?? 10_000,
       ...(options.input === undefined ? {} : { input: options.input }),
     });
+  }
+
+  /** From now on, each packet between two sites takes that long. Needs /dev/net/tun and perl. */
+  async delay(ms: number): Promise<void> {
+    const device = "delay0";
+    const words = ["netns", "exec", this.router, "nice", "-n", "-20", process.execPath, DELAY_LINE];
+    const line = spawn("ip", [...words, device, String(ms)], { stdio: ["pipe", "pipe", "pipe"] });
+    this.children.add(line);
+    let said = "";
+    line.stderr.on("data", (text) => (said += text));
+    await Promise.race([
+      once(line.stdout, "data"),
+      once(line, "close").then(() => Promise.reject(new Error(`packets cannot be delayed here: ${said}`))),
+    ]);
+    // Packets come back from the device with the sites' source addresses.
+    const script = "for file in /proc/sys/net/ipv4/conf/*/rp_filter; do echo 0 > $file; done";
+    ip(["netns", "exec", this.router, "sh", "-c", script]);
+    ipIn(this.router, ["link", "set", device, "up"]);
+    ipIn(this.router, ["route", "add", "default", "dev", device, "table", "200"]);
+    for (const site of this.everySite())
+      for (let carrier = 0; carrier < this.carriers; carrier++)
+        ipIn(this.router, ["rule", "add", "iif", `s${site}c${carrier}`, "lookup", "200"]);
+    this.isDelayed = true;
+    this.apply();
   }
 
   /** Drops every packet from one site to another; the other direction goes on. */
@@ -301,7 +329,10 @@ export class NetLab {
     const rules = this.faults.flatMap(({ from, to, carrier, lossPercent }) => {
       const carriers = carrier === null ? Array.from({ length: this.carriers }, (_, i) => i) : [carrier];
       const share = lossPercent >= 100 ? "" : `numgen random mod 1000 < ${Math.round(lossPercent * 10)} `;
-      return carriers.map((c) => `    iifname "s${from}c${c}" oifname "s${to}c${c}" ${share}drop`);
+      // A delayed packet is first forwarded to the delay line, so only its address tells where it goes.
+      const towards = (c: number): string =>
+        this.isDelayed ? `ip daddr 10.${c}.${to}.0/24` : `oifname "s${to}c${c}"`;
+      return carriers.map((c) => `    iifname "s${from}c${c}" ${towards(c)} ${share}drop`);
     });
     const script = [
       "table inet lab {}",

@@ -12,7 +12,8 @@ import type { Section } from "../document.js";
 import { type Machine, siteMachine } from "../machine.js";
 import { serviceKilled } from "../tickets/acts.js";
 import { HOST, HOSTS, type HostName, type TicketsNetwork } from "../tickets/network.js";
-import { clockMs, GROUP, TicketsScene } from "../tickets/scene.js";
+import { GROUP, TicketsScene } from "../tickets/scene.js";
+import { clockMs } from "../tickets/watched.js";
 import { UNIT_ENVIRONMENT } from "../unit-environment.js";
 import { hostileTargets } from "./services.js";
 

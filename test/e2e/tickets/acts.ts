@@ -8,7 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AuditRecord, StepName } from "../../../src/core/model/state.js";
 import { until } from "../../support/until.js";
 import { HOST, type HostName } from "./network.js";
-import { clockMs, FROM_WALL_MS, GROUP, type TicketsScene } from "./scene.js";
+import { GROUP, type TicketsScene } from "./scene.js";
+import { clockMs, FROM_WALL_MS } from "./watched.js";
 
 export interface ActReport {
   /** The client's longest time without an answer. Unit: ms. */

@@ -1,6 +1,6 @@
 /**
- * A client that connects every 20 ms: `node client.js ADDRESS PORT`. One line for each answer: when the attempt began,
- * when it was answered (monotonic clock of the machine, ms), and by whom.
+ * A client that connects every 20 ms: `node client.js ADDRESS PORT`. One line for each attempt: when it began
+ * (monotonic clock of the machine, ms) and, if it was answered, when and by whom.
  */
 import { connect } from "node:net";
 
@@ -16,6 +16,9 @@ setInterval(() => {
   const socket = connect({ host, port: Number(port), noDelay: true });
   socket.setTimeout(PATIENCE_MS, () => socket.destroy());
   socket.on("error", () => {});
+  socket.once("close", () => {
+    if (socket.bytesRead === 0) process.stdout.write(`${sinceMs}\n`);
+  });
   socket.once("data", (name: Buffer) => {
     process.stdout.write(`${sinceMs} ${nowMs()} ${name.toString("latin1").trim()}\n`);
     socket.destroy();

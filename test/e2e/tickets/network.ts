@@ -29,6 +29,7 @@ export class TicketsNetwork {
   private readonly client: string;
   private readonly children = new Set<ChildProcess>();
   private destroyed = false;
+  private readonly onExit = (): void => this.destroy();
 
   private constructor(lab: NetLab) {
     this.lab = lab;
@@ -43,7 +44,7 @@ export class TicketsNetwork {
    */
   static create(others = 0): TicketsNetwork {
     const network = new TicketsNetwork(NetLab.create({ sites: 3 + others, management: true }));
-    process.once("exit", () => network.destroy());
+    process.once("exit", network.onExit);
     try {
       network.build();
     } catch (error) {
@@ -81,6 +82,7 @@ export class TicketsNetwork {
   destroy(): void {
     if (this.destroyed) return;
     this.destroyed = true;
+    process.off("exit", this.onExit);
     for (const child of this.children) child.kill("SIGKILL");
     for (const name of [this.client, this.middle]) {
       try {

@@ -2,11 +2,9 @@
  * The scene of the agents' tests: two hosts with a service, an agent and a witness each, a tie-breaker, a client that
  * connects every 20 ms, and a question to each host's own kernel every 20 ms.
  */
-import { type ChildProcess, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
 import { witnessId } from "../../../src/core/base/ids.js";
 import type { AuditRecord } from "../../../src/core/model/state.js";
@@ -16,14 +14,10 @@ import { Cluster, COMMAND } from "../cluster.js";
 import type { Section } from "../document.js";
 import { builtIn, type Machine, siteMachine } from "../machine.js";
 import { HOST, HOSTS, type HostName, TicketsNetwork, VIP } from "./network.js";
-import { type Answer, longestOutageMs, overlapMs, type Span } from "./witnessed.js";
+import { HTTP_PORT, PORT, serviceWords, Watched } from "./watched.js";
 
 export const GROUP = "shop";
-const SERVICE = fileURLToPath(new URL("./service.js", import.meta.url));
-const CLIENT = fileURLToPath(new URL("./client.js", import.meta.url));
 export const FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1";
-const PORT = 80;
-const HTTP_PORT = 8181;
 
 /** Why these tests cannot run here, or false. */
 export function skipTickets(): string | false {
@@ -33,14 +27,6 @@ export function skipTickets(): string | false {
   if (missing !== undefined) return `${missing} is not installed`;
   return existsSync(FAKETIME) ? false : "faketime is not installed";
 }
-
-/** The monotonic clock that every process of this machine shares. Unit: ms. */
-export function clockMs(): number {
-  return Number(process.hrtime.bigint() / 1000n) / 1000;
-}
-
-/** What has to be added to a wall clock's time for the monotonic one. Nobody sets this machine's clock. */
-export const FROM_WALL_MS = clockMs() - Date.now();
 
 function hostMachine(lab: NetLab, site: number, root: SceneOptions["root"] = () => null): Machine {
   return builtIn(siteMachine(lab, site), root);
@@ -75,19 +61,12 @@ export interface SceneOptions {
   readonly prepare?: (network: TicketsNetwork, directory: string) => void;
 }
 
-export class TicketsScene {
-  readonly network: TicketsNetwork;
+export class TicketsScene extends Watched {
   readonly cluster: Cluster;
-  /** What the client saw, in order. */
-  readonly answers: Answer[] = [];
-  /** What each host's kernel answered, in order. */
-  readonly kernels: Readonly<Record<HostName, Answer[]>> = { a: [], b: [] };
-  private readonly watchers: ChildProcess[] = [];
-
   private readonly root: SceneOptions["root"];
 
   private constructor(network: TicketsNetwork, cluster: Cluster, root: SceneOptions["root"]) {
-    this.network = network;
+    super(network);
     this.cluster = cluster;
     this.root = root;
   }
@@ -147,7 +126,7 @@ export class TicketsScene {
 
   startService(host: HostName): void {
     const machine = hostMachine(this.network.lab, HOST[host]);
-    this.cluster.startProgram(`service-${host}`, machine, [SERVICE, host, String(PORT), String(HTTP_PORT)]);
+    this.cluster.startProgram(`service-${host}`, machine, serviceWords(host));
   }
 
   /** Writes the agent's file of a host. */
@@ -197,27 +176,6 @@ export class TicketsScene {
     writeFileSync(this.clockFile(host), `${seconds < 0 ? "" : "+"}${seconds}`);
   }
 
-  /** Waits until the client is answered by that host; gives the first answer to an attempt after `sinceMs`. */
-  served(host: HostName, sinceMs = clockMs(), timeoutMs = 90_000): Promise<Answer> {
-    return until(
-      `the client is answered by ${host}`,
-      () => this.answers.find(({ from, sinceMs: at }) => from === host && at >= sinceMs),
-      { everyMs: 10, timeoutMs },
-    );
-  }
-
-  /** The client's longest time without an answer in that span. Unit: ms. */
-  outageMs(span: Span): number {
-    return Math.round(longestOutageMs(this.answers, span));
-  }
-
-  /** For how long the kernels of both hosts let traffic in at once in that span. Unit: ms. */
-  overlapMs({ fromMs, toMs }: Span): number {
-    const within = (host: HostName): Answer[] =>
-      this.kernels[host].filter(({ sinceMs, atMs }) => atMs >= fromMs && sinceMs <= toMs);
-    return Math.round(overlapMs(within("a"), within("b")));
-  }
-
   /** Waits until everything runs, nothing is under way, and either host could take over; gives who is primary. */
   async calm(): Promise<HostName> {
     const at = await until(
@@ -260,7 +218,7 @@ export class TicketsScene {
   }
 
   async destroy(): Promise<void> {
-    for (const watcher of this.watchers) watcher.kill("SIGKILL");
+    this.stopWatching();
     await this.cluster.destroy();
     this.network.destroy();
   }
@@ -280,44 +238,5 @@ export class TicketsScene {
 
   private clockFile(host: HostName): string {
     return join(this.cluster.directory, `clock-${host}`);
-  }
-
-  private watch(address: string): void {
-    if (address === "own") {
-      for (const host of HOSTS)
-        this.connectTo(TicketsNetwork.address(host), [this.answers, this.kernels[host]]);
-      return;
-    }
-    this.connectTo(address, [this.answers]);
-    for (const host of HOSTS) {
-      const { near } = TicketsNetwork.lineTo(host);
-      // The kernel answers by itself, so a host whose every process is frozen is seen, too.
-      const ping = this.network.spawnClient("ping", ["-D", "-n", "-i", "0.02", "-I", near, address], {
-        stdio: ["ignore", "pipe", "ignore"],
-      });
-      this.listen(ping, (line) => {
-        const match = /^\[(\d+\.\d+)\] \d+ bytes from .* time=([\d.]+) ms/.exec(line);
-        if (match === null) return;
-        const atMs = Number(match[1]) * 1000 + FROM_WALL_MS;
-        this.kernels[host].push({ sinceMs: atMs - Number(match[2]), atMs, from: host });
-      });
-    }
-  }
-
-  /** A client that connects every 20 ms; its answers go to each of `lists`. */
-  private connectTo(address: string, lists: readonly Answer[][]): void {
-    const client = this.network.spawnClient(process.execPath, [CLIENT, address, String(PORT)], {
-      stdio: ["pipe", "pipe", "inherit"],
-    });
-    this.listen(client, (line) => {
-      const [sinceMs, atMs, from] = line.split(" ");
-      if (from === undefined) return;
-      for (const list of lists) list.push({ sinceMs: Number(sinceMs), atMs: Number(atMs), from });
-    });
-  }
-
-  private listen(child: ChildProcess, onLine: (line: string) => void): void {
-    this.watchers.push(child);
-    if (child.stdout !== null) createInterface({ input: child.stdout }).on("line", onLine);
   }
 }

@@ -1,7 +1,7 @@
 /** The judge of the agents' tests sees two that serve at once, and nothing where there is nothing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Answer, longestOutageMs, overlapMs } from "./witnessed.js";
+import { type Answer, longestOutageMs, overlapMs, unansweredMs } from "./witnessed.js";
 
 /** Answers every 20 ms, each after 1 ms. */
 function serving(from: string, sinceMs: number, untilMs: number): Answer[] {
@@ -27,4 +27,11 @@ test("the longest outage counts from the last answer, also to the end", () => {
   const answers = [...serving("a", 0, 100), ...serving("b", 900, 1000)];
   assert.equal(longestOutageMs(answers, { fromMs: 0, toMs: 1000 }), 820);
   assert.equal(longestOutageMs(answers, { fromMs: 0, toMs: 3000 }), 2019);
+});
+
+test("every attempt without an answer costs time, and a client that made no attempt costs none", () => {
+  const answers = [...serving("a", 0, 200), ...serving("a", 260, 400), ...serving("a", 900, 1000)];
+  const span = { fromMs: 0, toMs: 1020 };
+  assert.equal(unansweredMs(answers, [], span), 0);
+  assert.equal(unansweredMs(answers, [200, 220, 240, 1000, 1040], span), 80);
 });

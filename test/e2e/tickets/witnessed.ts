@@ -69,3 +69,21 @@ export function longestOutageMs(answers: readonly Answer[], { fromMs, toMs }: Sp
   }
   return Math.max(longest, toMs - lastMs);
 }
+
+/**
+ * How long clients were turned away in a span: each attempt without an answer counts until the next attempt. A client
+ * that was itself kept from running has made no attempts, so that costs nothing. Unit: ms.
+ */
+export function unansweredMs(answers: readonly Answer[], missedMs: readonly number[], span: Span): number {
+  const attempts = [
+    ...answers.map(({ sinceMs }) => ({ sinceMs, isMissed: false })),
+    ...missedMs.map((sinceMs) => ({ sinceMs, isMissed: true })),
+  ]
+    .filter(({ sinceMs }) => sinceMs >= span.fromMs && sinceMs <= span.toMs)
+    .sort((a, b) => a.sinceMs - b.sinceMs);
+  return attempts.reduce(
+    (sum, { sinceMs, isMissed }, i) =>
+      sum + (isMissed ? (attempts[i + 1]?.sinceMs ?? span.toMs) - sinceMs : 0),
+    0,
+  );
+}

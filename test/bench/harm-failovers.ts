@@ -1,0 +1,70 @@
+/**
+ * What the failsafe costs when a failover is right: real faults, played in turns on this build and on another one.
+ * Each play has new clusters, because the configuration from `init` holds a group down for a minute after a switch.
+ */
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Deployment, type DeploymentOptions, PLACE, withDeployment } from "../e2e/tickets/deployment.js";
+import { clockMs } from "../e2e/tickets/watched.js";
+
+export interface Fault {
+  /** The longest median that is allowed, from that of the other build. Unit: ms. */
+  readonly limitMs: (otherMs: number, leaseMs: number) => number;
+  readonly begin: (on: Deployment) => Promise<void> | void;
+}
+
+export interface Failover {
+  /** From the fault until the other site answers the client. Unit: ms. */
+  readonly tookMs: number;
+  readonly overlapMs: number;
+}
+
+/** The port that `init` gives the agents. */
+const AGENT_PORT = 7404;
+
+/** Site a loses everything on the witnesses' network except the connections between the agents. */
+function cutFromWitnesses({ network: { lab } }: Deployment): void {
+  const chain = (hook: string, device: string): string =>
+    `chain ${hook} { type filter hook ${hook} priority 0; ` +
+    `${device} c0 tcp sport ${AGENT_PORT} accept; ${device} c0 tcp dport ${AGENT_PORT} accept; ${device} c0 drop; };`;
+  const input = `table ip cut { ${chain("input", "iifname")} ${chain("output", "oifname")} }`;
+  lab.run(PLACE.a, "nft", ["-f", "-"], { input });
+}
+
+const aTenthLonger = (otherMs: number): number => Math.round(otherMs * 1.1);
+
+export const FAULTS: Readonly<Record<string, Fault>> = {
+  "service-killed": { limitMs: aTenthLonger, begin: (on) => on.service("a").powerOff() },
+  "site-cut-off": { limitMs: aTenthLonger, begin: (on) => on.network.lab.isolate(PLACE.a) },
+  "site-reaches-only-standby": { limitMs: (otherMs, leaseMs) => otherMs + leaseMs, begin: cutFromWitnesses },
+};
+
+/** One play on each of two deployments, the first one first. Both rest until their turn, and until the end. */
+export function failOverInTurns(
+  fault: Fault,
+  options: readonly [DeploymentOptions, DeploymentOptions],
+  pauseMs: number,
+  leaseMs: number,
+): Promise<Failover[]> {
+  return withDeployment(options[0], (one) =>
+    withDeployment(options[1], async (other) => {
+      for (const on of [one, other]) {
+        await on.lead("c");
+        assert.equal((await on.ready()).group.ticket.site, "a");
+      }
+      const plays = [];
+      for (const on of [one, other]) {
+        await sleep(pauseMs);
+        const fromMs = clockMs();
+        await fault.begin(on);
+        plays.push({ on, fromMs, servedMs: (await on.served("b", fromMs)).atMs });
+      }
+      // A gate that is still open, or opens again, shows within a lease.
+      await sleep(leaseMs);
+      return plays.map(({ on, fromMs, servedMs }) => ({
+        tookMs: Math.round(servedMs - fromMs),
+        overlapMs: on.overlapMs({ fromMs, toMs: clockMs() }),
+      }));
+    }),
+  );
+}

@@ -1,0 +1,249 @@
+/**
+ * `npm run bench:harm`: what ordinary events cost the clients of a healthy service, and whether real faults still fail
+ * over as quickly as in release 0.2.0. Real processes in network namespaces, 15 ms apart, with the files and
+ * certificates that `pointsman init` writes, started as the supplied units say. A client connects every 20 ms.
+ * Needs root, `ip`, `nft`, `ping`, `arping`, perl, /dev/net/tun, overlayfs, a loop device and the git history.
+ *
+ *   --events NAMES  with commas, or `harm` or `failovers` for all of a kind; a wrong name lists them (default: all)
+ *   --plays N       of each event (default 3)
+ *   --failovers N   of each fault, on each build (default 9)
+ *   --outage N      seconds without any witness in the long outage, which is played once (default 300)
+ *   --profile NAME  wan or fast. Default: wan, and then the reloads and the upgrade with fast
+ *   --root DIR      measure another built checkout
+ *   --against DIR   compare the failovers with this built checkout instead of release 0.2.0
+ *
+ * An event may cost 200 ms in the median, and no play may cause a failover; three events are only reported. With
+ * `fast`, only reloads have that limit. A failover may take a tenth longer than in the other build, or one lease longer
+ * if the site still reaches the standby's agent. Two hosts may never serve at once.
+ * The last line is one JSON object. Exit code 1: a limit was broken.
+ */
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { readOptions } from "../../sim/command-line.js";
+import { Deployment, type DeploymentOptions } from "../e2e/tickets/deployment.js";
+import { HOSTS } from "../e2e/tickets/network.js";
+import { clockMs } from "../e2e/tickets/watched.js";
+import { mountFrozenDisk } from "../support/frozen-disk.js";
+import { netnsAvailable } from "../support/netns.js";
+import { commandIn, THIS } from "../upgrade/packages.js";
+import { installReleased, RELEASES } from "../upgrade/released.js";
+import { EVENTS, type HarmEvent, type Props } from "./harm-events.js";
+import { FAULTS, type Failover, type Fault, failOverInTurns } from "./harm-failovers.js";
+
+const DELAY_MS = 15;
+const LIMIT_MS = 200;
+const LEASE_MS = { wan: 3000, fast: 1000 } as const;
+type Profile = keyof typeof LEASE_MS;
+
+const values = readOptions(import.meta.url, {
+  events: { type: "string", default: "harm,failovers" },
+  plays: { type: "string", default: "3" },
+  failovers: { type: "string", default: "9" },
+  outage: { type: "string", default: "300" },
+  profile: { type: "string" },
+  root: { type: "string", default: THIS },
+  against: { type: "string" },
+});
+
+function refuse(why: string): never {
+  console.error(why);
+  process.exit(2);
+}
+
+function count(name: "plays" | "failovers" | "outage"): number {
+  if (!/^[1-9]\d*$/.test(values[name])) refuse(`--${name} takes a number from 1, not "${values[name]}"`);
+  return Number(values[name]);
+}
+
+function checkout(path: string): string {
+  if (!existsSync(commandIn(path)))
+    refuse(`${path} is no built checkout: run npm ci and npm run build there`);
+  return resolve(path);
+}
+
+const kinds = new Map(Object.entries({ harm: Object.keys(EVENTS), failovers: Object.keys(FAULTS) }));
+const known = [...kinds.values()].flat();
+const names = values.events.split(",").flatMap((name) => kinds.get(name) ?? name);
+for (const name of names)
+  if (!known.includes(name))
+    refuse(`--events does not know "${name}"; choose from:\n  ${known.join("\n  ")}`);
+const { profile: chosen = "wan" } = values;
+if (chosen !== "wan" && chosen !== "fast") refuse(`--profile takes wan or fast, not "${chosen}"`);
+const [plays, failovers, outageMs] = [count("plays"), count("failovers"), count("outage") * 1000];
+const root = checkout(values.root);
+const against = values.against === undefined ? null : checkout(values.against);
+const obstacle = netnsAvailable();
+if (obstacle !== null) refuse(`cannot measure here: ${obstacle}`);
+
+/** The broken limits, in words. */
+const broken: string[] = [];
+
+function say(line: string): void {
+  console.error(`${new Date().toISOString().slice(11, 19)}  ${line}`);
+}
+
+/** Of an even number, the higher of the two. */
+function median(numbers: readonly number[]): number {
+  return numbers.toSorted((a, b) => a - b)[numbers.length >> 1] ?? Number.NaN;
+}
+
+function sum(numbers: readonly number[]): number {
+  return numbers.reduce((a, b) => a + b, 0);
+}
+
+/** Spreads the plays over the intervals of probes and renewals. Unit: ms. */
+function pauseMs(play: number): number {
+  return (play * 618) % 1000;
+}
+
+function optionsOf(from: string, profile: Profile): DeploymentOptions {
+  const edit: DeploymentOptions["edit"] = (document) => {
+    document.timings = { profile };
+  };
+  return { root: from, delayMs: DELAY_MS, edit: profile === "wan" ? undefined : edit };
+}
+
+/** Copies the files that the package has; the dependencies stay shared. */
+function copyOfBuild(): string {
+  const copy = mkdtempSync(join(tmpdir(), "pointsman-copy-"));
+  process.once("exit", () => rmSync(copy, { recursive: true, force: true }));
+  const { files } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { files: string[] };
+  for (const file of ["package.json", ...files.filter((one) => !one.startsWith("!"))])
+    cpSync(join(root, file), join(copy, file), { recursive: true });
+  const inside = join(root, "node_modules");
+  symlinkSync(existsSync(inside) ? inside : dirname(root), join(copy, "node_modules"));
+  return copy;
+}
+
+interface Play {
+  readonly costMs: number;
+  readonly failovers: number;
+  readonly overlapMs: number;
+}
+
+async function playOnce(
+  on: Deployment,
+  event: HarmEvent,
+  props: Props,
+  leaseMs: number,
+  pause: number,
+): Promise<Play> {
+  const before = (await on.ready()).group;
+  if (before.ticket.site !== "a") throw new Error("the group has moved between two plays");
+  await sleep(pause);
+  await on.lead(event.leader ?? "c");
+  const fromMs = clockMs();
+  await event.play(on, props);
+  for (const host of HOSTS) await on.heard(host);
+  // A lease from before the event's end could hide that nobody renews it.
+  await sleep(leaseMs);
+  // A failover may still be waiting for a stable standby, so the play lasts until nothing holds one back.
+  const { group } = await on.report("the group is ready, or has moved", ({ group, readiness }) =>
+    group.lastEpoch === before.lastEpoch ? readiness?.state === "ready" : group.plan?.status === "done",
+  );
+  const span = { fromMs, toMs: (await on.served(group.ticket.site === "a" ? "a" : "b")).atMs };
+  const failovers = group.lastEpoch - before.lastEpoch;
+  return { costMs: await on.unansweredMs(span), failovers, overlapMs: on.overlapMs(span) };
+}
+
+/** All plays share one cluster, until one of them moves the group. */
+async function measureHarm(profile: Profile, events: [string, HarmEvent][], props: Props): Promise<object> {
+  const result: Record<string, object> = {};
+  let on: Deployment | null = null;
+  try {
+    for (const [name, event] of events) {
+      const all: Play[] = [];
+      for (let play = 1; play <= (event.isPlayedOnce ? 1 : plays); play++) {
+        on ??= await Deployment.create({ ...optionsOf(root, profile), diskOfC: props.disk?.path });
+        const one = await playOnce(on, event, props, LEASE_MS[profile], pauseMs(play));
+        all.push(one);
+        say(`${profile}, ${name}, play ${play}: ${JSON.stringify(one)}`);
+        // Keeps the logs, if POINTSMAN_E2E_KEEP asks for them.
+        on.tails();
+        if (one.failovers === 0) continue;
+        await on.destroy();
+        on = null;
+      }
+      const costsMs = all.map(({ costMs }) => costMs);
+      const isLimited = !event.hasNoLimit && (profile === "wan" || event.isFreeWhenFast === true);
+      const summary = {
+        medianMs: median(costsMs),
+        limitMs: isLimited ? LIMIT_MS : null,
+        costsMs,
+        failovers: sum(all.map((one) => one.failovers)),
+        overlapMs: sum(all.map((one) => one.overlapMs)),
+      };
+      result[name] = summary;
+      if (isLimited && summary.medianMs > LIMIT_MS)
+        broken.push(`${profile}, ${name}: costs ${summary.medianMs} ms`);
+      if (isLimited && summary.failovers > 0) broken.push(`${profile}, ${name}: caused a failover`);
+      if (summary.overlapMs > 0) broken.push(`${profile}, ${name}: two hosts served at once`);
+    }
+    return result;
+  } catch (error) {
+    console.error(on?.tails());
+    throw error;
+  } finally {
+    await on?.destroy();
+  }
+}
+
+async function measureFailovers(profile: Profile, name: string, fault: Fault): Promise<object> {
+  const here = optionsOf(root, profile);
+  const there = optionsOf(against ?? installReleased(RELEASES["0.2.0"]).root, profile);
+  const [ours, theirs]: [Failover[], Failover[]] = [[], []];
+  for (let play = 1; play <= failovers; play++) {
+    const isFirst = play % 2 === 1;
+    const both = await failOverInTurns(
+      fault,
+      isFirst ? [here, there] : [there, here],
+      pauseMs(play),
+      LEASE_MS[profile],
+    );
+    if (!isFirst) both.reverse();
+    ours.push(...both.slice(0, 1));
+    theirs.push(...both.slice(1));
+    say(
+      `${profile}, ${name}, play ${play}: ${JSON.stringify(both[0])}, the other build ${JSON.stringify(both[1])}`,
+    );
+  }
+  const summaryOf = (all: readonly Failover[]) => {
+    const tookMs = all.map((one) => one.tookMs);
+    return { medianMs: median(tookMs), tookMs, overlapMs: sum(all.map((one) => one.overlapMs)) };
+  };
+  const [summary, other] = [summaryOf(ours), summaryOf(theirs)];
+  const limitMs = fault.limitMs(other.medianMs, LEASE_MS[profile]);
+  if (summary.medianMs > limitMs)
+    broken.push(`${profile}, ${name}: takes ${summary.medianMs} ms, not ${limitMs} ms`);
+  if (summary.overlapMs > 0) broken.push(`${profile}, ${name}: two hosts served at once`);
+  return { ...summary, limitMs, other };
+}
+
+const events = Object.entries(EVENTS).filter(([name]) => names.includes(name));
+const cleanUps: (() => Promise<void>)[] = [];
+const owner = {
+  after: (cleanUp: () => Promise<void>) => void cleanUps.push(cleanUp),
+  skip: (why: string) => refuse(`cannot stall a disk here: it ${why}`),
+};
+const props: Props = {
+  disk: names.includes("leader-disk-stalls-10s") ? mountFrozenDisk(owner) : null,
+  copy: names.includes("rolling-upgrade") ? copyOfBuild() : root,
+  outageMs,
+};
+const harm: Partial<Record<Profile, object>> = {};
+try {
+  harm[chosen] = await measureHarm(chosen, events, props);
+  const reloads = events.filter(([, event]) => event.isFreeWhenFast && !event.isPlayedOnce);
+  if (values.profile === undefined) harm.fast = await measureHarm("fast", reloads, props);
+} finally {
+  for (const cleanUp of cleanUps) await cleanUp();
+}
+const compared: Record<string, object> = {};
+for (const [name, fault] of Object.entries(FAULTS))
+  if (names.includes(name)) compared[name] = await measureFailovers(chosen, name, fault);
+
+for (const line of broken) say(`BROKEN: ${line}`);
+console.log(JSON.stringify({ harm, failovers: compared, broken }));
+process.exitCode = broken.length > 0 ? 1 : 0;

@@ -1,0 +1,268 @@
+/**
+ * A cluster as an operator sets it up: `pointsman init` writes the files for a virtual address, they are copied to
+ * three hosts, and the supplied units run there. Site a becomes primary.
+ *
+ * Admin ports listen on the witnesses' network, which tests cut, so each is also reached over the management link.
+ */
+import assert from "node:assert/strict";
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { parse, stringify } from "yaml";
+import { connectAdmin } from "../../../src/client/connection.js";
+import { witnessId } from "../../../src/core/base/ids.js";
+import type {
+  AdminRequest,
+  AdminResponse,
+  GroupReport,
+  StatusReport,
+} from "../../../src/core/model/admin.js";
+import { readIdentityFile } from "../../../src/io/tls/credentials.js";
+import { until } from "../../support/until.js";
+import { commandIn } from "../../upgrade/packages.js";
+import { command, type Ended } from "../command.js";
+import { Host } from "./host.js";
+import { HOST, HOSTS, type HostName, TicketsNetwork, VIP } from "./network.js";
+import { GROUP } from "./scene.js";
+import { Unit } from "./unit.js";
+import { HTTP_PORT, serviceWords, Watched } from "./watched.js";
+
+/** The three hosts, by their number in the lab. */
+export const PLACE = { ...HOST, c: 3 } as const;
+export type Place = keyof typeof PLACE;
+export const PLACES: readonly Place[] = ["a", "b", "c"];
+
+const ADMIN_PORT = 7401;
+
+/** The witnesses' file, as far as tests change it. */
+export interface Written {
+  timings?: object;
+  readonly witnesses: Record<string, object>;
+  readonly groups: Record<string, object>;
+}
+
+export interface DeploymentOptions {
+  /** The built checkout or package whose `init`, programs and units are used. */
+  readonly root: string;
+  /** How long a packet takes from one host to another. Default: no delay. Unit: ms. */
+  readonly delayMs?: number;
+  /** Changes the witnesses' file before it is copied. Default: it stays as `init` wrote it. */
+  readonly edit?: ((document: Written) => void) | undefined;
+  /** A folder on the disk that the tie-breaker uses. */
+  readonly diskOfC?: string | undefined;
+}
+
+export class Deployment extends Watched {
+  private readonly directory = mkdtempSync(join(tmpdir(), "pointsman-deployed-"));
+  private readonly hosts = new Map<Place, Host>();
+  private readonly units = new Map<string, Unit>();
+
+  /** Resolves when the processes are started; `ready` waits for the cluster. */
+  static async create(options: DeploymentOptions): Promise<Deployment> {
+    const deployment = new Deployment(TicketsNetwork.create());
+    process.once("exit", deployment.removeFiles);
+    try {
+      await deployment.setUp(options);
+      return deployment;
+    } catch (error) {
+      await deployment.destroy();
+      throw error;
+    }
+  }
+
+  host(place: Place): Host {
+    return this.hosts.get(place) ?? assert.fail(place);
+  }
+
+  witness(place: Place): Unit {
+    return this.units.get(`w-${place}`) ?? assert.fail(place);
+  }
+
+  agent(host: HostName): Unit {
+    return this.units.get(`agent-${host}`) ?? assert.fail(host);
+  }
+
+  service(host: HostName): Unit {
+    return this.units.get(`service-${host}`) ?? assert.fail(host);
+  }
+
+  /** Asks one witness. Throws when it gives no word. */
+  async ask(place: Place, request: AdminRequest, timeoutMs = 5000): Promise<AdminResponse> {
+    const trust = await readIdentityFile(this.identityFile);
+    const connection = await connectAdmin(this.adminAddress(place), 2000, undefined, { trust });
+    try {
+      return await connection.request(request, timeoutMs);
+    } finally {
+      connection.close();
+    }
+  }
+
+  async status(place: Place): Promise<StatusReport> {
+    const answer = await this.ask(place, { kind: "status", linearizable: false });
+    if (answer.kind !== "status") throw new Error(JSON.stringify(answer));
+    return answer.status;
+  }
+
+  /** Runs the `pointsman` command that is installed at a host, against the witness there. */
+  command(place: Place, words: readonly string[]): Promise<Ended> {
+    const login = ["-a", this.adminAddress(place), "--identity", this.identityFile];
+    return command([...words, ...login], { script: commandIn(this.host(place).root) });
+  }
+
+  /** Waits until one of these witnesses leads, and the others follow it and have caught up. */
+  leader(among = PLACES): Promise<Place> {
+    const look = async (): Promise<Place | undefined> => {
+      const rafts = (await Promise.all(among.map((place) => this.status(place)))).map(({ raft }) => raft);
+      const at = rafts.findIndex(({ role }) => role === "leader");
+      const { leader, term, commit } = rafts[at] ?? {};
+      const agree = rafts.every(
+        (one) => one.leader === leader && one.term === term && one.applied === commit,
+      );
+      return agree ? among[at] : undefined;
+    };
+    return until(`one of ${among.join(", ")} leads and the others follow`, look, { everyMs: 250 });
+  }
+
+  /** Gives the lead to that witness. */
+  async lead(place: Place): Promise<void> {
+    await until(`w-${place} leads`, async () => {
+      const leader = await this.leader();
+      if (leader !== place) await this.ask(leader, { kind: "transfer", to: witnessId(`w-${place}`) });
+      return leader === place;
+    });
+  }
+
+  /** Waits until the leader's report on the group is as wanted. */
+  report(what: string, isWanted: (report: GroupReport) => boolean, among = PLACES): Promise<GroupReport> {
+    const look = async (): Promise<GroupReport> => {
+      const [report] = (await this.status(await this.leader(among))).groups;
+      if (report !== undefined && isWanted(report)) return report;
+      throw new Error(JSON.stringify([report?.standing, report?.readiness]));
+    };
+    return until(what, look, { everyMs: 250 });
+  }
+
+  /** Waits until the primary serves, and nothing would hold a failover back. */
+  async ready(): Promise<GroupReport> {
+    const report = await this.report("the group is ready", ({ readiness }) => readiness?.state === "ready");
+    await this.served(report.group.ticket.site as string as HostName);
+    return report;
+  }
+
+  /** Waits until the leader has heard the agent after this call. */
+  async heard(host: HostName): Promise<void> {
+    const fromMs = performance.now();
+    const look = async (): Promise<boolean> => {
+      const leader = await this.leader();
+      const elapsedMs = performance.now() - fromMs;
+      return (await this.status(leader)).agents.some(
+        ({ agent, ageMs }) => agent === host && ageMs < elapsedMs,
+      );
+    };
+    await until(`the leader hears agent ${host}`, look, { everyMs: 250 });
+  }
+
+  /** The lines in which the agent of a host told that it shut its gate. */
+  shuts(host: HostName): string[] {
+    const lines = readFileSync(this.agent(host).log, "utf8").split("\n");
+    return lines.filter((line) => line.includes('"event":"gate"') && !line.includes('"epoch":'));
+  }
+
+  /** The ends of the logs, for when something went wrong; POINTSMAN_E2E_KEEP names a directory for all of them. */
+  tails(lines = 20): string {
+    const keep = process.env["POINTSMAN_E2E_KEEP"];
+    const parts = [...this.units].map(([name, { log }]) => {
+      if (!existsSync(log)) return `--- ${name} has no log`;
+      if (keep !== undefined) cpSync(log, join(keep, basename(this.directory), `${name}.log`));
+      return `--- ${name}\n${readFileSync(log, "utf8").trimEnd().split("\n").slice(-lines).join("\n")}`;
+    });
+    return parts.join("\n");
+  }
+
+  async destroy(): Promise<void> {
+    this.stopWatching();
+    await Promise.all([...this.units.values()].map((unit) => unit.powerOff()));
+    this.network.destroy();
+    process.off("exit", this.removeFiles);
+    this.removeFiles();
+  }
+
+  private readonly removeFiles = (): void =>
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
+
+  private get identityFile(): string {
+    return join(this.directory, "pointsman-tls/admin-operator.pem");
+  }
+
+  private adminAddress(place: Place): string {
+    return `${this.network.lab.managementAddress(PLACE[place])}:${ADMIN_PORT}`;
+  }
+
+  private async setUp({ root, delayMs, edit, diskOfC }: DeploymentOptions): Promise<void> {
+    const { directory } = this;
+    const { lab } = this.network;
+    if (delayMs !== undefined) await lab.delay(delayMs);
+    const address = (place: Place): string => lab.address(PLACE[place]);
+    const flags = {
+      cluster: GROUP,
+      sites: HOSTS.join(),
+      witnesses: PLACES.map(address).join(),
+      services: HOSTS.map((host) => `http://${address(host)}:${HTTP_PORT}/`).join(),
+      move: `${VIP}/24`,
+      interface: "lan0",
+      admin: "operator",
+      out: directory,
+    };
+    const words = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]);
+    const { exit, stderr } = await command(["init", ...words], { script: commandIn(root) });
+    assert.equal(exit, 0, stderr);
+    if (edit !== undefined) {
+      const file = join(directory, "pointsman.yaml");
+      const document = parse(readFileSync(file, "utf8")) as Written;
+      edit(document);
+      writeFileSync(file, stringify(document));
+    }
+
+    for (const place of PLACES) {
+      const disk = place === "c" && diskOfC !== undefined ? mkdtempSync(join(diskOfC, "lib-")) : undefined;
+      const host = await Host.boot(lab, PLACE[place], join(directory, place), disk);
+      this.hosts.set(place, host);
+      host.install(root);
+      const copy = (from: string, to: string): void =>
+        cpSync(join(directory, from), host.outside(`/etc/pointsman/${to}`), { recursive: true });
+      const add = (name: string, file: () => string): void =>
+        void this.units.set(name, new Unit(host, name, file));
+      const rule = `iifname mgmt tcp dport ${ADMIN_PORT} dnat to ${address(place)}`;
+      const input = `table ip admin { chain in { type nat hook prerouting priority -100; ${rule}; }; }`;
+      lab.run(PLACE[place], "nft", ["-f", "-"], { input });
+      copy("pointsman.yaml", "pointsman.yaml");
+      copy(`pointsman-tls/w-${place}`, "tls");
+      add(`w-${place}`, () => host.unitFile("pointsman@.service").replaceAll("%i", `w-${place}`));
+      if (place === "c") continue;
+      copy(`agent-${place}.yaml`, "agent.yaml");
+      copy(`pointsman-tls/agent-${place}`, "tls");
+      add(`agent-${place}`, () => host.unitFile("pointsman-agent.service"));
+      add(`service-${place}`, () => `ExecStart="${[process.execPath, ...serviceWords(place)].join('" "')}"`);
+    }
+    // In the order of the commands that `init` prints.
+    await Promise.all(HOSTS.flatMap((host) => [this.service(host).start(), this.agent(host).start()]));
+    await Promise.all(PLACES.map((place) => this.witness(place).start()));
+    this.watch(VIP);
+  }
+}
+
+/** Runs `body` with a deployment; when it fails, the ends of the logs are printed with it. */
+export async function withDeployment<T>(
+  options: DeploymentOptions,
+  body: (deployment: Deployment) => Promise<T>,
+): Promise<T> {
+  const deployment = await Deployment.create(options);
+  try {
+    return await body(deployment);
+  } catch (error) {
+    process.stderr.write(`${deployment.tails()}\n`);
+    throw error;
+  } finally {
+    await deployment.destroy();
+  }
+}
