@@ -16,7 +16,7 @@ const CAUSE: Readonly<Partial<Record<AuditKind, RegExp>>> = {
   decision: /, by (client-\d{5}): /,
   proposal: / is rejected by (client-\d{5})/,
   abort: / is stopped by (client-\d{5})/,
-  note: / (?:granted by |revoked by |maintenance \()(client-\d{5})/,
+  note: /(?: granted by | revoked by | maintenance \(|^)(client-\d{5})/,
   config: /, asked for by (client-\d{5})/,
   member: /(client-\d{5})/,
 };
@@ -28,11 +28,11 @@ export function checkAnswers(clients: Clients, records: readonly AuditRecord[]):
     const name = CAUSE[record.kind]?.exec(record.message)?.[1];
     if (name === undefined) continue;
     const known = causedBy.get(name) ?? [];
-    // One write decides the plans of all groups that move together.
-    const isPartnerDecision = known.some(
+    // One write decides the plans of all groups that move together, and may note that hosts are off.
+    const isPartOfDecision = known.some(
       ({ index, kind, group }) => kind === "decision" && index === record.index && group !== record.group,
     );
-    if (!isPartnerDecision) causedBy.set(name, [...known, record]);
+    if (!isPartOfDecision) causedBy.set(name, [...known, record]);
   }
   for (const asked of clients.asked) {
     if (asked.wish.wish === "status") continue;

@@ -21,9 +21,10 @@ test("a site that is cut off stops serving by itself, and only then does the oth
   assert.match(outcomes[0] ?? "", /has run out/);
 });
 
-test("without a majority of the witnesses nobody serves after a lease, and the site goes on when they are back", () => {
+test("without a majority and without the failsafe nobody serves after a lease, and the site goes on when they are back", () => {
   const { violation, log } = play(
     ["w-b", "w-c"].map((witness): Fault => ({ atMs: 6000, forMs: 6000, kind: "crash", witness })),
+    { failsafe: "off" },
   );
   assert.equal(violation, null);
   assert.deepEqual(

@@ -47,6 +47,7 @@ export function explainMissing(input: PolicyInput): readonly string[] {
   const { code } = decision.standing;
   if (
     code === "failover_waits" ||
+    code === "primary_silent" ||
     code === "primary_degraded" ||
     (isLastPlanFailed(state) && code === "primary_unknown")
   )

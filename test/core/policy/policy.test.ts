@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch, logIndex, type SiteId, siteId, type WitnessId } from "../../../src/core/base/ids.js";
 import type { GroupConfig, TargetConfig } from "../../../src/core/model/config.js";
+import { NO_FLOOR } from "../../../src/core/model/failsafe.js";
 import type { Look, Opinion, SiteVerdict } from "../../../src/core/model/observation.js";
 import type { GroupState, Proposal } from "../../../src/core/model/state.js";
 import { duration } from "../../../src/core/policy/evidence-text.js";
@@ -940,6 +941,19 @@ const CASES: readonly Case[] = [
     says: /start its agents \(a\), or take them out/,
   },
   {
+    name: "a silent primary that needs nobody's answer is left only when a person says that it is off",
+    state: {
+      ...held,
+      ticket: { ...held.ticket, lease: { agents: ["a"], leaseMs: 3000, waitMs: 3030 } },
+      failsafe: { floor: NO_FLOOR, panel: [], former: [] },
+      notedCode: "primary_silent",
+    },
+    group: { fence: { kind: "agent", drainMs: null, promoteMs: null }, failsafe: "always" },
+    seen: ["down", "up", "up"],
+    expect: "primary_silent",
+    says: /nothing is heard from a: .* --to b --primary-off/,
+  },
+  {
     name: "where a person said no, nothing is proposed again",
     state: { ...held, mode: "approve", proposal: rejected },
     seen: ["down", "up", "up"],
@@ -1017,6 +1031,7 @@ test("only what is wrong is noteworthy", () => {
     "no_candidate",
     "partner_blocks",
     "primary_degraded",
+    "primary_silent",
     "primary_unknown",
     "rejected",
     "rollback",

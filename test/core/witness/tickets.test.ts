@@ -283,7 +283,12 @@ test("no lease is given of a restored ticket until a person has resumed the grou
   assert.ok(ticket.epoch === lastEpoch && ticket.epoch > 1000);
   bench.ask(2, { epoch: ticket.epoch });
   bench.confirm();
-  assert.equal(bench.renewed().at(-1), 2);
+  assert.equal(bench.renewed().at(-1), null, "another site may be serving on the old cluster's failsafe");
+  const numbers = bench.log.group.failsafe?.former.map(({ number }) => number) ?? [];
+  bench.log.must({ kind: "panel_end", group: "shop", numbers });
+  bench.ask(3, { epoch: ticket.epoch });
+  bench.confirm();
+  assert.equal(bench.renewed().at(-1), 3);
 });
 
 test("a lease is waited for by the clocks that the newest document believes in, also when it was given before", () => {
