@@ -45,13 +45,18 @@ export class EpochFile {
 
   /** Rejects with a StorageError when the directory cannot be used, or belongs to another agent. */
   static async open(directory: string, owner: Owner): Promise<OpenedEpochs> {
+    const opened = await EpochFile.read(directory, owner);
+    // Test that it is writable now, rather than when a site has to take over.
+    await opened.file.write({});
+    return opened;
+  }
+
+  /** The same without a write, which would wait for the disk and could undo one of a running agent. */
+  static async read(directory: string, owner: Owner): Promise<OpenedEpochs> {
     await ensureDirectory(directory);
     const path = join(directory, NAME);
     const read = await readEpochs(path, owner);
-    const file = new EpochFile(path, owner, read.memory);
-    // Test that it is writable now, rather than when a site has to take over.
-    await file.write({});
-    return { file, ...read };
+    return { file: new EpochFile(path, owner, read.memory), ...read };
   }
 
   /** Makes them durable; one call at a time. Rejects with a StorageError. */

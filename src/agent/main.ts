@@ -1,46 +1,51 @@
 /**
  * Builds an agent out of the pure holder of tickets, its host, and the connections to the witnesses.
  *
- * Order of start: the file, the disk, the host (whatever a previous incarnation left is shut first), and only then the
- * witnesses. Order of stop: everything is released, the witnesses are notified, the host is cleaned up. An agent also
- * runs inside a witness (`pointsman run --agent FILE`); it talks to that witness as to any other.
+ * Order of start: the file, the disk, the host (whatever a previous process left is adopted or shut), and only then the
+ * witnesses. Order of stop: everything is released, the witnesses are notified, the host is cleaned up. A handover
+ * leaves the host as it is, and ends with the note. An agent also runs inside a witness (`pointsman run --agent FILE`);
+ * it talks to that witness as to any other.
  */
 import { randomInt } from "node:crypto";
-import { createServer } from "node:net";
 import type { AgentConfig } from "../config/agent-file.js";
 import { commandsOfAgent } from "../config/commands.js";
-import { loadInChild } from "../config/load-in-child.js";
 import { Holder } from "../core/agent/agent.js";
 import type { AgentEvent } from "../core/agent/contract.js";
-import { createLog, type Log, type LogFormat, type LogLevel } from "../io/log/log.js";
+import type { HandoverNote } from "../core/agent/note.js";
+import { lookup } from "../core/model/group.js";
+import { withDeadline } from "../io/deadline.js";
+import type { Log } from "../io/log/log.js";
 import type { TlsEndpoint } from "../io/tls/certificate-policy.js";
 import { TlsPins } from "../io/tls/pins.js";
 import { openAgentTransport } from "../protocol/transport/agent-transport.js";
 import { warnOfCommands } from "../runtime/command-warnings.js";
-import { codeOf, EXIT_CONFIG, EXIT_UNAVAILABLE, logFailure, messageOf } from "../runtime/failure.js";
+import { codeOf, logFailure, messageOf } from "../runtime/failure.js";
 import { sleepClock } from "../runtime/sleep-clock.js";
-import { onStopSignal } from "../runtime/stop.js";
 import { openAgentTls, watchFiles } from "../runtime/tls.js";
 import { formatProblem } from "../schema/problem.js";
+import { claimName } from "./agent-name.js";
 import { Balancers } from "./balancers.js";
-import { EpochFile } from "./epoch-file.js";
+import { EpochFile, type OpenedEpochs } from "./epoch-file.js";
+import type { HostStart } from "./host/contract.js";
 import { describeWatch, type Found } from "./host/find-process.js";
 import { addressesFound } from "./host/found-addresses.js";
 import { LinuxHost } from "./host/host.js";
 import { HostPreflight } from "./host/preflight.js";
+import { hostMs } from "./host/route.js";
 import { watchProcess } from "./host/watch-process.js";
+import { loadNote, saveNote, tryDisk } from "./note-file.js";
 import { AgentRuntime } from "./runtime.js";
-
-export interface AgentOptions {
-  readonly configFile: string;
-  readonly logLevel?: LogLevel;
-  readonly logFormat?: LogFormat;
-}
 
 /** Fine enough for the shortest lease that a configuration may have. Unit: ms. */
 const TICK_MS = 20;
 /** How long a stopping agent waits for the witnesses to receive its last report. Unit: ms. */
 const LAST_REPORT_MS = 1_000;
+/** The same in a handover, where the successor's time is running; and the wait for addresses and routes. Unit: ms. */
+const HANDOVER_MS = { report: 50, host: 250 } as const;
+/** A predecessor that was killed takes a moment to let go of its name. Unit: ms. */
+const NAME_MS = 1_000;
+/** After a restart, checks and watches leave the processor to the first renewal for this long. Unit: ms. */
+const HEAD_START_MS = 500;
 /** Delay before a failed agent inside a witness is restarted. Unit: ms. */
 const RESTART_MS = 10_000;
 
@@ -50,28 +55,8 @@ export interface RunningAgent {
   readonly ended: Promise<number>;
   /** Releases everything; `ended` follows. */
   stop(): void;
-}
-
-/** Runs one agent until it is stopped; resolves with the exit code. Never rejects. */
-export async function runAgent(options: AgentOptions): Promise<number> {
-  const { logLevel: level = "info", logFormat: format = "auto" } = options;
-  const log = createLog({ witness: null, level, format, output: 1 });
-  const loaded = await loadInChild("agent", options.configFile);
-  if (loaded.kind === "refused") {
-    for (const problem of loaded.errors) log.error({ code: problem.code }, formatProblem(problem));
-    return EXIT_CONFIG;
-  }
-  const own = log.child({ agent: loaded.config.agent });
-  try {
-    const agent = await startAgent(loaded.config, own);
-    // After a second signal the kernel ends what is still open.
-    const stopListening = onStopSignal(own, agent.stop, () => process.exit(EXIT_UNAVAILABLE));
-    const code = await agent.ended;
-    stopListening();
-    return code;
-  } catch (thrown) {
-    return logFailure(own, thrown);
-  }
+  /** Leaves everything to a successor; `ended` follows. */
+  handOver(): void;
 }
 
 /** Keeps an agent running inside another process, until the returned function is called and has resolved. */
@@ -107,35 +92,59 @@ export function keepAgent(config: AgentConfig, log: Log): () => Promise<void> {
   };
 }
 
-/** Starts an agent. Rejects with a `HostError` or a `StorageError` when this host or its disk cannot hold anything. */
-export async function startAgent(config: AgentConfig, log: Log): Promise<RunningAgent> {
-  const { cluster, agent, site, groups, warnings = [] } = config;
+/**
+ * Starts an agent. Rejects with a `HostError` or a `StorageError` when this host or its disk cannot hold anything.
+ * `relieve`: ends a running agent of this name. It is called as late as possible, when little is left that can fail.
+ */
+export async function startAgent(
+  config: AgentConfig,
+  log: Log,
+  relieve?: () => Promise<void>,
+): Promise<RunningAgent> {
+  const { cluster, agent, site, groups, dataDir, warnings = [] } = config;
   for (const problem of warnings) log.warn({ code: problem.code }, formatProblem(problem));
   warnOfCommands(groups.flatMap(commandsOfAgent), log);
-  const release = await claimName(`${cluster}/${agent}`);
-  let host: LinuxHost | null = null;
+  const host = new LinuxHost(config, (group, error) =>
+    log.warn({ code: error.code, ...(group === null ? {} : { group }) }, error.message),
+  );
+  let release = relieve === undefined ? await claimName(`${cluster}/${agent}`) : null;
+  let isHostTaken = false;
   try {
-    const epochs = await EpochFile.open(config.dataDir, { cluster, agent });
+    const { memory } = await EpochFile.read(dataDir, { cluster, agent });
+    const [found, tls] = await Promise.all([
+      // After a group's first epoch nobody asks.
+      addressesFound(groups.filter(({ group }) => !lookup(memory, group)?.seen)),
+      openAgentTls(config, log),
+    ]);
+    if (relieve !== undefined) {
+      tryDisk(config);
+      await host.rehearse();
+      await relieve();
+    }
+    release ??= await claimName(`${cluster}/${agent}`, NAME_MS);
+    isHostTaken = true;
+    const { turn, doors } = await host.start();
+    const saved = loadNote(config, turn);
+    if (saved !== null) host.inherit(saved.host);
+    // The writer of a note has made its epochs durable.
+    const epochs = await (saved === null ? EpochFile.open : EpochFile.read)(dataDir, { cluster, agent });
     if (epochs.notice !== null) log.warn({ code: "storage_repaired" }, epochs.notice);
-    host = new LinuxHost(config, (group, error) =>
-      log.warn({ code: error.code, ...(group === null ? {} : { group }) }, error.message),
-    );
-    const found = await addressesFound(groups);
-    await host.start();
     const balancers = new Balancers(config.balancers ?? [], ({ group, epoch }, message) =>
       log.info({ event: "balancer", group, epoch }, `${group}: ${message} (epoch ${epoch})`),
     );
     for (const problem of await balancers.prepare()) log.warn({ code: "balancer_failed" }, problem);
-    const tls = await openAgentTls(config, log);
     const pins = await TlsPins.open(config.dataDir, (message) => log.error({ code: "tls_files" }, message));
+    const isResuming = saved !== null || doors.size > 0;
+    const until = groups.length === 0 ? "" : "; it lets no traffic in until the witnesses give it a ticket";
     log.info(
       { site, groups: groups.map(({ group }) => group), data: config.dataDir },
-      `agent ${agent} of site ${site} started${groups.length === 0 ? "" : "; it lets no traffic in until the witnesses give it a ticket"}`,
+      `agent ${agent} of site ${site} started${isResuming ? "; it continues where the previous process left off" : until}`,
     );
-    return run(config, log, { host, balancers, epochs, release, found, tls, pins });
+    return run(config, log, { host, balancers, epochs, release, found, tls, pins, doors, note: saved?.note });
   } catch (thrown) {
-    await host?.stop().catch(() => undefined);
-    release();
+    // Until then the host may be another process's.
+    await (isHostTaken ? host.stop() : host.leave()).catch(() => undefined);
+    release?.();
     throw thrown;
   }
 }
@@ -143,18 +152,20 @@ export async function startAgent(config: AgentConfig, log: Log): Promise<Running
 interface Parts {
   readonly host: LinuxHost;
   readonly balancers: Balancers;
-  readonly epochs: Awaited<ReturnType<typeof EpochFile.open>>;
+  readonly epochs: OpenedEpochs;
   readonly release: () => void;
   readonly tls: TlsEndpoint;
   readonly pins: TlsPins;
   /** What served the groups here until now. */
   readonly found: Readonly<Record<string, string>>;
+  readonly doors: HostStart["doors"];
+  readonly note: HandoverNote | undefined;
 }
 
 function run(
   config: AgentConfig,
   log: Log,
-  { host, balancers, epochs, release, found, tls, pins }: Parts,
+  { host, balancers, epochs, release, found, tls, pins, doors, note }: Parts,
 ): RunningAgent {
   const { cluster, agent, site, groups } = config;
   const incarnation = randomInt(2 ** 47);
@@ -201,15 +212,25 @@ function run(
   });
   const stopWatching = watchFiles(tls.files, log);
   let stopClock = (): void => undefined;
-  const close = async (code: number): Promise<void> => {
+  let isStopping = false;
+  const close = async (code: number, last?: HandoverNote): Promise<void> => {
     stopClock();
+    clearTimeout(headStart);
     preflight.stop();
     ending.abort();
-    await transport.settle(LAST_REPORT_MS);
+    if (last === undefined) await transport.settle(LAST_REPORT_MS);
+    else
+      await Promise.all([
+        transport.settle(HANDOVER_MS.report),
+        withDeadline(host.idle(), HANDOVER_MS.host, null),
+      ]);
     transport.close();
     stopWatching();
-    await host.stop().catch((thrown: unknown) => logFailure(log, thrown));
-    await pins.saved;
+    // A stop that arrives during a handover wins.
+    if (last === undefined || isStopping)
+      await host.stop().catch((thrown: unknown) => logFailure(log, thrown));
+    else await leave(config, host, runtime.isDurable ? last : null, log);
+    await withDeadline(pins.saved, last === undefined ? LAST_REPORT_MS : HANDOVER_MS.report, null);
     release();
     end(code);
   };
@@ -231,17 +252,58 @@ function run(
     },
     send: transport.sendMessage,
     publish: (event) => logEvent(log, event),
-    halt: (code, reason, thrown) => {
+    halt: (code, reason, thrown, last) => {
       if (thrown === null) log.info({}, reason);
       else log.fatal({ code: "internal", exit: code, err: thrown }, `${reason}: ${messageOf(thrown)}`);
-      void close(code);
+      void close(code, last);
     },
   });
-  runtime.post({ kind: "restored", monoMs: monoMs(), memory: epochs.memory });
+  runtime.post({
+    kind: "restored",
+    monoMs: monoMs(),
+    memory: epochs.memory,
+    doors: Object.fromEntries(
+      [...doors].map(([group, { slot, untilMs }]) => [
+        group,
+        { slot, leftMs: Math.floor(untilMs - hostMs()) },
+      ]),
+    ),
+    ...(note === undefined ? {} : { note }),
+  });
   stopClock = runtime.startClock(TICK_MS, { monoMs, asleepMs: sleepClock() });
-  preflight.start();
-  watchProcesses(config, runtime, log, ending.signal);
-  return { ended, stop: () => runtime.post({ kind: "stop" }) };
+  const headStart = setTimeout(
+    () => {
+      preflight.start();
+      watchProcesses(config, runtime, log, ending.signal);
+    },
+    note !== undefined || doors.size > 0 ? HEAD_START_MS : 0,
+  );
+  return {
+    ended,
+    stop: () => {
+      isStopping = true;
+      runtime.post({ kind: "stop" });
+    },
+    handOver: () => {
+      if (!runtime.handOver()) log.info({}, "the agent will hand over when its hooks have ended");
+    },
+  };
+}
+
+/** Leaves the host to a successor, and saves the note as the last act. Never rejects. */
+async function leave(
+  config: AgentConfig,
+  host: LinuxHost,
+  note: HandoverNote | null,
+  log: Log,
+): Promise<void> {
+  try {
+    const left = await host.leave();
+    if (left !== null && note !== null) saveNote(config, { host: left, note });
+  } catch (thrown) {
+    const message = `${messageOf(thrown)}. The next process takes over the open gates, but needs a leader to renew them`;
+    log.error({ code: codeOf(thrown) ?? "internal" }, message);
+  }
 }
 
 function watchProcesses({ groups }: AgentConfig, runtime: AgentRuntime, log: Log, signal: AbortSignal): void {
@@ -258,24 +320,6 @@ function watchProcesses({ groups }: AgentConfig, runtime: AgentRuntime, log: Log
       };
       void watchProcess(watch, onFound, signal);
     }
-}
-
-/**
- * Two agents of one name on one host would undo each other's gates. The name is claimed with an abstract socket, which
- * disappears with the process and has the same scope as the gate: one network namespace. Returns the function that
- * releases it.
- */
-function claimName(name: string): Promise<() => void> {
-  return new Promise((resolve, reject) => {
-    const server = createServer((socket) => socket.destroy());
-    server.unref();
-    server.once("error", (error: NodeJS.ErrnoException) => {
-      if (error.code !== "EADDRINUSE") return resolve(() => undefined);
-      const message = `an agent ${name} is running on this host already: stop it, or give this one another name (\`agent\` in its file)`;
-      reject(Object.assign(new Error(message), { code: "agent_running" }));
-    });
-    server.listen({ path: `\0pointsman-agent/${name}`.slice(0, 100) }, () => resolve(() => server.close()));
-  });
 }
 
 function monoMs(): number {

@@ -6,6 +6,7 @@
  */
 import type { Holder } from "../core/agent/agent.js";
 import type { AgentEffect, AgentEvent, AgentInput, Memory } from "../core/agent/contract.js";
+import type { HandoverNote } from "../core/agent/note.js";
 import type { AgentReport } from "../core/model/agent.js";
 import type { PanelMessage } from "../core/model/failsafe.js";
 import { EXIT_SOFTWARE } from "../runtime/failure.js";
@@ -21,8 +22,8 @@ export interface AgentWorld {
   report(report: AgentReport): void;
   send(message: PanelMessage, address: string | null): void;
   publish(event: AgentEvent): void;
-  /** Called once. `thrown` is what broke, if something did. */
-  halt(code: number, reason: string, thrown: unknown): void;
+  /** Called once. `thrown` is what broke, if something did. `note`: it has handed over. */
+  halt(code: number, reason: string, thrown: unknown, note?: HandoverNote): void;
 }
 
 /** Two clocks of the host (core/agent/contract.ts, `tick`). Unit: ms. */
@@ -45,6 +46,8 @@ export class AgentRuntime {
     null;
   private isRunning = false;
   private isHalted = false;
+  /** A handover waits for the hooks. */
+  private isHandoverDue = false;
 
   constructor(holder: Holder, world: AgentWorld) {
     this.holder = holder;
@@ -82,6 +85,22 @@ export class AgentRuntime {
     }
   }
 
+  /**
+   * Hands over as soon as no hook runs, and returns whether that is now. A promotion that was cut short would have to
+   * start again, and could meet its own remains.
+   */
+  handOver(): boolean {
+    const isNow = this.hooks.size === 0;
+    this.isHandoverDue = !isNow;
+    if (isNow) this.post({ kind: "hand_over" });
+    return isNow;
+  }
+
+  /** No write of the epochs is under way. */
+  get isDurable(): boolean {
+    return !this.isWriting;
+  }
+
   private next(): AgentInput | undefined {
     const { clock } = this;
     const monoMs = clock?.clocks.monoMs() ?? 0;
@@ -114,6 +133,7 @@ export class AgentRuntime {
         void world.host.hook(effect.hook, controller.signal).then((outcome) => {
           this.hooks.delete(run);
           this.post({ kind: "hooked", run, outcome });
+          if (this.isHandoverDue) this.handOver();
         });
         return;
       }
@@ -122,7 +142,7 @@ export class AgentRuntime {
       case "publish":
         return world.publish(effect.event);
       case "halt":
-        return this.halt(0, effect.reason, null);
+        return this.halt(0, effect.reason, null, effect.note);
     }
   }
 
@@ -148,10 +168,10 @@ export class AgentRuntime {
     this.isWriting = false;
   }
 
-  private halt(code: number, reason: string, thrown: unknown): void {
+  private halt(code: number, reason: string, thrown: unknown, note?: HandoverNote): void {
     if (this.isHalted) return;
     this.isHalted = true;
     for (const hook of this.hooks.values()) hook.abort();
-    this.world.halt(code, reason, thrown);
+    this.world.halt(code, reason, thrown, note);
   }
 }

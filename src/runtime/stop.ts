@@ -35,6 +35,12 @@ export function onStopSignal(log: Log, stop: () => void, stopAtOnce: () => void)
   };
 }
 
+/** SIGUSR2 asks an agent to hand over to a successor. Returns the function that removes the handler. */
+export function onHandoverSignal(handOver: () => void): () => void {
+  process.on("SIGUSR2", handOver);
+  return () => process.off("SIGUSR2", handOver);
+}
+
 /** Closes everything in reverse order of opening. Never rejects. */
 export async function closeAll(closers: readonly Closer[], log: Log): Promise<void> {
   for (const close of closers.toReversed()) {

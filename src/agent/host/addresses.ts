@@ -35,6 +35,9 @@ interface AddressShown {
   readonly valid_life_time?: number;
 }
 
+type Place = Omit<VirtualAddress, "prefix">;
+type Found = AddressShown & { readonly place: string };
+
 /** For the addresses that are not held: which are free, and why the others are not. */
 interface Verdict {
   readonly at: number;
@@ -81,6 +84,20 @@ export class Addresses {
       for (const one of this.#addresses) if (!foreign.has(one)) this.#held.add(one);
       await this.#release();
     });
+  }
+
+  /** Takes over what a previous process added. The next `take` extends the lifetimes, and adds what is missing. */
+  adopt(): Promise<void> {
+    return this.#enqueue(async () => {
+      const shown = await show(this.#addresses);
+      for (const one of this.#addresses)
+        if (shown.some((info) => isAt(info, one) && isOurs(info, one))) this.#held.add(one);
+    });
+  }
+
+  /** Resolves when the operations called so far have ended. */
+  idle(): Promise<void> {
+    return this.#enqueue(async () => {});
   }
 
   #enqueue<T>(work: () => Promise<T>): Promise<T> {
@@ -145,14 +162,7 @@ export class Addresses {
     this.#lifetime = null;
     const held = [...this.#held];
     if (held.length === 0) return;
-    const { output } = await ipBatch(held.map(removeCommand));
-    const failures = failuresOf(output).filter((line) => !IS_GONE.test(line));
-    if (failures.length > 0) {
-      throw new HostError(
-        "hands_address_failed",
-        `an address could not be removed; the kernel removes it when its lifetime ends: ${failures.join("; ")}`,
-      );
-    }
+    await remove(held);
     this.#held.clear();
   }
 
@@ -176,24 +186,54 @@ export class Addresses {
 
   /** The addresses that somebody else added to their interface. */
   async foreign(): Promise<Set<VirtualAddress>> {
-    const lines = this.#addresses.map(
-      ({ address, interface: device }) => `addr show to ${address} dev ${device}`,
+    const shown = await show(this.#addresses);
+    return new Set(
+      this.#addresses.filter((one) => shown.some((info) => isAt(info, one) && !isOurs(info, one))),
     );
-    return ipShow(lines, (shown: readonly AddressInfo[]) => {
-      const found = shown.flatMap(({ ifname, addr_info = [] }) =>
-        addr_info.map((info) => ({ ...info, place: `${plain(info.local)} ${ifname}` })),
-      );
-      return new Set(
-        this.#addresses.filter((one) =>
-          found.some(
-            ({ place, prefixlen, valid_life_time = Number.POSITIVE_INFINITY }) =>
-              place === `${plain(one.address)} ${one.interface}` &&
-              (valid_life_time > LIFETIME_S_MAX || prefixlen !== prefixOn(one)),
-          ),
-        ),
-      );
-    });
   }
+}
+
+/** Removes those that an agent added, whatever their prefix. Rejects if one remains. */
+export async function removeLeftovers(places: readonly Place[]): Promise<void> {
+  const shown = await show(places);
+  const ours = places.flatMap((place) =>
+    shown.flatMap((info) => {
+      const one = { ...place, prefix: info.prefixlen ?? 0 };
+      return isAt(info, one) && isOurs(info, one) ? [one] : [];
+    }),
+  );
+  if (ours.length > 0) await remove(ours);
+}
+
+async function remove(addresses: readonly VirtualAddress[]): Promise<void> {
+  const { output } = await ipBatch(addresses.map(removeCommand));
+  const failures = failuresOf(output).filter((line) => !IS_GONE.test(line));
+  if (failures.length === 0) return;
+  throw new HostError(
+    "hands_address_failed",
+    `an address could not be removed; the kernel removes it when its lifetime ends: ${failures.join("; ")}`,
+  );
+}
+
+async function show(places: readonly Place[]): Promise<Found[]> {
+  if (places.length === 0) return [];
+  const lines = places.map(({ address, interface: device }) => `addr show to ${address} dev ${device}`);
+  return ipShow(lines, (shown: readonly AddressInfo[]) =>
+    shown.flatMap(({ ifname, addr_info = [] }) =>
+      addr_info.map((info) => ({ ...info, place: `${plain(info.local)} ${ifname}` })),
+    ),
+  );
+}
+
+function isAt({ place }: Found, one: Place): boolean {
+  return place === `${plain(one.address)} ${one.interface}`;
+}
+
+function isOurs(
+  { prefixlen, valid_life_time = Number.POSITIVE_INFINITY }: Found,
+  one: VirtualAddress,
+): boolean {
+  return valid_life_time <= LIFETIME_S_MAX && prefixlen === prefixOn(one);
 }
 
 function failuresOf(output: string): string[] {

@@ -18,6 +18,8 @@ import { runTool, type Tool } from "./tools.js";
 /** Delays between repeats; the last delay recurs. Unit: ms. */
 const PAUSES_MS: readonly number[] = [200, 1000, 3000, 10_000];
 const POLL_MS = 200;
+/** Shorter than the last delay, because the previous process may have ended before its first announcement. Unit: ms. */
+const RESUME_MS = 3000;
 /** An interface that has just come up fails for a second or two; only failures in later rounds are reported. */
 const EARLY_ROUNDS = 3;
 
@@ -39,6 +41,18 @@ export class Announcer {
 
   /** Starts announcing these from the first round; an empty list stops announcing. */
   announce(addresses: readonly VirtualAddress[]): void {
+    this.#watch(addresses);
+    this.again();
+  }
+
+  /** Continues the periodic announcements of a previous process. */
+  resume(addresses: readonly VirtualAddress[]): void {
+    this.#watch(addresses);
+    if (this.#addresses.length === 0) return;
+    this.#next = setTimeout(() => this.#announceRound(PAUSES_MS.length), RESUME_MS);
+  }
+
+  #watch(addresses: readonly VirtualAddress[]): void {
     this.stop();
     this.count = addresses.length;
     this.#addresses = addresses.filter((one) => hasNeighbours(one.interface));
@@ -50,7 +64,6 @@ export class Announcer {
       this.#carriers = carriers;
       this.again();
     }, POLL_MS);
-    this.again();
   }
 
   /** A link has recovered: restarts the announcements from the first round. */

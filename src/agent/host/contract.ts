@@ -8,6 +8,7 @@
  */
 import type { AgentEffect, HookOrder } from "../../core/agent/contract.js";
 import type { StepOutcome } from "../../core/model/state.js";
+import type { AdoptedDoor } from "./adoption.js";
 import type { HostError } from "./host-error.js";
 
 /**
@@ -16,6 +17,24 @@ import type { HostError } from "./host-error.js";
  */
 export type OnProblem = (group: string | null, error: HostError) => void;
 
+/** What a process that hands over tells its successor about the host. */
+export interface HostNote {
+  /** The turn that it left in the gate's table. */
+  readonly turn: number;
+  /** The watchdog device that it left running. */
+  readonly watchdog: string | null;
+  /** Its protocols of BIRD, which stay enabled until somebody disables them. */
+  readonly bird: readonly { readonly socket: string; readonly protocol: string }[];
+}
+
+/** What a new process found on its host. */
+export interface HostStart {
+  /** The turn that it took over; null: there was no table. */
+  readonly turn: number | null;
+  /** By group: the doors that it adopted. */
+  readonly doors: ReadonlyMap<string, AdoptedDoor>;
+}
+
 type Order<K extends AgentEffect["kind"]> = Omit<Extract<AgentEffect, { readonly kind: K }>, "kind" | "op">;
 
 /**
@@ -23,11 +42,15 @@ type Order<K extends AgentEffect["kind"]> = Omit<Extract<AgentEffect, { readonly
  * in call order; those of different groups run concurrently.
  */
 export interface Host {
+  /** Rejects as `start` would, as far as that can be told while another process still serves. Changes nothing. */
+  rehearse(): Promise<void>;
   /**
-   * Removes what a previous process left behind and shuts every gate. Rejects with a HostError when the host cannot
-   * hold a gate at all (no nftables, no permission): then nothing may be served.
+   * Adopts the open gates of unchanged groups, shuts all others, and begins to remove what was behind those. Rejects
+   * with a HostError when the host cannot hold a gate at all (no nftables, no permission): then nothing may be served.
    */
-  start(): Promise<void>;
+  start(): Promise<HostStart>;
+  /** After `start`: ends what the previous process left running and this one's file no longer names. */
+  inherit(note: HostNote): void;
   /** Resolves when the timer runs in the kernel: only then may the lease be requested. Null, or what went wrong. */
   arm(order: Order<"arm">): Promise<string | null>;
   /** Null, or what keeps the group from being served here: the gate, an address that another host has, a route. */
@@ -50,4 +73,11 @@ export interface Host {
    * and stays shut: without a ticket the site must not serve.
    */
   stop(): Promise<void>;
+  /** Resolves when the operations called so far have ended, also behind the gates. */
+  idle(): Promise<void>;
+  /**
+   * Instead of `stop`: finishes the changes of the gate, and leaves gates, addresses and routes to a successor or to
+   * the end of their leases. Null: this agent has no gate.
+   */
+  leave(): Promise<HostNote | null>;
 }

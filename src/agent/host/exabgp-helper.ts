@@ -6,8 +6,8 @@
  *   process pointsman { run /usr/bin/pointsman-exabgp /run/pointsman/exabgp.sock; encoder text; }
  *
  * ExaBGP keeps announcing a route whatever happens to the process that requested it. So the agent gives this helper an
- * end time instead (on the clock that all processes of a host share), and the helper withdraws the route at that time,
- * or as soon as the agent's connection closes. The routes of a killed or paused agent never outlast its lease.
+ * end time instead (on the clock that all processes of a host share), and the helper withdraws the route at that time.
+ * So the routes of a killed or paused agent never outlast its lease, and an agent that restarts in time keeps them.
  *
  * The helper withdraws everything before it exits. A killed helper cannot, and the agent may be killed with it. So each
  * announced route is saved with its end time in a file next to the socket. ExaBGP starts another helper, which
@@ -30,8 +30,6 @@ import {
 import { hostMs } from "./route.js";
 
 interface Announced {
-  /** Null: a previous helper announced it, and no agent has renewed it since. */
-  readonly by: Socket | null;
   /** On the host's monotonic clock, ms. */
   readonly untilMs: number;
   readonly timer: NodeJS.Timeout;
@@ -97,19 +95,19 @@ function takeOver(): void {
   }
   for (const line of text.split("\n")) {
     const saved = parseSavedRoute(line);
-    if (saved !== null) keep(saved, null);
+    if (saved !== null) keep(saved);
   }
 }
 
 /** Withdraws the route at its end time, or now if that has passed. Returns whether it may be announced. */
-function keep({ route, untilMs }: SavedRoute, by: Socket | null): boolean {
+function keep({ route, untilMs }: SavedRoute): boolean {
   const leftMs = Math.min(untilMs - hostMs(), EXABGP_ROUTE_MS_MAX);
   if (leftMs <= 0) {
     withdraw(route);
     return false;
   }
   clearTimeout(announced.get(route)?.timer);
-  announced.set(route, { by, untilMs, timer: setTimeout(() => withdraw(route), leftMs) });
+  announced.set(route, { untilMs, timer: setTimeout(() => withdraw(route), leftMs) });
   return true;
 }
 
@@ -119,9 +117,9 @@ function withdraw(route: string): void {
   if (announced.delete(route)) saveRoutes();
 }
 
-function execute({ prefix, nextHop, epoch, untilMs }: ExabgpOrder, by: Socket): void {
+function execute({ prefix, nextHop, epoch, untilMs }: ExabgpOrder): void {
   const route = `${prefix} next-hop ${nextHop}`;
-  if (!keep({ route, untilMs: untilMs ?? 0 }, by)) return;
+  if (!keep({ route, untilMs: untilMs ?? 0 })) return;
   saveRoutes();
   // ExaBGP ignores duplicates. The newest epoch has the lowest metric.
   process.stdout.write(`announce route ${route} med ${Math.max(0, 2 ** 31 - epoch)}\n`);
@@ -132,23 +130,18 @@ function listen(socket: Socket): void {
   let rest = "";
   socket.setEncoding("utf8");
   socket.on("error", () => {});
-  socket.on("close", () => {
-    for (const [route, { by }] of announced) if (by === socket) withdraw(route);
-  });
   socket.on("data", (text: string) => {
     const lines = (rest + text).split("\n");
     rest = lines.pop() ?? "";
     const orders = lines.map(readOrder);
     if (orders.includes(null) || rest.length > EXABGP_ORDER_BYTES_MAX) {
-      warn(
-        "an order could not be read; its connection is closed, and the routes of that connection are withdrawn",
-      );
+      warn("an order could not be read; its connection is closed");
       socket.destroy();
       return;
     }
     for (const order of orders) {
       if (order === null) continue;
-      execute(order, socket);
+      execute(order);
       socket.write("ok\n");
     }
   });

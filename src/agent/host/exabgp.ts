@@ -1,7 +1,7 @@
 /**
  * A route announced by ExaBGP: the agent's end of the connection to the helper that ExaBGP runs (exabgp-helper.ts).
  *
- * The connection stays open as long as the agent lives, because the helper withdraws when it ends.
+ * The connection stays open as long as the agent lives, because a helper of release 0.2.0 withdraws when it ends.
  */
 import { createConnection, type Socket } from "node:net";
 import { ROUTE_ANSWER_MS_MAX } from "../../io/limits/host.js";

@@ -34,6 +34,17 @@ export interface GateFeatures {
 
 export type GateFamily = "inet" | "arp" | "netdev";
 
+export const FAMILIES: readonly GateFamily[] = ["inet", "arp", "netdev"];
+/** No packet reaches this chain. The comments of its rules say what the tables were built from (adoption.ts). */
+export const BUILT_CHAIN = "built";
+
+/** The names in one of our tables, as the kernel has it. */
+export interface TableParts {
+  readonly family: GateFamily;
+  readonly sets: readonly string[];
+  readonly chains: readonly string[];
+}
+
 /** The table's name in each family. */
 export function tableName(cluster: string, agent: string): string {
   return `pointsman-${cluster}-${agent}`;
@@ -41,10 +52,15 @@ export function tableName(cluster: string, agent: string): string {
 
 /** Removes the tables; succeeds if they do not exist. */
 export function removeTables(table: string): string[] {
-  return (["inet", "arp", "netdev"] as const).flatMap((family) => [
-    `add table ${family} ${table}`,
-    `delete table ${family} ${table}`,
-  ]);
+  return FAMILIES.flatMap((family) => [`add table ${family} ${table}`, `delete table ${family} ${table}`]);
+}
+
+/** Ends both timers of these groups, whatever their gates were built from. */
+export function endTimers(table: string, found: readonly TableParts[], groups: readonly string[]): string[] {
+  const timers = new Set(groups.flatMap((group) => [leaseSet(group, 0), leaseSet(group, 1)]));
+  return found.flatMap(({ family, sets }) =>
+    sets.filter((set) => timers.has(set)).map((set) => `flush set ${family} ${table} ${set}`),
+  );
 }
 
 /** A chain that is rewritten when the gate opens and shuts, and how it ends. */
@@ -64,18 +80,53 @@ const PROTOCOLS: Readonly<Record<GateFamily, readonly string[]>> = {
 
 export class GateRules {
   readonly table: string;
-  readonly #groups: readonly GroupResources[];
-  readonly #features: GateFeatures;
+  readonly groups: readonly GroupResources[];
+  readonly features: GateFeatures;
 
   constructor(table: string, groups: readonly GroupResources[], features: GateFeatures) {
     this.table = table;
-    this.#groups = groups;
-    this.#features = features;
+    this.groups = groups;
+    this.features = features;
+  }
+
+  /** The families that get a table. */
+  get families(): GateFamily[] {
+    const hasIpv4 = this.groups.some((group) => ipv4(group).length > 0);
+    const isNeeded = { inet: true, arp: hasIpv4, netdev: this.features.egress && this.#devices().length > 0 };
+    return FAMILIES.filter((family) => isNeeded[family]);
   }
 
   /** Rebuilds everything in one transaction, with all gates shut. `turn`: the new process's first turn. */
   build(turn: number): string {
     return [...removeTables(this.table), ...this.#inet(turn), ...this.#arp(), ...this.#netdev()].join("\n");
+  }
+
+  /**
+   * Replaces every rule of the tables that were `found`, with all gates shut, and leaves the turn and the timers of the
+   * `kept` groups alone. A timer that was set again to what is left of it would run too long if the tool ran late.
+   */
+  rewrite(found: readonly TableParts[], kept: readonly GroupResources[]): string {
+    const { table } = this;
+    const removals = found.flatMap(({ family, sets, chains }) => {
+      if (!this.families.includes(family)) return [`delete table ${family} ${table}`];
+      const timed = kept.filter((group) => this.#families(group).includes(family));
+      const stay = new Set([
+        "turn",
+        ...timed.flatMap(({ group }) => [leaseSet(group, 0), leaseSet(group, 1)]),
+      ]);
+      return [
+        `flush table ${family} ${table}`,
+        ...chains.map((name) => `delete chain ${family} ${table} ${name}`),
+        ...sets.filter((set) => !stay.has(set)).map((set) => `delete set ${family} ${table} ${set}`),
+      ];
+    });
+    return [...removals, ...this.#inet(null), ...this.#arp(), ...this.#netdev()].join("\n");
+  }
+
+  /** Follows `build` or `rewrite` in the same transaction. */
+  sign(fingerprints: readonly string[]): string {
+    const rules = fingerprints.map((one) => `return comment "${one}"`);
+    return [`table inet ${this.table} {`, `chain ${BUILT_CHAIN} {`, ...rules, "}", "}"].join("\n");
   }
 
   /** Like `build`, but the whole transaction fails if our table exists: an agent may be serving through it. */
@@ -96,7 +147,7 @@ export class GateRules {
 
   /** Lets traffic pass while this slot's timer runs, ignoring the other slot. `until`: wall clock, ms since 1970. */
   open(group: GroupResources, slot: Slot, until: number): string[] {
-    const time = this.#features.time ? ` meta time < "${wallSecond(until)}"` : "";
+    const time = this.features.time ? ` meta time < "${wallSecond(until)}"` : "";
     return this.#rewrite(group, [`meta protocol @${leaseSet(group.group, slot)}${time} return`]);
   }
 
@@ -128,7 +179,7 @@ export class GateRules {
     const hasIpv4 = addresses.some(({ address }) => !isIPv6(address));
     const chains: GateChain[] = [{ family: "inet", chain, refusal: DROP }];
     if (hasIpv4) chains.push({ family: "arp", chain, refusal: DROP });
-    if (hasIpv4 && this.#features.egress && this.#devices().length > 0) {
+    if (hasIpv4 && this.features.egress && this.#devices().length > 0) {
       chains.push({ family: "netdev", chain, refusal: DROP });
     }
     if (ports?.refuse === "reset") {
@@ -143,12 +194,12 @@ export class GateRules {
 
   /** Interfaces on which IPv4 addresses are announced. */
   #devices(): string[] {
-    const all = this.#groups.flatMap(({ addresses }) => addresses);
+    const all = this.groups.flatMap(({ addresses }) => addresses);
     return [...new Set(all.filter(isAnnounced).map((one) => one.interface))].sort();
   }
 
   #sets(family: GateFamily): string[] {
-    const groups = this.#groups.filter((group) => this.#families(group).includes(family));
+    const groups = this.groups.filter((group) => this.#families(group).includes(family));
     return groups.flatMap((group) => [
       ...([0, 1] as const).map(
         (slot) => `  set ${leaseSet(group.group, slot)} { type ether_type; flags timeout; }`,
@@ -159,15 +210,15 @@ export class GateRules {
     ]);
   }
 
-  #inet(turn: number): string[] {
-    const arrive = this.#groups.flatMap((group) => [...arriving(group), ...portsArriving(group)]);
-    const leave = this.#groups.flatMap((group) => [...leaving(group), ...portsLeaving(group)]);
-    const cut = this.#groups.flatMap(portsCut);
+  #inet(turn: number | null): string[] {
+    const arrive = this.groups.flatMap((group) => [...arriving(group), ...portsArriving(group)]);
+    const leave = this.groups.flatMap((group) => [...leaving(group), ...portsLeaving(group)]);
+    const cut = this.groups.flatMap(portsCut);
     return [
       `table inet ${this.table} {`,
-      `  set turn { type mark; elements = { ${turn} }; }`,
+      ...(turn === null ? [] : [`  set turn { type mark; elements = { ${turn} }; }`]),
       ...this.#sets("inet"),
-      ...this.#groups.flatMap(({ group, ports }) => (ports === null ? [] : portChains(group, ports))),
+      ...this.groups.flatMap(({ group, ports }) => (ports === null ? [] : portChains(group, ports))),
       // Before NAT, which containers use to publish ports; and after it on the way out.
       chain("arrive", "type filter hook prerouting priority -300", arrive),
       chain("leave", "type filter hook postrouting priority 300", leave),
@@ -177,7 +228,7 @@ export class GateRules {
   }
 
   #arp(): string[] {
-    const groups = this.#groups.filter((group) => ipv4(group).length > 0);
+    const groups = this.groups.filter((group) => ipv4(group).length > 0);
     if (groups.length === 0) return [];
     return [
       `table arp ${this.table} {`,
@@ -201,7 +252,7 @@ export class GateRules {
   }
 
   #netdev(): string[] {
-    const devices = this.#features.egress ? this.#devices() : [];
+    const devices = this.features.egress ? this.#devices() : [];
     if (devices.length === 0) return [];
     return [
       `table netdev ${this.table} {`,
@@ -210,7 +261,7 @@ export class GateRules {
         chain(
           `announce-${at}`,
           `type filter hook egress device "${device}" priority 0`,
-          this.#groups
+          this.groups
             .filter((group) => ipv4(group).length > 0)
             .map((group) => `arp saddr ip ${braces(ipv4(group))} jump gate-${group.group}`),
         ),
@@ -224,7 +275,8 @@ function isAnnounced({ address, interface: device }: { address: string; interfac
   return !isIPv6(address) && device !== "lo";
 }
 
-function leaseSet(group: string, slot: Slot): string {
+/** The set that is the timer of a slot. */
+export function leaseSet(group: string, slot: Slot): string {
   return `lease-${group}-${slot}`;
 }
 

@@ -9,6 +9,9 @@
  * rule that passes traffic through that slot, and never touches a timer: if it runs late, the slot has expired and
  * nothing passes.
  *
+ * A new process takes the turn first, so that no earlier one can change anything any more. Only then does it read which
+ * doors are open, and it leaves those open that it can adopt (adoption.ts).
+ *
  * `nft flush ruleset`, which some hosts run whenever their firewall is restarted, removes our table too, and with it
  * what keeps a site from serving. So the table is checked every second. When its number is not ours, it is installed
  * again, and lets nothing in.
@@ -16,16 +19,20 @@
 import { randomInt } from "node:crypto";
 import type { GroupResources } from "../../config/host-config.js";
 import type { Slot } from "../../core/agent/contract.js";
-import { gateFeatures, refusedHost } from "./gate-features.js";
-import { type GateFeatures, GateRules, removeTables, tableName } from "./gate-rules.js";
+import { type AdoptedDoor, adoptionOf, fingerprints, isBuiltFrom } from "./adoption.js";
+import { gateFeatures, refusedHost, tryRules } from "./gate-features.js";
+import { type GateListing, type GuardedAddress, readListing } from "./gate-listing.js";
+import { endTimers, FAMILIES, type GateFeatures, GateRules, removeTables, tableName } from "./gate-rules.js";
 import { firstLine, HostError } from "./host-error.js";
 import { kernelWallMs } from "./kernel-clock.js";
 import { NftShell, oneLine } from "./nft-shell.js";
+import { hostMs } from "./route.js";
 
 /** How often the table is checked while nothing else happens. */
 const CHECK_MS = 1000;
 /** Maximum attempts at a change when the `nft` process is lost. */
 const TRIES = 3;
+const ALL_FEATURES: GateFeatures = { egress: true, time: true };
 
 export interface GateOptions {
   readonly cluster: string;
@@ -33,8 +40,19 @@ export interface GateOptions {
   readonly groups: readonly GroupResources[];
   /** All gates are shut, because the tables had to be installed again. */
   readonly onLost: (error: HostError) => void;
+  /** Removes addresses of an earlier process whose gates are shut and about to go. If it rejects, the gates stay. */
+  readonly clear?: (addresses: readonly GuardedAddress[]) => Promise<void>;
   /** The clock that `meta time` of nftables reads. Unit: ms since 1970. */
   readonly wallMs?: () => number;
+}
+
+/** What a new process found. */
+export interface GateStart {
+  readonly features: GateFeatures;
+  /** The turn that it took over; null: there was no table. */
+  readonly turn: number | null;
+  /** By group. All other gates are shut. */
+  readonly doors: ReadonlyMap<string, AdoptedDoor>;
 }
 
 /**
@@ -71,7 +89,7 @@ export class Gate {
   readonly #open = new Map<string, Slot>();
   /** By group and slot: the wall-clock time at which the slot expires. */
   readonly #until = new Map<string, number>();
-  #features: GateFeatures = { egress: false, time: false };
+  #features: GateFeatures | null = null;
   #rules: GateRules | null = null;
   #turn = 0;
   #queue: Promise<unknown> = Promise.resolve();
@@ -84,21 +102,42 @@ export class Gate {
   }
 
   /**
-   * Installs the tables, all gates shut, replacing any existing ones; returns this kernel's features. Rejects with
-   * `hands_no_nft` when it cannot hold a gate at all.
+   * Starts `nft` and has it try the rules under another name, while another process may still be serving. Rejects with
+   * `hands_no_nft`.
    */
-  async start(): Promise<GateFeatures> {
-    const features = await this.#enqueue(async () => {
-      this.#features = await gateFeatures(this.#shell);
-      return this.#installAll();
+  rehearse(): Promise<void> {
+    return this.#enqueue(async () => {
+      const features = { ...(await this.#probe()), egress: false };
+      const refusal = await tryRules(this.#shell, this.#options.groups, features);
+      if (refusal !== "") throw refusedHost(refusal);
     });
+  }
+
+  /** Takes the tables over, or installs them. Rejects with `hands_no_nft` when it cannot hold a gate at all. */
+  async start(): Promise<GateStart> {
+    const found = await this.#enqueue(() => this.#takeOver());
     if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
     this.#checkTimer = setInterval(() => {
       this.#enqueue(() => this.#check()).catch(() => {
         // `onLost` has reported it, and it is tried again in a second.
       });
     }, CHECK_MS);
-    return features;
+    return found;
+  }
+
+  /** Instead of `start`, when no group is left: removes the tables, if there are any. Returns the turn taken over. */
+  dismantle(): Promise<number | null> {
+    return this.#enqueue(async () => {
+      try {
+        const turn = await this.#takeTurn();
+        if (turn === null) return null;
+        await this.#survey();
+        await this.#ask(removeTables(this.#table).join("; "));
+        return turn;
+      } finally {
+        this.#shell.close();
+      }
+    });
   }
 
   /** Resolves when the timer runs in the kernel. If traffic passes through that slot, it is stopped first. */
@@ -155,26 +194,112 @@ export class Gate {
     });
   }
 
+  /** Finishes the queued changes and leaves the tables as they are. Returns the turn that they have now. */
+  leave(): Promise<number> {
+    if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
+    return this.#enqueue(async () => {
+      this.#rules = null;
+      this.#shell.close();
+      return this.#turn;
+    });
+  }
+
   #enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.#queue.then(work);
     this.#queue = result.catch(() => {});
     return result;
   }
 
+  async #probe(): Promise<GateFeatures> {
+    this.#features ??= await gateFeatures(this.#shell);
+    return this.#features;
+  }
+
+  async #takeOver(): Promise<GateStart> {
+    const turn = await this.#takeTurn();
+    if (turn === null) return { features: await this.#installAll(), turn, doors: new Map() };
+    const { listing, doors } = await this.#survey();
+    const features = await this.#keepTables(listing, doors);
+    if (features === null) return { features: await this.#installAll(), turn, doors: new Map() };
+    for (const [name, { door }] of listing.groups) if (door !== null) this.#open.set(name, door.slot);
+    return { features, turn, doors };
+  }
+
+  /** Reads the tables, shuts the gates that cannot be adopted, and clears what is behind outdated ones. */
+  async #survey(): Promise<{ listing: GateListing; doors: GateStart["doors"] }> {
+    const at = { hostMs: hostMs(), wallMs: this.#wallMs() };
+    const listing = readListing(
+      await this.#ask(FAMILIES.map((family) => `list table ${family} ${this.#table}`).join("\n")),
+    );
+    const { doors, outdated } = adoptionOf(listing, this.#options.groups, at);
+    const others = [...listing.groups].flatMap(([name, { door }]) =>
+      door === null || doors.has(name) ? [] : [name],
+    );
+    if (others.length > 0) await this.#change(endTimers(this.#table, listing.tables, others));
+    await this.#options.clear?.([...outdated.values()].flat());
+    return { listing, doors };
+  }
+
+  /** Returns the turn that it replaced; null if there is none, or it cannot be had. */
+  async #takeTurn(): Promise<number | null> {
+    const ask = (line: string): Promise<number | null> => this.#ask(line).then(turnIn, () => null);
+    let found = await ask(this.#turnQuery());
+    // A tool of the earlier process may get one more change in between.
+    for (let attempt = 0; attempt < TRIES && found !== null; attempt++) {
+      const [taken, next] = [found, randomTurn()];
+      found = await ask(`${this.#turnChange(taken, next).join("; ")}\n${this.#turnQuery()}`);
+      if (found !== next) continue;
+      this.#turn = next;
+      return taken;
+    }
+    return null;
+  }
+
+  /** Brings the listed tables up to date without shutting these doors. Null: they have to be installed again. */
+  async #keepTables(listing: GateListing, doors: GateStart["doors"]): Promise<GateFeatures | null> {
+    const { groups } = this.#options;
+    const rulesWith = (features: GateFeatures): GateRules => new GateRules(this.#table, groups, features);
+    // Tables that were built with every feature prove that the kernel has them, which saves the probes.
+    if (isBuiltFrom(listing, rulesWith(ALL_FEATURES))) this.#features = ALL_FEATURES;
+    const probed = await this.#probe();
+    const kept = groups.filter(({ group }) => doors.has(group));
+    for (const rules of [rulesWith(probed), rulesWith({ ...probed, egress: false })]) {
+      if (!isBuiltFrom(listing, rules)) {
+        if (kept.length === 0) return null;
+        const reopen = kept.flatMap((group) => {
+          const door = doors.get(group.group);
+          return door === undefined ? [] : rules.open(group, door.slot, door.untilWallMs);
+        });
+        const text = [rules.rewrite(listing.tables, kept), rules.sign(fingerprints(rules)), ...reopen];
+        try {
+          await this.#change([oneLine(text.join("\n"))]);
+        } catch (error) {
+          if (error instanceof HostError && error.code === "hands_gate_refused") continue;
+          return null;
+        }
+      }
+      this.#rules = rules;
+      return rules.features;
+    }
+    return null;
+  }
+
   async #installAll(): Promise<GateFeatures> {
+    const features = await this.#probe();
     try {
-      return await this.#install(this.#features);
+      return await this.#install(features);
     } catch (error) {
       // An interface that is not there cannot have a hook; the rest of the gate does without it.
-      if (!this.#features.egress) throw error;
-      return await this.#install({ ...this.#features, egress: false });
+      if (!features.egress) throw error;
+      return await this.#install({ ...features, egress: false });
     }
   }
 
   async #install(features: GateFeatures, groups = this.#options.groups): Promise<GateFeatures> {
     const rules = new GateRules(this.#table, groups, features);
     const turn = randomTurn();
-    const answer = await this.#ask(`${oneLine(rules.build(turn))}\n${this.#turnQuery()}`);
+    const text = `${rules.build(turn)}\n${rules.sign(fingerprints(rules))}`;
+    const answer = await this.#ask(`${oneLine(text)}\n${this.#turnQuery()}`);
     if (turnIn(answer) !== turn) throw refusedHost(answer);
     this.#turn = turn;
     this.#rules = rules;
@@ -188,9 +313,8 @@ export class Gate {
 
   /** Runs one transaction, in order or not at all. */
   async #change(commands: readonly string[]): Promise<void> {
-    const set = `element inet ${this.#table} turn`;
     const next = randomTurn();
-    const line = [`delete ${set} { ${this.#turn} }`, `add ${set} { ${next} }`, ...commands].join("; ");
+    const line = [...this.#turnChange(this.#turn, next), ...commands].join("; ");
     let lost: unknown;
     for (let attempt = 0; attempt < TRIES; attempt++) {
       let answer: string;
@@ -229,6 +353,11 @@ export class Gate {
     if (this.#rules === null) return;
     const found = turnIn(await this.#ask(this.#turnQuery()));
     if (found !== this.#turn) await this.#reinstall();
+  }
+
+  #turnChange(from: number, to: number): string[] {
+    const set = `element inet ${this.#table} turn`;
+    return [`delete ${set} { ${from} }`, `add ${set} { ${to} }`];
   }
 
   #turnQuery(): string {

@@ -5,7 +5,9 @@
 import type { HostConfig } from "../../config/host-config.js";
 import type { HookOrder } from "../../core/agent/contract.js";
 import type { StepOutcome } from "../../core/model/state.js";
-import type { Host, OnProblem } from "./contract.js";
+import { removeLeftovers } from "./addresses.js";
+import { BirdRoute } from "./bird.js";
+import type { Host, HostNote, HostStart, OnProblem } from "./contract.js";
 import { Gate } from "./gate.js";
 import { runAgentHook } from "./hooks.js";
 import { HostError } from "./host-error.js";
@@ -28,7 +30,17 @@ export class LinuxHost implements Host {
     this.#config = config;
     this.#onProblem = onProblem;
     const { cluster, agent, groups } = config;
-    this.#gate = new Gate({ cluster, agent, groups, onLost: (error) => onProblem(null, error) });
+    this.#gate = new Gate({
+      cluster,
+      agent,
+      groups,
+      onLost: (error) => onProblem(null, error),
+      clear: (addresses) =>
+        removeLeftovers(addresses).catch((error: HostError) => {
+          // Without `ip` no agent has added an address.
+          if (error.code !== "hands_no_tool") throw error;
+        }),
+    });
     this.#groups = new Map(
       groups.map((group) => [
         group.group,
@@ -38,24 +50,48 @@ export class LinuxHost implements Host {
     this.#watchdog = config.watchdog === null ? null : new Watchdog(config.watchdog);
   }
 
-  async start(): Promise<void> {
-    // An agent that only changes balancers needs no nftables.
+  async rehearse(): Promise<void> {
     if (this.#groups.size === 0) return;
-    // The gate comes first: once it is shut, the rest may take its time.
-    const { egress, time } = await this.#gate.start();
+    await this.#gate.rehearse();
+    this.#watchdog?.rehearse();
+  }
+
+  async start(): Promise<HostStart> {
+    // An agent that only changes balancers needs no nftables.
+    if (this.#groups.size === 0) return { turn: await this.#gate.dismantle(), doors: new Map() };
+    // The gate comes first: once it is ours, the rest may take its time.
+    const { features, turn, doors } = await this.#gate.start();
+    const { egress, time } = features;
     if (!egress)
       this.#weak(
         "announcements of an address may be sent for a moment after its lease has ended: preventing that needs Linux 5.16, an nft newer than 1.0.0, and every interface of the agent's file",
       );
     if (!time)
       this.#weak("a host that wakes up from sleep may serve for a moment: preventing that needs Linux 5.4");
-    await Promise.all([...this.#groups.values()].map((group) => group.start()));
-    if (this.#watchdog === null) return;
-    this.#watchdog.start();
+    for (const [name, group] of this.#groups) {
+      const door = doors.get(name);
+      if (door === undefined) group.start();
+      else group.adopt(door.untilMs);
+    }
+    if (this.#watchdog === null) return { turn, doors };
+    await this.#watchdog.start();
     this.#feeding = setInterval(() => {
       // If a lease has expired and its gate is not confirmed shut, only a reset is certain to stop traffic.
       if (![...this.#groups.values()].some((group) => group.isOverdue)) this.#watchdog?.feed();
     }, FEED_MS);
+    return { turn, doors };
+  }
+
+  inherit({ watchdog, bird }: HostNote): void {
+    const report = (error: HostError): void => this.#onProblem(null, error);
+    if (watchdog !== null && watchdog !== this.#config.watchdog) {
+      const former = new Watchdog(watchdog);
+      former.start().then(() => former.stop(), report);
+    }
+    const own = this.#bird();
+    for (const { socket, protocol } of bird)
+      if (!own.some((one) => one.socket === socket && one.protocol === protocol))
+        new BirdRoute(socket, protocol).withdraw().catch(report);
   }
 
   arm({ group, slot, forMs }: Parameters<Host["arm"]>[0]): Promise<string | null> {
@@ -96,6 +132,31 @@ export class LinuxHost implements Host {
     await this.#gate.stop(isTidy);
     if (this.#feeding !== null) clearInterval(this.#feeding);
     if (!groups.some((group) => group.isOverdue)) this.#watchdog?.stop();
+  }
+
+  async idle(): Promise<void> {
+    await Promise.all([...this.#groups.values()].map((group) => group.idle()));
+  }
+
+  async leave(): Promise<HostNote | null> {
+    if (this.#groups.size === 0) return null;
+    const groups = [...this.#groups.values()];
+    const turn = await this.#gate.leave();
+    for (const group of groups) group.leave();
+    if (this.#feeding !== null) clearInterval(this.#feeding);
+    // While a gate is open, the watchdog also guards against a successor that never comes.
+    const isOpen = groups.some((group) => group.isOpen);
+    if (isOpen) this.#watchdog?.leave();
+    else this.#watchdog?.stop();
+    return { turn, watchdog: isOpen ? this.#config.watchdog : null, bird: this.#bird() };
+  }
+
+  #bird(): HostNote["bird"] {
+    return this.#config.groups
+      .flatMap(({ routes }) => routes)
+      .flatMap((route) =>
+        route.kind === "bird" ? [{ socket: route.socket, protocol: route.protocol }] : [],
+      );
   }
 
   #weak(what: string): void {

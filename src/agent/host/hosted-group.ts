@@ -38,6 +38,8 @@ export class HostedGroup {
   /** Messages that were already reported. */
   #reported: ReadonlySet<string> = new Set();
   #queue: Promise<unknown> = Promise.resolve();
+  /** What the last `open` still does behind the gate. */
+  #behind: Promise<unknown> = Promise.resolve();
   /** What was opened; null after the gate was confirmed shut. */
   #lease: RouteLease | null = null;
   /** Between the beginning of an `open` and that of a `close`. */
@@ -86,9 +88,37 @@ export class HostedGroup {
     return this.#group.hooks.promote === null ? seen.trouble : null;
   }
 
-  /** Releases what a previous process left behind. */
-  async start(): Promise<void> {
-    await Promise.all([this.#try(() => this.#addresses.start()), ...this.#withdraw()]);
+  /** Releases what a previous process left behind. Later operations wait for it. */
+  start(): void {
+    void this.#enqueue(() => Promise.all([this.#try(() => this.#addresses.start()), ...this.#withdraw()]));
+  }
+
+  /** Takes over what is behind a door that admits traffic until then (`hostMs`). Changes nothing on the host. */
+  adopt(untilMs: number): void {
+    this.#lease = { epoch: 0, untilMs };
+    this.#isServing = true;
+    void this.#try(async () => {
+      await this.#addresses.adopt();
+      if (this.#isServing) this.#announcer.resume(this.#addresses.held);
+    });
+  }
+
+  /** The gate is open, or has not been confirmed shut. */
+  get isOpen(): boolean {
+    return this.#lease !== null;
+  }
+
+  /** Resolves when the operations called so far have ended, also behind the gate. */
+  async idle(): Promise<void> {
+    await this.#enqueue(async () => {});
+    await Promise.all([this.#behind, this.#addresses.idle()]);
+  }
+
+  /** Stops looking after addresses and routes, which stay until their lease ends. */
+  leave(): void {
+    this.#isServing = false;
+    this.#announcer.stop();
+    for (const route of this.#routes) route.close();
   }
 
   arm(slot: Slot, forMs: number): Promise<void> {
@@ -117,6 +147,7 @@ export class HostedGroup {
       this.#isServing = true;
       await this.#gate.open(this.#group, slot);
       const behind = this.#openBehind(forMs, lease, isNew);
+      this.#behind = behind;
       if (isNew) throwAll(await behind);
     });
   }

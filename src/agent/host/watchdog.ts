@@ -6,8 +6,11 @@
  * Closing the device after writing `V` disarms it (drivers loaded with `nowayout` keep running, and reset the host
  * anyway).
  */
-import { closeSync, constants, openSync, writeSync } from "node:fs";
+import { accessSync, closeSync, constants, openSync, writeSync } from "node:fs";
 import { HostError } from "./host-error.js";
+
+/** Only one process can open the device, and one that was killed takes a moment to close it. */
+const BUSY = { tries: 20, pauseMs: 10 } as const;
 
 export class Watchdog {
   readonly #device: string;
@@ -17,15 +20,25 @@ export class Watchdog {
     this.#device = device;
   }
 
-  /** The timer runs from here on. Throws `hands_no_watchdog`. */
-  start(): void {
+  /** Throws `hands_no_watchdog` if the device is missing. Does not open it. */
+  rehearse(): void {
     try {
-      this.#file = openSync(this.#device, constants.O_WRONLY | constants.O_NONBLOCK);
+      accessSync(this.#device, constants.W_OK);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      const remedy =
-        "Load a driver (modprobe softdog), make sure that no other program uses the device, and run as root";
-      throw new HostError("hands_no_watchdog", `the watchdog cannot be used: ${reason}. ${remedy}`, error);
+      throw unusable(error);
+    }
+  }
+
+  /** The timer runs from here on. Rejects with `hands_no_watchdog`. */
+  async start(): Promise<void> {
+    for (let attempt = 1; this.#file === null; attempt++) {
+      try {
+        this.#file = openSync(this.#device, constants.O_WRONLY | constants.O_NONBLOCK);
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== "EBUSY" || attempt === BUSY.tries)
+          throw unusable(error);
+        await new Promise((resolve) => setTimeout(resolve, BUSY.pauseMs));
+      }
     }
   }
 
@@ -41,6 +54,21 @@ export class Watchdog {
     closeSync(this.#file);
     this.#file = null;
   }
+
+  /** Leaves the timer running, with all its time, for a successor to feed. */
+  leave(): void {
+    if (this.#file === null) return;
+    this.feed();
+    closeSync(this.#file);
+    this.#file = null;
+  }
+}
+
+function unusable(error: unknown): HostError {
+  const reason = error instanceof Error ? error.message : String(error);
+  const remedy =
+    "Load a driver (modprobe softdog), make sure that no other program uses the device, and run as root";
+  return new HostError("hands_no_watchdog", `the watchdog cannot be used: ${reason}. ${remedy}`, error);
 }
 
 /** Has no effect when the device is busy or gone: the timer keeps running, as if nobody had written. */

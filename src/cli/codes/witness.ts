@@ -196,6 +196,16 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
     columns: [MEANING, REMEDY],
     rows: [
       [
+        "reload_failed",
+        "`agent reload` could not start a new process; unless the log says that it handed over, the old one still runs",
+        "correct what the log names, and reload again",
+      ],
+      [
+        "agent_not_running",
+        "`agent reload` found no agent with the cluster and name in the file",
+        "start the agent; after a change of `cluster` or `agent`, stop it and start it",
+      ],
+      [
         "agent_running",
         "an agent with this name is already running on this host",
         "stop the other one, or give this one another name (`agent` in its file)",

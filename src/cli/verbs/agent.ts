@@ -1,10 +1,11 @@
 /**
- * `pointsman agent`: holds the resources of this site's tickets, in the foreground, until SIGINT or SIGTERM.
+ * `pointsman agent`: holds the resources of this site's tickets, in the foreground, until it is stopped or hands over.
  *
- * Its subcommands are `agent check`, which checks a host before it is relied on, and `agent fence`, which shuts the
- * gate without an agent. That covers the time from boot to the agent's start, when the host's services may already
- * answer.
+ * Its subcommands are `agent check`, which checks a host before it is relied on, `agent reload`, which replaces the
+ * running process, and `agent fence`, which shuts the gate without an agent. That covers the time from boot to the
+ * agent's start, when the host's services may already answer.
  */
+import { fileURLToPath } from "node:url";
 import type { Command } from "commander";
 import type { AgentConfig } from "../../config/agent-file.js";
 import type { Cli } from "../../text/terminal.js";
@@ -13,6 +14,7 @@ import { type LogOptions, withLogOptions } from "../foreground.js";
 
 interface AgentOptions extends LogOptions {
   readonly config: string;
+  readonly pidFile?: string;
 }
 
 const DEFAULT_FILE = "/etc/pointsman/agent.yaml";
@@ -25,14 +27,44 @@ export function registerAgent(program: Command, cli: Cli): void {
       .description(
         "run the agent of this host: it holds addresses, ports and routes while its site is primary",
       )
-      .option("--config <file>", "the agent's configuration file", DEFAULT_FILE),
-  ).action(async ({ config, logLevel, logFormat }: AgentOptions) => {
-    const { runAgent } = await import("../../agent/main.js");
-    cli.finish(await runAgent({ configFile: config, logLevel, logFormat }));
+      .option("--config <file>", "the agent's configuration file", DEFAULT_FILE)
+      .option("--pid-file <file>", "write the process id there; it changes with each reload"),
+  ).action(async ({ config, ...options }: AgentOptions) => {
+    // The file is checked while the program loads: after a crash, the last lease is running out meanwhile.
+    const { loadInChild } = await import("../../config/load-in-child.js");
+    const loading = loadInChild("agent", config);
+    const { runAgent } = await import("../../agent/process.js");
+    cli.finish(await runAgent(await loading, options));
   });
   const file = (): string => agent.opts<AgentOptions>().config;
   registerCheck(agent, file, cli);
+  registerReload(agent);
   registerFence(agent, file, cli);
+}
+
+function registerReload(agent: Command): void {
+  agent
+    .command("reload")
+    .description(
+      "replace the running agent with this program and the current file, without interrupting traffic",
+    )
+    .action(async () => {
+      const { startSuccessor } = await import("../../agent/reload.js");
+      const { config, pidFile, logLevel, logFormat } = agent.opts<AgentOptions>();
+      const code = await startSuccessor([
+        fileURLToPath(new URL("../main.js", import.meta.url)),
+        ...["agent", "--config", config, "--log-level", logLevel, "--log-format", logFormat],
+        ...(pidFile === undefined ? [] : ["--pid-file", pidFile]),
+      ]);
+      if (code === EXIT.ok) return;
+      const message =
+        "the new process did not start; its log says why (with systemd: journalctl -u pointsman-agent)";
+      throw new CliError(
+        Object.values(EXIT).find((exit) => exit === code) ?? EXIT.internal,
+        "reload_failed",
+        message,
+      );
+    });
 }
 
 function registerCheck(agent: Command, file: () => string, cli: Cli): void {

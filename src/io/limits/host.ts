@@ -22,14 +22,17 @@ export const EXABGP_ROUTES_BYTES_MAX = 1024 * 1024;
  */
 export const EPOCHS_BYTES_MAX = 16 * 1024 * 1024;
 
+/** Size of the note that an agent leaves for its successor. Each group takes about 400 bytes. Unit: bytes. */
+export const NOTE_BYTES_MAX = 16 * 1024 * 1024;
+
 /** Output of `ip`, `arping` or `ping`. Ten addresses and their neighbours take 10 KB. Unit: bytes. */
 export const TOOL_OUTPUT_BYTES_MAX = 1024 * 1024;
 
 /** Run time of `ip`, `arping` or `ping`. Those that wait for a reply get a timeout of one second. Unit: ms. */
 export const TOOL_MS_MAX = 3000;
 
-/** Length of a response from `nft`. The longest one expected has ten lines. Unit: characters. */
-export const NFT_ANSWER_MAX = 1024 * 1024;
+/** Length of a response from `nft`. The longest lists the gate, with about 2,000 per group. Unit: characters. */
+export const NFT_ANSWER_MAX = 8 * 1024 * 1024;
 
 /** Time for a response from `nft`. An idle machine takes 2 ms. Unit: ms. */
 export const NFT_MS_MAX = 2000;

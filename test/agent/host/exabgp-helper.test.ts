@@ -105,29 +105,34 @@ const unreadable: readonly (readonly [string, string])[] = [
 ];
 
 for (const [what, line] of unreadable) {
-  test(`${what} costs an agent its own routes, and nobody else's`, async (t) => {
+  test(`${what} costs an agent its connection, and nobody a route`, async (t) => {
     const helper = new Helper(t);
     const [agent, other] = [await helper.agent(t), await helper.agent(t)];
     agent.write(order(MINE));
     other.write(order(OTHERS));
     await helper.hasOnly(MINE, OTHERS);
     agent.write(line);
-    await helper.hasOnly(OTHERS);
+    await new Promise((resolve) => agent.resume().once("close", resolve));
     assert.equal(helper.process.exitCode, null);
-    assert.doesNotMatch(helper.told, /shutdown|med 1 /);
-    (await helper.agent(t)).write(order(MINE));
-    await helper.hasOnly(MINE, OTHERS);
+    assert.doesNotMatch(helper.told, /shutdown|med 1 |withdraw/);
+    (await helper.agent(t)).write(order(MINE, { untilMs: null }));
+    await helper.hasOnly(OTHERS);
   });
 }
 
-test("an agent that is killed in the midst of a line announces nothing any more", async (t) => {
-  const helper = new Helper(t);
+test("the route of an agent that disconnects, even in the midst of a line, stays until its lease ends", async (t) => {
+  const helper = new Helper(t, undefined, ["--import", FAKE_CLOCK]);
   const agent = await helper.agent(t);
   agent.write(order(MINE));
   await helper.hasOnly(MINE);
   agent.end('{"prefix":"192.0');
-  await helper.hasOnly();
-  assert.equal(helper.process.exitCode, null);
+  await once(agent.resume(), "close");
+  await helper.advance(0.9 * LONG_MS);
+  // A withdrawal that came too early would be printed before this announcement.
+  (await helper.agent(t)).write(order(OTHERS, { untilMs: hostMs() + 2 * LONG_MS }));
+  await helper.hasOnly(MINE, OTHERS);
+  await helper.advance(0.1 * LONG_MS);
+  await helper.hasOnly(OTHERS);
 });
 
 for (const [how, end] of [

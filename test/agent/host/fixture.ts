@@ -10,7 +10,7 @@ import type { Segment } from "../../support/segment.js";
 
 export interface Call {
   readonly id: number;
-  readonly verb: "start" | "arm" | "open" | "close" | "trouble" | "announce" | "hook" | "stop";
+  readonly verb: "start" | "arm" | "open" | "close" | "trouble" | "announce" | "hook" | "stop" | "leave";
   readonly group?: string;
   readonly slot?: Slot;
   readonly forMs?: number;

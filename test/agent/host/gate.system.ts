@@ -58,6 +58,8 @@ async function begin(t: { after(end: () => void): void }, agent = "eu"): Promise
   const host = new HostProcess(segment, 1, { agent, groups: [GUARDED] });
   t.after(() => host.process.kill("SIGKILL"));
   await host.call("start");
+  // As the core does for a gate that it does not continue.
+  await host.call("close");
   return host;
 }
 
@@ -175,12 +177,14 @@ test("a table that somebody flushed is laid anew, shut, and said so", { skip }, 
   assert.ok(answers(V4), "and the next lease opens again");
 });
 
-test("nothing of ours is left on a host whose agent has stopped, nor what a killed one left when it starts", {
+test("nothing of ours is left on a host whose agent has stopped, nor what a killed one left behind a shut gate", {
   skip,
 }, async (t) => {
   const first = await begin(t);
   await first.serve({ forMs: LONG_MS });
+  await first.call("arm", { slot: 1, forMs: LONG_MS });
   first.process.kill("SIGKILL");
+  segment.run(1, "nft", ["flush set inet pointsman-acme-eu lease-web-0"]);
   const second = await begin(t);
   assert.doesNotMatch(
     segment.run(1, "ip", ["addr", "show"]),

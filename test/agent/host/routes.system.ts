@@ -162,8 +162,6 @@ test("ExaBGP: the route goes with the lease when agent and helper are killed tog
   const agent = await begin(t, 2);
   await agent.serve({ forMs: 6000 });
   await until("the router knows the way", () => sendsTo() === segment.address(2));
-  // A helper that saw the agent's connection end would withdraw the route, and leave nothing to the next one.
-  agent.process.kill("SIGSTOP");
   killHelper();
   agent.process.kill("SIGKILL");
   await until("the router has forgotten it", () => sendsTo() === null);

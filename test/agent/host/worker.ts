@@ -4,6 +4,7 @@
  */
 import { createInterface } from "node:readline";
 import { LinuxHost } from "../../../src/agent/host/host.js";
+import { hostMs } from "../../../src/agent/host/route.js";
 import type { HostConfig } from "../../../src/config/host-config.js";
 import type { HookOrder } from "../../../src/core/agent/contract.js";
 import { epoch } from "../../../src/core/base/ids.js";
@@ -17,8 +18,18 @@ const host = new LinuxHost(JSON.parse(process.argv[2] ?? "") as HostConfig, (gro
 async function carryOut(call: Call): Promise<unknown> {
   const { group = "web", slot = 0 } = call;
   switch (call.verb) {
-    case "start":
-      return host.start();
+    case "start": {
+      const { turn, doors } = await host.start();
+      const left = [...doors].map(([name, door]) => [
+        name,
+        { slot: door.slot, leftMs: door.untilMs - hostMs() },
+      ]);
+      await host.idle();
+      return { turn, doors: Object.fromEntries(left) };
+    }
+    case "leave":
+      await host.idle();
+      return host.leave();
     case "arm":
       return host.arm({ group, slot, forMs: call.forMs ?? 60_000 });
     case "open":

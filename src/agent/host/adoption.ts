@@ -1,0 +1,88 @@
+/**
+ * What a new process keeps of the gates that it finds in the kernel (docs/protocol.md, F7).
+ *
+ * A group's gate is adopted if its door still admits traffic and the group has the resources that the gate was built
+ * for. The table itself says what those were: it carries a fingerprint of each group. A table of release 0.2.0 has
+ * none, so there the guarded addresses are compared. That is enough for safety, because a door stands for the group's
+ * lease whatever is behind it; only an address that loses its guard could serve without one.
+ */
+import { createHash } from "node:crypto";
+import type { GroupResources } from "../../config/host-config.js";
+import type { Slot } from "../../core/agent/contract.js";
+import type { GateListing, GuardedAddress } from "./gate-listing.js";
+import type { GateRules } from "./gate-rules.js";
+import { plain } from "./neighbours.js";
+
+/** A door that stays open. */
+export interface AdoptedDoor {
+  readonly slot: Slot;
+  /** When it stops admitting traffic, on the host's monotonic clock (`hostMs`). Unit: ms. */
+  readonly untilMs: number;
+  /** Its wall-clock condition. Unit: ms since 1970. */
+  readonly untilWallMs: number;
+}
+
+export interface Adoption {
+  readonly doors: ReadonlyMap<string, AdoptedDoor>;
+  /** The listed groups that were changed or removed since, and the addresses that their gates guard. */
+  readonly outdated: ReadonlyMap<string, readonly GuardedAddress[]>;
+}
+
+/** `at`: both clocks, read just before the listing was made. */
+export function adoptionOf(
+  listing: GateListing,
+  groups: readonly GroupResources[],
+  at: { readonly hostMs: number; readonly wallMs: number },
+): Adoption {
+  const wanted = new Map(groups.map((group) => [group.group, group]));
+  const doors = new Map<string, AdoptedDoor>();
+  const outdated = new Map<string, readonly GuardedAddress[]>();
+  for (const [name, { addresses, door }] of listing.groups) {
+    const group = wanted.get(name);
+    const isSame =
+      group !== undefined &&
+      (listing.fingerprints?.has(groupFingerprint(group)) ?? places(addresses) === places(group.addresses));
+    if (!isSame) outdated.set(name, addresses);
+    if (!isSame || door === null) continue;
+    const untilWallMs = door.untilWallMs ?? at.wallMs + door.timerMs;
+    const leftMs = Math.min(door.timerMs, untilWallMs - at.wallMs);
+    if (leftMs > 0) doors.set(name, { slot: door.slot, untilMs: at.hostMs + leftMs, untilWallMs });
+  }
+  return { doors, outdated };
+}
+
+/** One for each group, and one for the rules as a whole, which another release or kernel may write differently. */
+export function fingerprints(rules: GateRules): string[] {
+  return [digest([rules.features, rules.build(0)]), ...rules.groups.map(groupFingerprint)];
+}
+
+/** Whether the listed tables are exactly what these rules would build. */
+export function isBuiltFrom({ fingerprints: found, tables }: GateListing, rules: GateRules): boolean {
+  return (
+    rules.families.every((family) => tables.some((table) => table.family === family)) &&
+    fingerprints(rules).every((one) => found?.has(one))
+  );
+}
+
+/** Hooks and watches are left out: they can change while the group serves. A change here shuts gates on upgrade. */
+function groupFingerprint({ group, addresses, keepalived, ports, routes }: GroupResources): string {
+  return digest([
+    group,
+    addresses.map((one) => `${plain(one.address)}/${one.prefix} ${one.interface}`).sort(),
+    keepalived ?? null,
+    ports?.ports.map(({ protocol, from, to }) => `${protocol} ${from}-${to}`).sort() ?? null,
+    ports?.allow.toSorted() ?? null,
+    ports?.refuse ?? null,
+    routes
+      .map((one) => `${one.socket} ${one.kind === "bird" ? one.protocol : `${one.prefix} ${one.nextHop}`}`)
+      .sort(),
+  ]);
+}
+
+function places(addresses: readonly GuardedAddress[]): string {
+  return String(addresses.map((one) => `${plain(one.address)} ${one.interface}`).sort());
+}
+
+function digest(value: unknown): string {
+  return createHash("sha256").update(JSON.stringify(value)).digest("hex").slice(0, 32);
+}
