@@ -150,7 +150,8 @@ export class Holder {
       case "reply":
         return this.onReply(input.reply);
       case "message":
-        if (this.stoppingUntilMonoMs === null) this.exchange.onMessage(input.message, input.isDirect, monoMs);
+        if (this.stoppingUntilMonoMs === null)
+          this.exchange.onMessage(input.message, input.isDirect, this.heardIndex, monoMs);
         return;
       case "reconnected":
         this.context.isReportDue = true;

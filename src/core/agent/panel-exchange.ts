@@ -1,4 +1,5 @@
 /** An agent's failsafe for all of its groups: the messages to and from other agents, and its part of each report. */
+import type { LogIndex } from "../base/ids.js";
 import type { AgentGroupReply } from "../model/agent.js";
 import { compareFloors, type FailsafeReport, type PanelAsk, type PanelMessage } from "../model/failsafe.js";
 import type { LeaseTerms } from "../model/lease.js";
@@ -48,9 +49,10 @@ export class PanelExchange {
     }
   }
 
-  onMessage(message: PanelMessage, isDirect: boolean, monoMs: number): void {
+  /** `heardIndex`: the newest state that a reply was based on. */
+  onMessage(message: PanelMessage, isDirect: boolean, heardIndex: LogIndex, monoMs: number): void {
     if (message.to !== this.self.agent) return;
-    if (message.kind === "ask") return this.answer(message, monoMs);
+    if (message.kind === "ask") return this.answer(message, heardIndex, monoMs);
     if (message.incarnation !== this.self.incarnation) return;
     for (const promise of message.asks) {
       const group = this.groups.get(promise.group);
@@ -58,13 +60,19 @@ export class PanelExchange {
     }
   }
 
-  private answer({ from, to, incarnation, seq, asks: asked }: PanelMessage, monoMs: number): void {
+  private answer(
+    { from, to, incarnation, seq, asks: asked }: PanelMessage,
+    heardIndex: LogIndex,
+    monoMs: number,
+  ): void {
     const last = this.answered.get(from);
     if (last?.incarnation === incarnation && seq <= last.seq) return;
     const asks = asked.filter((ask) => {
       const promises = this.groups.get(ask.group)?.promises;
       if (promises === undefined) return false;
       const rises = compareFloors(ask.panel, promises.floor) > 0;
+      // A reply would have named that panel, so it belongs to a cluster that has since been replaced.
+      if (rises && ask.panel.index <= heardIndex) return false;
       const isGiven = promises.give(ask, monoMs);
       if (isGiven && rises) this.context.isReportDue = true;
       return isGiven;

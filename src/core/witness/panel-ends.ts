@@ -53,9 +53,11 @@ export function hasEnded(
   if (panel.members !== null)
     return panel.members.some(isQuiet) || lease?.agents.every(isQuietOrOff) === true;
   if (config === undefined) return false;
-  // Any panel joins two sites, except the empty one.
-  const silent = config.sites.filter(({ site }) => !agentsAt(config, site).every(isQuietOrOff));
-  return silent.length <= (config.failsafe === "always" ? 0 : 1);
+  const sitesWithout = (has: (agent: string) => boolean): number =>
+    config.sites.filter(({ site }) => !agentsAt(config, site).every(has)).length;
+  // Any panel joins two sites, except the empty one. A host that is off may have promised a moment before, so it shows
+  // nothing about the other sites.
+  return sitesWithout(isQuietOrOff) === 0 || (config.failsafe !== "always" && sitesWithout(isQuiet) <= 1);
 }
 
 /** Since when the agent has neither given nor used a promise under the panel, for good; null: it may still do so. */

@@ -6,6 +6,7 @@
  * useless to the holder, and could not end it for a failover.
  */
 import { findGroup, type GroupConfig, majority } from "../model/config.js";
+import { configSourceOf } from "../model/config-change.js";
 import {
   compareFloors,
   FAILSAFE_VERSION,
@@ -18,14 +19,14 @@ import {
   unaidedHolders,
 } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
-import { agentsAt, grantorWaitMs, holdersOf, type LeaseTerms } from "../model/lease.js";
+import { agentsAt, grantorWaitMs, holdersOf, type LeaseTerms, leaseTerms } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { GroupState } from "../model/state.js";
 import type { PolicyInput } from "../policy/policy.js";
 import { type AgentContact, failsafeReportOf, hasEnded } from "./panel-ends.js";
 import type { WitnessContext } from "./witness-context.js";
 
-type Context = Pick<WitnessContext, "state" | "awakeMs" | "propose" | "isProposed">;
+type Context = Pick<WitnessContext, "options" | "state" | "awakeMs" | "propose" | "isProposed">;
 
 /** What the lease grantor knows. */
 export interface Contacts {
@@ -78,7 +79,25 @@ export class Panels {
       monoMs: this.context.awakeMs,
       waitMs: grantorWaitMs(this.contacts.terms),
     };
-    return former.filter((one) => !hasEnded(one, state, group, evidence) || this.mayBeRenamed(state, group));
+    const coming = this.comingGroup(state);
+    const waitMs = grantorWaitMs(leaseTerms(this.context.options.config.timings));
+    return former.filter(
+      (one) =>
+        !hasEnded(one, state, group, evidence) ||
+        (coming !== undefined && !hasEnded(one, state, coming, { ...evidence, waitMs })) ||
+        this.mayBeRenamed(state, group),
+    );
+  }
+
+  /**
+   * A restored cluster starts with its backup's configuration, but S1 relies on its file to list all agents and to keep
+   * `always`. Returns the file's version of a group with unknown panels, while that file is not yet in force.
+   */
+  private comingGroup(state: GroupState): GroupConfig | undefined {
+    const { options, state: cluster } = this.context;
+    const isNewer =
+      configSourceOf(cluster) === "files" && options.config.version > (cluster.config?.version ?? 0);
+    return isNewer && hasUnknownPanels(state) ? findGroup(options.config, state.id) : undefined;
   }
 
   /** A new group may be a removed one under another name, whose agents still serve the same address. */
@@ -178,7 +197,8 @@ export class Panels {
 
   /** The agents whose hosts an operator means by `--primary-off`: the silent ones that may be serving. */
   silentHosts({ group, state }: PolicyInput): readonly string[] {
-    const all = hasUnknownPanels(state) ? group.sites.flatMap(({ site }) => agentsAt(group, site)) : [];
+    const groups = hasUnknownPanels(state) ? [group, this.comingGroup(state) ?? group] : [];
+    const all = groups.flatMap((one) => one.sites.flatMap(({ site }) => agentsAt(one, site)));
     return [...new Set([...(state.ticket.lease?.agents ?? []), ...all])].filter(this.isSilent);
   }
 
