@@ -43,6 +43,8 @@ export class Host {
   readonly site: SiteId;
   readonly clock: MachineClock;
   readonly gates: ReadonlyMap<string, KernelGate>;
+  /** The groups in the agent's file, which each process reads when it starts. */
+  groups: readonly string[];
   /** What is on disk: the highest epochs. */
   memory: Memory = {};
   /**
@@ -92,6 +94,7 @@ export class Host {
   constructor(agent: string, site: SiteId, groups: readonly string[], around: Surroundings) {
     this.agent = agent;
     this.site = site;
+    this.groups = groups;
     this.#around = around;
     this.#dice = new Dice(around.seed, `host ${agent}`);
     // Most clocks drift by the maximum allowed.
@@ -173,7 +176,7 @@ export class Host {
       agent: this.agent,
       site: this.site,
       incarnation: this.#dice.between(1, 1e9),
-      groups: [...this.gates.keys()],
+      groups: this.groups,
       watches: Object.fromEntries(
         [...this.gates.keys()].map((group) => [
           group,

@@ -9,19 +9,28 @@ import { Host, type Surroundings } from "./host.js";
 import { olderReply, olderReport } from "./older-agent.js";
 import { runPowerOffHooks } from "./power.js";
 
+/** A report from that agent, or something on its way to it. */
+export interface Packet {
+  readonly kind: "report" | "reply" | PanelMessage["kind"];
+  readonly agent: string;
+}
+
 export class Hosts {
   readonly all: readonly Host[];
   /** Called when a gate may have opened, with the agent's effect that caused it. */
   onChange: (host: Host, effect: AgentEffect | null) => void = () => undefined;
   onStep: Surroundings["stepped"] = () => undefined;
+  /** Called as a packet arrives; true withholds it. `deliver` may be called at any later time, also repeatedly. */
+  intercepts: (packet: Packet, deliver: () => void) => boolean = () => false;
 
   /** Agents reach each other directly, and not only through witnesses. */
   hasDirectPath = true;
   /** By pair of agents: when a message between them last failed to arrive directly and on time. */
   readonly #lostAtMs = new Map<string, number>();
 
-  constructor(world: World) {
-    const { config, seed } = world.options;
+  /** `config` lists the agents and their groups; the witnesses may know only some of them. */
+  constructor(world: World, config = world.options.config) {
+    const { seed } = world.options;
     const { maxClockDrift } = leaseTerms(config.timings);
     const homes = new Map<string, { readonly site: SiteId; readonly groups: string[] }>();
     for (const group of config.groups)
@@ -44,10 +53,12 @@ export class Hosts {
           report: (host, report) => {
             for (const witness of world.processes)
               world.network.send(`site ${host.site}`, witness.id, () =>
-                world.input(witness, witness.incarnation, {
-                  kind: "agent_report",
-                  report: isOlder(witness) ? olderReport(report) : report,
-                }),
+                this.#arrive("report", host, () =>
+                  world.input(witness, witness.incarnation, {
+                    kind: "agent_report",
+                    report: isOlder(witness) ? olderReport(report) : report,
+                  }),
+                ),
               );
           },
         }),
@@ -59,9 +70,15 @@ export class Hosts {
         const reply = isOlder(process) ? olderReply(effect.reply) : effect.reply;
         const host = this.all.find(({ agent }) => agent === reply.agent);
         if (host === undefined) return;
-        world.network.send(process.id, `site ${host.site}`, () => host.hear({ kind: "reply", reply }));
+        world.network.send(process.id, `site ${host.site}`, () =>
+          this.#arrive("reply", host, () => host.hear({ kind: "reply", reply })),
+        );
       },
     });
+  }
+
+  #arrive(kind: Packet["kind"], { agent }: Host, deliver: () => void): void {
+    if (!this.intercepts({ kind, agent }, deliver)) deliver();
   }
 
   /** Directly, and through every witness that runs, whether or not there is a leader. */
@@ -70,11 +87,13 @@ export class Hosts {
     if (to === undefined) return;
     const { network, agenda } = world;
     const [here, there] = [`site ${from.site}`, `site ${to.site}`];
+    const arrive = (isDirect: boolean): void =>
+      this.#arrive(message.kind, to, () => to.hear({ kind: "message", message, isDirect }));
     let hasArrived = false;
     if (this.hasDirectPath)
       network.send(here, there, () => {
         hasArrived = true;
-        to.hear({ kind: "message", message, isDirect: true });
+        arrive(true);
       });
     agenda.in(network.delayMs[1] + 1, () => {
       if (!hasArrived) this.#lostAtMs.set(pairOf(from, to), agenda.nowMs);
@@ -82,7 +101,7 @@ export class Hosts {
     for (const process of world.processes)
       network.send(here, process.id, () => {
         if (process.witness !== null && !process.paused && !isOlder(process))
-          network.send(process.id, there, () => to.hear({ kind: "message", message, isDirect: false }));
+          network.send(process.id, there, () => arrive(false));
       });
   }
 
