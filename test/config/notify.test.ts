@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseConfig } from "../../src/config/config.js";
 import { checkSecretFiles } from "../../src/config/secret-check.js";
-import { NOTIFY_EVENTS } from "../../src/core/model/notify.js";
+import { THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { NOTIFY_EVENTS, wantsAlarm } from "../../src/core/model/notify.js";
 
 const REST = `
 cluster: prod
@@ -33,6 +34,22 @@ test("a chat hears of everything, and a pager of what needs a person now", () =>
   const { events, channel } = accepted("{ pagerduty: { secretEnv: KEY } }");
   assert.deepEqual(events, ["switch_failed", "switch_blocked", "proposal"]);
   assert.equal(channel.kind === "webhook" && channel.url, "https://events.pagerduty.com/v2/enqueue");
+});
+
+test("a receiver gets the alarm without listing it, so that an older release can still read the configuration", () => {
+  const cases = [
+    ["{ slack: { secretEnv: SLACK } }", true, false],
+    ["{ pagerduty: { secretEnv: KEY } }", true, false],
+    ["{ exec: [a], events: [switch_failed], groups: [shop] }", true, false],
+    ["{ exec: [a], events: [witness_lost] }", true, false],
+    ["{ exec: [a], events: [switch_done, not_ready] }", false, false],
+    ["{ exec: [a], events: [no_leader] }", true, true],
+  ] as const;
+  for (const [text, isAlarmed, isNew] of cases) {
+    const { config, ...receiver } = accepted(text);
+    const version = THIS_RELEASE.versionOf({ kind: "configure", config, hash: "" });
+    assert.deepEqual([wantsAlarm(receiver), version >= 10], [isAlarmed, isNew], text);
+  }
 });
 
 test("the port and the security of a mail server follow from each other", () => {

@@ -29,13 +29,13 @@ export function loseLeader({ seed, profile, leaders, isBehind = false }: Loss) {
   watchOnePrimary(world, hosts);
   const serves = (): boolean => hosts.open("shop").join() === "a";
   assert.ok(world.runUntil(serves, 60_000));
-  const preferred = leaders ?? ["w-b", "w-c"];
-  const leader = () => world.processes.find((one) => leads(one) && preferred.includes(one.id));
-  assert.ok(world.runUntil(() => leader() !== undefined, 120_000));
-  world.run(timings.electionMaxMs + new Dice(seed, "loss").between(0, timings.electionMinMs));
-  const lost = leader() ?? assert.fail("the leader has changed");
+  const lost = world.process("w-b");
+  if (!leads(lost)) world.request(lost, { kind: "transfer", to: lost.id }, () => undefined);
+  assert.ok(world.runUntil(() => leads(lost), 10_000));
+  world.run(timings.electionMinMs + new Dice(seed, "loss").between(0, timings.electionMinMs));
+  assert.ok(leads(lost) && serves());
   if (isBehind) {
-    world.network.impose(lost.id, lost.id === "w-b" ? "w-c" : "w-b", { cut: true });
+    world.network.impose(lost.id, "w-c", { cut: true });
     world.request(lost, { kind: "hold", group: "shop", by: "test", reason: "" }, () => undefined);
     world.run(timings.heartbeatMs);
   }
@@ -50,6 +50,6 @@ export function loseLeader({ seed, profile, leaders, isBehind = false }: Loss) {
   look();
   assert.ok(world.runUntil(() => world.processes.some(leads), 60_000));
   const electionMs = world.agenda.nowMs - lostAtMs;
-  world.run(2 * timings.electionMaxMs);
+  world.run(timings.electionMaxMs);
   return { electionMs, hasShut };
 }

@@ -14,7 +14,7 @@ import { logIndex } from "../../../src/core/base/ids.js";
 import type { Notice, OwedMessage } from "../../../src/core/model/notify.js";
 import { deliver } from "../../../src/kinds/notifiers/deliver.js";
 import type { Delivery } from "../../../src/kinds/notifiers/driver.js";
-import { linesOf, type Message, messageOf } from "../../../src/kinds/notifiers/message.js";
+import { alarmMessage, linesOf, type Message, messageOf } from "../../../src/kinds/notifiers/message.js";
 import type { Finding } from "../../../src/schema/problem.js";
 import { runningClock, stoppedClock } from "../../support/loop-clock.js";
 import { MAIL_PASSWORD, MAIL_USER, NOBODY, startMailServer } from "../../support/mail-server.js";
@@ -248,4 +248,40 @@ test("what goes wrong with a webhook is told without its secret URL", async (t) 
   for (const [secretFile, text] of cases)
     assert.deepEqual(await send({ slack: { secretFile } }), { accepted: "no", text });
   assert.match((await send({ slack: { secretFile: secret("T0/very-secret") } })).text, /does not hold a URL/);
+});
+
+test("the alarms of all witnesses open one incident at a pager, and their end resolves it", async (t) => {
+  const { posts, url } = await web(t);
+  const alarm = (witness: string, event: "no_leader" | "leader_back"): Message =>
+    alarmMessage("prod", "ops", witness, { event, index: logIndex(7), text: "silence", wallMs: WALL_MS });
+  const messages = [alarm("w-a", "no_leader"), alarm("w-b", "no_leader"), alarm("w-a", "leader_back")];
+  const secretFile = secret("pager-key");
+  for (const key of ["pagerduty", "opsgenie", "webhook"])
+    for (const one of messages) await send({ [key]: { url: `${url}/v2/alerts`, secretFile } }, one);
+  const fields = (from: number, ...names: string[]): unknown[][] =>
+    posts
+      .slice(from, from + 3)
+      .map(({ body }) => names.map((name) => (body as Record<string, unknown>)[name]));
+  const incident = "no_leader.7.ops.prod";
+  assert.deepEqual(
+    fields(0, "event_action", "dedup_key"),
+    ["trigger", "trigger", "resolve"].map((action) => [action, incident]),
+  );
+  assert.deepEqual(fields(3, "alias", "priority").slice(0, 2), [
+    [incident, "P1"],
+    [incident, "P1"],
+  ]);
+  assert.deepEqual(
+    [posts[5]?.path, posts[5]?.authorization],
+    [`/v2/alerts/${incident}/close?identifierType=alias`, "GenieKey pager-key"],
+  );
+  assert.deepEqual(fields(6, "title", "severity", "incident"), [
+    ["prod: NO LEADER heard by w-a", "critical", incident],
+    ["prod: NO LEADER heard by w-b", "critical", incident],
+    ["prod: leader heard again by w-a", "info", incident],
+  ]);
+  assert.equal(new Set(fields(6, "id").flat()).size, 3);
+  assert.deepEqual(linesOf(alarm("w-a", "no_leader")), [
+    "2030-01-02 03:04:05 UTC: silence. See: pointsman status",
+  ]);
 });

@@ -1,0 +1,31 @@
+/** The last of three real witnesses pages by itself, and resolves the incident when a second one is back. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { until } from "../support/until.js";
+import { withCluster } from "./cluster.js";
+import { GROUP, ZONE } from "./document.js";
+import { startWebhookReceiver } from "./listeners.js";
+import { LOOPBACK } from "./machine.js";
+
+test("a witness without a majority raises the alarm, and ends it", { timeout: 240_000 }, async (t) => {
+  const pager = await startWebhookReceiver("127.0.0.1");
+  t.after(() => pager.close());
+  const notify = { pager: { webhook: pager.url, events: "switch_failed", timeout: "30s" } };
+  const machines = { "w-a": LOOPBACK, "w-b": LOOPBACK, "w-c": LOOPBACK };
+  const groups = { [GROUP]: { route: [{ embedded: ZONE }] } };
+  await withCluster({ machines, embeddedDns: true, groups, extra: { notify } }, async (cluster) => {
+    await cluster.settled("w-c", "a");
+    await cluster.kill("w-a");
+    await cluster.kill("w-b");
+    await until("the alarm arrives", () => pager.received.length > 0);
+    await cluster.startWitness("w-b");
+    await until("its end arrives", () => pager.received.length > 1);
+    const [raised, ended] = pager.received.map(({ body }) => body);
+    assert.deepEqual(
+      [raised?.["title"], raised?.["severity"], ended?.["title"]],
+      ["e2e: NO LEADER heard by w-c", "critical", "e2e: leader heard again by w-c"],
+    );
+    assert.match(String(raised?.["incident"]), /^no_leader\.\d+\.pager\.e2e$/);
+    assert.equal(ended?.["incident"], raised?.["incident"]);
+  });
+});
