@@ -84,7 +84,10 @@ async function crowdPrimary(on: Deployment): Promise<void> {
   };
   const loop = ["sh", "-c", "while :; do :; done"];
   const first = String(Number.parseInt(cores, 10));
-  const loops = Array.from({ length: 8 }, () => on.host("a").spawn(["taskset", "-c", first, ...loop], {}));
+  // Where the kernel shares time among sessions, eight loops in one session would count as one.
+  const loops = Array.from({ length: 8 }, () =>
+    on.host("a").spawn(["taskset", "-c", first, ...loop], { detached: true }),
+  );
   try {
     pin(first);
     await sleep(10_000);

@@ -49,12 +49,13 @@ export function failOverInTurns(
   return withDeployment(options[0], (one) =>
     withDeployment(options[1], async (other) => {
       for (const on of [one, other]) {
-        await on.lead("c");
         assert.equal((await on.ready()).group.ticket.site, "a");
+        await on.lead("c");
       }
       const plays = [];
       for (const on of [one, other]) {
-        await sleep(pauseMs);
+        // Also lets a new leader outlast its first lease, in which it could not end a fence.
+        await sleep(pauseMs + (on === one ? leaseMs : 0));
         const fromMs = clockMs();
         await fault.begin(on);
         plays.push({ on, fromMs, servedMs: (await on.served("b", fromMs)).atMs });

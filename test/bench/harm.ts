@@ -15,7 +15,7 @@
  * An event may cost 200 ms in the median, and no play may cause a failover; three events are only reported. With
  * `fast`, only reloads have that limit. A failover may take a tenth longer than in the other build, or one lease longer
  * if the site still reaches the standby's agent. Two hosts may never serve at once.
- * The last line is one JSON object. Exit code 1: a limit was broken.
+ * The last line is one JSON object. Exit code 1: a limit was broken. POINTSMAN_E2E_KEEP names a folder for the logs.
  */
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -160,8 +160,6 @@ async function measureHarm(profile: Profile, events: [string, HarmEvent][], prop
         const one = await playOnce(on, event, props, LEASE_MS[profile], pauseMs(play));
         all.push(one);
         say(`${profile}, ${name}, play ${play}: ${JSON.stringify(one)}`);
-        // Keeps the logs, if POINTSMAN_E2E_KEEP asks for them.
-        on.tails();
         if (one.failovers === 0) continue;
         await on.destroy();
         on = null;

@@ -1,30 +1,31 @@
 /**
- * A network device that hands each packet back after a delay: `node delay-line.js DEVICE MS`. It stands in for netem,
- * which is not in every kernel. It prints a line once the device exists, and ends with its input.
+ * A network device that hands each packet back after a delay. It stands in for netem, which is not in every kernel.
+ *
+ * It is a perl program, because Node.js has neither ioctl nor a way to wait for such a device in its event loop. It
+ * runs with real-time priority where that is allowed, so that a busy machine does not also become a bad network.
  */
-import { execFileSync } from "node:child_process";
-import { openSync, read, writeSync } from "node:fs";
+import { spawnSync } from "node:child_process";
 
-const [device = "", delay = ""] = process.argv.slice(2);
-const delayMs = Number(delay);
-/** Node.js has no ioctl. This is TUNSETIFF with IFF_TUN and IFF_NO_PI. */
-const ATTACH =
-  'my $request = pack("Z16 s x22", $ARGV[0], 0x1001); ioctl(STDIN, 0x400454ca, $request) or die $!';
+/** The ioctl is TUNSETIFF with IFF_TUN and IFF_NO_PI. */
+const PROGRAM = `
+  use Time::HiRes qw(clock_gettime CLOCK_MONOTONIC);
+  my ($device, $ms) = @ARGV;
+  open(my $tun, "+<", "/dev/net/tun") or die "/dev/net/tun: $!";
+  ioctl($tun, 0x400454ca, my $request = pack("Z16 s x22", $device, 0x1001)) or die "$device: $!";
+  syswrite(STDOUT, "ready\\n");
+  my ($wanted, @queue) = ("");
+  vec($wanted, $_, 1) = 1 for (0, fileno $tun);
+  while (1) {
+    my $now = clock_gettime(CLOCK_MONOTONIC);
+    syswrite($tun, shift(@queue)->[1]) while @queue && $queue[0][0] <= $now;
+    next if select(my $ready = $wanted, undef, undef, @queue ? $queue[0][0] - $now : undef) < 1;
+    exit if vec($ready, 0, 1);
+    sysread($tun, my $packet, 65536) or die "$device: $!";
+    push @queue, [clock_gettime(CLOCK_MONOTONIC) + $ms / 1000, $packet];
+  }`;
 
-const tun = openSync("/dev/net/tun", "r+");
-execFileSync("perl", ["-e", ATTACH, device], { stdio: [tun, "ignore", "inherit"] });
-
-const buffer = Buffer.alloc(65_536);
-function next(): void {
-  read(tun, buffer, 0, buffer.length, null, (error, bytes) => {
-    if (error !== null) throw error;
-    const packet = Buffer.from(buffer.subarray(0, bytes));
-    // Timers of one length fire in order, so packets keep theirs.
-    setTimeout(() => writeSync(tun, packet), delayMs);
-    next();
-  });
+/** The command that makes the device. It prints a line once the device exists, and ends with its input. */
+export function delayLineWords(device: string, ms: number): string[] {
+  const urgent = spawnSync("chrt", ["--fifo", "1", "true"]).status === 0 ? ["chrt", "--fifo", "1"] : [];
+  return [...urgent, "perl", "-e", PROGRAM, device, String(ms)];
 }
-next();
-console.log("ready");
-// An ordinary exit would wait for the read.
-process.stdin.on("end", () => process.kill(process.pid, "SIGKILL")).resume();

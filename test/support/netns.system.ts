@@ -62,3 +62,15 @@ test("loss takes about the share of packets that it was given", { skip: skipWith
   const arrived = Number(seen?.[1]) + Number(seen?.[2]);
   assert.ok(arrived > 600 && arrived < 800, `${arrived} of 1000 arrived`);
 });
+
+test("a delayed packet is never early, and a cut still cuts it", { skip: skipWithoutNetns() }, async (t) => {
+  const lab = NetLab.create({ sites: 3 });
+  t.after(() => lab.destroy());
+  await lab.delay(15);
+  const [two, three] = [lab.address(2), lab.address(3)];
+  const printed = lab.run(1, "ping", ["-q", "-c", "10", "-i", "0.05", "-s", "1400", two]);
+  t.diagnostic(printed);
+  assert.ok(Number(/ = ([\d.]+)\//.exec(printed)?.[1]) >= 30, printed);
+  lab.cut(2, 1);
+  assert.deepEqual(reached(lab, 1, [two, three]), [three]);
+});

@@ -19,9 +19,8 @@
 import { type ChildProcess, execFileSync, type SpawnOptions, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+import { delayLineWords } from "./delay-line.js";
 
-const DELAY_LINE = fileURLToPath(new URL("./delay-line.js", import.meta.url));
 const PREFIX = "pml";
 const MANAGEMENT_SITES_MAX = 8;
 const MANAGEMENT_LABS = 2 ** 17 / 4 / MANAGEMENT_SITES_MAX;
@@ -168,8 +167,8 @@ export class NetLab {
   /** From now on, each packet between two sites takes that long. Needs /dev/net/tun and perl. */
   async delay(ms: number): Promise<void> {
     const device = "delay0";
-    const words = ["netns", "exec", this.router, "nice", "-n", "-20", process.execPath, DELAY_LINE];
-    const line = spawn("ip", [...words, device, String(ms)], { stdio: ["pipe", "pipe", "pipe"] });
+    const words = ["netns", "exec", this.router, ...delayLineWords(device, ms)];
+    const line = spawn("ip", words, { stdio: ["pipe", "pipe", "pipe"] });
     this.children.add(line);
     let said = "";
     line.stderr.on("data", (text) => (said += text));
@@ -362,7 +361,8 @@ for (const [signal, code] of [
   ["SIGINT", 130],
   ["SIGTERM", 143],
 ] as const) {
-  process.once(signal, () => {
+  // Not `once`: a second signal, as `timeout` sends it, would end the process halfway.
+  process.on(signal, () => {
     destroyAll();
     process.exit(code);
   });

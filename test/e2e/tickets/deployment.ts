@@ -168,12 +168,10 @@ export class Deployment extends Watched {
     return lines.filter((line) => line.includes('"event":"gate"') && !line.includes('"epoch":'));
   }
 
-  /** The ends of the logs, for when something went wrong; POINTSMAN_E2E_KEEP names a directory for all of them. */
+  /** The ends of the logs, for when something went wrong. */
   tails(lines = 20): string {
-    const keep = process.env["POINTSMAN_E2E_KEEP"];
     const parts = [...this.units].map(([name, { log }]) => {
       if (!existsSync(log)) return `--- ${name} has no log`;
-      if (keep !== undefined) cpSync(log, join(keep, basename(this.directory), `${name}.log`));
       return `--- ${name}\n${readFileSync(log, "utf8").trimEnd().split("\n").slice(-lines).join("\n")}`;
     });
     return parts.join("\n");
@@ -187,8 +185,14 @@ export class Deployment extends Watched {
     this.removeFiles();
   }
 
-  private readonly removeFiles = (): void =>
+  /** POINTSMAN_E2E_KEEP names a directory that gets the logs first. */
+  private readonly removeFiles = (): void => {
+    const keep = process.env["POINTSMAN_E2E_KEEP"];
+    for (const [name, { log }] of this.units)
+      if (keep !== undefined && existsSync(log))
+        cpSync(log, join(keep, basename(this.directory), `${name}.log`));
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
+  };
 
   private get identityFile(): string {
     return join(this.directory, "pointsman-tls/admin-operator.pem");
