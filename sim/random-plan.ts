@@ -87,6 +87,8 @@ function withFailsafe(plan: Plan): Plan {
   ] as const;
   const kinds = ["agent_restart", ...[...FAILSAFE_KINDS, ...others].filter(() => dice.chance(0.5))] as const;
   const more = Array.from({ length: dice.spread(3, 30) }, () => drawFault(dice, targets, kinds, stormMs));
+  if (dice.chance(0.5))
+    more.push({ kind: "power_cut", atMs: dice.between(3000, 8000), forMs: dice.between(4000, 12_000) });
   // The agents of a cluster on the first release are old too, and are upgraded one by one.
   const older = (plan.firstRelease === true ? targets.agents : []).map(
     (agent): Fault => ({ kind: "agent_older", atMs: 0, forMs: dice.between(500, stormMs), agent }),

@@ -40,8 +40,10 @@ export function watchHooks(world: World): void {
 }
 
 /** The steps of this plan for which every simulated group has a command. */
-function wantedOf({ kind, from }: Plan): readonly StepName[] {
+function wantedOf({ kind, from, leavesDownSite, steps }: Plan): readonly StepName[] {
   if (kind === "rollback") return [];
   const isPlanned = kind === "switchover" || kind === "failback";
-  return isPlanned && from !== null ? ["drain", "promote"] : ["promote"];
+  // An operator may leave out the drain of a site that is down.
+  const isLeftOut = leavesDownSite === true && !steps.some(({ step }) => step === "drain");
+  return isPlanned && from !== null && !isLeftOut ? ["drain", "promote"] : ["promote"];
 }
