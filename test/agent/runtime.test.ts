@@ -5,10 +5,14 @@ import { AgentRuntime, type AgentWorld } from "../../src/agent/runtime.js";
 import { Holder } from "../../src/core/agent/agent.js";
 import { epoch, logIndex, siteId } from "../../src/core/base/ids.js";
 import type { AgentReport } from "../../src/core/model/agent.js";
+import { done as succeeded } from "../../src/io/outcome.js";
 import { until } from "../support/until.js";
 
 /** An agent whose host obeys at once, with a leader that grants whatever is asked. */
-function stage(persist: AgentWorld["persist"]) {
+function stage(
+  persist: AgentWorld["persist"],
+  hook: AgentWorld["host"]["hook"] = () => Promise.reject(new Error("no hook was ordered")),
+) {
   const log: string[] = [];
   const done = (word: string): Promise<string | null> => {
     log.push(word);
@@ -22,7 +26,7 @@ function stage(persist: AgentWorld["persist"]) {
         arm: () => done("arm"),
         open: ({ epoch: at }) => done(`open ${at}`),
         close: () => done("close"),
-        hook: () => Promise.reject(new Error("no hook was ordered")),
+        hook,
       },
       persist: async (memory) => {
         await persist(memory);
@@ -35,12 +39,12 @@ function stage(persist: AgentWorld["persist"]) {
       halt: (code, reason) => log.push(`halt ${code}: ${reason}`),
     },
   );
-  const answer = (held: number): void => {
+  const answer = (held: number, isHeld = true): void => {
     const { agent, incarnation, seq, groups } = reports.at(-1) as AgentReport;
     const terms = { leaseMs: 60_000, renewEveryMs: 50, maxClockDrift: 0.01 };
     const word = { over: epoch(held - 1), serve: true, coming: null, primary: siteId("a"), orders: [] };
     const renewed = groups[0]?.renew?.ask ?? null;
-    const one = { group: "shop", held: epoch(held), renewed, ...word };
+    const one = { group: "shop", held: isHeld ? epoch(held) : null, renewed, ...word };
     runtime.post({
       kind: "reply",
       reply: { agent, incarnation, seq, index: logIndex(held), terms, groups: [one] },
@@ -71,4 +75,24 @@ test("an epoch is on disk before its lease is asked for, and a disk that failed 
   } finally {
     stop();
   }
+});
+
+test("a handover waits for a hook that is running", async (t) => {
+  const hooks: (() => void)[] = [];
+  const { log, reports, runtime, answer, stop } = stage(
+    () => Promise.resolve(),
+    () => new Promise((resolve) => hooks.push(() => resolve(succeeded("demoted")))),
+  );
+  t.after(stop);
+  await until("the first report", () => reports.length > 0);
+  await until("the gate opens", () => {
+    answer(3);
+    return log.includes("open 3");
+  });
+  answer(4, false);
+  await until("demote runs", () => hooks.length === 1);
+  assert.equal(runtime.handOver(), false);
+  assert.doesNotMatch(log.join(), /halt/);
+  hooks[0]?.();
+  await until("the handover", () => log.some((word) => word.startsWith("halt 0: handed over")));
 });

@@ -13,8 +13,9 @@ import { act } from "./act.js";
 import { COMMAND } from "./cluster.js";
 import { siteMachine } from "./machine.js";
 import { HOST, type HostName } from "./tickets/network.js";
-import { clockMs, skipTickets, TicketsScene } from "./tickets/scene.js";
+import { skipTickets, TicketsScene } from "./tickets/scene.js";
 import { TEST_OPTIONS } from "./tickets/timings.js";
+import { clockMs } from "./tickets/watched.js";
 
 /** The agent of one host, driven by the lines of its unit. */
 class Unit {

@@ -1,23 +1,53 @@
 /** What the tools of an agent's host print, and what its routing daemons and their users say. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
-import { chmodSync, writeFileSync } from "node:fs";
-import { connect, createServer } from "node:net";
+import { chmodSync, readFileSync, writeFileSync } from "node:fs";
+import { connect, createServer, isIP } from "node:net";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { Addresses } from "../../src/agent/host/addresses.js";
 import { BirdRoute } from "../../src/agent/host/bird.js";
 import { gateFeatures } from "../../src/agent/host/gate-features.js";
+import { readListing } from "../../src/agent/host/gate-listing.js";
 import { HostError } from "../../src/agent/host/host-error.js";
 import { NftShell } from "../../src/agent/host/nft-shell.js";
 import { hostMs } from "../../src/agent/host/route.js";
+import { loadNote } from "../../src/agent/note-file.js";
 import { chronySlewPpm, timesyncdSlewPpm } from "../../src/cli/check/clock-rate.js";
-import { BIRD_ANSWER_MAX, NFT_ANSWER_MAX, TOOL_OUTPUT_BYTES_MAX } from "../../src/io/limits/host.js";
+import { isHandoverNote } from "../../src/core/agent/note.js";
+import { LEASE_DEFAULTS } from "../../src/core/model/lease.js";
+import {
+  BIRD_ANSWER_MAX,
+  NFT_ANSWER_MAX,
+  NOTE_BYTES_MAX,
+  TOOL_OUTPUT_BYTES_MAX,
+} from "../../src/io/limits/host.js";
 import { anyText, damagedJson, nested, run } from "./damage.js";
 import { reader, thrown } from "./reader.js";
 
 /** An agent renews leases in this thread: a quarter of the shortest one of a profile. Unit: ms. */
 const AGENT_MS = 250;
+
+const LISTING = `table inet t {
+\tset lease-web-1 {
+\t\telements = { ip timeout 2s900ms expires 2s896ms }
+\t}
+\tchain gate-web {
+\t\tmeta protocol @lease-web-1 meta time < "2026-12-31 01:15:56" return
+\t\tdrop
+\t}
+\tchain arrive {
+\t\tiifname "eth0" ip daddr { 10.0.0.5, 10.0.0.6 } jump gate-web
+\t}
+}
+`;
+const OWNER = { cluster: "c", agent: "a", site: "a", dataDir: "." };
+
+function savedNote(): string {
+  const boot = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  const note = { heardIndex: 3, terms: LEASE_DEFAULTS.wan, groups: [] };
+  return JSON.stringify({ ...OWNER, format: 1, boot, host: { turn: 7, watchdog: null, bird: [] }, note });
+}
 
 const isHandsError = thrown(HostError);
 /** From now on that program prints what stands in the file `answer`, and no other program is found. */
@@ -156,6 +186,37 @@ export const readers = [
     worst: { lines: (size) => run("a\n", size), "one line": (size) => run("a", size) },
     limit: NFT_ANSWER_MAX,
     weight: 50,
+  }),
+  reader({
+    name: "the gate that an earlier process left",
+    inputs: anyText(fc.constant(LISTING), ["\n", "\t", "}", "{ ", "1h", "ms", "9999", "gate-", '"', ", "]),
+    call: (text) => readListing(text),
+    holds: ({ groups }) => {
+      for (const { door, addresses } of groups.values()) {
+        assert.ok(door === null || (door.timerMs >= 0 && !Number.isNaN(door.untilWallMs)));
+        assert.ok(addresses.every(({ address }) => isIP(address) !== 0));
+      }
+    },
+    worst: {
+      chains: (size) => run("\tchain gate-a {\n", size),
+      digits: (size) => LISTING.replace("2s896ms", run("1", size)),
+    },
+    limit: NFT_ANSWER_MAX,
+    // It is read once, before the first renewal.
+    withinMs: 2000,
+  }),
+  reader({
+    name: "the note of an earlier process",
+    inputs: anyText(fc.constant(null).map(savedNote), ["null", "{}", "[]", '"', "1e999", "-1"]),
+    call: (text) => {
+      writeFileSync("handover.json", text);
+      return loadNote(OWNER, 7);
+    },
+    holds: (saved) => assert.ok(saved === null || (saved.host.turn === 7 && isHandoverNote(saved.note))),
+    worst: { "lists in each other": (size) => nested(size) },
+    limit: NOTE_BYTES_MAX,
+    withinMs: 2000,
+    weight: 10,
   }),
   reader({
     name: "what ip prints",

@@ -31,8 +31,8 @@ export function registerAgent(program: Command, cli: Cli): void {
       .option("--pid-file <file>", "write the process id there; it changes with each reload"),
   ).action(async ({ config, ...options }: AgentOptions) => {
     // The file is checked while the program loads: after a crash, the last lease is running out meanwhile.
-    const { loadInChild } = await import("../../config/load-in-child.js");
-    const loading = loadInChild("agent", config);
+    const { loadAgentFile } = await import("../../agent/checked-file.js");
+    const loading = loadAgentFile(config, options.pidFile);
     const { runAgent } = await import("../../agent/process.js");
     cli.finish(await runAgent(await loading, options));
   });

@@ -1,0 +1,41 @@
+/** Which saved notes count for a new process. */
+import assert from "node:assert/strict";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { loadNote, type SavedNote, saveNote } from "../../src/agent/note-file.js";
+import { logIndex } from "../../src/core/base/ids.js";
+import { LEASE_DEFAULTS } from "../../src/core/model/lease.js";
+
+const SAVED: SavedNote = {
+  host: { turn: 77, watchdog: null, bird: [{ socket: "/run/bird.ctl", protocol: "vip" }] },
+  note: { heardIndex: logIndex(12), terms: LEASE_DEFAULTS.fast, groups: [] },
+};
+
+function saved(t: TestContext) {
+  const dataDir = mkdtempSync(join(tmpdir(), "pointsman-note-"));
+  t.after(() => rmSync(dataDir, { recursive: true }));
+  const owner = { cluster: "acme", agent: "a-1", site: "a", dataDir };
+  saveNote(owner, SAVED);
+  return { owner, path: join(dataDir, "handover.json") };
+}
+
+test("a note counts only for the process that took over its turn", (t) => {
+  const { owner } = saved(t);
+  assert.deepEqual(loadNote(owner, 77), SAVED);
+  assert.equal(loadNote(owner, 78), null);
+  assert.equal(loadNote(owner, null), null);
+});
+
+test("a note of another cluster, agent, site, boot or format is ignored, and so is a damaged one", (t) => {
+  const { owner, path } = saved(t);
+  const text = readFileSync(path, "utf8");
+  const others = ["cluster", "agent", "site", "boot", "format", "host", "note"].map((key) =>
+    JSON.stringify({ ...JSON.parse(text), [key]: "other" }),
+  );
+  for (const other of [...others, text.slice(0, -9), "null", ""]) {
+    writeFileSync(path, other);
+    assert.equal(loadNote(owner, 77), null, other);
+  }
+});
