@@ -44,6 +44,22 @@ groups:
           summary: A failover of group {{ $labels.group }} would have to work around a fault
           action: pointsman explain {{ $labels.group }}
 
+      - alert: PointsmanFailsafeInUse
+        expr: max by (group) (pointsman_group_failsafe{state="in_use"}) == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: The primary of group {{ $labels.group }} reaches no leader, and serves on the failsafe
+          action: pointsman status; restore the leader before you stop or restart any agent
+
+      - alert: PointsmanFailsafeUnavailable
+        expr: max by (group, state) (pointsman_group_failsafe{state=~"unavailable|waiting"}) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Group {{ $labels.group }} would not be served without a leader (failsafe {{ $labels.state }})
+          action: pointsman status {{ $labels.group }}
+
       - alert: PointsmanWitnessDown
         expr: up{job="pointsman"} == 0
         for: 1m

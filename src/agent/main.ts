@@ -67,7 +67,7 @@ export function keepAgent(config: AgentConfig, log: Log): () => Promise<void> {
   const work = async (): Promise<void> => {
     while (!isStopping) {
       try {
-        running = await startAgent(config, log);
+        running = await startAgent({ ...config, inWitness: true }, log);
         // Asked to stop while it started.
         if (isStopping) running.stop();
         await running.ended;
@@ -248,7 +248,12 @@ function run(
         ...claim,
         trouble: claim.trouble ?? troubles.get(claim.group) ?? null,
       }));
-      transport.send({ ...report, groups: withHost, hardware: preflight.hardware });
+      transport.send({
+        ...report,
+        groups: withHost,
+        hardware: preflight.hardware,
+        ...(config.inWitness && { inWitness: true }),
+      });
     },
     send: transport.sendMessage,
     publish: (event) => logEvent(log, event),

@@ -50,6 +50,8 @@ import { machineTlsSchema } from "./schema.js";
 
 /** An agent's file, as the program uses it. */
 export interface AgentConfig extends HostConfig {
+  /** Set by the witness in whose process the agent runs; no key of the file. */
+  readonly inWitness?: true;
   readonly site: SiteId;
   /** Problems that `agent check` rejects but startup tolerates. Absent: none. */
   readonly warnings?: readonly ConfigProblem[];

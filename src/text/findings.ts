@@ -4,9 +4,11 @@
  */
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import { PRIMARY_SILENT } from "../core/model/failsafe.js";
 import type { SiteVerdict } from "../core/model/observation.js";
 import { hasProblem } from "../core/model/status-filter.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
+import { formatInUse } from "./failsafe.js";
 import { listed, span } from "./format.js";
 import { formatObstacle } from "./readiness.js";
 import { clusterWarnings, UNRECOGNIZED_WARNING } from "./warnings.js";
@@ -28,7 +30,8 @@ export function findingsOf(status: StatusReport): Finding[] {
   if (status.raft.leader === null) {
     const { witness, leaderContactAgeMs } = status;
     const heard = leaderContactAgeMs === null ? "never" : `${span(leaderContactAgeMs)} ago`;
-    const text = `there is no leader, so nothing fails over (${witness} last heard from a leader: ${heard})`;
+    const inUse = formatInUse(status.groups.map(({ failsafe }) => failsafe));
+    const text = `there is no leader, so nothing fails over (${witness} last heard from a leader: ${heard})${inUse === null ? "" : `; ${inUse}`}`;
     const isElection = leaderContactAgeMs !== null && leaderContactAgeMs < ELECTION_MS;
     return [isElection ? warning(text) : critical(text)];
   }
@@ -55,7 +58,7 @@ export function isEmpty({ selection, groups }: StatusReport): boolean {
 
 /** What is wrong with one group. */
 export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
-  const { group, sites, standing } = report;
+  const { group, sites, standing, failsafe } = report;
   const { failedSites, plan, proposal, routed } = group;
   const primary = primaryOf(report);
   const verdict = sites.find(({ site }) => site === primary)?.verdict;
@@ -67,6 +70,7 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   else if (!isMoving && primary === null) found.push(critical(`no site is primary [${standing.code}]`));
   else if (!isMoving && verdict === "down")
     found.push(critical(`${primary} is primary and down, and no site takes over [${standing.code}]`));
+  if (primary !== null && failsafe?.state === "waiting") found.push(critical(failsafe.message));
   if (plan?.status === "failed")
     found.push(critical(`the ${plan.kind} to ${plan.to} failed: ${withoutMessage(plan.endReason)}`));
   if (!isMoving && primary !== null && routed !== null && routed.site !== primary)
@@ -75,8 +79,14 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   if (plan?.status === "running") {
     const forMs = nowMs - plan.startedAtMs;
     const text = `${plan.kind === "initial" ? "the first switch" : `a ${plan.kind}`} to ${plan.to} has been running for ${span(forMs)}`;
-    found.push(forMs > SWITCH_LONG_MS ? critical(text) : warning(text));
+    if (group.notedCode === PRIMARY_SILENT && group.ticket.status === "revoked")
+      found.push(
+        critical(`${text}, and waits for silent hosts that may still be serving [${PRIMARY_SILENT}]`),
+      );
+    else found.push(forMs > SWITCH_LONG_MS ? critical(text) : warning(text));
   } else if (standing.action === "switch") found.push(warning(standing.message));
+  if (failsafe?.state === "in_use")
+    found.push(warning(`${failsafe.message}, because its agents get no answer from the leader`));
   if (group.mode === "hold") found.push(warning(`on hold: ${group.holdReason ?? "no reason was kept"}`));
   if (proposal !== null && proposal.rejected === null)
     found.push(warning(`a ${proposal.plan} to ${proposal.to} waits for approval`));

@@ -26,7 +26,7 @@ export function formatObstacle({ code, message, witnesses }: Obstacle): string {
   return `${message}${witnesses.length === 0 ? "" : ` (found by ${witnesses.join(", ")})`} [${code}]`;
 }
 
-/** The answer, then each further obstacle and each warning in a line of its own. */
+/** The answer, then each further obstacle, warning and caution in a line of its own. */
 export function renderReadiness(readiness: Readiness, paint: Paint): string[] {
   const colour =
     readiness.state === "not_ready" || hasUnrecognized(readiness.state)
@@ -36,6 +36,7 @@ export function renderReadiness(readiness: Readiness, paint: Paint): string[] {
     colour(formatReadiness(readiness)),
     ...readiness.obstacles.slice(1).map((one) => colour(`  also: ${formatObstacle(one)}`)),
     ...readiness.warnings.map((one) => paint.yellow(`  warning: ${formatObstacle(one)}`)),
+    ...(readiness.cautions ?? []).map((one) => `  caution: ${formatObstacle(one)}`),
   ];
 }
 

@@ -7,6 +7,7 @@
 
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
+import { failsafeLines } from "./failsafe.js";
 import { groupFindings, isEmpty } from "./findings.js";
 import { plural, span } from "./format.js";
 import { renderMatrix } from "./matrix.js";
@@ -110,15 +111,19 @@ function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): s
   const lines = [fields.join("   ")];
   const warnings = groupWarnings(report);
   for (const warning of warnings) lines.push(paint.yellow(`  ! ${warning}`));
+  const failsafe = indent(failsafeLines(report, paint), 2);
   const { standing } = report;
   const isLed = status.raft.leader !== null;
   const isWrong = standing.noteworthy || !isLed;
   const reason = isLed ? `${standing.action}: ${formatPolicyStatus(report)}` : LEADERLESS;
   const why = `${isWrong ? "! " : ""}${reason}`;
   const code = isLed ? standing.code : "no_leader";
+  // Unlike what follows, this is current without a leader.
+  if (!isLed) lines.push(...failsafe);
   lines.push(`  why   ${isWrong ? paint.yellow(why) : why} ${paint.dim(`[${code}]`)}`);
   if (isLed && report.readiness !== undefined)
     lines.push(...indent(renderReadiness(report.readiness, paint), 2));
+  if (isLed) lines.push(...failsafe);
   if (group.plan !== null) {
     const [first, ...rest] = renderPlan(group.plan, nowMs, paint, [...warnings, why].join("\n"));
     lines.push(`  plan  ${first}`, ...indent(rest, 8));

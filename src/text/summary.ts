@@ -5,6 +5,7 @@
 import { shortened } from "../core/base/shortened.js";
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { PROFILES } from "../schema/defaults.js";
+import { leaderlessLine } from "./failsafe.js";
 import { findingsOf, isTroubled, primaryOf, successorOf } from "./findings.js";
 import { plural, span } from "./format.js";
 import { FEW_GROUPS } from "./overview.js";
@@ -22,7 +23,8 @@ const STATEMENTS_MAX = 4;
 export function renderSummary(report: StatusReport, paint: Paint): string[] {
   const status = printable(report);
   const [worst, ...others] = findingsOf(status);
-  const lines: string[] = [];
+  const leaderless = leaderlessLine(status);
+  const lines = leaderless === null ? [] : [paint.red(leaderless)];
   const isLed = status.raft.leader !== null;
   const isMany = status.groups.length > FEW_GROUPS;
   const { matching = status.groups.length, configured = matching } = status.selection ?? {};

@@ -131,10 +131,12 @@ export async function answerAfterPreflight(
     return { kind: "plan", preview: { ...(isCurrent ? preview : rest), ...outcome } };
   }
   const isDespite = request.despiteChecks === true;
-  // Any other refusal is up to the core, which also recognises a repeated write.
-  if (remedy !== null && !(remedy === "despite_checks" && isDespite)) return ask(request);
+  const isOff = request.primaryOff === true;
+  // The preview knows neither flag. Any other refusal is up to the core, which also recognises a repeated write.
+  const mayPass = (remedy === "despite_checks" && isDespite) || (remedy === "repair" && isOff);
+  if (remedy !== null && !mayPass) return ask(request);
   const skipsDrain =
-    (isDespite || request.primaryDown === true) &&
+    (isDespite || isOff || request.primaryDown === true) &&
     leavesDownSite(preflight.state(), subject.group, preview.from);
   const steps = preview.steps.filter(({ step }) => !(skipsDrain && step === "drain"));
   const found = await findObstacles(

@@ -34,12 +34,14 @@ async function ask(
     findings = [OBSTACLE],
     despiteChecks = false,
     primaryDown = false,
+    primaryOff = false,
     current = state,
     step = "promote",
   }: {
     findings?: readonly Fault[];
     despiteChecks?: boolean;
     primaryDown?: boolean;
+    primaryOff?: boolean;
     current?: typeof state;
     step?: Fault["step"];
   } = {},
@@ -49,7 +51,7 @@ async function ask(
   const answer = await answerAfterPreflight(
     kind === "plan"
       ? { kind, group: "shop", to: B }
-      : { kind, group: "shop", to: B, by: "ann", reason: "", despiteChecks, primaryDown },
+      : { kind, group: "shop", to: B, by: "ann", reason: "", despiteChecks, primaryDown, primaryOff },
     {
       witness: "w-a",
       isLeader: () => leads,
@@ -101,6 +103,14 @@ test("where another witness leads, or the core has a reason of its own, the core
   assert.equal((await ask("switchover", false)).asked, "switchover");
   const running = { code: "plan_running", message: "", remedy: "wait" } as const;
   assert.equal((await ask("switchover", true, running)).asked, "plan switchover");
+});
+
+test("--primary-off is checked like any switchover, but not refused for what the preview cannot know", async () => {
+  const silent = { code: "not_eligible", message: "may still be serving", remedy: "repair" } as const;
+  const asked = async (findings: readonly Fault[]) =>
+    (await ask("switchover", true, silent, [], undefined, { findings, primaryOff: true })).asked;
+  assert.equal(await asked([]), "plan admit switchover");
+  assert.equal(await asked([OBSTACLE]), "plan");
 });
 
 test("a plan tells of it: as a refusal where the witness leads, else as an obstacle", async () => {

@@ -1,5 +1,4 @@
 /** The steps of `config apply`: run the trial, show it, confirm, apply, and wait until the change has propagated. */
-import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminClient } from "../../client/admin-client.js";
 import { AdminError } from "../../client/error.js";
@@ -11,6 +10,7 @@ import { listed } from "../../text/words.js";
 import { CliError, EXIT } from "../exit-codes.js";
 import { renderTrial, renderVersion } from "../render/config-change.js";
 import { withClient } from "../request/ask.js";
+import { confirmed } from "../request/confirm.js";
 import type { WriteOptions } from "../request/options.js";
 import { readOrThrow } from "./read-text.js";
 
@@ -129,14 +129,6 @@ async function apply(
 function refusalError({ code, message }: NonNullable<ConfigTrial["refusal"]>, trial: ConfigTrial): CliError {
   const remedy = code === "trial_failed" ? ". Correct that, or add --despite-trial if it is expected" : "";
   return new CliError(EXIT.refused, code, `${message}${remedy}`, { trial });
-}
-
-async function confirmed(question: string): Promise<boolean> {
-  const lines = createInterface({ input: process.stdin, output: process.stderr });
-  const closed = new Promise<string>((resolve) => lines.once("close", () => resolve("")));
-  const answer = await Promise.race([lines.question(question).catch(() => ""), closed]);
-  lines.close();
-  return /^y(es)?$/i.test(answer.trim());
 }
 
 interface Behind {

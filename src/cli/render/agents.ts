@@ -4,6 +4,7 @@
  */
 import type { AgentHeard, GroupReport, StatusReport } from "../../core/model/admin.js";
 import type { TargetVerdict } from "../../core/model/observation.js";
+import { failsafeLines } from "../../text/failsafe.js";
 import { listed, span } from "../../text/format.js";
 import { evidenceText, shortTarget } from "../../text/matrix.js";
 import { formatPrimary } from "../../text/status.js";
@@ -54,7 +55,11 @@ function groupLines(report: GroupReport, status: StatusReport, paint: Paint): st
       for (const line of complaints(target, status)) below.push(`${agent}: ${line}`);
     }
   }
-  return [head.join("   "), ...indent(columns(rows), 2), ...indent(below.map(paint.yellow), 2)];
+  return [
+    head.join("   "),
+    ...indent([...columns(rows), ...failsafeLines(report, paint)], 2),
+    ...indent(below.map(paint.yellow), 2),
+  ];
 }
 
 /** Agents are watched beside the targets, under this name (core/model/lease.ts). */
@@ -68,6 +73,14 @@ export function machinesOf({ members, groups, agents: heard }: StatusReport): st
   const agents = keys.filter(isAgent).map((key) => `agent/${shortTarget(key).slice(PREFIX.length)}`);
   const balancers = heard.filter((one) => one.groups.length === 0).map(({ agent }) => `agent/${agent}`);
   return [...new Set([...members.map(({ member }) => `witness/${member.witness}`), ...agents, ...balancers])];
+}
+
+/** The group's agents that no majority sees up, and from which the answering witness has no recent report. */
+export function silentAgents({ sites }: GroupReport, { agents }: StatusReport): string[] {
+  return sites
+    .flatMap(({ targets }) => targets.filter(({ target, verdict }) => isAgent(target) && verdict !== "up"))
+    .map(({ target }) => shortTarget(target).slice(PREFIX.length))
+    .filter((name) => !agents.some(({ agent, ageMs }) => agent === name && ageMs < OLD_MS));
 }
 
 function isAgent(key: string): boolean {

@@ -15,10 +15,13 @@
  * silence.
  */
 import type { Epoch } from "../base/ids.js";
+import { memoize } from "../base/memoize.js";
 import type { AgentHeard } from "../model/admin.js";
 import type { AgentGroupReport, AgentReply, AgentReport } from "../model/agent.js";
 import type { ClusterConfig, TargetKey } from "../model/config.js";
 import { targetKey } from "../model/config.js";
+import type { AgentFailsafe, Hearing } from "../model/failsafe-status.js";
+import { lookup } from "../model/group.js";
 import { agentsAt, agentTarget, grantorWaitMs, type LeaseTerms, leaseTerms } from "../model/lease.js";
 import type { Evidence, Observation, Opinion } from "../model/observation.js";
 import { formatMs } from "./evidence-text.js";
@@ -80,6 +83,7 @@ export class AgentWatch {
   } | null = null;
   /** By target: when the agent's last healthy report arrived. */
   private readonly healthyMs = new Map<TargetKey, number>();
+  private lastFailsafes: Hearing["agents"] = {};
   /** This witness's latest opinion of every configured agent. */
   observations: readonly Observation[] = [];
 
@@ -169,6 +173,28 @@ export class AgentWatch {
       .sort((a, b) => (a.agent < b.agent ? -1 : 1));
   }
 
+  /** What the configured agents that are not silent say about the failsafe. Computed only for a reader. */
+  failsafes(monoMs: number): Hearing["agents"] {
+    if (this.watched === null) return this.lastFailsafes;
+    const { agents, terms } = this.watched;
+    const byGroup = new Map<string, AgentFailsafe[]>();
+    for (const { agent, group } of agents) {
+      const heard = this.heard.get(agent);
+      if (heard === undefined || monoMs - heard.atMonoMs > grantorWaitMs(terms) + terms.renewEveryMs)
+        continue;
+      byGroup.set(group, [...(byGroup.get(group) ?? []), failsafeIn(heard, group)]);
+    }
+    const lists = [...byGroup].map(([group, list]) => {
+      const last = lookup(this.lastFailsafes, group);
+      return [
+        group,
+        last !== undefined && JSON.stringify(last) === JSON.stringify(list) ? last : list,
+      ] as const;
+    });
+    this.lastFailsafes = Object.fromEntries(lists);
+    return this.lastFailsafes;
+  }
+
   /** Re-evaluates every configured agent; returns true if an opinion has changed. */
   judge(config: ClusterConfig, monoMs: number): boolean {
     this.sinceMonoMs ??= monoMs;
@@ -254,6 +280,22 @@ export class AgentWatch {
     this.healthyMs.set(target, heard.atMonoMs);
     return REPORTS;
   }
+}
+
+const failsafesOf = memoize(
+  (report: AgentReport) => new Map(report.failsafe?.map((one) => [one.group, one])),
+);
+
+function failsafeIn({ report, claims }: Heard, group: string): AgentFailsafe {
+  const [gate, own] = [claims.get(group), failsafesOf(report).get(group)];
+  const facts = {
+    agent: report.agent,
+    isServing: gate?.serving != null,
+    isInWitness: report.inWitness === true,
+  };
+  if (gate === undefined) return { ...facts, claim: "missing" };
+  if (own === undefined) return { ...facts, claim: "older" };
+  return { ...facts, claim: { floor: own.floor, isInUse: own.isInUse, answers: own.answers } };
 }
 
 function quickSilenceLimitMs({ gapMs }: Heard, terms: LeaseTerms): number {

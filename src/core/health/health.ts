@@ -28,6 +28,7 @@ import {
   type TargetKey,
   targetKey,
 } from "../model/config.js";
+import type { Hearing } from "../model/failsafe-status.js";
 import { type BeatAge, beatLimitMs } from "../model/heartbeat.js";
 import { agentTarget, watchedOf } from "../model/lease.js";
 import type { GroupView, Look, ProbeResult, UnheardSite, View, ViewHeader } from "../model/observation.js";
@@ -234,6 +235,11 @@ export class Detector {
   /** The agents that report directly to this witness. */
   agentsHeard(nowMs: number): readonly AgentHeard[] {
     return this.#agents.contacts(nowMs);
+  }
+
+  /** What they say about the failsafe, by group. */
+  failsafesHeard(nowMs: number): Hearing["agents"] {
+    return this.#agents.failsafes(nowMs);
   }
 
   /** What the agent found serving the group on its host before its first run there; undefined if nothing. */

@@ -10,6 +10,7 @@ import { shortened } from "../base/shortened.js";
 import type { AccessCommand, AccessReport, TlsReport } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ConfigAdopt, ConfigApply } from "./config-change.js";
+import type { FailsafeStatus } from "./failsafe-status.js";
 import type { Maintenance, MaintenanceCommand } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Move } from "./move.js";
@@ -371,6 +372,8 @@ export interface GroupReport {
   readonly readiness?: Readiness;
   /** The groups that move as one, this one included, in their order. Absent: it moves alone. */
   readonly together?: readonly string[];
+  /** Absent: agents do not fence the group, or the witness is of an older release. */
+  readonly failsafe?: FailsafeStatus;
 }
 
 /** Why a group moves or stays, at this moment. */

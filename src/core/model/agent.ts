@@ -29,6 +29,8 @@ export interface AgentReport {
   readonly failsafe?: readonly FailsafeReport[];
   /** Where it listens for other agents, as host:port; absent: nowhere. */
   readonly address?: string;
+  /** True: it runs in the process of a witness, and stops with it. */
+  readonly inWitness?: boolean;
 }
 
 /** What an agent says of one group. */

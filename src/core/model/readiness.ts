@@ -151,6 +151,8 @@ export interface Readiness {
   readonly obstacles: readonly Obstacle[];
   /** Faults that would not stop it. */
   readonly warnings: readonly Obstacle[];
+  /** Limits of the chosen setup. They are no faults, so monitoring ignores them. Absent: none. */
+  readonly cautions?: readonly Obstacle[];
 }
 
 export interface Obstacle {
@@ -183,6 +185,14 @@ export const READINESS_CODES = {
   no_majority: "without the primary's site, too few witnesses would be left to decide",
   standby_unseen: "without the primary's site, too few witnesses would see the standby up",
   standby_changes: "a preferred standby is about to become stable, so either of two sites might take over",
+  promise_unheard:
+    "the primary may serve on the promise of agents that are all silent, so a failover could not rule that out",
+  failsafe_unavailable:
+    "a warning: without a leader the primary would stop serving; the message says what is missing",
+  failsafe_always:
+    "a caution: with `failsafe: always`, a silent primary is replaced only after its hosts are powered off",
+  agent_in_witness:
+    "a caution: an agent that runs inside a witness stops serving and promising when that witness stops",
   unchecked: "no witness that would carry out the switch has finished its preflight check",
 } as const satisfies Record<string, string>;
 

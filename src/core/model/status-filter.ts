@@ -78,7 +78,7 @@ function isAt({ ticket, plan }: GroupState, site: string): boolean {
 }
 
 /** False only for a group that is at rest on its primary, with every target up and nothing in the way of a failover. */
-export function hasProblem({ group, sites, standing, readiness }: GroupReport): boolean {
+export function hasProblem({ group, sites, standing, readiness, failsafe }: GroupReport): boolean {
   const { ticket, plan, proposal, routed } = group;
   return (
     ticket.status !== "held" ||
@@ -89,6 +89,8 @@ export function hasProblem({ group, sites, standing, readiness }: GroupReport): 
     group.failedSites.length > 0 ||
     standing.action === "switch" ||
     standing.noteworthy ||
+    failsafe?.state === "in_use" ||
+    failsafe?.state === "waiting" ||
     readiness?.state === "not_ready" ||
     (readiness?.warnings.length ?? 0) > 0 ||
     sites.some(({ verdict, targets }) => verdict !== "up" || targets.some((one) => one.verdict !== "up"))
@@ -96,7 +98,7 @@ export function hasProblem({ group, sites, standing, readiness }: GroupReport): 
 }
 
 /** Without evidence, steps and the targets that are up: enough to say what is wrong, and how bad it is. */
-function briefReport({ group, sites, fence, standing, readiness }: GroupReport): GroupReport {
+function briefReport({ group, sites, fence, standing, readiness, failsafe }: GroupReport): GroupReport {
   const { plan, proposal } = group;
   return {
     group: {
@@ -112,6 +114,7 @@ function briefReport({ group, sites, fence, standing, readiness }: GroupReport):
     })),
     fence,
     standing: { ...standing, evidence: [] },
+    ...(failsafe && { failsafe }),
     ...(readiness && {
       readiness: {
         ...readiness,

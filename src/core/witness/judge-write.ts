@@ -20,6 +20,7 @@ import {
 import type { Command } from "../model/command.js";
 import type { ClusterConfig } from "../model/config.js";
 import { FAILSAFE_VERSION, hasUnknownPanels } from "../model/failsafe.js";
+import type { Hearing } from "../model/failsafe-status.js";
 import { currentStep, runningPlan } from "../model/group.js";
 import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, Plan, State } from "../model/state.js";
@@ -79,6 +80,7 @@ export function previewPlan(
   witnesses: State["witnesses"],
   nowMs: number,
   asked: { readonly group: string; readonly to: SiteId },
+  hearing?: Hearing,
 ): PlanPreview | null {
   const input = policyInputOf(state, asked.group, { witnesses, nowMs });
   if (input === null) return null;
@@ -108,7 +110,7 @@ export function previewPlan(
     group: asked.group,
     to,
     refusal: refusalOf(judgeSwitchover(input, to)),
-    readiness: readinessOf({ ...state, witnesses }, input),
+    readiness: readinessOf({ ...state, witnesses }, input, hearing),
     ...own,
     ...(drainsDownSite ? { drainsDownSite } : {}),
     ...(together.length === 0 ? {} : { together }),

@@ -3,6 +3,7 @@ import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import { judgeGroup } from "../health/health.js";
 import type { Command, DecideCommand } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
+import type { Hearing } from "../model/failsafe-status.js";
 import { lookup } from "../model/group.js";
 import { DOWN_SITE_VERSION, logVersionOf } from "../model/log-version.js";
 import type { GroupState, State, StepName } from "../model/state.js";
@@ -14,6 +15,8 @@ import type { Move, PolicyInput } from "../policy/policy.js";
 export interface Present extends Pick<PolicyInput, "nowMs" | "heard" | "openWindows" | "isSilent"> {
   /** The witness records to evaluate. Absent: those in the state. */
   readonly witnesses?: State["witnesses"];
+  /** For reports only. Absent: nothing is heard. */
+  readonly hearing?: Hearing | undefined;
 }
 
 /** For a caller that keeps verdicts, or has the views by group. */
@@ -23,7 +26,7 @@ export type Seen = (group: GroupConfig, current: GroupState) => Pick<PolicyInput
 export function policyInputOf(state: State, id: string, present: Present, seen?: Seen): PolicyInput | null {
   const { config, maintenance } = state;
   if (config === null) return null;
-  const { witnesses = state.witnesses, ...known } = present;
+  const { witnesses = state.witnesses, hearing: _, ...known } = present;
   const inputOf = (name: string): PolicyInput | null => {
     const [group, current] = [findGroup(config, name), lookup(state.groups, name)];
     if (group === undefined || current === undefined) return null;

@@ -1,11 +1,13 @@
 /**
- * A group's readiness, from the replicated state alone, so that every witness gives the same answer.
+ * A group's readiness, from the replicated state alone, so that every witness gives the same answer. Only the warnings
+ * and cautions about the failsafe also use what this witness hears from agents.
  *
  * Three questions: would the policy move the group, would it still if the primary's whole site went dark, and could a
  * surviving witness then carry out the steps?
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { type GroupConfig, majority } from "../model/config.js";
+import type { Hearing } from "../model/failsafe-status.js";
 import { isLastPlanFailed, lookup, runningPlan, workingMode } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
 import type { TargetVerdict } from "../model/observation.js";
@@ -23,6 +25,7 @@ import { isOutOfReach, lacksMeans } from "../model/step.js";
 import { TRIES_OF_ONE } from "../model/turns.js";
 import { attemptLimit } from "../plan/plan.js";
 import { ifPrimaryFailed, type PolicyInput, standing } from "../policy/policy.js";
+import { failsafeReadiness } from "./failsafe-status.js";
 import { expectedOutage } from "./outage.js";
 
 /** An obstacle, and whether it clears by itself. */
@@ -31,7 +34,7 @@ interface Found extends Obstacle {
 }
 
 /** `input.verdicts` must be those of `state.witnesses`. */
-export function readinessOf(state: State, input: PolicyInput): Readiness {
+export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing): Readiness {
   const { config, group, state: current } = input;
   const primary = current.ticket.status === "held" ? current.ticket.site : null;
   const isSettled = primary !== null && current.plan?.status !== "rolled_back" && !isLastPlanFailed(current);
@@ -47,6 +50,7 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
   const able = left.length > 0 ? left : heard.map(({ id }) => id);
   const preflight = evaluatePreflights(state, input, to, able);
   const partners = input.partners ?? [];
+  const { cautions, ...failsafe } = failsafeReadiness(state, input, hearing);
   const found: Found[] = [
     ...(current.mode === "hold"
       ? [lasting("hold", `the group is on hold: \`pointsman resume ${group.id}\``)]
@@ -61,6 +65,8 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
       })),
     ),
     ...withoutSite(input, primary, unseen, left),
+    // Without a site to take over, silent standbys are reported already.
+    ...(to === null ? [] : failsafe.obstacles.map((one) => ({ ...one, passes: false }))),
   ];
   const stays = found.filter(({ passes }) => !passes);
   return {
@@ -69,7 +75,8 @@ export function readinessOf(state: State, input: PolicyInput): Readiness {
     needsApproval: [input, ...partners].some((one) => workingMode(one.group) === "approve"),
     outage: to === null ? null : outage,
     obstacles: [...stays, ...found.filter(({ passes }) => passes)].map(({ passes: _, ...one }) => one),
-    warnings: preflight.warnings,
+    warnings: [...preflight.warnings, ...failsafe.warnings],
+    ...(cautions.length === 0 ? {} : { cautions }),
   };
 }
 
@@ -106,7 +113,7 @@ function changeOfStandby(to: SiteId | null, next: SiteId): Found {
 
 /** What would stop the failover if the witnesses at the primary's site failed with it. `left`: the survivors. */
 function withoutSite(
-  { config }: PolicyInput,
+  { config, group }: PolicyInput,
   primary: SiteId,
   unseen: TargetVerdict | undefined,
   left: readonly WitnessId[],
@@ -118,7 +125,9 @@ function withoutSite(
     const remedy =
       left.length + silent.length >= needed
         ? `bring back ${silent.map(({ id }) => id).join(", ")}`
-        : "add a witness at another place";
+        : group.failsafe === "always"
+          ? "move a witness from there to the standby site"
+          : "add a witness at another place";
     const count = `${left.length} of ${config.witnesses.length} witnesses would be left, and ${needed} are needed`;
     return [lasting("no_majority", `${ifSiteFailed}, ${count}: ${remedy}`)];
   }

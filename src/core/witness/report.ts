@@ -13,6 +13,7 @@ import { type Candidate, filteredStatus, NO_GROUPS } from "../model/status-filte
 import { setOf } from "../model/together.js";
 import { explainMissing, type HeardView, type PolicyInput, standing } from "../policy/policy.js";
 import type { LeaderView } from "../state-machine/judge-members.js";
+import { failsafeStatusOf } from "./failsafe-status.js";
 import { receiverReports } from "./notifier.js";
 import type { PeerPace } from "./peer-pace.js";
 import { type Present, policyInputOf } from "./policy-input.js";
@@ -23,7 +24,8 @@ import type { Replica } from "./replica.js";
 const RECENT_MAX = 20;
 
 /** The current report for one group. */
-function groupReport(state: State, input: PolicyInput): GroupReport {
+function groupReport(state: State, input: PolicyInput, { hearing }: Present): GroupReport {
+  const failsafe = failsafeStatusOf(state, input, hearing);
   const { config, group, verdicts } = input;
   const { moves: _, ...withoutMoves } = input.state;
   return {
@@ -31,7 +33,8 @@ function groupReport(state: State, input: PolicyInput): GroupReport {
     sites: verdicts.map(({ plannedFault: _, ...verdict }) => verdict),
     fence: group.fence.kind,
     standing: standing(input),
-    readiness: readinessOf(state, input),
+    readiness: readinessOf(state, input, hearing),
+    ...(failsafe === undefined ? {} : { failsafe }),
     ...(input.partners === undefined ? {} : { together: setOf(config, group.id).map(({ id }) => id) }),
   };
 }
@@ -39,7 +42,7 @@ function groupReport(state: State, input: PolicyInput): GroupReport {
 /** The current report for one group, or null if there is no such group. */
 export function reportOf(state: State, groupId: string, present: Present): GroupReport | null {
   const input = policyInputOf(state, groupId, present);
-  return input === null ? null : groupReport(state, input);
+  return input === null ? null : groupReport(state, input, present);
 }
 
 /** All groups in the order of the configuration, not yet evaluated; none before one is replicated. */
@@ -52,7 +55,7 @@ function candidatesOf(state: State, present: Present): Candidate[] {
     const report = (): GroupReport => {
       const input = policyInputOf(state, group.id, present);
       assert(input !== null, "a group that has a state is configured");
-      return groupReport(state, input);
+      return groupReport(state, input, present);
     };
     return [{ state: current, sites: group.sites, report }];
   });
@@ -73,7 +76,7 @@ export function explain(
 ): Explanation | null {
   const input = policyInputOf(state, groupId, present);
   if (input === null) return null;
-  const report = groupReport(state, input);
+  const report = groupReport(state, input, present);
   return {
     group: groupId,
     report,
@@ -103,6 +106,7 @@ export function statusReport(input: {
   readonly nowMs: number;
   /** The views this witness has received. */
   readonly heard: readonly HeardView[];
+  readonly hearing?: Present["hearing"];
   readonly openWindows?: Present["openWindows"];
   /** Undefined: all groups, in full. */
   readonly filter: StatusFilter | undefined;
@@ -157,8 +161,8 @@ export function statusReport(input: {
   };
   // The dashboard asks this every second, so it builds no list of groups.
   if (input.filter === NO_GROUPS) return filteredStatus(status, [], NO_GROUPS, state.config?.groups.length);
-  const { nowMs, heard, openWindows } = input;
-  const candidates = candidatesOf(state, { nowMs, heard, openWindows });
+  const { nowMs, heard, hearing, openWindows } = input;
+  const candidates = candidatesOf(state, { nowMs, heard, hearing, openWindows });
   return input.filter === undefined
     ? { ...status, groups: candidates.map(({ report }) => report()) }
     : filteredStatus(status, candidates, input.filter);

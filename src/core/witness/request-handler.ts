@@ -17,6 +17,7 @@ import {
   type WriteRequest,
 } from "../model/admin.js";
 import type { Command } from "../model/command.js";
+import type { Hearing } from "../model/failsafe-status.js";
 import { logVersionOf } from "../model/log-version.js";
 import { votersOf } from "../model/members.js";
 import type { State } from "../model/state.js";
@@ -48,6 +49,7 @@ export interface LeaderKnowledge {
   readonly status: (filter?: StatusFilter) => AdminResponse;
   /** The newest view received from each witness. */
   readonly heard: () => readonly HeardView[];
+  readonly hearing: () => Hearing;
   /** Why this witness's newer configuration is not used, or null. */
   readonly configRefusal: () => string | null;
 }
@@ -114,14 +116,19 @@ export class RequestHandler {
         );
       }
       case "explain": {
-        const present = { nowMs: moment.nowMs, heard: this.knowledge.heard(), openWindows };
+        const present = {
+          nowMs: moment.nowMs,
+          heard: this.knowledge.heard(),
+          openWindows,
+          hearing: this.knowledge.hearing(),
+        };
         const explanation = explain(state, request.group, present, this.knowledge.configRefusal());
         const unknown = unknownGroup(state.config, request.group);
         return this.context.reply(id, explanation === null ? unknown : { kind: "explain", explanation });
       }
       case "plan": {
         const witnesses = isReady ? this.knowledge.currentRecords() : state.witnesses;
-        const found = previewPlan(state, witnesses, moment.nowMs, request);
+        const found = previewPlan(state, witnesses, moment.nowMs, request, this.knowledge.hearing());
         const none = {
           code: "no_leader",
           message: "no leader is known: nothing can be decided now",

@@ -60,6 +60,13 @@ export class Upgrade {
     return version < release.logVersion ? "older_release" : null;
   }
 
+  /** The members that are known not to read that log version. Any witness can tell. */
+  olderThan(version: number): readonly WitnessId[] {
+    return this.readers().flatMap((reader) =>
+      (this.versionOf(reader) ?? version) < version ? [reader.witness] : [],
+    );
+  }
+
   /** The refusal of a command that not every member could read; null: all can. */
   refusalOf(command: Command): Refusal | null {
     if (this.context.isReadable(command)) return null;

@@ -16,6 +16,8 @@ import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js
 import type { AgentReply, AgentReport } from "../model/agent.js";
 import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
+import { FAILSAFE_VERSION } from "../model/failsafe.js";
+import type { Hearing } from "../model/failsafe-status.js";
 import { lookup, runningPlan } from "../model/group.js";
 import type { State } from "../model/state.js";
 import { NO_GROUPS } from "../model/status-filter.js";
@@ -149,6 +151,7 @@ export class Witness {
       knowledge: {
         currentRecords: () => this.conductor.currentRecords().witnesses,
         heard: () => this.viewExchange.heard(),
+        hearing: () => this.hearing(),
         configRefusal: () => this.conductor.configRefusal(),
         status: (filter) => this.status(filter),
         panels: this.panels,
@@ -178,7 +181,12 @@ export class Witness {
   /** What a report needs besides the state, read without a step. Not before the disk is read. */
   present(): Present {
     const { moment, openWindows } = this.context;
-    return { nowMs: moment.nowMs, heard: this.viewExchange.heard(), openWindows };
+    return { nowMs: moment.nowMs, heard: this.viewExchange.heard(), openWindows, hearing: this.hearing() };
+  }
+
+  private hearing(): Hearing {
+    const agents = this.detector.failsafesHeard(this.context.monoMs);
+    return { agents, olderWitnesses: this.membership.upgrade.olderThan(FAILSAFE_VERSION) };
   }
 
   /**
@@ -442,6 +450,7 @@ export class Witness {
       nowMs: context.moment.nowMs,
       // Collecting the views walks through every group.
       heard: filter === NO_GROUPS ? [] : this.viewExchange.heard(),
+      hearing: filter === NO_GROUPS ? undefined : this.hearing(),
       openWindows: context.openWindows,
       filter,
     });

@@ -3,6 +3,8 @@
  */
 
 import type { GroupReport } from "../../core/model/admin.js";
+import { PRIMARY_SILENT } from "../../core/model/failsafe.js";
+import type { FailsafeStatus, PromiseStatus } from "../../core/model/failsafe-status.js";
 import { currentStep, runningPlan } from "../../core/model/group.js";
 import { agentTarget } from "../../core/model/lease.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
@@ -29,6 +31,7 @@ export interface GroupFacts extends Wording {
   /** The site that it is leaving or has just left, or else its own. */
   readonly origin: string | null;
   readonly agents: readonly AgentView[];
+  readonly failsafe?: FailsafeStatus | undefined;
 }
 
 interface Wording {
@@ -43,6 +46,13 @@ interface Wording {
   readonly output: readonly string[];
   readonly progress: Progress | null;
 }
+
+const PROMISES: Readonly<Record<PromiseStatus["path"], string>> = {
+  direct: "; promises directly",
+  relayed: "; promises through witnesses only",
+  none: "; its promises do not arrive",
+  unknown: "",
+};
 
 const PLAIN = { advice: null, output: [], progress: null } as const;
 
@@ -68,6 +78,7 @@ export function groupFacts(report: GroupReport, history: readonly AuditRecord[],
     sites: report.sites.map(({ site, verdict, sinceMs }) => ({ site, verdict, sinceMs })),
     origin: (justMoved || plan?.status !== "done" ? plan?.from : null) ?? ticket.site,
     agents: agentsOf(report),
+    failsafe: report.failsafe,
   };
 }
 
@@ -99,6 +110,16 @@ function moving(report: GroupReport, history: readonly AuditRecord[], plan: Plan
       : plan.from === null
         ? `${id} is being started at ${plan.to}`
         : `${id} is being moved ${plan.kind === "rollback" ? "back " : ""}from ${plan.from} to ${plan.to}`;
+  if (name === "fence" && report.group.notedCode === PRIMARY_SILENT)
+    return {
+      ...PLAIN,
+      state: "moving",
+      status: `${status}, waits for silent hosts`,
+      headline: `${headline}, but waits for silent hosts`,
+      detail: `Site ${report.group.ticket.site} may still be serving on the failsafe.`,
+      advice: powerOffAdvice(id, plan.to),
+      progress,
+    };
   // A new attempt overwrites the previous outcome, but its audit record remains.
   const isOfStep = (record: AuditRecord): boolean =>
     record.kind === "step_finished" &&
@@ -242,6 +263,8 @@ function adviceWhenStuck(report: GroupReport): string {
   const others = sites.filter(({ site, verdict }) => site !== primaryOf(report) && verdict === "up");
   if (standing.code === "failover_waits")
     return "Wait a moment: the witnesses are still checking the other site.";
+  if (report.failsafe?.state === "waiting") return sentence(report.failsafe.message);
+  if (standing.code === PRIMARY_SILENT) return powerOffAdvice(group.id, others[0]?.site ?? "SITE");
   if (sites.every(({ verdict }) => verdict === "down"))
     return "Check the witnesses' own network first, then repair one of the sites.";
   if (others.length === 0)
@@ -249,6 +272,10 @@ function adviceWhenStuck(report: GroupReport): string {
   const move = `move ${group.id} to ${others[0]?.site} yourself`;
   if (group.mode === "hold") return `Resume the group, or ${move}.`;
   return group.ticket.site === null ? sentence(move) : `Repair ${group.ticket.site}, or ${move}.`;
+}
+
+function powerOffAdvice(group: string, to: string): string {
+  return `If the silent hosts are really lost, power them off, then run \`pointsman switchover ${group} --to ${to} --primary-off\`.`;
 }
 
 /** ", after about 14 s without service", as far as that is known. */
@@ -276,9 +303,11 @@ function readinessOf(report: GroupReport): Row["readiness"] {
   return { state, text, problems };
 }
 
-function agentsOf({ group: { ticket }, sites, fence }: GroupReport): AgentView[] {
+function agentsOf({ group: { ticket }, sites, fence, failsafe }: GroupReport): AgentView[] {
   if (fence !== "agent") return [];
   const prefix = agentTarget("");
+  const promiseOf = (name: string): string =>
+    PROMISES[failsafe?.promises.find(({ agent }) => agent === name)?.path ?? "unknown"];
   return sites.flatMap(({ site, targets }) =>
     targets
       .filter(({ target }) => shortTarget(target).startsWith(prefix))
@@ -286,7 +315,10 @@ function agentsOf({ group: { ticket }, sites, fence }: GroupReport): AgentView[]
         name: shortTarget(target).slice(prefix.length),
         site,
         tone: verdict === "up" ? "fine" : verdict,
-        text: verdict === "up" ? `heard by ${listed(up)}` : (reasons[0]?.text ?? "no majority hears it"),
+        text:
+          verdict === "up"
+            ? `heard by ${listed(up)}${promiseOf(shortTarget(target).slice(prefix.length))}`
+            : (reasons[0]?.text ?? "no majority hears it"),
         leases: ticket.status === "held" && ticket.site === site ? 1 : 0,
       })),
   );

@@ -2,6 +2,7 @@
 
 import type { Explanation, GroupReport } from "../../core/model/admin.js";
 import { findGroup, type GroupConfig } from "../../core/model/config.js";
+import type { FailsafeStatus } from "../../core/model/failsafe-status.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
 import type { SiteVerdict } from "../../core/model/observation.js";
 import type { GroupState, State } from "../../core/model/state.js";
@@ -25,6 +26,15 @@ import { recordView, sentence } from "./words.js";
 
 const RECORDS = 6;
 const MARKS = { down: "✕", approval: "!", moving: "→", warning: "!", hold: "!", fine: "✓" } as const;
+
+const FAILSAFE_POINTS: Readonly<Record<FailsafeStatus["state"], Omit<Point, "notes">>> = {
+  available: { tone: "fine", text: "The failsafe is available" },
+  in_use: { tone: "care", text: "The primary depends on the failsafe now" },
+  pending: { tone: "wait", text: "The failsafe is not available yet" },
+  unavailable: { tone: "care", text: "The failsafe is unavailable" },
+  waiting: { tone: "down", text: "The group is waiting for agents" },
+  off: { tone: "unknown", text: "The failsafe is off" },
+};
 
 export interface GroupInput {
   readonly state: State;
@@ -199,11 +209,11 @@ function whyOf({ report, missing }: Explanation, nowMs: number): GroupView["why"
 }
 
 function readinessPoints(
-  { readiness, fence }: GroupReport,
+  { readiness, fence, failsafe }: GroupReport,
   lastSteps: readonly { readonly step: string; readonly attempt: number }[],
 ): Point[] {
   if (readiness === undefined) return [];
-  const { state, to, needsApproval, outage, obstacles, warnings } = readiness;
+  const { state, to, needsApproval, outage, obstacles, warnings, cautions = [] } = readiness;
   const found =
     (tone: Point["tone"]) =>
     ({ code, message, witnesses }: (typeof obstacles)[number]): Point => ({
@@ -224,6 +234,10 @@ function readinessPoints(
       : []),
     ...obstacles.map(found(state === "pending" ? "wait" : "down")),
     ...warnings.map(found("care")),
+    ...cautions.map(found("unknown")),
+    ...(failsafe === undefined || warnings.some(({ code }) => code === "failsafe_unavailable")
+      ? []
+      : [failsafePoint(failsafe)]),
     ...lastSteps
       .filter(({ attempt }) => attempt > 1)
       .map(
@@ -243,6 +257,10 @@ function readinessPoints(
         ]
       : []),
   ];
+}
+
+function failsafePoint({ state, message }: FailsafeStatus): Point {
+  return { ...FAILSAFE_POINTS[state], notes: [message] };
 }
 
 /** The steps of a planned move to the first other site. */

@@ -4,12 +4,13 @@
  * In order of priority: no leader; groups without service; approval needed; moves under way; groups that could not fail
  * over; nothing wrong. Only the page can know that its data are stale.
  */
+import { formatInUse } from "../../text/failsafe.js";
 import { listed, plural } from "../../text/format.js";
 import type { GroupFacts } from "./group-facts.js";
 import type { Answer, ClusterView, GroupCondition } from "./view.js";
 import { named } from "./words.js";
 
-export type AnswerGroup = Pick<GroupFacts, "row" | "headline" | "sites" | "origin">;
+export type AnswerGroup = Pick<GroupFacts, "row" | "headline" | "sites" | "origin" | "failsafe">;
 export type AnswerCluster = Pick<ClusterView, "witness" | "leader" | "needed" | "warnings"> & {
   readonly witnesses: readonly Pick<ClusterView["witnesses"][number], "id" | "votes" | "responds">[];
 };
@@ -43,7 +44,7 @@ export function answerOf(
   groups: readonly AnswerGroup[],
   sites = countSites(groups),
 ): Answer {
-  if (cluster.leader === null) return noLeader(cluster);
+  if (cluster.leader === null) return noLeader(cluster, groups);
   if (groups.length === 0)
     return { tone: "unknown", title: "? No groups", headline: "No group is configured yet.", text: "" };
   const inState = (state: GroupCondition) => groups.filter(({ row }) => row.state === state);
@@ -88,7 +89,8 @@ export function answerOf(
   return { tone: "move", title: `→ ${moving.length} moving`, headline, text };
 }
 
-function noLeader({ witness, witnesses, needed }: AnswerCluster): Answer {
+function noLeader({ witness, witnesses, needed }: AnswerCluster, groups: readonly AnswerGroup[]): Answer {
+  const inUse = formatInUse(groups.map(({ failsafe }) => failsafe));
   const voters = witnesses.filter(({ votes }) => votes);
   const silent = voters.filter(({ responds }) => !responds).map(({ id }) => id);
   const count = voters.length - silent.length;
@@ -99,7 +101,7 @@ function noLeader({ witness, witnesses, needed }: AnswerCluster): Answer {
   return {
     tone: "down",
     title: "✕ No leader",
-    headline: "No leader: nothing can fail over.",
+    headline: `No leader: nothing can fail over${inUse === null ? "" : `; ${inUse}`}.`,
     text: `${count} of ${plural(voters.length, "witness", "witnesses")} ${count === 1 ? "responds" : "respond"}, and ${needed} ${needed === 1 ? "is" : "are"} needed. ${advice} What follows was true when there was a leader.`,
   };
 }

@@ -1,6 +1,7 @@
 /** Turns what a witness knows into the JSON and Markdown that viewers get. It runs in the dashboard's thread. Pure. */
 import { memoize } from "../../core/base/memoize.js";
 import { unknownGroupText } from "../../core/model/admin.js";
+import { lookup } from "../../core/model/group.js";
 import type { State } from "../../core/model/state.js";
 import type { Present } from "../../core/witness/policy-input.js";
 import { explain, reportOf } from "../../core/witness/report.js";
@@ -41,6 +42,7 @@ export class Renderer {
     this.#read = read;
     this.#rows = new Rows({
       state: () => read().state,
+      heard: (group) => lookup(read().present.hearing?.agents ?? {}, group),
       report: (group) => reportOf(read().state, group, read().present),
     });
   }

@@ -22,6 +22,8 @@ interface Evaluated {
 
 export interface GroupSource {
   readonly state: () => State;
+  /** What the group's agents tell this witness; compared by identity. */
+  readonly heard?: (group: string) => unknown;
   readonly report: (group: string) => GroupReport | null;
 }
 
@@ -50,12 +52,15 @@ export class Rows {
   #evaluate(id: string, period: number, nowMs: number): Evaluated | null {
     const state = this.#source.state();
     const known = this.#evaluated.get(id);
-    if (known?.inputs != null && areSame(known.inputs, inputsOf(state, id, known.targets, period)))
-      return known;
+    const inputsFor = (targets: readonly string[]) => [
+      this.#source.heard?.(id),
+      ...inputsOf(state, id, targets, period),
+    ];
+    if (known?.inputs != null && areSame(known.inputs, inputsFor(known.targets))) return known;
     const report = this.#source.report(id);
     if (report === null) return null;
     const targets = report.sites.flatMap((site) => site.targets.map(({ target }) => target));
-    const inputs = isAtRest(report) ? inputsOf(state, id, targets, period) : null;
+    const inputs = isAtRest(report) ? inputsFor(targets) : null;
     return { facts: groupFacts(report, state.history, nowMs), targets, inputs };
   }
 }

@@ -1,19 +1,34 @@
-/** A group's readiness, as messages in proto/pointsman/v1/admin.proto. */
+/** A group's readiness and failsafe, as messages in proto/pointsman/v1/admin.proto. */
 
 import { siteId, witnessId } from "../../core/base/ids.js";
+import type { FailsafeStatus, PromiseStatus } from "../../core/model/failsafe-status.js";
 import { type Obstacle, type Outage, READINESS_STATES, type Readiness } from "../../core/model/readiness.js";
 import {
   branded,
+  type Codec,
   count,
   flag,
   list,
   type MessageCodec,
   message,
   millis,
+  missingIfEmpty,
   nullable,
   string,
 } from "../protobuf/codec.js";
 import { openEnum } from "./open-sets.js";
+
+/** A word from a list that may grow, so it is sent as text. */
+function word<T extends string>(): Codec<T> {
+  return branded((text: string) => text as T, string);
+}
+
+/** FailsafeStatus. */
+export const failsafeStatus: MessageCodec<FailsafeStatus> = message<FailsafeStatus>({
+  state: word(),
+  promises: list(message<PromiseStatus>({ agent: string, path: word() })),
+  message: string,
+});
 
 const obstacles = list(
   message<Obstacle>({ code: string, message: string, witnesses: list(branded(witnessId, string)) }),
@@ -35,4 +50,5 @@ export const readiness: MessageCodec<Readiness> = message<Readiness>({
   ),
   obstacles,
   warnings: obstacles,
+  cautions: missingIfEmpty(obstacles),
 });

@@ -60,7 +60,7 @@ import { accessReport, tlsReport } from "./wire-access.js";
 import { memberReport, membersReport } from "./wire-members.js";
 import { receiverReports } from "./wire-notify.js";
 import { planPreview } from "./wire-plan.js";
-import { readiness } from "./wire-readiness.js";
+import { failsafeStatus, readiness } from "./wire-readiness.js";
 
 const site = branded(siteId, string);
 const witness = branded(witnessId, string);
@@ -249,6 +249,7 @@ const groupReport = message<GroupReport>({
   standing,
   readiness: optional(readiness),
   together: missingIfEmpty(list(string)),
+  failsafe: optional(failsafeStatus),
 });
 
 const raftReport = message<StatusReport["raft"]>({

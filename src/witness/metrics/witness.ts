@@ -8,6 +8,7 @@
 
 import type { Histogram } from "../../core/base/histogram.js";
 import type { GroupReport, StatusReport } from "../../core/model/admin.js";
+import { FAILSAFE_STATES } from "../../core/model/failsafe-status.js";
 import { READINESS_STATES } from "../../core/model/readiness.js";
 import { refusedConnections } from "../../io/listener/refusals.js";
 import { type Family, oneOf, type Sample, type Tally } from "../../io/metrics-text.js";
@@ -224,6 +225,9 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
   const outages = groups.flatMap(({ group: { id }, readiness }) =>
     readiness?.outage == null ? [] : [{ labels: { group: id }, value: readiness.outage.serviceMs / 1000 }],
   );
+  const failsafes = groups.flatMap(({ group: { id }, failsafe }) =>
+    failsafe === undefined ? [] : oneOf(FAILSAFE_STATES, failsafe.state, "state", { group: id }),
+  );
   const heard = agents.map(({ agent, ageMs }) => ({ labels: { agent }, value: ageMs / 1000 }));
   return [
     gauge(
@@ -264,12 +268,20 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
     gauge(
       "group_preflight_warnings",
       "Faults that would not stop a failover, such as a wrong key at one witness.",
-      each(({ readiness }) => readiness?.warnings.length ?? 0),
+      each(
+        ({ readiness }) =>
+          readiness?.warnings.filter(({ code }) => code !== "failsafe_unavailable").length ?? 0,
+      ),
     ),
     gauge(
       "group_expected_outage_seconds",
       "Expected time from a service failure until traffic has moved, excluding DNS caches.",
       outages,
+    ),
+    gauge(
+      "group_failsafe",
+      "1 for the state of the failsafe of a group with agents: available, in_use, pending, unavailable, waiting or off.",
+      failsafes,
     ),
     gauge("group_plan_step", "Current step of the running plan; absent if none is running.", steps),
     gauge("agent_report_age_seconds", "Time since the agent's latest report.", heard),

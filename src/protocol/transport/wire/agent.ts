@@ -124,6 +124,7 @@ export const agentReport: MessageCodec<AgentReport> = message<AgentReport>({
   hardware: optional(text),
   failsafe: missingIfEmpty(list(failsafeReport, 2 * AGENT_GROUPS_MAX)),
   address: optional(name),
+  inWitness: optional(flag),
 });
 
 const order = message<Order>({

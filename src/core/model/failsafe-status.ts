@@ -1,0 +1,39 @@
+/** What operators are told about a group's failsafe (failsafe.ts). No decision depends on any of this. */
+import type { FailsafeReport, MemberAnswer } from "./failsafe.js";
+
+/**
+ * `available`: the primary would keep serving without a leader. `in_use`: it does so now. `pending`: not yet, and
+ * nothing needs repair. `waiting`: no site may serve until some agents have reported, as after a restore.
+ */
+export const FAILSAFE_STATES = ["available", "in_use", "pending", "unavailable", "waiting", "off"] as const;
+
+export interface FailsafeStatus {
+  readonly state: (typeof FAILSAFE_STATES)[number];
+  /** The agents whose promises the primary needs; none with `failsafe: always`. */
+  readonly promises: readonly PromiseStatus[];
+  /** One sentence without a full stop, with the remedy if there is one. */
+  readonly message: string;
+}
+
+export interface PromiseStatus {
+  readonly agent: string;
+  /** How it answers the primary's agents, at worst. `unknown`: they have not told the answering witness. */
+  readonly path: MemberAnswer["path"] | "unknown";
+}
+
+/** What an agent has just told this witness directly about one group, so it is known without a leader too. */
+export interface AgentFailsafe {
+  readonly agent: string;
+  readonly isServing: boolean;
+  readonly isInWitness: boolean;
+  /** `older`: its release has no failsafe. `missing`: the group is not in its file. */
+  readonly claim: Pick<FailsafeReport, "floor" | "isInUse" | "answers"> | "older" | "missing";
+}
+
+/** What one witness hears besides the log. */
+export interface Hearing {
+  /** By group. A list stays the same object while nothing in it changes. */
+  readonly agents: Readonly<Record<string, readonly AgentFailsafe[]>>;
+  /** The witnesses whose release has no failsafe. */
+  readonly olderWitnesses: readonly string[];
+}

@@ -1,0 +1,37 @@
+/** The state of the failsafe as text. Pure. */
+import type { GroupReport, StatusReport } from "../core/model/admin.js";
+import type { FailsafeStatus } from "../core/model/failsafe-status.js";
+import type { Paint } from "./terminal.js";
+
+/** Above this number, the groups that serve on the failsafe are counted instead of named. */
+const NAMED_MAX = 3;
+
+/** "b-1 answers (direct)", or the state and its reason. */
+function formatFailsafe({ state, message }: FailsafeStatus): string {
+  if (state === "available") return message;
+  const name =
+    state === "pending" ? "not yet" : state === "off" ? state : state.replace("_", " ").toUpperCase();
+  return `${name}: ${message}`;
+}
+
+/** The group's line; none if agents do not fence it. */
+export function failsafeLines({ failsafe }: GroupReport, paint: Paint): string[] {
+  if (failsafe === undefined) return [];
+  const line = `failsafe: ${formatFailsafe(failsafe)}`;
+  return [["available", "pending", "off"].includes(failsafe.state) ? line : paint.yellow(line)];
+}
+
+/** "a serves shop on the promise of b-1"; null if no group depends on the failsafe. */
+export function formatInUse(failsafes: readonly (FailsafeStatus | undefined)[]): string | null {
+  const messages = failsafes.flatMap((one) => (one?.state === "in_use" ? [one.message] : []));
+  if (messages.length === 0) return null;
+  return messages.length > NAMED_MAX
+    ? `${messages.length} groups are served on the failsafe`
+    : messages.join("; ");
+}
+
+/** The first line of `status` while primaries serve without a leader; null at other times. */
+export function leaderlessLine({ raft, groups }: StatusReport): string | null {
+  const inUse = raft.leader === null ? formatInUse(groups.map(({ failsafe }) => failsafe)) : null;
+  return inUse === null ? null : `NO LEADER; ${inUse}; no failover is possible`;
+}

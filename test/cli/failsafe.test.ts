@@ -1,0 +1,154 @@
+/** What an operator sees of the failsafe and can do about it: the real command, asking a simulated cluster. */
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { type ClusterShape, documentOf, SMALL_CLUSTER } from "../../sim/document.js";
+import { Hosts } from "../../sim/hosts/hosts.js";
+import { ANYWHERE } from "../../sim/world/network.js";
+import { World } from "../../sim/world.js";
+import type { AdminRequest, AdminResponse, GroupReport } from "../../src/core/model/admin.js";
+import { groupFacts } from "../../src/dashboard/server/group-facts.js";
+import { answerOf } from "../../src/dashboard/server/headline.js";
+import { groupFindings } from "../../src/text/findings.js";
+import { startAdminServer } from "../../src/witness/admin/server.js";
+import { SampleBackend, SILENT_LOG } from "../witness/admin/samples.js";
+import { run } from "./command.js";
+
+/** A cluster in which site a serves. Commands go to w-b, and virtual time passes with each request. */
+async function cluster(context: TestContext, shape: Partial<ClusterShape> = {}) {
+  const config = documentOf({ ...SMALL_CLUSTER, agents: 1, ...shape });
+  const world = new World({ seed: 3, config, loss: 0, delayMs: [1, 5] });
+  const hosts = new Hosts(world);
+  hosts.hasDirectPath = shape.relayedOnly !== true;
+  const [primary = assert.fail(), standby = assert.fail()] = hosts.all;
+  const answer = (request: AdminRequest): AdminResponse => {
+    const answers: AdminResponse[] = [];
+    world.request(world.process("w-b"), request, (one) => answers.push(one));
+    world.runUntil(() => answers.length > 0, 10_000);
+    world.run(500);
+    return answers[0] ?? assert.fail("no answer");
+  };
+  const backend = Object.assign(new SampleBackend(), { answer });
+  const server = await startAdminServer({
+    address: "127.0.0.1:0",
+    backend,
+    log: SILENT_LOG,
+    version: "0.1.0",
+  });
+  context.after(() => server.close(0));
+  const command = (line: string) => run([...line.split(" "), "-a", `127.0.0.1:${server.port}`]);
+  const report = (): GroupReport => {
+    const response = world.process("w-b").witness?.status();
+    return (response?.kind === "status" ? response.status.groups[0] : undefined) ?? assert.fail("no status");
+  };
+  assert.ok(world.runUntil(() => hosts.open("shop").join() === "a", 30_000));
+  world.run(8000);
+  /** Looks only now and then, because a status costs more than an event. */
+  const happens = (holds: () => boolean, withinMs: number): boolean => {
+    for (let ms = 0; ms < withinMs && !holds(); ms += 25) world.run(25);
+    return holds();
+  };
+  const printed = async (line: string): Promise<string> => (await command(line)).stdout;
+  return { world, hosts, primary, standby, command, printed, report, happens };
+}
+
+test("status and agents say who promises, and status says so without a leader too", async (context) => {
+  const { world, standby, command, printed, report } = await cluster(context);
+  for (const verb of ["status", "agents"])
+    assert.ok((await printed(verb)).includes(`failsafe: ${standby.agent} answers (direct)`), verb);
+  assert.equal((await command("status --check")).exit, 0);
+
+  for (const id of ["w-a", "w-c"]) world.crash(world.process(id));
+  world.run(12_000);
+  const inUse = `a serves shop on the promise of ${standby.agent}`;
+  assert.equal((await printed("status")).split("\n")[0], `NO LEADER; ${inUse}; no failover is possible`);
+  assert.match(await printed("status --check"), new RegExp(`CRITICAL: there is no leader.*${inUse}`));
+  const leaderless = { witness: "w-b", leader: null, needed: 2, warnings: [], witnesses: [] };
+  assert.ok(answerOf(leaderless, [groupFacts(report(), [], 0)]).headline.includes(inUse));
+
+  standby.stop();
+  world.run(4000);
+  const stopped = await printed("status");
+  assert.ok(
+    stopped.includes(`failsafe: UNAVAILABLE: site a gets no answer from agent ${standby.agent}`),
+    stopped,
+  );
+  assert.ok(!stopped.includes(inUse));
+});
+
+test("a path through witnesses alone gets advice, but is no warning", async (context) => {
+  const { command, printed } = await cluster(context, { relayedOnly: true });
+  assert.match(await printed("status"), /answers \(through witnesses only\); to outlive all witnesses, /);
+  assert.equal((await command("status --check")).exit, 0);
+});
+
+test("neither a reload nor a switch raises a warning, but a silent standby does", async (context) => {
+  const { world, hosts, primary, standby, printed, report, happens } = await cluster(context);
+  const isWarned = (): boolean => report().failsafe?.state === "unavailable";
+  for (const host of [primary, standby]) {
+    host.handOver();
+    assert.ok(!happens(isWarned, 100));
+    host.start();
+    assert.ok(!happens(isWarned, 4000), report().failsafe?.message);
+  }
+  const to = standby.site;
+  world.request(
+    world.process("w-b"),
+    { kind: "switchover", group: "shop", to, by: "ann", reason: "" },
+    () => undefined,
+  );
+  assert.ok(!happens(isWarned, 10_000), report().failsafe?.message);
+  assert.deepEqual([hosts.open("shop"), report().failsafe?.state], [["b"], "available"]);
+
+  primary.stop();
+  world.run(5000);
+  const warning = new RegExp(
+    `warning: .*nothing is heard from agent ${primary.agent}.*\\[failsafe_unavailable\\]`,
+  );
+  for (const line of ["status", "explain shop", "plan shop --to a"])
+    assert.match(await printed(line), warning);
+});
+
+test("`failsafe: always` is ready with a caution, and --primary-off starts the failover", async (context) => {
+  const { world, hosts, primary, command, printed } = await cluster(context, { failsafe: "always" });
+  assert.match(
+    await printed("status"),
+    /caution: if all of site a falls silent.*--primary-off.*\[failsafe_always\]/,
+  );
+  assert.equal((await command("status --check")).exit, 0);
+  const early = await command("switchover shop --to b --primary-off");
+  assert.equal(early.exit, 1);
+  assert.match(early.stderr, /no agent that may be serving shop is silent/);
+
+  primary.powerOff();
+  world.run(8000);
+  assert.match(await printed("status"), /\[primary_silent\]/);
+  assert.equal((await command("switchover shop --to b --wait")).exit, 1);
+  const { exit, stdout, stderr } = await command("switchover shop --to b --primary-off");
+  assert.equal(exit, 0, stderr);
+  assert.ok(stderr.includes(`(now: ${primary.agent}) are powered off`), stderr);
+  assert.match(stdout, /b is primary: all steps are done/);
+  assert.deepEqual(hosts.open("shop"), ["b"]);
+});
+
+test("--primary-off lets a switch that waits at its fence go on, and follows it", async (context) => {
+  const { world, hosts, primary, standby, command, printed, report, happens } = await cluster(context);
+  primary.powerOff();
+  assert.ok(happens(() => report().group.plan?.status === "running", 10_000));
+  const mend = world.network.impose("site b", ANYWHERE, { cut: true });
+  assert.ok(happens(() => report().group.notedCode === "primary_silent", 10_000));
+  assert.ok(
+    groupFindings(report(), 0).some(({ level, text }) => level === "critical" && /silent hosts/.test(text)),
+  );
+  assert.match(groupFacts(report(), [], 0).advice ?? "", /switchover shop --to b --primary-off/);
+  assert.ok((await printed("status")).includes(`may still be serving on the promise of ${standby.agent}`));
+  const { lastEpoch } = report().group;
+  world.watch({
+    onState: ({ witness }) => {
+      if (witness?.state.groups["shop"]?.ticket.site === "b") mend();
+    },
+  });
+  const { exit, stdout, stderr } = await command("switchover shop --to b --primary-off");
+  assert.equal(exit, 0, stderr);
+  assert.match(stdout, /confirms that the hosts of these agents are powered off.*b is primary/s);
+  assert.deepEqual([hosts.open("shop"), report().group.lastEpoch], [["b"], lastEpoch]);
+});
