@@ -1,4 +1,4 @@
-/** Checks an agent's `listen`: other agents must be able to dial it as written, and above all while the gate is shut. */
+/** Checks an agent's `listen`: other agents must be able to dial it as written, even while the gate is shut. */
 import { isIPv6 } from "node:net";
 import { splitHostPort } from "../io/net/host-port.js";
 import { type Finding, showValue } from "../schema/problem.js";

@@ -6,16 +6,21 @@ import { chmodSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { checkConfig } from "../../src/cli/check/config.js";
 import { loadAgentConfig } from "../../src/config/agent-file.js";
+import { USAGE } from "../../src/io/tls/verify.js";
 import { folder, INIT } from "./setup-fixture.js";
 
 test("a virtual address gets agents, and only its owner can read a key", async (t) => {
-  const { at, run } = folder(t);
+  const { at, run, read } = folder(t);
   const lines = await run(`${INIT} --move 10.50.0.10/24`);
   execFileSync("sh", ["-n"], { input: lines });
   assert.match(lines, /pointsman-tls\/agent-b .* ssh root@10.2.0.10 /);
   assert.doesNotMatch(lines, /ca\.key/);
   const agent = await loadAgentConfig(at("agent-b.yaml"));
   assert.equal(agent.kind === "accepted" && agent.config.tls?.mode, "require");
+  assert.equal(agent.kind === "accepted" && agent.config.listen, "10.2.0.10:7404");
+  // It may accept other agents, but names no host for which a client could take it.
+  const { keyUsage, subjectAltName } = new X509Certificate(read("pointsman-tls/agent-b/agent.crt"));
+  assert.deepEqual([keyUsage, subjectAltName], [[USAGE.server, USAGE.client], "URI:spiffe://shop/agent/b"]);
   await run("tls issue viewer ben");
   for (const key of ["ca.key", "w-a/witness.key", "viewer-ben.pem"])
     assert.equal(statSync(at(`pointsman-tls/${key}`)).mode & 0o077, 0, key);

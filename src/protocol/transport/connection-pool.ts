@@ -124,13 +124,15 @@ export class ConnectionPool {
       open: (path, isRetry, onAck, onClosed) => {
         if (!isRetry) this.lastDialMs = nowMs();
         this.dials += 1;
+        // On a slow path, an attempt must still last a round trip before newer ones replace it.
+        const repeatMs = Math.max(timing.hurryMs, (path.roundTrips.floorMs ?? 0) / 2);
         return new Connection({
           method,
           address: path.address,
           hello,
           lookup,
           dialMs: timing.dialMs,
-          repeatMs: isHurried(nowMs()) ? timing.hurryMs : undefined,
+          repeatMs: isHurried(nowMs()) ? repeatMs : undefined,
           secure,
           roundTrips: path.roundTrips,
           nowMs,

@@ -82,6 +82,8 @@ const WINDOW_FRAMES = 256;
 const WINDOW_BYTES = 256 * 1024;
 /** The minimum assumed link bandwidth, which gives a large frame time to get through. Unit: bytes per ms. */
 const MIN_BANDWIDTH = 125;
+/** Concurrent attempts at TCP's handshake: the first, and the newest ones. */
+const ATTEMPTS_MAX = 4;
 
 export class Connection {
   readonly dialledAtMs: number;
@@ -117,7 +119,7 @@ export class Connection {
     this.stageMs = this.dialledAtMs;
     this.credentials = options.secure?.credentials ?? null;
     this.attempt();
-    // The kernel repeats a lost SYN only after a second. Earlier attempts go on, since the path may just be slow.
+    // The kernel repeats a lost SYN only after a second. The first attempt goes on, since the path may just be slow.
     if (options.repeatMs !== undefined) this.repeater = setInterval(() => this.attempt(), options.repeatMs);
   }
 
@@ -188,6 +190,7 @@ export class Connection {
       else this.onTcp(result);
     });
     this.attempts.push(stop);
+    if (this.attempts.length > ATTEMPTS_MAX) this.attempts.splice(1, 1)[0]?.();
   }
 
   private stopDialling(): void {
