@@ -16,7 +16,7 @@ export interface NameHolder {
   readonly holds: () => boolean;
 }
 
-/** Returns the function that releases the name. Rejects with `agent_running` if it is still taken after `patienceMs`. */
+/** Returns the function that releases the name. Rejects with `agent_running` if it is taken after `patienceMs`. */
 export async function claimName(name: string, patienceMs = 0): Promise<() => void> {
   const endMs = performance.now() + patienceMs;
   for (;;) {

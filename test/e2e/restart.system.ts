@@ -1,5 +1,5 @@
 /**
- * Agents are reloaded, restarted and killed as examples/systemd/pointsman-agent.service does it, while a client connects
+ * Agents are reloaded, restarted and killed as their unit in examples/systemd does it, while a client connects
  * every 20 ms. The lease is long, so that no act depends on the machine's speed; `bench:harm` measures the gaps.
  */
 import assert from "node:assert/strict";

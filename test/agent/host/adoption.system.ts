@@ -231,4 +231,12 @@ test("a handover leaves the watchdog running while a gate is open, and disarms i
   await host.call("close");
   assert.equal(((await host.call("leave")) as HostNote).watchdog, null);
   assert.match(readFileSync(watchdog, "utf8"), /V$/);
+
+  writeFileSync(watchdog, "");
+  const without = await start([WEB]);
+  await without.host.call("inherit", { note: { turn: 1, watchdog, bird: [] } });
+  await until(
+    "a successor whose file has no watchdog disarms it",
+    () => readFileSync(watchdog, "utf8") === "V",
+  );
 });

@@ -4,19 +4,31 @@
 import type { ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import type { HostNote } from "../../../src/agent/host/contract.js";
 import type { GroupResources, HostConfig } from "../../../src/config/host-config.js";
 import type { HookOrder, Slot } from "../../../src/core/agent/contract.js";
 import type { Segment } from "../../support/segment.js";
 
 export interface Call {
   readonly id: number;
-  readonly verb: "start" | "arm" | "open" | "close" | "trouble" | "announce" | "hook" | "stop" | "leave";
+  readonly verb:
+    | "start"
+    | "arm"
+    | "open"
+    | "close"
+    | "trouble"
+    | "announce"
+    | "hook"
+    | "stop"
+    | "leave"
+    | "inherit";
   readonly group?: string;
   readonly slot?: Slot;
   readonly forMs?: number;
   readonly epoch?: number;
   readonly fresh?: boolean;
   readonly order?: HookOrder;
+  readonly note?: HostNote;
 }
 
 export type Said =

@@ -9,6 +9,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { askBird } from "../../../src/agent/host/bird.js";
+import type { HostNote } from "../../../src/agent/host/contract.js";
 import type { GroupResources } from "../../../src/config/host-config.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
@@ -129,6 +131,21 @@ for (const [host, daemon] of [
     assert.deepEqual(agent.problems, []);
   });
 
+  test(`${daemon}: the route stays when the agent hands over, and its successor can withdraw it`, {
+    skip,
+  }, async (t) => {
+    const first = await begin(t, host);
+    await first.serve({ forMs: LONG_MS });
+    await until("the router knows the way", () => sendsTo() === segment.address(host));
+    await first.call("leave");
+    const second = await begin(t, host);
+    // The daemon's own state, since the router would learn of a withdrawal only later.
+    if (host === 1) assert.match(await askBird(join(folder, "bird-1.ctl"), "show protocols vip"), / up /);
+    else assert.match(readFileSync(join(folder, "exabgp.sock.routes"), "utf8"), /^10\.50\.0\.1\/32 /);
+    assert.equal(await second.call("close"), null);
+    await until("the router has forgotten it", () => sendsTo() === null);
+  });
+
   for (const signal of ["SIGKILL", "SIGSTOP"] as const) {
     test(`${daemon}: the route goes with the lease when the agent gets ${signal}`, { skip }, async (t) => {
       const agent = await begin(t, host);
@@ -144,6 +161,19 @@ for (const [host, daemon] of [
     });
   }
 }
+
+test("BIRD: a protocol that the successor's file no longer names is disabled", { skip }, async (t) => {
+  const first = await begin(t, 1);
+  await first.serve({ forMs: LONG_MS });
+  const note = (await first.call("leave")) as HostNote;
+  const second = new HostProcess(segment, 1, {});
+  t.after(() => second.process.kill("SIGKILL"));
+  await second.call("start");
+  await second.call("inherit", { note });
+  await until("the protocol is down", async () =>
+    / down /.test(await askBird(join(folder, "bird-1.ctl"), "show protocols vip")),
+  );
+});
 
 /** Kills the helper that ExaBGP runs; ExaBGP starts another one. */
 function killHelper(): void {

@@ -3,6 +3,7 @@
  * holds while the agent is stopped or killed can only be seen from outside. fixture.ts speaks with it.
  */
 import { createInterface } from "node:readline";
+import type { HostNote } from "../../../src/agent/host/contract.js";
 import { LinuxHost } from "../../../src/agent/host/host.js";
 import { hostMs } from "../../../src/agent/host/route.js";
 import type { HostConfig } from "../../../src/config/host-config.js";
@@ -30,6 +31,8 @@ async function carryOut(call: Call): Promise<unknown> {
     case "leave":
       await host.idle();
       return host.leave();
+    case "inherit":
+      return host.inherit(call.note as HostNote);
     case "arm":
       return host.arm({ group, slot, forMs: call.forMs ?? 60_000 });
     case "open":
