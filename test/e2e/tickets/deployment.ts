@@ -9,7 +9,7 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { parse, stringify } from "yaml";
-import { connectAdmin } from "../../../src/client/connection.js";
+import { type AdminConnection, connectAdmin } from "../../../src/client/connection.js";
 import { witnessId } from "../../../src/core/base/ids.js";
 import type {
   AdminRequest,
@@ -56,6 +56,8 @@ export class Deployment extends Watched {
   private readonly directory = mkdtempSync(join(tmpdir(), "pointsman-deployed-"));
   private readonly hosts = new Map<Place, Host>();
   private readonly units = new Map<string, Unit>();
+  /** Kept, because a handshake for each question would be a load of its own. */
+  private readonly connections = new Map<Place, Promise<AdminConnection>>();
 
   /** Resolves when the processes are started; `ready` waits for the cluster. */
   static async create(options: DeploymentOptions): Promise<Deployment> {
@@ -88,12 +90,13 @@ export class Deployment extends Watched {
 
   /** Asks one witness. Throws when it gives no word. */
   async ask(place: Place, request: AdminRequest, timeoutMs = 5000): Promise<AdminResponse> {
-    const trust = await readIdentityFile(this.identityFile);
-    const connection = await connectAdmin(this.adminAddress(place), 2000, undefined, { trust });
+    const kept = this.connections.get(place) ?? this.connect(place);
+    this.connections.set(place, kept);
     try {
-      return await connection.request(request, timeoutMs);
-    } finally {
-      connection.close();
+      return await (await kept).request(request, timeoutMs);
+    } catch (error) {
+      this.disconnect(place);
+      throw error;
     }
   }
 
@@ -179,6 +182,7 @@ export class Deployment extends Watched {
 
   async destroy(): Promise<void> {
     this.stopWatching();
+    for (const place of PLACES) this.disconnect(place);
     await Promise.all([...this.units.values()].map((unit) => unit.powerOff()));
     this.network.destroy();
     process.off("exit", this.removeFiles);
@@ -193,6 +197,19 @@ export class Deployment extends Watched {
         cpSync(log, join(keep, basename(this.directory), `${name}.log`));
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 5 });
   };
+
+  private async connect(place: Place): Promise<AdminConnection> {
+    const trust = await readIdentityFile(this.identityFile);
+    return connectAdmin(this.adminAddress(place), 2000, undefined, { trust });
+  }
+
+  private disconnect(place: Place): void {
+    this.connections.get(place)?.then(
+      (connection) => connection.close(),
+      () => {},
+    );
+    this.connections.delete(place);
+  }
 
   private get identityFile(): string {
     return join(this.directory, "pointsman-tls/admin-operator.pem");
