@@ -5,6 +5,7 @@ import { CONFIG } from "./catalogue/config.js";
 import { CONFIRMATION } from "./catalogue/confirmation.js";
 import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
+import { FAILSAFE } from "./catalogue/failsafe.js";
 import { HEARTBEATS_AND_WEIGHTS } from "./catalogue/heartbeats-and-weights.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
@@ -34,6 +35,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MOVES,
   ...READINESS,
   ...TICKETS,
+  ...FAILSAFE,
   ...OUTSIDERS,
   ...UPGRADES,
   ...MANY_GROUPS,

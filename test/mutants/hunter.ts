@@ -73,13 +73,14 @@ export function playSeed(path: string, arena: ArenaName, seed: number): Promise<
   return hunt(path, arena, { runs: seed - 1, found: [] }, { runs: 1, seconds: 1, enough: 1 });
 }
 
-/** Plays the written tests whose path contains `word`, in the copy at `path`, where those files are changed. */
+/** Plays the written tests whose path has `word` and whose name has `name`, in a copy with those files changed. */
 export async function playWritten(
   path: string,
   files: readonly string[],
   word: string,
+  name = "",
 ): Promise<Failed | null> {
-  const child = spawn(process.execPath, [join(path, "test/mutants/written.js"), word, ...files], {
+  const child = spawn(process.execPath, [join(path, "test/mutants/written.js"), word, name, ...files], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   if (child.pid !== undefined) setPriority(child.pid, 5);

@@ -26,6 +26,7 @@ import { type Budget, Control, hunt, playSeed, playWritten } from "./hunter.js";
 import type { Mutant } from "./mutant.js";
 import { blank, isCaught, isFound, medianRuns, type Result, readResults, writeResults } from "./results.js";
 import { page } from "./table.js";
+import type { Failed } from "./written.js";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
 const SAMPLE = ["A2", "A7", "A8", "B5", "B37", "P1", "P2", "P5", "P13b", "P23"];
@@ -51,6 +52,13 @@ const budget: Budget = options.sample
 const keepsResults = options.resume || options.recheck;
 const filesOf = ({ edits }: Mutant): string[] => edits.map(({ file }) => file);
 
+async function playScenario(mutant: Mutant, path: string): Promise<Failed | null> {
+  const { scenario } = mutant;
+  return scenario === undefined
+    ? null
+    : playWritten(path, filesOf(mutant), `${scenario.file}.`, scenario.name);
+}
+
 /** Repeats the run or the file of tests that caught the mutant, in its copy at `path`. */
 async function isStillCaught(
   mutant: Mutant,
@@ -63,6 +71,7 @@ async function isStillCaught(
       const { found } = await control.withoutUnplanted(arena, await playSeed(path, arena, seed));
       if (found.length > 0) return true;
     }
+  if (known.written != null && (await playScenario(mutant, path)) !== null) return true;
   // The name has no suffix, so it selects the file in every tier.
   const file = known.written?.file;
   return file !== undefined && (await playWritten(path, filesOf(mutant), `${file}.`)) !== null;
@@ -82,7 +91,8 @@ async function huntAll(mutant: Mutant, path: string, before: Result, control: Co
   }
   const result = { ...before, searches };
   if (!arenas.includes("written") || isCaught(result)) return result;
-  const written = await playWritten(path, filesOf(mutant), options.written);
+  const written =
+    (await playScenario(mutant, path)) ?? (await playWritten(path, filesOf(mutant), options.written));
   // That some files pass does not say that all do.
   return written === null && options.written !== "" ? result : { ...result, written };
 }

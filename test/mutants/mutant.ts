@@ -26,6 +26,8 @@ export interface Mutant {
   readonly edits: readonly Edit[];
   /** It can show only in simulated runs that have this key or fault, so other seeds are skipped. */
   readonly needs?: "together" | "window" | "confirmMs" | "heartbeats" | "weights" | "process_ends";
+  /** The written test to try first: its file below `test`, without its ending, and words of its name. */
+  readonly scenario?: { readonly file: string; readonly name: string };
 }
 
 /** The families by letter, in the order of the table. */
@@ -39,6 +41,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   P: "Detection, decisions and plans",
   Y: "Readiness",
   T: "Tickets and agents",
+  S: "The failsafe",
   H: "Hostile services, name servers, strangers and clients",
   U: "Upgrades, and members of two releases",
   G: "Many groups: what an event costs, views in parts, switches that wait for their server",

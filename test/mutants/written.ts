@@ -2,8 +2,8 @@
  * Runs the written tests of the core against the copy of the code with the mutant, those of the changed folder first,
  * and prints the first that fails as one line of JSON (`Failed`), or null. It runs every tier, at full scale.
  *
- * Arguments: a word that the path of a test file must contain (empty: any), then the changed files, as the catalogue
- * names them.
+ * Arguments: a word that the path of a test file must contain, words that a test's name must contain (empty: any),
+ * then the changed files, as the catalogue names them.
  */
 import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -15,14 +15,17 @@ export interface Failed {
   /** Below `test`, without its ending. */
   readonly file: string;
   readonly name: string;
+  /** How its error begins; absent in older results. */
+  readonly what?: string;
 }
 
 /** A file that takes longer is left out. */
 const FILE_MS_MAX = 300_000;
+const WHAT_MAX = 100;
 const SUFFIX = /\.(test|system|slow)\.js$/;
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const [word = "", ...changed] = process.argv.slice(2);
+const [word = "", words = "", ...changed] = process.argv.slice(2);
 const folders = changed.map((file) => dirname(file).replace("src/", ""));
 const isNear = (file: string): boolean => folders.some((folder) => file.startsWith(`${folder}/`));
 // Lists the sources, because `dist` keeps the output of files that were moved or deleted.
@@ -36,10 +39,15 @@ const files = ["core", "sim"].flatMap((folder) =>
 async function failureOf(file: string): Promise<Failed | null> {
   const path = join(root, file);
   let failed: Failed | null = null;
-  const stream = run({ files: [path], timeout: FILE_MS_MAX });
-  stream.on("test:fail", ({ name }) => {
+  const stream = run({
+    files: [path],
+    timeout: FILE_MS_MAX,
+    ...(words === "" ? {} : { testNamePatterns: words }),
+  });
+  stream.on("test:fail", ({ name, details }) => {
+    const what = details.error.message.split("\n")[0]?.slice(0, WHAT_MAX) ?? "";
     // A file that does not come to its end may only have had too little of the machine: it proves nothing.
-    if (name !== path) failed ??= { file: file.replace(SUFFIX, ""), name };
+    if (name !== path) failed ??= { file: file.replace(SUFFIX, ""), name, what };
   });
   for await (const _event of stream) if (failed !== null) break;
   return failed;

@@ -412,6 +412,7 @@ scenario("F8: --primary-off ends a running fence, and an earlier one does not", 
   const holder = scene.host("a-1");
   scene.hold();
   holder.powerOff();
+  scene.switchover("b", { group: "mail" });
   scene.switchover("b", { group: "mail", primaryOff: true });
   holder.start();
   scene.untilOpen("a");

@@ -5,10 +5,16 @@
 import assert from "node:assert/strict";
 import type { ClusterShape } from "../../sim/document.js";
 import { Violation } from "../../sim/violation.js";
-import { siteId } from "../../src/core/base/ids.js";
-import { targetKey } from "../../src/core/model/config.js";
 import type { State } from "../../src/core/model/state.js";
-import { type Edit, LEASE_MS, Scene, scenario, withFailsafe, withLease } from "./failsafe-fixture.js";
+import {
+  type Edit,
+  LEASE_MS,
+  Scene,
+  scenario,
+  withFailsafe,
+  withGroups,
+  withLease,
+} from "./failsafe-fixture.js";
 
 /** A cluster that got its first panel after the backup was taken. */
 function backedUp(
@@ -240,8 +246,10 @@ scenario("a renamed group waits until the panel of its former name has ended", (
   scene.apply(onlyGroups(scene));
   scene.serves("a", 2 * LEASE_MS);
   scene.host("c-1").start();
-  scene.world.outside.set(targetKey("mail", siteId("b"), "web"), "refused");
-  scene.apply(onlyGroups(scene, "mail"));
+  scene.apply((config) =>
+    withGroups((group) => ({ ...group, mode: "hold" }))(onlyGroups(scene, "mail")(config)),
+  );
+  scene.switchover("c", { group: "mail" });
   scene.serves("a", 5 * LEASE_MS);
   hear();
   scene.movesTo("c", "mail");

@@ -49,7 +49,7 @@ export const TICKETS: readonly Mutant[] = [
     what: "the ticket is still renewed while the leader waits for it to expire",
     from: "issue 5: revoke not committed before the wait",
     breaks: "S1 FencedIsShut",
-    edits: [witness("agent-reply", 'return ticket.status === "held" && ', "return ")],
+    edits: [witness("agent-reply", 'ticket.status !== "held" || ticket.unconfirmed', "ticket.unconfirmed")],
   },
   {
     id: "T6",
@@ -68,12 +68,14 @@ export const TICKETS: readonly Mutant[] = [
   },
   {
     id: "T9",
+    scenario: { file: "sim/failsafe-fence", name: "releases only after" },
     what: "a new incarnation of an agent takes the host for empty, and leaves open what the last one opened",
     from: "Keepalived: addresses that stay after a crash",
     breaks: "S1 AgentKeepsItsWord",
     edits: [
       agent("gate", "mayBeOpen = true;\n    closing", "mayBeOpen = false;\n    closing"),
-      agent("agent", 'this.closeAll("a new incarnation of the agent begins");', ""),
+      agent("agent", 'group.gate.close("a new incarnation of the agent begins");', ";"),
+      agent("agent", "group.gate.adopt(door, own, monoMs);", ";"),
     ],
   },
   {
@@ -114,12 +116,11 @@ export const TICKETS: readonly Mutant[] = [
 
   {
     id: "T16",
+    scenario: { file: "sim/failsafe-fence", name: "a dead service" },
     what: "the begin of a fence does not take the ticket away",
     from: "issue 5",
     breaks: "S6 EveryPlanEnds",
-    edits: [
-      stateMachine("apply-plan", 'step === "fence" ? revoked(group.ticket) : group.ticket', "group.ticket"),
-    ],
+    edits: [stateMachine("apply-plan", "stamp), ticket: revoked(group.ticket) }", "stamp) }")],
   },
 
   {

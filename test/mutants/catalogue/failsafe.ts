@@ -1,0 +1,513 @@
+/**
+ * Family S: the failsafe (docs/protocol.md, F1 to F9). Most need one agent to miss what another hears, which random
+ * faults seldom arrange, so each names the scenario that is written to catch it.
+ */
+import { agent, type Edit, type Mutant, model, stateMachine, witness } from "../mutant.js";
+
+const host = (find: string, replace: string): Edit => ({ file: "sim/hosts/host.js", find, replace });
+const scenarioIn = (file: string) => (name: string) => ({ file: `sim/failsafe-${file}`, name });
+const [serving, fence, recovery] = [scenarioIn("serving"), scenarioIn("fence"), scenarioIn("recovery")];
+
+const FENCED = { from: "own", breaks: "S1 FencedIsShut" };
+const ONE = { from: "own", breaks: "S1 OnePrimary" };
+const OUTAGE = { from: "own", breaks: "a healthy primary serves" };
+const STUCK = { from: "own", breaks: "a failover ends" };
+
+export const FAILSAFE: readonly Mutant[] = [
+  {
+    id: "S1",
+    what: "F1: no panel counts as an empty one",
+    ...FENCED,
+    scenario: fence("without a panel"),
+    edits: [
+      agent(
+        "promises",
+        "panel === undefined ? null : { number: floor, members: panel }",
+        "{ number: floor, members: panel ?? [] }",
+      ),
+    ],
+  },
+  {
+    id: "S2",
+    what: "F1: a new panel forgets the old one",
+    ...FENCED,
+    scenario: fence("a panel that was replaced"),
+    edits: [
+      stateMachine(
+        "apply-failsafe",
+        "{ ...raised(group, stamp), ...(members",
+        "{ ...raised(group, stamp), former: [], ...(members",
+      ),
+    ],
+  },
+  {
+    id: "S3",
+    what: "F1: a grant to the same site forgets the former panels",
+    ...FENCED,
+    scenario: fence("regains its ticket"),
+    edits: [
+      stateMachine(
+        "apply-plan",
+        "{ ...group, ticket: granted }",
+        "{ ...withPanelsEnded(group, stamp), ticket: granted }",
+      ),
+    ],
+  },
+  {
+    id: "S4",
+    what: "F1: a dead agent stays in the panel",
+    ...OUTAGE,
+    scenario: serving("a dead member"),
+    edits: [witness("panels", "others.filter((one) => !this.isSilent(one))", "others")],
+  },
+  {
+    id: "S5",
+    what: "F2: a panel is used without a grant",
+    ...ONE,
+    scenario: fence("deposed leader"),
+    edits: [agent("promises", "panel === null || !this.isConfirmed", "panel === null")],
+  },
+  {
+    id: "S6",
+    what: "F2: a successor uses the default lease",
+    ...FENCED,
+    scenario: fence("keeps to the lease"),
+    edits: [agent("agent", "this.terms = note?.terms ?? this.terms;", "")],
+  },
+  {
+    id: "S7",
+    what: "F3: one promise suffices",
+    ...FENCED,
+    scenario: fence("one member that has heard"),
+    edits: [agent("promises", "this.members?.every(", "this.members?.some(")],
+  },
+  {
+    id: "S8",
+    what: "F3: the promise for an earlier ask counts",
+    ...FENCED,
+    scenario: fence("late promises"),
+    edits: [agent("promises", "promise.ask !== pending", "pending === null")],
+  },
+  {
+    id: "S9",
+    what: "F3: a promise to an earlier incarnation counts",
+    ...FENCED,
+    scenario: fence("late promises"),
+    edits: [agent("panel-exchange", "message.incarnation !== this.self.incarnation", "false")],
+  },
+  {
+    id: "S10",
+    what: "F3: tokens are not compared",
+    ...FENCED,
+    scenario: fence("crashes after hearing"),
+    edits: [agent("promises", "token !== this.token || ", "")],
+  },
+  {
+    id: "S11",
+    what: "F3: a group that returns to an agent's file gets its old token, and the note lacks the log index, which covers that",
+    ...FENCED,
+    scenario: fence("drops a group"),
+    edits: [
+      agent(
+        "agent",
+        "noted.get(id)?.promises)",
+        "noted.get(id)?.promises ?? { token: note?.groups[0]?.promises.token })",
+      ),
+      agent("agent", "this.heardIndex = note?.heardIndex ?? this.heardIndex;", ""),
+    ],
+  },
+  {
+    id: "S12",
+    what: "F4: a member ignores its floor",
+    ...FENCED,
+    scenario: fence("until a member has heard"),
+    edits: [agent("promises", " || compareFloors(panel, this.floor) < 0", "")],
+  },
+  {
+    id: "S13",
+    what: "F4: a holder ignores its floor, and the age of a reply, since either check covers the other",
+    ...FENCED,
+    scenario: fence("a late reply"),
+    edits: [
+      agent(
+        "promises",
+        "compareFloors(panel.number, this.floor) < 0 ? null : panel.members",
+        "panel.members",
+      ),
+      agent("agent", " || reply.index < this.heardIndex", ""),
+    ],
+  },
+  {
+    id: "S14",
+    what: "F4: a revocation does not withdraw the panel",
+    ...FENCED,
+    scenario: fence("until a member has heard"),
+    edits: [stateMachine("apply-plan", "...withoutPanel(group, stamp), ticket", "...group, ticket")],
+  },
+  {
+    id: "S15",
+    what: "F5: the quiet time is ignored",
+    ...FENCED,
+    scenario: fence("until a member has heard"),
+    edits: [witness("panel-ends", " && monoMs >= sinceMonoMs + leaseMs", "")],
+  },
+  {
+    id: "S16",
+    what: "F5: the quiet time is infinite after a start",
+    ...FENCED,
+    scenario: fence("has just crashed"),
+    edits: [
+      agent(
+        "promises",
+        "this.belowAtMonoMs = monoMs;\n        this.lastAtMonoMs = monoMs;",
+        "this.belowAtMonoMs = this.lastAtMonoMs = -1e9;",
+      ),
+    ],
+  },
+  {
+    id: "S17",
+    what: "F5: using a promise does not end a holder's quiet time",
+    ...FENCED,
+    scenario: fence("cannot shut its gate"),
+    edits: [agent("promises", "if (isComplete)", "if (false)")],
+  },
+  {
+    id: "S18",
+    what: "F6: the fence ignores panels",
+    ...FENCED,
+    scenario: fence("until a member has heard"),
+    edits: [witness("tickets", "if (isPanelRunning())", "if (false)")],
+  },
+  {
+    id: "S19",
+    what: "F6: an agent outside a panel ends it",
+    ...FENCED,
+    scenario: fence("outside the panel"),
+    edits: [
+      witness(
+        "panel-ends",
+        "panel.members.some(isQuiet)",
+        "config.sites.flatMap(({ agents }) => agents).some(isQuiet)",
+      ),
+    ],
+  },
+  {
+    id: "S20",
+    what: "F6: one holder of two ends a panel",
+    ...FENCED,
+    scenario: fence("the other is silent"),
+    edits: [witness("panel-ends", "lease?.agents.every(", "lease?.agents.some(")],
+  },
+  {
+    id: "S21",
+    what: "F6: the holders that are still listed end a panel",
+    ...FENCED,
+    scenario: fence("the other is removed"),
+    edits: [witness("panel-ends", "lease?.agents.every(", "agentsAt(config, state.ticket.site).every(")],
+  },
+  {
+    id: "S22",
+    what: "F6: any report of an older release ends a panel",
+    ...FENCED,
+    scenario: fence("a late report"),
+    edits: [
+      witness(
+        "panel-ends",
+        'ticket.status === "revoked" && released >= ticket.epoch ? firstAtMonoMs : null',
+        "firstAtMonoMs",
+      ),
+    ],
+  },
+  {
+    id: "S23",
+    what: "F6: an older release never ends a panel",
+    ...STUCK,
+    scenario: fence("was downgraded"),
+    edits: [witness("panel-ends", "released >= ticket.epoch", "false")],
+  },
+  {
+    id: "S24",
+    what: "F6: the wait for a panel has the drift's sign turned round",
+    ...FENCED,
+    scenario: fence("a slow clock"),
+    edits: [
+      witness(
+        "panel-ends",
+        "(lease?.waitMs ?? waitMs)",
+        "(lease === undefined ? waitMs : 2 * lease.leaseMs - lease.waitMs)",
+      ),
+    ],
+  },
+  {
+    id: "S25",
+    what: "F6: the wait for a panel is the configured lease, not the ticket's",
+    ...FENCED,
+    scenario: fence("the longest lease"),
+    edits: [witness("panel-ends", "(lease?.waitMs ?? waitMs)", "waitMs")],
+  },
+  {
+    id: "S26",
+    what: "F6: an agent reports no floor for a group that has left its file",
+    ...STUCK,
+    scenario: fence("no configuration lists"),
+    edits: [agent("agent", "this.exchange.onReplies(reply.groups, this.monoMs);", "")],
+  },
+  {
+    id: "S27",
+    what: "F7: the turn is not taken, so a killed process's orders are carried out late",
+    ...ONE,
+    scenario: fence("what a killed process"),
+    edits: [
+      host(
+        "this.#orders.splice(0, this.#dice.between(0, this.#orders.length)))\n            this.#do(order);",
+        "this.#orders)\n            this.#around.agenda.in(3000, () => this.#do(order));",
+      ),
+    ],
+  },
+  {
+    id: "S28",
+    what: "F7: a new process arms the door that is open",
+    ...OUTAGE,
+    scenario: serving("planned restarts"),
+    edits: [agent("gate", "this.open = { slot, ask: 0", "this.open = { slot: 1 - slot, ask: 0")],
+  },
+  {
+    id: "S29",
+    what: "F7: a new process releases without shutting the gate that it adopted",
+    ...FENCED,
+    scenario: fence("releases only after"),
+    edits: [
+      agent(
+        "gate",
+        "this.open = { slot, ask: 0",
+        "this.mayBeOpen = false;\n        this.open = { slot, ask: 0",
+      ),
+    ],
+  },
+  {
+    id: "S30",
+    what: "F7: a note counts twice",
+    ...FENCED,
+    scenario: fence("crashes after hearing"),
+    edits: [host("{ note: this.#note };\n        this.#note = null;", "{ note: this.#note };")],
+  },
+  {
+    id: "S31",
+    what: "F7: the note lacks the floor, and the log index, which covers that",
+    ...FENCED,
+    scenario: fence("remembers the floor"),
+    edits: [
+      agent("promises", "note?.floor ?? NO_FLOOR", "NO_FLOOR"),
+      agent("agent", "{ ...reply, renewed: null,", "{ ...reply, floor: undefined, renewed: null,"),
+      agent("agent", "this.heardIndex = note?.heardIndex ?? this.heardIndex;", ""),
+    ],
+  },
+  {
+    id: "S32",
+    what: "F8: --primary-off also covers a panel that the host gets later",
+    ...FENCED,
+    scenario: fence("an earlier one does not"),
+    edits: [
+      stateMachine(
+        "apply-failsafe",
+        "{ ...failsafe, former } };",
+        "{ ...failsafe, former }, wasOff: agents };",
+      ),
+      stateMachine(
+        "apply-failsafe",
+        "[{ number: floor, members: members.map(",
+        "[{ number: floor, off: group.wasOff, members: members.map(",
+      ),
+    ],
+  },
+  {
+    id: "S33",
+    what: "F8: the hook also ends a panel that was withdrawn after it started",
+    ...FENCED,
+    scenario: fence("a slow powerOff hook"),
+    edits: [
+      witness(
+        "power-off",
+        "const numbers = this.running.get(id);",
+        "const numbers = failsafeOf(state.groups[id]).former.map(({ number }) => number);",
+      ),
+    ],
+  },
+  {
+    id: "S34",
+    what: "F8: a hook that failed counts, although the host kept its memory",
+    ...FENCED,
+    scenario: serving("hook that fails"),
+    edits: [witness("power-off", 'outcome.kind !== "done"', "false")],
+  },
+  {
+    id: "S35",
+    what: "F8: a note outlives a reboot",
+    ...ONE,
+    scenario: fence("stays shut when it boots"),
+    edits: [host("gate.close();\n        this.#note = null;\n    }", "gate.close();\n    }")],
+  },
+  {
+    id: "S36",
+    what: "F8: one host that is off speaks for its whole site",
+    ...FENCED,
+    scenario: fence("dead half"),
+    edits: [witness("panel-ends", "panel.off?.includes(agent) === true", "panel.off !== undefined")],
+  },
+  {
+    id: "S37",
+    what: "F8: with `always`, the ticket is revoked as soon as the checks fail",
+    ...OUTAGE,
+    scenario: serving("a cut link"),
+    edits: [witness("panels", 'holders.length === 0 || verdict?.verdict !== "down"', "true")],
+  },
+  {
+    id: "S38",
+    what: "F9: a restored cluster does not wait",
+    ...FENCED,
+    scenario: recovery("all sites but one"),
+    edits: [stateMachine("restore", "hasAgents ? withRestoredPanels(onHold, { index }) : onHold", "onHold")],
+  },
+  {
+    id: "S39",
+    what: "F9: a re-created cluster does not wait",
+    ...ONE,
+    scenario: recovery("a re-created cluster"),
+    edits: [stateMachine("apply-failsafe", "!Object.values(state.groups).some(isFirst)", "true")],
+  },
+  {
+    id: "S40",
+    what: "F9: one agent suffices",
+    ...FENCED,
+    scenario: recovery("all sites but one"),
+    edits: [
+      witness("panel-ends", "sitesWithout(isQuiet) <= 1", "sitesWithout(isQuiet) < config.sites.length"),
+    ],
+  },
+  {
+    id: "S41",
+    what: "F9: `always` is forgotten",
+    ...FENCED,
+    scenario: recovery("take 2 ms"),
+    edits: [witness("panel-ends", 'config.failsafe !== "always" && ', "")],
+  },
+  {
+    id: "S42",
+    what: "F9: only the backup's configuration counts until the file is committed",
+    ...FENCED,
+    scenario: recovery("take 170 ms"),
+    edits: [witness("panels", "isNewer && hasUnknownPanels(state)", "false")],
+  },
+  {
+    id: "S43",
+    what: "F9: the release of the backup's site finishes a fence",
+    ...FENCED,
+    scenario: recovery("does not trust the release"),
+    edits: [witness("tickets", "hasUnknownPanels(state) && isPanelRunning()", "false")],
+  },
+  {
+    id: "S44",
+    what: "F9: a restored ticket gives leases at once",
+    ...ONE,
+    scenario: recovery("no lease while"),
+    edits: [witness("agent-reply", " || hasUnknownPanels(state)", "")],
+  },
+  {
+    id: "S45",
+    what: "F9: the wait is the configured lease, not the backup's longer one",
+    ...FENCED,
+    scenario: recovery("the longer lease"),
+    edits: [witness("panel-ends", "Math.max(waitMs, lease?.waitMs ?? 0)", "waitMs")],
+  },
+  {
+    id: "S46",
+    what: "F9: a host that was just powered off counts as quiet",
+    ...FENCED,
+    scenario: recovery("just powered off"),
+    edits: [witness("panel-ends", "sitesWithout(isQuiet) <= 1", "sitesWithout(isQuietOrOff) <= 1")],
+  },
+  {
+    id: "S47",
+    what: "F9: the higher floor of another cluster counts",
+    ...FENCED,
+    scenario: recovery("restored twice"),
+    edits: [witness("panel-ends", "failsafeOf(state).floor) === 0", "failsafeOf(state).floor) >= 0")],
+  },
+  {
+    id: "S48",
+    what: "F9: floors are compared by their index alone",
+    ...STUCK,
+    scenario: recovery("a newer backup"),
+    edits: [model("failsafe", "a.epoch - b.epoch || ", "")],
+  },
+  {
+    id: "S49",
+    what: "F9: a member promises under any panel above its floor, even a replaced cluster's",
+    ...ONE,
+    scenario: recovery("never heard of"),
+    edits: [agent("panel-exchange", "rises && ask.panel.index <= heardIndex", "false")],
+  },
+  {
+    id: "S50",
+    what: "F9: an older release blocks a restored cluster",
+    ...STUCK,
+    scenario: recovery("older release"),
+    edits: [witness("panel-ends", "return firstAtMonoMs;", "return null;")],
+  },
+  {
+    id: "S51",
+    what: "removing a group does not withdraw its panel",
+    ...ONE,
+    scenario: recovery("a renamed group"),
+    edits: [stateMachine("apply-config", "...withoutPanel(old, stamp),", "...old,")],
+  },
+  {
+    id: "S52",
+    what: "replies leave out the floor of a removed group",
+    ...STUCK,
+    scenario: recovery("a renamed group"),
+    edits: [witness("agent-reply", "current ?? lookup(state.retired ?? {}, group) ?? {}", "current ?? {}")],
+  },
+  {
+    id: "S53",
+    what: "a renamed group does not wait for the panel of its former name",
+    ...ONE,
+    scenario: recovery("a renamed group"),
+    edits: [witness("panels", "this.mayBeRenamed(state, group)", "false")],
+  },
+  {
+    id: "S54",
+    what: "promises open no gate",
+    ...OUTAGE,
+    scenario: serving("outlives all witnesses"),
+    edits: [agent("panel-exchange", "gate.onPromised(monoMs);", ";")],
+  },
+  {
+    id: "S55",
+    what: "every start shuts the gate",
+    ...OUTAGE,
+    scenario: serving("adopts the open gate"),
+    edits: [agent("agent", "door === undefined || own === NONE", "true")],
+  },
+  {
+    id: "S56",
+    what: "the note lacks the panel",
+    ...OUTAGE,
+    scenario: serving("planned restarts"),
+    edits: [agent("agent", "{ ...reply, renewed: null,", "{ ...reply, panel: undefined, renewed: null,")],
+  },
+  {
+    id: "S57",
+    what: "the note lacks the token",
+    ...OUTAGE,
+    scenario: serving("planned restarts"),
+    edits: [agent("promises", "note?.token ?? token", "token")],
+  },
+  {
+    id: "S58",
+    what: "the note lacks the leader's leave to serve",
+    ...OUTAGE,
+    scenario: serving("and then resumes"),
+    edits: [agent("agent", "{ ...reply, renewed: null,", "{ ...reply, serve: false, renewed: null,")],
+  },
+];
