@@ -62,8 +62,11 @@ test("a witness that goes back after the upgrade stops at the entry that it cann
   assert.ok(w.runUntil(() => versions(w) === NEWEST, 5000));
   const c = w.processes.find(({ witness }) => witness?.leaderContactAgeMs(1e15) !== 0);
   assert.ok(c !== undefined);
-  install(w, c, FIRST);
-  assert.throws(() => w.run(5000), /command upgrade is of a newer release: install that one here too/);
+  const goBack = (): void => {
+    install(w, c, FIRST);
+    w.run(5000);
+  };
+  assert.throws(goBack, /command upgrade is of a newer release: install that one here too/);
   w.crash(c);
   c.release = THIS_RELEASE;
   w.start(c);

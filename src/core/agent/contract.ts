@@ -113,8 +113,8 @@ export type AgentEffect =
   /** To every witness, over every connection; a newer report replaces one that still waits to be sent. */
   | { readonly kind: "report"; readonly report: AgentReport }
   /**
-   * To another agent, over every path: through each witness, over any connection that the other agent has opened, and
-   * directly to `address` unless that is null. It may be lost.
+   * To another agent, over every path: through each witness, and directly. An ask goes to `address` unless that
+   * is null, and a promise returns over the connections that its holder has opened. It may be lost.
    */
   | { readonly kind: "send"; readonly message: PanelMessage; readonly address: string | null }
   /** Run the agent's hook of that name; if it has none, report success at once. */

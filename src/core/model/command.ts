@@ -213,6 +213,8 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
  */
 export function groupOfCommand(command: Command): string | null {
   const { kind, group, key } = command as { kind: string; group?: unknown; key?: { group?: unknown } | null };
+  // Hosts that are off concern all of their groups.
+  if (command.kind === "decide" && command.hostsOff !== undefined) return null;
   const named = kind === "begin" || kind === "finish" ? key?.group : NAMES_GROUP.has(kind) ? group : null;
   return typeof named === "string" ? named : null;
 }

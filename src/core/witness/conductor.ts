@@ -143,7 +143,10 @@ export class Conductor {
       for (const report of command.preflights ?? []) this.touch(report.group);
     } else if (command.kind === "decide_together" && accepted)
       for (const decision of command.decisions) this.touch(decision.group);
-    else if (["upgrade", "maintenance"].includes(command.kind) || isMemberCommand(command))
+    else if (
+      ["upgrade", "maintenance", "decide", "hosts_off"].includes(command.kind) ||
+      isMemberCommand(command)
+    )
       this.evaluatedWith = null;
   }
 

@@ -80,11 +80,11 @@ test("a hook that the agent does not have is done, and one whose time is cut sho
   assert.equal((await running).kind, "unknown");
 });
 
-test("a watchdog is told to stand down only when the agent ends in peace", () => {
+test("a watchdog is told to stand down only when the agent ends in peace", async () => {
   const device = join(folder, "watchdog");
   writeFileSync(device, "");
   const watchdog = new Watchdog(device);
-  watchdog.start();
+  await watchdog.start();
   watchdog.feed();
   watchdog.feed();
   assert.equal(readFileSync(device, "utf8"), "..");
@@ -94,9 +94,9 @@ test("a watchdog is told to stand down only when the agent ends in peace", () =>
   assert.equal(readFileSync(device, "utf8"), "..V", "what was closed is not fed");
 });
 
-test("a watchdog that is not there, or that nobody reads, is refused with what to do", () => {
-  assert.throws(() => new Watchdog(join(folder, "none")).start(), /ENOENT.*modprobe softdog/);
+test("a watchdog that is not there, or that nobody reads, is refused with what to do", async () => {
+  await assert.rejects(new Watchdog(join(folder, "none")).start(), /ENOENT.*modprobe softdog/);
   const fifo = join(folder, "fifo");
   execFileSync("mkfifo", [fifo]);
-  assert.throws(() => new Watchdog(fifo).start(), /ENXIO/);
+  await assert.rejects(new Watchdog(fifo).start(), /ENXIO/);
 });

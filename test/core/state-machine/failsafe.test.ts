@@ -1,7 +1,7 @@
 /** Panels in the log: which commands change them, and that none is forgotten while it may be in use. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { epoch } from "../../../src/core/base/ids.js";
+import { epoch, logIndex, term } from "../../../src/core/base/ids.js";
 import type { Command } from "../../../src/core/model/command.js";
 import {
   compareFloors,
@@ -12,6 +12,7 @@ import {
   unaidedHolders,
 } from "../../../src/core/model/failsafe.js";
 import type { StepName } from "../../../src/core/model/state.js";
+import { applyEntry } from "../../../src/core/state-machine/apply-entry.js";
 import {
   A,
   B,
@@ -111,4 +112,17 @@ test("after an upgrade only a group without a ticket waits for unknown panels, a
   log.must({ kind: "panel_end", group: "shop", numbers: [NO_FLOOR] });
   assert.equal(hasUnknownPanels(log.group), false);
   assert.ok(compareFloors(failsafeOf(log.group).floor, NO_FLOOR) > 0);
+});
+
+test("a decision with hosts that are off counts for all of their groups, also as one command of an entry", () => {
+  const log = withPrimary(DOCUMENT);
+  log.must(panel(log, []));
+  const before = { ...log.state, groups: { ...log.state.groups, mail: { ...log.group, id: "mail" } } };
+  const command = {
+    ...decideCommand({ epoch: epoch(2), from: A, to: B, steps: ["fence"] }),
+    hostsOff: ["a"],
+  };
+  const at = { index: logIndex(before.appliedIndex + 1), term: term(1) };
+  const { state } = applyEntry(before, at, [{ atMs: 1, wallMs: 1, leader: LEADER, request: null, command }]);
+  assert.deepEqual(Object.values(state.groups).map(unaidedHolders), [[], []]);
 });

@@ -128,6 +128,8 @@ test("programs are started, and secrets read, only where the guard stands", () =
     sources.filter((file) => pattern.test(readFileSync(join(ROOT, "src", file), "utf8"))).sort();
   assert.deepEqual(having(/"node:child_process"/), [
     "agent/host/nft-shell.ts",
+    // It starts only this program.
+    "agent/reload.ts",
     "config/load-in-child.ts",
     "config/service-user.ts",
     "io/exec/run-command.ts",
