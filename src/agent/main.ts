@@ -2,7 +2,7 @@
  * Builds an agent out of the pure holder of tickets, its host, and the connections to the witnesses.
  *
  * Order of start: the file, the disk, the host (whatever a previous process left is adopted or shut), and only then the
- * witnesses. Order of stop: everything is released, the witnesses are notified, the host is cleaned up. A handover
+ * first report. Order of stop: everything is released, the witnesses are notified, the host is cleaned up. A handover
  * leaves the host as it is, and ends with the note. An agent also runs inside a witness (`pointsman run --agent FILE`);
  * it talks to that witness as to any other.
  */
@@ -17,7 +17,6 @@ import { withDeadline } from "../io/deadline.js";
 import type { Log } from "../io/log/log.js";
 import type { TlsEndpoint } from "../io/tls/certificate-policy.js";
 import { TlsPins } from "../io/tls/pins.js";
-import { openAgentTransport } from "../protocol/transport/agent-transport.js";
 import { warnOfCommands } from "../runtime/command-warnings.js";
 import { codeOf, logFailure, messageOf } from "../runtime/failure.js";
 import { sleepClock } from "../runtime/sleep-clock.js";
@@ -33,6 +32,7 @@ import { LinuxHost } from "./host/host.js";
 import { HostPreflight } from "./host/preflight.js";
 import { hostMs } from "./host/route.js";
 import { watchProcess } from "./host/watch-process.js";
+import { Links } from "./links.js";
 import { loadNote, saveNote, tryDisk } from "./note-file.js";
 import { AgentRuntime } from "./runtime.js";
 
@@ -109,6 +109,7 @@ export async function startAgent(
   );
   let release = relieve === undefined ? await claimName(`${cluster}/${agent}`) : null;
   let isHostTaken = false;
+  let links: Links | null = null;
   try {
     const { memory } = await EpochFile.read(dataDir, { cluster, agent });
     const [found, tls] = await Promise.all([
@@ -116,9 +117,12 @@ export async function startAgent(
       addressesFound(groups.filter(({ group }) => !lookup(memory, group)?.seen)),
       openAgentTls(config, log),
     ]);
+    const pins = await TlsPins.open(dataDir, (message) => log.error({ code: "tls_files" }, message));
+    const incarnation = randomInt(2 ** 47);
+    links = new Links(config, { incarnation, tls, pins, log });
     if (relieve !== undefined) {
       tryDisk(config);
-      await host.rehearse();
+      await Promise.all([host.rehearse(), links.reached()]);
       await relieve();
     }
     release ??= await claimName(`${cluster}/${agent}`, NAME_MS);
@@ -133,15 +137,16 @@ export async function startAgent(
       log.info({ event: "balancer", group, epoch }, `${group}: ${message} (epoch ${epoch})`),
     );
     for (const problem of await balancers.prepare()) log.warn({ code: "balancer_failed" }, problem);
-    const pins = await TlsPins.open(config.dataDir, (message) => log.error({ code: "tls_files" }, message));
     const isResuming = saved !== null || doors.size > 0;
     const until = groups.length === 0 ? "" : "; it lets no traffic in until the witnesses give it a ticket";
     log.info(
       { site, groups: groups.map(({ group }) => group), data: config.dataDir },
       `agent ${agent} of site ${site} started${isResuming ? "; it continues where the previous process left off" : until}`,
     );
-    return run(config, log, { host, balancers, epochs, release, found, tls, pins, doors, note: saved?.note });
+    const parts = { host, balancers, epochs, release, found, tls, pins, links, incarnation };
+    return run(config, log, { ...parts, doors, note: saved?.note });
   } catch (thrown) {
+    links?.transport.close();
     // Until then the host may be another process's.
     await (isHostTaken ? host.stop() : host.leave()).catch(() => undefined);
     release?.();
@@ -156,6 +161,8 @@ interface Parts {
   readonly release: () => void;
   readonly tls: TlsEndpoint;
   readonly pins: TlsPins;
+  readonly links: Links;
+  readonly incarnation: number;
   /** What served the groups here until now. */
   readonly found: Readonly<Record<string, string>>;
   readonly doors: HostStart["doors"];
@@ -165,10 +172,10 @@ interface Parts {
 function run(
   config: AgentConfig,
   log: Log,
-  { host, balancers, epochs, release, found, tls, pins, doors, note }: Parts,
+  { host, balancers, epochs, release, found, tls, pins, links, incarnation, doors, note }: Parts,
 ): RunningAgent {
-  const { cluster, agent, site, groups } = config;
-  const incarnation = randomInt(2 ** 47);
+  const { agent, site, groups } = config;
+  const { transport } = links;
   const watches = Object.fromEntries(groups.map(({ group, watches = [] }) => [group, watches]));
   const holder = new Holder({
     agent,
@@ -190,13 +197,7 @@ function run(
     onChecked: (group, faults) => runtime.post({ kind: "checked", group, faults }),
     log,
   });
-  const transport = openAgentTransport({
-    cluster,
-    agent,
-    site,
-    incarnation,
-    witnesses: config.witnesses,
-    listen: config.listen,
+  links.attach({
     onReply: (reply) => {
       preflight.onReply(reply);
       runtime.post({ kind: "reply", reply });
@@ -206,9 +207,6 @@ function run(
     onOrder: (order) => balancers.carryOut(order),
     // Neighbours may have learnt something else while the link was down.
     onBack: () => host.announce(),
-    tls,
-    pins,
-    log,
   });
   const stopWatching = watchFiles(tls.files, log);
   let stopClock = (): void => undefined;

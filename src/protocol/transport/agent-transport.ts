@@ -33,14 +33,16 @@ export interface AgentTransportOptions {
   readonly witnesses: readonly PeerAddress[];
   /** Where to listen for other agents, as host:port. Absent: nowhere. */
   readonly listen?: string | undefined;
+  /** Resolves when the port may be bound, which a predecessor may still hold. Absent: at once. */
+  readonly mayListen?: Promise<void>;
   /** Called for each reply, including duplicates. Never called during `send` or `openAgentTransport`. */
   readonly onReply: (reply: AgentReply, from: WitnessId) => void;
   /** Called for each copy of another agent's message. `isDirect`: no witness relayed it. Never called during a send. */
   readonly onMessage?: (message: PanelMessage, isDirect: boolean) => void;
   /** A link works for the first time, or again: what was sent over it before may have been lost. */
   readonly onReconnected?: () => void;
-  /** Carries out an order for a balancer, and never rejects. Absent: orders get no answer. */
-  readonly onOrder?: (order: BalancerOrder) => Promise<BalancerAnswer>;
+  /** Carries out an order for a balancer, and never rejects. Absent or undefined: the order gets no answer. */
+  readonly onOrder?: (order: BalancerOrder) => Promise<BalancerAnswer | undefined>;
   /** An unreachable witness is responding again, so its side's view of the network may be out of date. */
   readonly onBack?: (from: WitnessId) => void;
   readonly log: TransportLog;
@@ -93,6 +95,7 @@ export function openAgentTransport(options: AgentTransportOptions): AgentTranspo
   );
   const direct = new DirectPath(context, {
     listen: options.listen === undefined ? null : parseAddress(options.listen, "listen"),
+    mayListen: options.mayListen,
     tls: directTls(options),
     onMessage: (message) => {
       if (message.to === agent) defer(() => options.onMessage?.(message, true));

@@ -17,6 +17,8 @@ import { DIRECT_STREAM_PATH } from "./wire/agent-stream.js";
 export interface DirectOptions {
   /** Null: this agent dials others, but cannot be dialled. */
   readonly listen: HostPort | null;
+  /** Resolves when the port may be bound. Absent: at once. */
+  readonly mayListen?: Promise<void> | undefined;
   /** Absent: plain TCP. */
   readonly tls: TlsEndpoint | undefined;
   /** Called while a socket is read. */
@@ -45,8 +47,8 @@ export class DirectPath {
     const { listen } = options;
     if (listen === null) return;
     // Loaded in the background: after a restart, the first ask is what the running lease waits for.
-    import("./direct-port.js")
-      .then(({ DirectPort }) => {
+    Promise.all([import("./direct-port.js"), options.mayListen])
+      .then(([{ DirectPort }]) => {
         if (!this.isClosed) this.port = new DirectPort(context, { ...options, listen });
       })
       .catch((thrown: unknown) =>
