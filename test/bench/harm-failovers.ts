@@ -36,7 +36,11 @@ const aTenthLonger = (otherMs: number): number => Math.round(otherMs * 1.1);
 export const FAULTS: Readonly<Record<string, Fault>> = {
   "service-killed": { limitMs: aTenthLonger, begin: (on) => on.service("a").powerOff() },
   "site-cut-off": { limitMs: aTenthLonger, begin: (on) => on.network.lab.isolate(PLACE.a) },
-  "site-reaches-only-standby": { limitMs: (otherMs, leaseMs) => otherMs + leaseMs, begin: cutFromWitnesses },
+  // The fence must wait out the last promise, so the lease comes on top of what a cut-off site may take.
+  "site-reaches-only-standby": {
+    limitMs: (otherMs, leaseMs) => aTenthLonger(otherMs) + leaseMs,
+    begin: cutFromWitnesses,
+  },
 };
 
 /** One play on each of two deployments, the first one first. Both rest until their turn, and until the end. */

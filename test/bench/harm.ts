@@ -13,7 +13,7 @@
  *   --against DIR   compare the failovers with this built checkout instead of release 0.2.0
  *
  * An event may cost 200 ms in the median, and no play may cause a failover; three events are only reported. With
- * `fast`, only reloads have that limit. A failover may take a tenth longer than in the other build, or one lease longer
+ * `fast`, only reloads have that limit. A failover may take a tenth longer than in the other build, and one lease more
  * if the site still reaches the standby's agent. Two hosts may never serve at once.
  * The last line is one JSON object. Exit code 1: a limit was broken. POINTSMAN_E2E_KEEP names a folder for the logs.
  */
