@@ -81,11 +81,13 @@ test("an operator restores the service, and two hosts never serve at once", {
 
     await procedure("keep a healthy primary serving", async (primary, standby) => {
       const lost = [`w-${standby}`, "w-c"];
-      await Promise.all(lost.map((id) => cluster.kill(id)));
+      // With the standby's agent, the failsafe would keep the primary serving.
+      await Promise.all([...lost, `agent-${standby}`].map((id) => cluster.kill(id)));
       await untilOutage();
       await cluster.kill(`service-${standby}`);
       await serveWithoutAgent(primary);
       for (const id of lost) await cluster.startWitness(id);
+      scene.startAgent(standby);
       // A person is slow enough for the witnesses to miss the stopped agent.
       await untilVerdict(primary, "down");
       returnToAgent(primary);
