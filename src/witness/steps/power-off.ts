@@ -25,7 +25,7 @@ export async function runPowerOff(
     step: "powerOff",
     attempt: 1,
     kind: "failover",
-    // A host may have come back under the same epoch, so an earlier success must never stand in for this run.
+    // A host may have come back under the same epoch, so an earlier success must not count for this run.
     idempotencyKey: `${group.id}:${epoch}:powerOff:${randomUUID()}`,
     witness,
     by: "policy",
