@@ -30,7 +30,12 @@ export class Links {
     options: Pick<AgentTransportOptions, "incarnation" | "tls" | "pins" | "log">,
   ) {
     this.transport = openAgentTransport({
-      ...{ cluster, agent, site, witnesses, listen, ...options },
+      cluster,
+      agent,
+      site,
+      witnesses,
+      listen,
+      ...options,
       mayListen: new Promise((resolve) => {
         this.#allowListening = resolve;
       }),

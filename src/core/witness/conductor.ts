@@ -350,6 +350,7 @@ export class Conductor {
       );
       const leaving =
         decision.plan === "rollback" || decision.from === null ? [] : [input, ...(others ?? [])];
+      // Ask about every group, because the first question starts that group's wait.
       if (leaving.map((one) => this.parts.panels.mayLeave(one)).every(Boolean))
         propose(decideCommand(input, decision, "policy"));
       return false;
