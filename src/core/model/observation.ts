@@ -32,7 +32,8 @@ export interface Evidence {
 
 /** How one probe ended. */
 export type ProbeResult =
-  | { readonly kind: "ok"; readonly rttMs: number; readonly text: string }
+  /** `blind`: why this check, although it passes, could not report the target's failure; with the remedy. */
+  | { readonly kind: "ok"; readonly rttMs: number; readonly text: string; readonly blind?: string }
   /** The target or its host said no: refused, wrong status, exit code. */
   | { readonly kind: "definite"; readonly rttMs: number; readonly text: string }
   /** Silence: timeout, no route. */

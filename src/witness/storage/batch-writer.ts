@@ -25,6 +25,7 @@ import type { VerifiedLog } from "../../format/judge.js";
 import { type LogChange, LogEnd, type MarkedState } from "../../format/log-end.js";
 import { digestOf, encodeMark, type Mark } from "../../format/mark.js";
 import { StorageError, storageError } from "../../format/storage-error.js";
+import type { DiskCheck } from "./disk-check.js";
 import type { LogStore } from "./log-store.js";
 import type { Mirror } from "./mark-files.js";
 import type { SnapshotFiles } from "./snapshot-files.js";
@@ -70,6 +71,7 @@ export interface WriterParts {
   readonly store: LogStore;
   readonly mirror: Mirror;
   readonly snapshots: SnapshotFiles;
+  readonly disk: DiskCheck;
   /** Records the adopted identity in the identity file. */
   readonly writeAdopted: (adopted: Adopted) => Promise<void>;
   readonly lock: { close(): Promise<void> };
@@ -197,6 +199,13 @@ export class BatchWriter {
     return compacted;
   }
 
+  check(): Promise<string | null> {
+    if (this.#refusal !== null) return Promise.resolve("is no longer in use: start the witness again");
+    return this.#parts.disk.run((prepare) =>
+      this.#submit({ kind: "append", prepare, isEmpty: true, entries: [], take: () => [] }),
+    );
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -210,8 +219,8 @@ export class BatchWriter {
     await this.#compactions;
     await this.#work;
     if (this.#refusal === closed) await this.#settle();
-    const { store, mirror, lock } = this.#parts;
-    for (const part of [store, mirror, lock]) {
+    const { disk, store, mirror, lock } = this.#parts;
+    for (const part of [disk, store, mirror, lock]) {
       await part.close().catch((thrown: unknown) => {
         // After a failure the parts close as far as they can; the failure itself was reported already.
         if (!failedBefore) throw storageError(thrown, "close the storage", this.#parts.directory);
@@ -361,9 +370,9 @@ export class BatchWriter {
 
   async #writeGroup(group: readonly Pending[]): Promise<void> {
     const after = group.at(-1)?.after;
-    if (after === undefined || group.every((pending) => pending.isEmpty)) return;
     // Durable before the batch that relies on it.
     await group[0]?.prepare?.();
+    if (after === undefined || group.every((pending) => pending.isEmpty)) return;
     const startedAt = performance.now();
     await this.#writeMarked(
       group.flatMap((pending) => pending.changes),

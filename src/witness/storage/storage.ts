@@ -31,6 +31,7 @@ import { type StartupState, startupStateFrom } from "../../format/startup-state.
 import { StorageError, storageError } from "../../format/storage-error.js";
 import { ensureDirectory, exists, replaceFile, syncDirectory } from "../../io/files.js";
 import { type AppendWrite, BatchWriter, type WriterStats } from "./batch-writer.js";
+import { DiskCheck } from "./disk-check.js";
 import { readIdentity } from "./identity-file.js";
 import { LogStore, lockDirectory, type OpenedLog, openExisting } from "./log-store.js";
 import { Mirror, readSlots } from "./mark-files.js";
@@ -68,6 +69,12 @@ export interface Storage {
    * means that the disk was re-added under that id; a lower one is a bug in the caller.
    */
   adopt(adopted: Adopted): Promise<void>;
+  /**
+   * Tests whether the disk would take the writes of a failover. Null if so; otherwise a phrase that follows "its disk ",
+   * and stays the same while the fault lasts. The first call sets the reserve aside (disk-check.ts). Never rejects, but
+   * waits for as long as the disk stalls. Calls must not overlap.
+   */
+  check(): Promise<string | null>;
   readonly stats: StorageStats;
   /** Finishes the submitted appends, then closes the files and releases the lock. */
   close(): Promise<void>;
@@ -133,8 +140,9 @@ export async function openStorage(
         throw storageError(thrown, "write the identity file", paths.identity);
       });
     const restored = startupStateFrom(judgement, { snapshot, adopted: identity.adopted, fresh, notices });
+    const disk = new DiskCheck(paths);
     const storage = new BatchWriter(
-      { directory: paths.directory, store, mirror, snapshots, writeAdopted, lock },
+      { directory: paths.directory, store, mirror, snapshots, disk, writeAdopted, lock },
       judgement.mark,
       judgement.log,
       { commit: restored.hardState.commit, adopted: identity.adopted },
