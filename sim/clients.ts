@@ -5,10 +5,12 @@
  * A patient client names its write (state-machine/sessions.ts) and repeats it, at any witness, until it has a definite
  * answer; some repeat it once more after that. An impatient client asks once.
  */
+
 import { siteId, witnessId } from "../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse } from "../src/core/model/admin.js";
 import { isSafeToRetry } from "../src/core/model/code.js";
 import type { WitnessConfig } from "../src/core/model/config.js";
+import { HOLD_TIMES_VERSION } from "../src/core/model/hold.js";
 import { logVersionOf } from "../src/core/model/log-version.js";
 import { type ConfigEdit, configWriteOf } from "./config-edits.js";
 import { Dice } from "./dice.js";
@@ -42,6 +44,8 @@ export interface ClientRequest {
   readonly to?: string;
   /** The wall clock of the client that revokes a certificate. */
   readonly wallMs?: number;
+  /** The hold ends by itself after this long. */
+  readonly holdMs?: number;
   /** The witness that is asked first. */
   readonly at: string;
   readonly patient: boolean;
@@ -87,6 +91,11 @@ export class Clients {
     if (process.witness === null && !wish.patient) return;
     // The first release has no such call.
     if (["grant", "revoke", "primary off"].includes(wish.wish) && process.release.logVersion === 0) return;
+    if (wish.holdMs !== undefined) {
+      // A patient client would wait forever for a member that is never upgraded.
+      const version = wish.patient ? logVersionOf(process.witness?.state ?? {}) : process.release.logVersion;
+      if (version < HOLD_TIMES_VERSION) return;
+    }
     const name = `client-${String(this.asked.length).padStart(5, "0")}`;
     const session = wish.patient ? { session: { id: `session-of-${name}`, sequence: 1 } } : {};
     const request =
@@ -174,7 +183,7 @@ export class Clients {
 }
 
 function requestOf(
-  { wish, group, to = "", wallMs = 0 }: ClientRequest,
+  { wish, group, to = "", wallMs = 0, holdMs }: ClientRequest,
   by: string,
   named: { readonly session?: { readonly id: string; readonly sequence: number } },
 ): AdminRequest | null {
@@ -185,7 +194,14 @@ function requestOf(
     case "status":
       return { kind: "status", linearizable: true };
     case "hold":
-      return { kind: "hold", group, by, reason: by, ...named };
+      return {
+        kind: "hold",
+        group,
+        by,
+        reason: by,
+        ...(holdMs === undefined ? {} : { forMs: holdMs }),
+        ...named,
+      };
     case "resume":
       return { kind: "resume", group, by, ...named };
     case "approve":

@@ -6,9 +6,11 @@
  * Most marks come from the closed lists of the code itself: kinds of audit records, refusals, outcomes, warnings. A
  * shape is a summary of the whole state: who is running and leading, and how far each group's switch has got.
  */
+
 import { REFUSAL_CODE_LIST } from "../src/core/model/code.js";
 import type { PlanKind, StepName } from "../src/core/model/state.js";
 import type { Effect, PublishedEvent } from "../src/core/witness/contract.js";
+import { isExpiry } from "./checks/holds.js";
 import { FIRST_GROUPS } from "./document.js";
 import { leads, type Process, type World } from "./world.js";
 
@@ -60,6 +62,7 @@ export const COVERAGE_MARKS: readonly string[] = [
   "a full disk ended a witness",
   "a witness joined, and votes",
   "a failed switch put a group on hold",
+  "a hold expired",
 ].filter((mark) => !NEVER.has(mark));
 
 export interface Seen {
@@ -115,6 +118,7 @@ function marksOfEvent({ witness }: Process, event: PublishedEvent): string[] {
   if (event.kind === "warning") return [`warned of ${event.code}`];
   if (event.kind !== "audit") return [];
   const { kind, group, message } = event.record;
+  if (isExpiry({ kind, message })) return ["a hold expired"];
   if (kind === "member" && message.includes("votes from now on")) return ["a witness joined, and votes"];
   if (kind === "note" && message.includes("are powered off:"))
     return ["an operator vouched that hosts are off"];

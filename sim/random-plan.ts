@@ -15,9 +15,13 @@ export function drawPlan(seed: number): Plan {
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
   if (new Dice(seed, "readiness").chance(1 / 8)) return drawReadinessPlan(seed);
   if (new Dice(seed, "together").chance(1 / 10))
-    return withReceivers(withChanges(withServed(withFailsafe(withOptions(drawTogetherPlan(seed))))));
+    return withReceivers(
+      withChanges(withServed(withFailsafe(withOptions(withHolds(drawTogetherPlan(seed)))))),
+    );
   const plan = withEndedProcesses(
-    withFailsafe(withOptions(withManyGroups(withAccess(withLackedMeans(withReleases(drawMixedPlan(seed))))))),
+    withFailsafe(
+      withOptions(withManyGroups(withAccess(withLackedMeans(withReleases(withHolds(drawMixedPlan(seed))))))),
+    ),
   );
   return withReceivers(
     withChanges(withServed(dice.chance(0.3) ? { ...plan, ...withHostile(plan, dice) } : plan)),
@@ -111,6 +115,26 @@ function withHeartbeatsAndWeights(plan: Plan): Plan {
     drawFault(dice, targets, ["service"], plan.stormMs),
   );
   return { ...plan, cluster, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
+}
+
+/** In some clusters deployments hold groups, mostly for a set time, and often while another hold lasts. */
+function withHolds(plan: Plan): Plan {
+  const dice = new Dice(plan.seed, "holds");
+  if (!dice.chance(0.2)) return plan;
+  const { groups, witnesses } = faultTargetsOf(plan.cluster, dice);
+  const more = Array.from(
+    { length: dice.between(2, 8) },
+    (): Fault => ({
+      atMs: dice.between(0, plan.stormMs),
+      kind: "ask",
+      wish: "hold",
+      group: dice.pick(groups.slice(0, 2)),
+      at: dice.pick(witnesses),
+      patient: dice.chance(0.5),
+      ...(dice.chance(0.85) ? { holdMs: dice.spread(100, 8000) } : {}),
+    }),
+  );
+  return { ...plan, faults: [...plan.faults, ...more].sort((a, b) => a.atMs - b.atMs) };
 }
 
 /** Links lose packets in bursts, mostly where checks have `confirm`. */

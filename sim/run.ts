@@ -1,6 +1,7 @@
 /**
  * One run of the simulator: a pure function from a seed or a plan to its result.
  */
+
 import { siteId } from "../src/core/base/ids.js";
 import { THIS_RELEASE } from "../src/core/model/log-version.js";
 import { watchAccess } from "./checks/access.js";
@@ -21,6 +22,7 @@ import { FailsafeCheck } from "./checks/failsafe.js";
 import { watchFirstPrimary } from "./checks/first-primary.js";
 import { watchHeartbeats } from "./checks/heartbeats.js";
 import { checkHistory } from "./checks/history.js";
+import { watchHolds } from "./checks/holds.js";
 import { watchHooks } from "./checks/hooks.js";
 import { hasOnlyOutsiderFaults, watchHostileOutsiders } from "./checks/hostile-outsiders.js";
 import { LeaderAlarms } from "./checks/leader-alarm.js";
@@ -175,6 +177,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   const checkReads = watchReads(world, clients);
   const checkAccess = watchAccess(world, clients);
   watchConfig(world, clients);
+  watchHolds(world, clients);
   const storm = new FaultPlayer(plan, { world, clients, hosts });
   const endOutsiders = hasOnlyOutsiderFaults(plan) ? watchHostileOutsiders(world, hosts) : null;
   if (plan.firstRelease !== true) watchReadiness(world, storm);

@@ -3,10 +3,12 @@
  * an operator resumed the group in between. The continuation of a failed switch is part of that switch, and a repeat at
  * the site that holds the ticket does not count.
  */
+
 import type { ClusterConfig } from "../../src/core/model/config.js";
 import type { AuditRecord } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";
 import { Violation } from "../violation.js";
+import { isExpiry } from "./holds.js";
 
 const MOVE = /^(failover|failback|switchover) of \S+ from .* by policy: /;
 
@@ -20,7 +22,7 @@ export function checkBudget(config: ClusterConfig, records: readonly AuditRecord
     let hasFailed = false;
     for (const { group, kind, message, atMs, index } of records) {
       if (group !== id) continue;
-      if (kind === "resume") moved = [];
+      if (kind === "resume" && !isExpiry({ kind, message })) moved = [];
       if (kind === "plan_done" && isAutomatic) moved.push(atMs);
       if (kind === "decision") {
         isAutomatic = MOVE.test(message);

@@ -36,6 +36,14 @@ function operationOn(
   }
   // Definitely refused, or about another group.
   if ((answer === undefined && answeredAtMs !== null) || wish.group !== group) return [];
+  // It may give way to a longer hold, and may expire; holds.ts checks when.
+  if (wish.holdMs !== undefined)
+    return [`${name}: ${name}`, null].map((value) => ({
+      ...times,
+      answeredMs: Number.POSITIVE_INFINITY,
+      kind: "write",
+      value,
+    }));
   if (wish.wish === "hold") return [{ ...times, kind: "write", value: `${name}: ${name}` }];
   return wish.wish === "resume" ? [{ ...times, kind: "write", value: null }] : [];
 }

@@ -159,9 +159,14 @@ export class AdminClient {
     return waitForSwitch(this.#settings, group, accepted, options);
   }
 
-  /** Stops automatic switches of a group. */
+  /** Stops automatic switches of a group, until `resume` or for `forMs`. */
   async hold(request: RequestOf<"hold">): Promise<AcceptedResponse> {
     return this.#change("hold", {}, request);
+  }
+
+  /** Like `hold`, but a missing `forMs` is an error instead of a hold without an end. */
+  async holdFor(request: RequestOf<"hold"> & { readonly forMs: number }): Promise<AcceptedResponse> {
+    return this.#change("hold", { forMs: 0 }, request);
   }
 
   /** Allows automatic switches again. */

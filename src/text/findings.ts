@@ -10,6 +10,7 @@ import { hasProblem } from "../core/model/status-filter.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { formatInUse } from "./failsafe.js";
 import { listed, span } from "./format.js";
+import { formatHold } from "./hold.js";
 import { formatObstacle } from "./readiness.js";
 import { clusterWarnings, UNRECOGNIZED_WARNING } from "./warnings.js";
 
@@ -87,7 +88,8 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
   } else if (standing.action === "switch") found.push(warning(standing.message));
   if (failsafe?.state === "in_use")
     found.push(warning(`${failsafe.message}, because its agents get no answer from the leader`));
-  if (group.mode === "hold") found.push(warning(`on hold: ${group.holdReason ?? "no reason was kept"}`));
+  if (group.mode === "hold")
+    found.push(warning(`${formatHold(group, nowMs)}: ${group.holdReason ?? "no reason was kept"}`));
   if (proposal !== null && proposal.rejected === null)
     found.push(warning(`a ${proposal.plan} to ${proposal.to} waits for approval`));
   if (primary !== null && verdict !== "down" && verdict !== "up")

@@ -109,7 +109,7 @@ function renderGroup(report: GroupReport, status: StatusReport, paint: Paint): s
       : [`with ${report.together.filter((id) => id !== group.id).join(", ")}`]),
   ];
   const lines = [fields.join("   ")];
-  const warnings = groupWarnings(report);
+  const warnings = groupWarnings(report, nowMs);
   for (const warning of warnings) lines.push(paint.yellow(`  ! ${warning}`));
   const failsafe = indent(failsafeLines(report, paint), 2);
   const { standing } = report;

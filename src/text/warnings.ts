@@ -5,6 +5,7 @@
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { instant, listed, span } from "./format.js";
+import { formatHold } from "./hold.js";
 import { memberWarnings } from "./members.js";
 import { tlsWarnings } from "./tls.js";
 
@@ -100,14 +101,15 @@ export function refusedConfigWarning(refusal: string): string {
   return `the new configuration file is not used yet: ${refusal}. The leader applies the file automatically once nothing blocks it`;
 }
 
-/** Warnings about one group, apart from its policy status, which has its own line. */
-export function groupWarnings(report: GroupReport): string[] {
+/** Warnings about one group, apart from its policy status, which has its own line. `nowMs`: cluster time. */
+export function groupWarnings(report: GroupReport, nowMs: number | null = null): string[] {
   const { group } = report;
   const warnings: string[] = [];
   if (hasUnrecognized(report)) warnings.push(UNRECOGNIZED_WARNING);
   if (group.mode === "hold") {
+    const end = group.hold?.untilMs === undefined ? `\`pointsman resume ${group.id}\`` : "it ends";
     warnings.push(
-      `on hold, no automatic switch before \`pointsman resume ${group.id}\`: ${group.holdReason ?? "no reason was kept"}`,
+      `${formatHold(group, nowMs)}, no automatic switch before ${end}: ${group.holdReason ?? "no reason was kept"}`,
     );
   }
   const { proposal } = group;

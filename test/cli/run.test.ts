@@ -10,6 +10,11 @@ it("answers status, explain, hold and monitoring while it lives, and ends with 0
   const ask = askerOf(admin);
   await until("it listens", () => run.output().includes("witness started"));
   await until("it leads", async () => (await ask("status", "--linearizable")).output.includes("GROUP shop"));
+  assert.equal((await ask("resume", "shop")).exit, 0);
+  assert.match((await ask("hold", "shop", "--reason", "x", "--for", "100ms")).output, /on hold/);
+  await until("the hold expires", async () => (await ask("history", "shop")).output.includes("has expired"));
+  assert.match((await ask("hold", "shop", "--reason", "deploy", "--for", "10h")).output, /for 10 h/);
+  assert.match((await ask("status")).output, /on hold \(ends in \d+ h \d+ m\)/);
   const hold = await ask("hold", "shop", "--reason", "disk swap", "--by", "anna");
   assert.equal(hold.exit, 0, hold.output);
   const explain = await ask("explain", "shop");

@@ -29,6 +29,7 @@ const REQUESTS: readonly RequestMethod[] = [
   "Moves",
   "Switchover",
   "Hold",
+  "HoldFor",
   "Resume",
   "Plan",
   "Approve",

@@ -7,6 +7,7 @@ import { DECISIONS, DETECTION, PLANS } from "./catalogue/domain.js";
 import { ELECTIONS } from "./catalogue/elections.js";
 import { FAILSAFE } from "./catalogue/failsafe.js";
 import { HEARTBEATS_AND_WEIGHTS } from "./catalogue/heartbeats-and-weights.js";
+import { HOLDS } from "./catalogue/holds.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
 import { MOVES } from "./catalogue/moves.js";
@@ -45,4 +46,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...TOGETHER,
   ...CONFIRMATION,
   ...HEARTBEATS_AND_WEIGHTS,
+  ...HOLDS,
 ];

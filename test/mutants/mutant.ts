@@ -51,6 +51,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   M: "Groups that move together, windows and maintenance",
   Q: "Quick confirmation of failures",
   V: "Heartbeats, degraded sites, and processes that agents watch",
+  L: "Holds that end by themselves",
 };
 
 const edit =

@@ -38,7 +38,7 @@ export function renderExplanation(
   const nowMs = status?.clusterTimeMs ?? null;
   const isLed = status?.raft.leader !== null;
   const title = (text: string) => paint.bold(text);
-  const warnings = groupWarnings(report);
+  const warnings = groupWarnings(report, nowMs);
   const { configRefusal } = explanation;
   if (configRefusal !== null) warnings.push(refusedConfigWarning(configRefusal));
 

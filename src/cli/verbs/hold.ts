@@ -1,11 +1,12 @@
 /**
- * `pointsman hold GROUP --reason WHY`: stop the automatic switches of a group.
+ * `pointsman hold GROUP --reason WHY [--for DURATION]`: stop the automatic switches of a group.
  */
 import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";
 import { printAccepted } from "../render/accepted.js";
 import {
   groupArgument,
+  parseDuration,
   reasonOption,
   type WriteOptions,
   withBy,
@@ -19,11 +20,21 @@ export function registerHold(program: Command, cli: Cli, user: string): void {
     .command("hold")
     .description("stop automatic switches of a group; `switchover` still works")
     .addArgument(groupArgument())
-    .addOption(reasonOption("reason for the hold; shown in the group's status").makeOptionMandatory());
+    .addOption(reasonOption("reason for the hold; shown in the group's status").makeOptionMandatory())
+    .option(
+      "--for <duration>",
+      "end the hold after this time, such as 10m; default: only `resume` ends it",
+      parseDuration,
+    );
   withWriteOptions(withBy(command, user)).action(
-    async (group: string, options: WriteOptions & { by: string; reason: string }) => {
+    async (group: string, options: WriteOptions & { by: string; reason: string; for?: number }) => {
       const { by, reason } = options;
-      printAccepted(await askWrite({ kind: "hold", group, by, reason }, options, cli), options, cli);
+      const timed = options.for === undefined ? {} : { forMs: options.for };
+      printAccepted(
+        await askWrite({ kind: "hold", group, by, reason, ...timed }, options, cli),
+        options,
+        cli,
+      );
     },
   );
 }

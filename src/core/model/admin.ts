@@ -58,6 +58,8 @@ export type AdminRequest =
   | ({
       readonly kind: "hold";
       readonly group: string;
+      /** The hold ends by itself after this long; absent: it lasts until `resume`. Never shortens an earlier hold. */
+      readonly forMs?: number;
       readonly by: string;
       readonly reason: string;
     } & OnGroup)

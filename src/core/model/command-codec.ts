@@ -36,6 +36,7 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   grant: true,
   close: true,
   hold: true,
+  hold_timer: true,
   resume: true,
   note: true,
   readiness: true,

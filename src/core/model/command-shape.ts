@@ -153,7 +153,8 @@ const command = union<Command>(
       hold: orNull(text),
       because: since(6, optional(text)),
     },
-    hold: { group: text, by: text, reason: text },
+    hold: { group: text, by: text, reason: text, forMs: since(11, optional(count)) },
+    hold_timer: { group: text },
     resume: { group: text, by: text },
     note: { group: text, code: orNull(text), message: text, evidence: list(text) },
     readiness: { group: text, code: orNull(text), message: text },
@@ -192,6 +193,7 @@ const command = union<Command>(
     panel: 10,
     panel_end: 10,
     hosts_off: 10,
+    hold_timer: 11,
   },
 );
 

@@ -141,7 +141,16 @@ export type Command =
       /** It ends because the plan of this other group did, so its own target is not to blame. */
       readonly because?: string;
     }
-  | { readonly kind: "hold"; readonly group: string; readonly by: string; readonly reason: string }
+  | {
+      readonly kind: "hold";
+      readonly group: string;
+      readonly by: string;
+      readonly reason: string;
+      /** It ends by itself after this long; absent: never. */
+      readonly forMs?: number;
+    }
+  /** Does whatever is due for the group's hold at this entry's time (state-machine/apply-hold.ts). */
+  | { readonly kind: "hold_timer"; readonly group: string }
   | { readonly kind: "resume"; readonly group: string; readonly by: string }
   /** Why nothing is done although something is wrong; audit only. */
   | {
@@ -200,6 +209,7 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "grant",
   "close",
   "hold",
+  "hold_timer",
   "resume",
   "note",
   "readiness",

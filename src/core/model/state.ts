@@ -5,12 +5,14 @@
  * "Cluster time"): the leader's stamps, which only grow. Wall times are kept alongside for people and decide nothing.
  * Lists and records are kept in a fixed order so that equal states have equal encodings.
  */
+
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import type { Access } from "./access.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { ConfigVersion } from "./config-change.js";
 import type { Failsafe } from "./failsafe.js";
+import type { HoldTimes } from "./hold.js";
 import type { Maintenance } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Notifications } from "./notify.js";
@@ -148,6 +150,8 @@ export interface GroupState {
   readonly mode: "automatic" | "approve" | "hold";
   /** Who holds the group and why; null in the other modes. */
   readonly holdReason: string | null;
+  /** Absent: it is not on hold, or the hold has no end and the leader has not started its clock yet. */
+  readonly hold?: HoldTimes;
   /** The switch that is waiting for approval, or was rejected; null: none. Only in mode `approve`. */
   readonly proposal: Proposal | null;
   /** Where the group's names point, as of the last finished route step. */

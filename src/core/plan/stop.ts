@@ -6,7 +6,7 @@
  * that it began automatically, so the group is also put on hold, unless switches need approval anyway.
  */
 import { assert } from "../base/assert.js";
-import { currentStep } from "../model/group.js";
+import { currentStep, workingMode } from "../model/group.js";
 import type { Plan, StepKey, StepOutcome } from "../model/state.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
@@ -41,12 +41,13 @@ function interruptedOutcome(by: string): StepOutcome {
   return { kind: "unknown", code: "aborted", message, retriable: false, detail: "" };
 }
 
-function closeAction({ state }: PlanInput, plan: Plan): PlanAction {
+function closeAction({ group, state }: PlanInput, plan: Plan): PlanAction {
   const { by = "?", reason = "" } = plan.aborted ?? {};
   const why = `stopped by ${by}${reason === "" ? "" : `: ${reason}`}`;
   const isBack = plan.from !== null;
-  const comesAgain =
-    state.mode === "automatic" && (plan.kind !== "switchover" || plan.by === "policy" || !isBack);
+  // A hold that expires would only delay the restart.
+  const mode = state.hold?.untilMs === undefined ? state.mode : workingMode(group);
+  const comesAgain = mode === "automatic" && (plan.kind !== "switchover" || plan.by === "policy" || !isBack);
   const hold = `the ${plan.kind} to ${plan.to} was ${why}. Resume when the group may switch automatically again`;
   return {
     kind: "close",

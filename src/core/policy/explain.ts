@@ -24,7 +24,9 @@ export function explainMissing(input: PolicyInput): readonly string[] {
       `it moves together with ${others}, so it also moves when they fail, and only where they can: ${decision.standing.message}`,
     );
   }
-  if (state.mode === "hold")
+  const ends = whenHoldEnds(input);
+  if (ends !== null) lines.push(`the hold has to end, ${ends}`);
+  else if (state.mode === "hold")
     lines.push(`a person has to resume the group: on hold (${state.holdReason ?? "no reason given"})`);
   const primary = state.ticket.status === "held" && !isLastPlanFailed(state) ? state.ticket.site : null;
   const verdict = primary === null ? null : verdictOn(input, primary);
@@ -71,4 +73,9 @@ export function explainMissing(input: PolicyInput): readonly string[] {
     for (const line of failbackObstacles(input, primary)) lines.push(`for a failback: ${line}`);
   }
   return lines;
+}
+
+/** "in 9 min 30 s"; null unless the group is on a hold that ends by itself. */
+export function whenHoldEnds({ state: { hold }, nowMs }: PolicyInput): string | null {
+  return hold?.untilMs === undefined ? null : `in ${duration(hold.untilMs - nowMs)}`;
 }

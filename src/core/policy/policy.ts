@@ -25,7 +25,7 @@
  */
 import { POLICY_CODES } from "./codes.js";
 import { decide, isAtRest, standing } from "./decide.js";
-import { explainMissing } from "./explain.js";
+import { explainMissing, whenHoldEnds } from "./explain.js";
 import { whyPanelsRun } from "./failsafe.js";
 import { judgeApproval, judgeOwnSwitchover, judgeSwitchover } from "./requests.js";
 import { ifPrimaryFailed } from "./what-if.js";
@@ -43,5 +43,6 @@ export {
   judgeSwitchover,
   POLICY_CODES,
   standing,
+  whenHoldEnds,
   whyPanelsRun,
 };

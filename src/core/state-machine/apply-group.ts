@@ -1,9 +1,4 @@
-/**
- * `hold`, `resume`, `note` and `readiness`: operators' commands for a group, and what the leader notes without acting.
- *
- * A hold stops new automatic decisions and nothing else: a running plan continues to its end, because a half-finished
- * switch is worse than either outcome.
- */
+/** `resume`, `note` and `readiness`: an operator's all-clear for a group, and what the leader notes without acting. */
 import { epoch } from "../base/ids.js";
 import type { Command } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
@@ -12,27 +7,6 @@ import type { GroupState, State } from "../model/state.js";
 import { type AuditEvent, type Change, refused, withGroup } from "./change.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
-
-/** Stops automatic decisions, including a proposed one; a second hold replaces the reason of the first. */
-export function hold(state: State, command: Of<"hold">): Change {
-  const group = lookup(state.groups, command.group);
-  if (group === undefined) return refused(`no group ${command.group} is configured`);
-  const holdReason = command.reason === "" ? command.by : `${command.by}: ${command.reason}`;
-  const plan = runningPlan(group);
-  const goesOn =
-    plan === null
-      ? ""
-      : `; the ${plan.kind} to ${plan.to} goes on all the same: \`pointsman abort ${group.id}\` stops it`;
-  return withGroup(
-    state,
-    { ...group, mode: "hold", holdReason, proposal: null },
-    groupEvent(
-      group,
-      "hold",
-      `${group.id} is on hold (${holdReason})${group.proposal === null ? "" : "; what was proposed is withdrawn"}${goesOn}`,
-    ),
-  );
-}
 
 /** Whether a resume would change anything. `budget`: the configured budget. */
 export function isResumable(group: GroupState, { budget }: Pick<GroupConfig, "budget">): boolean {
@@ -54,7 +28,7 @@ export function resume(state: State, command: Of<"resume">): Change {
   const forgiven = group.failedSites.length === 0 ? "" : `; forgiven: ${group.failedSites.join(", ")}`;
   const mode = workingMode(config);
   const does = mode === "approve" ? "proposes switches" : "decides by itself";
-  const { automaticAtMs: _, ...rest } = group;
+  const { automaticAtMs: _, hold: _hold, ...rest } = group;
   return withGroup(
     state,
     { ...rest, ticket, lastEpoch, mode, holdReason: null, proposal: null, failedSites: [] },
@@ -102,7 +76,8 @@ export function readiness(state: State, { group: id, code, message }: Of<"readin
       );
 }
 
-function groupEvent(
+/** An audit event about the group that belongs to no plan. */
+export function groupEvent(
   group: GroupState,
   kind: "hold" | "resume" | "note",
   message: string,

@@ -11,6 +11,7 @@
  * - a step that acts for the new primary cannot begin before the grant.
  * So at every index at most one site holds the ticket, and its epoch has been used by one plan only.
  */
+
 import type { SiteId } from "../base/ids.js";
 import type { Command } from "../model/command.js";
 import { findGroup } from "../model/config.js";
@@ -43,6 +44,7 @@ import type {
 } from "../model/state.js";
 import { isSkippable, needsTicket, STEP_ORDER } from "../model/step.js";
 import { hostsOff, withoutPanel, withPanelsEnded } from "./apply-failsafe.js";
+import { heldUntilResumed } from "./apply-hold.js";
 import { withRecordsWritten } from "./apply-records.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withMove } from "./moves.js";
@@ -331,7 +333,7 @@ export function close(state: State, stamp: Stamp, command: Of<"close">): Change 
   }
   const ended: Plan = { ...plan, status, endedAtMs: stamp.nowMs, endReason: command.reason };
   const after: GroupState = {
-    ...group,
+    ...(command.hold === null ? group : heldUntilResumed(group, command.hold)),
     plan: ended,
     failedSites:
       command.because === undefined ? failedSitesAfter(state, group, plan, status) : group.failedSites,
@@ -339,7 +341,6 @@ export function close(state: State, stamp: Stamp, command: Of<"close">): Change 
     // The first grant, and a grant back to the same site, move nothing, so they start no hold-down.
     ...(status === "done" && plan.from !== null ? { lastSwitchAtMs: stamp.nowMs } : {}),
     ...(status === "done" ? automaticSwitches(state, group, plan, stamp) : {}),
-    ...(command.hold === null ? {} : { mode: "hold" as const, holdReason: command.hold }),
   };
   const tail: AuditEvent[] =
     command.hold === null ? [] : [planEvent(plan, "hold", `${group.id} is on hold: ${command.hold}`)];

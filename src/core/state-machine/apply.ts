@@ -17,7 +17,8 @@ import { abort } from "./abort.js";
 import { changeAccess } from "./apply-access.js";
 import { configure } from "./apply-config.js";
 import { hostsOff, panel, panelEnd } from "./apply-failsafe.js";
-import { hold, note, readiness, resume } from "./apply-group.js";
+import { note, readiness, resume } from "./apply-group.js";
+import { hold, holdTimer } from "./apply-hold.js";
 import { lease } from "./apply-lease.js";
 import { changeMaintenance } from "./apply-maintenance.js";
 import { memberAdd, memberBind, memberPromote, memberRemove } from "./apply-members.js";
@@ -164,7 +165,9 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
     case "reject":
       return reject(state, stamp, command);
     case "hold":
-      return hold(state, command);
+      return hold(state, stamp, command);
+    case "hold_timer":
+      return holdTimer(state, stamp, command);
     case "resume":
       return resume(state, command);
     case "note":

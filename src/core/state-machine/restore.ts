@@ -14,6 +14,7 @@
  *
  * Who restored and when are arguments, because all members of the new cluster must produce a byte-identical state.
  */
+
 import {
   type Epoch,
   epoch,
@@ -38,6 +39,7 @@ import {
   type WitnessRecord,
 } from "../model/state.js";
 import { withRestoredPanels } from "./apply-failsafe.js";
+import { heldUntilResumed } from "./apply-hold.js";
 import type { AuditEvent } from "./change.js";
 import { withMove } from "./moves.js";
 
@@ -188,7 +190,13 @@ function groupAfter(
     group.failsafe !== undefined ||
     isLeased(group.ticket) ||
     findGroup(config, group.id)?.fence.kind === "agent";
-  const onHold: GroupState = { ...group, ticket, mode: "hold", holdReason, proposal: null, lastEpoch, plan };
+  const onHold: GroupState = {
+    ...heldUntilResumed(group, holdReason),
+    ticket,
+    proposal: null,
+    lastEpoch,
+    plan,
+  };
   const held = hasAgents ? withRestoredPanels(onHold, { index }) : onHold;
   return {
     group: plan === group.plan ? held : withMove(state, held, wallMs),

@@ -166,8 +166,10 @@ export function validateGroupWrite(
     return refuse("outdated", message);
   }
   switch (write.kind) {
-    case "hold":
-      return { kind: "hold", group: group.id, by, reason: write.reason };
+    case "hold": {
+      const { reason, forMs } = write;
+      return { kind: "hold", group: group.id, by, reason, ...(forMs === undefined ? {} : { forMs }) };
+    }
     case "resume":
       return isResumable(current, group)
         ? { kind: "resume", group: group.id, by }

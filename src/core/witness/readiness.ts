@@ -24,7 +24,7 @@ import type { State } from "../model/state.js";
 import { isOutOfReach, lacksMeans } from "../model/step.js";
 import { TRIES_OF_ONE } from "../model/turns.js";
 import { attemptLimit } from "../plan/plan.js";
-import { ifPrimaryFailed, type PolicyInput, standing } from "../policy/policy.js";
+import { ifPrimaryFailed, type PolicyInput, standing, whenHoldEnds } from "../policy/policy.js";
 import { failsafeReadiness } from "./failsafe-status.js";
 import { expectedOutage } from "./outage.js";
 
@@ -52,9 +52,7 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
   const partners = input.partners ?? [];
   const { cautions, ...failsafe } = failsafeReadiness(state, input, hearing);
   const found: Found[] = [
-    ...(current.mode === "hold"
-      ? [lasting("hold", `the group is on hold: \`pointsman resume ${group.id}\``)]
-      : []),
+    ...(current.mode === "hold" ? [onHold(input)] : []),
     ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [] }]),
     ...(next === undefined ? [] : [changeOfStandby(to, next)]),
     ...preflight.obstacles,
@@ -103,6 +101,12 @@ function unsettled(input: PolicyInput, code: "no_primary" | "primary_down"): Rea
 
 function lasting(code: string, message: string): Found {
   return { code, message, witnesses: [], passes: false };
+}
+
+function onHold(input: PolicyInput): Found {
+  const ends = whenHoldEnds(input);
+  const end = ends === null ? `\`pointsman resume ${input.group.id}\`` : `the hold ends ${ends}`;
+  return lasting("hold", `the group is on hold: ${end}`);
 }
 
 /** The group would move, but the destination depends on when the failure is noticed. */

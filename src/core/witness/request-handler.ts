@@ -156,7 +156,7 @@ export class RequestHandler {
         // A leader of an older release would drop what it cannot read, and the outcome would stay unknown.
         const command = isConfigWrite(request)
           ? commandOfConfigWrite(request)
-          : isAccessWrite(request) || request.kind === "maintenance"
+          : isAccessWrite(request) || request.kind === "maintenance" || request.kind === "hold"
             ? request
             : null;
         const tooNew = command === null ? null : this.membership.upgrade.refusalOf(command);

@@ -28,6 +28,7 @@ import { Conductor } from "./conductor.js";
 import type { Effect, Input } from "./contract.js";
 import { PrimaryDiscovery } from "./first-look.js";
 import { FirstRefusals } from "./first-refusals.js";
+import { HoldTimers } from "./hold-timers.js";
 import { LeaderAlarm } from "./leader-alarm.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
 import { isFromLeader, Membership, type Sender } from "./membership.js";
@@ -67,6 +68,7 @@ export class Witness {
   private readonly preflights: PreflightSchedule;
   private readonly readinessNotes: ReadinessNotes;
   private readonly tickets: Tickets;
+  private readonly holdTimers: HoldTimers;
   private readonly panels: Panels;
   private readonly powerOff: PowerOff;
   private readonly bootstrap: BootstrapDriver;
@@ -110,6 +112,7 @@ export class Witness {
     this.membership = new Membership(context, this.leadershipTransfer);
     this.tickets = new Tickets(context);
     this.panels = new Panels(context, this.tickets);
+    this.holdTimers = new HoldTimers(context);
     this.powerOff = new PowerOff(context, this.panels);
     this.conductor = new Conductor(context, {
       views,
@@ -497,6 +500,7 @@ export class Witness {
         const judged = this.conductor.conduct();
         this.panels.update();
         this.powerOff.update(judged);
+        this.holdTimers.update();
         this.recordUpdates.update();
         this.readinessNotes.update(judged);
         this.notifier.propose();

@@ -11,6 +11,7 @@ import type { SiteVerdict } from "../../core/model/observation.js";
 import type { AuditRecord, Plan, StepName } from "../../core/model/state.js";
 import { groupFindings, primaryOf } from "../../text/findings.js";
 import { listed, plural, span } from "../../text/format.js";
+import { formatHold } from "../../text/hold.js";
 import { shortTarget } from "../../text/matrix.js";
 import { roughly } from "../../text/readiness.js";
 import { formatPolicyStatus } from "../../text/status.js";
@@ -196,8 +197,9 @@ function atRest(report: GroupReport, withoutService: boolean, justMoved: boolean
   const served = `${id} is served from ${ticket.site}`;
   if (group.mode === "hold") {
     const detail = `${stopped(group.holdReason ?? "No reason was kept")} If ${ticket.site} fails, it will not be moved.`;
-    const status = `on hold: ${group.holdReason ?? "no reason was kept"}`;
-    return { ...PLAIN, state: "hold", status, headline: `${served}, and is on hold`, detail };
+    const held = formatHold(group, nowMs);
+    const status = `${held}: ${group.holdReason ?? "no reason was kept"}`;
+    return { ...PLAIN, state: "hold", status, headline: `${served}, and is ${held}`, detail };
   }
   const status =
     justMoved && plan !== null

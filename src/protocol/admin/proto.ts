@@ -20,6 +20,7 @@ export type AdminMethodName =
   | "Backup"
   | "Switchover"
   | "Hold"
+  | "HoldFor"
   | "Resume"
   | "SetMaintenance"
   | "Plan"

@@ -214,7 +214,10 @@ const requests: { readonly [K in Kind]: readonly [RequestMethod, MessageCodec<Fi
   member_remove: ["RemoveMember", write("member_remove")],
   member_replace: ["ReplaceMember", write("member_replace")],
 };
-const kinds = new Map(Object.entries(requests).map(([kind, [method]]) => [method, kind as Kind]));
+const kinds = new Map(Object.entries(requests).map(([kind, [method]]) => [method, kind as Kind])).set(
+  "HoldFor",
+  "hold",
+);
 
 /** Encodes a request and selects the method that carries it. */
 export function writeRequest(request: AdminRequest): {
@@ -225,7 +228,9 @@ export function writeRequest(request: AdminRequest): {
     request.kind !== "config_apply" && request.kind !== "config_adopt",
     "only witnesses make this request",
   );
-  const [method, codec] = requests[request.kind];
+  const [usual, codec] = requests[request.kind];
+  // An older witness would ignore a new field of Hold, and the hold would never end.
+  const method = request.kind === "hold" && request.forMs !== undefined ? "HoldFor" : usual;
   return { method, wire: (codec as unknown as MessageCodec<AdminRequest>).encode(request) };
 }
 

@@ -16,6 +16,7 @@ import type {
   StatusReport,
   StatusSelection,
 } from "../../core/model/admin.js";
+import type { HoldTimes } from "../../core/model/hold.js";
 import type { Maintenance } from "../../core/model/maintenance.js";
 import type { Move, MoveStep } from "../../core/model/move.js";
 import type { Evidence, SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
@@ -200,6 +201,7 @@ const groupState = message<
   ticket,
   mode: openEnum(["automatic", "approve", "hold"], "MODE"),
   holdReason: nullable(string),
+  hold: optional(message<Omit<HoldTimes, "remindedAtMs">>({ sinceMs: millis, untilMs: optional(millis) })),
   proposal: nullable(proposal),
   routed: nullable(
     message<Omit<Routed, "records">>({ site, epoch: epochCount, recordsEpoch: optional(epochCount) }),

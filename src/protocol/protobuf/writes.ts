@@ -2,14 +2,18 @@
  * The fields of each write. They are the same in admin.proto, where a client requests the write, and in peer.proto,
  * where a follower forwards it to the leader. The caller decides how strictly each field is validated.
  */
+
 import { siteId, witnessId } from "../../core/base/ids.js";
 import type { Token } from "../../core/model/access.js";
 import type { ConfigWrite, WriteRequest } from "../../core/model/admin.js";
 import { REFUSAL_CODES, type RefusalCode } from "../../core/model/code.js";
+import { HOLD_FOR_MAX_MS } from "../../core/model/hold.js";
 import {
   branded,
   type Codec,
+  checked,
   choice,
+  count,
   counted,
   epochCount,
   flag,
@@ -25,6 +29,10 @@ export const refusalCode: Codec<RefusalCode> = choice(
 
 /** Up to the year 9999, so that it can be shown as a date. */
 const wallMs = counted((value) => value, Date.UTC(9999, 0));
+
+const holdMs: Codec<number> = checked(count, (ms) =>
+  ms >= 1 && ms <= HOLD_FOR_MAX_MS ? null : `is ${ms}: give 1 to ${HOLD_FOR_MAX_MS} ms (24 hours)`,
+);
 
 /** What a token may do. */
 const tokenRole: Codec<Token["role"]> = choice({
@@ -76,7 +84,7 @@ export function writeTables(fields: WriteFields): WriteTables {
       primaryOff: option,
       ifEpoch,
     },
-    hold: { group, by, reason: requiredReason, ifEpoch },
+    hold: { group, by, reason: requiredReason, forMs: optional(holdMs), ifEpoch },
     resume: { group, by, ifEpoch },
     approve: { group, to: nullable(site), by, reason, ifEpoch },
     reject: { group, to: optional(site), by, reason: requiredReason, ifEpoch },

@@ -135,6 +135,7 @@ export class AdminCalls {
       Backup: (call) => this.backup(call),
       Switchover: this.request("Switchover"),
       Hold: this.request("Hold"),
+      HoldFor: this.request("HoldFor"),
       Resume: this.request("Resume"),
       SetMaintenance: this.request("SetMaintenance"),
       Plan: this.request("Plan"),

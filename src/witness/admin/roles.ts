@@ -19,6 +19,7 @@ const NEEDED: Readonly<Record<AdminMethodName, CallerRole>> = {
   Backup: "viewer",
   Switchover: "operator",
   Hold: "operator",
+  HoldFor: "operator",
   Resume: "operator",
   SetMaintenance: "operator",
   Approve: "operator",

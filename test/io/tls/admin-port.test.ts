@@ -189,6 +189,7 @@ test("every call of the proto file is tried with every role", async (t) => {
     ...viewer,
     "Switchover",
     "Hold",
+    "HoldFor",
     "Resume",
     "Approve",
     "Reject",

@@ -1,0 +1,71 @@
+/** Family L: holds that end too early, too late, or with side effects. */
+import { type Edit, type Mutant, model, plan, stateMachine, witness } from "../mutant.js";
+
+const RULES = "core/state-machine/hold";
+const CLUSTER = "sim/hold";
+
+const ROWS: readonly (readonly [what: string, edit: Edit, file: string, name: string])[] = [
+  [
+    "a timed hold replaces one that waits for a person",
+    stateMachine("apply-hold", 'group.mode === "hold" && earlierEndMs === undefined', "false"),
+    RULES,
+    "the hold of a person",
+  ],
+  [
+    "a hold that waits for a person inherits the end of a timed one",
+    stateMachine("apply-hold", "hold: endless", "hold: group.hold"),
+    RULES,
+    "the hold of a failed plan",
+  ],
+  [
+    "a short hold cuts a longer one short",
+    stateMachine("apply-hold", "earlierEndMs > untilMs", "false"),
+    RULES,
+    "of two timed holds",
+  ],
+  [
+    "an expiry forgives failed sites",
+    stateMachine("apply-hold", "holdReason: null", "holdReason: null, failedSites: []"),
+    RULES,
+    "an expiry comes on time",
+  ],
+  [
+    "the leader never ends a hold",
+    witness("hold-timers", "holdDueAtMs(hold) <= moment.nowMs", "false"),
+    CLUSTER,
+    "when the leader restarts",
+  ],
+  [
+    "a restart of a quiet cluster starts a hold all over again",
+    witness("hold-timers", "if (isQuiet &&", "if (false &&"),
+    CLUSTER,
+    "when every witness restarts",
+  ],
+  [
+    "a timed hold is forwarded to a leader that may ignore the time",
+    witness("request-handler", 'request.kind === "hold"', "false"),
+    CLUSTER,
+    "never reaches a witness",
+  ],
+  [
+    "an aborted failover starts again when a timed hold expires",
+    plan("stop", "state.hold?.untilMs === undefined", "true"),
+    RULES,
+    "an aborted failover",
+  ],
+  [
+    "the reminder of a long hold is repeated without a pause",
+    model("hold", "remindedAtMs === undefined ?", "true ?"),
+    RULES,
+    "a forgotten hold",
+  ],
+];
+
+export const HOLDS: readonly Mutant[] = ROWS.map(([what, edit, file, name], at) => ({
+  id: `L${at + 1}`,
+  what,
+  from: "own",
+  breaks: "S5 HoldEndsOnTime",
+  edits: [edit],
+  scenario: { file, name },
+}));

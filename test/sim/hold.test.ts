@@ -1,0 +1,54 @@
+/** Timed holds in a whole cluster: across leaders, restarts and releases. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { leads, type World } from "../../sim/world.js";
+import type { AdminResponse } from "../../src/core/model/admin.js";
+import { HOLD_TIMES_VERSION } from "../../src/core/model/hold.js";
+import { THIS_RELEASE } from "../../src/core/model/log-version.js";
+import { writeRequest } from "../../src/protocol/admin/requests.js";
+import { ask, begun } from "./log-version-fixture.js";
+
+const HOLD = { kind: "hold", group: "shop", by: "ci", reason: "deploy", forMs: 80_000 } as const;
+
+function isHeld(w: World): boolean {
+  return w.processes.some(({ witness }) => witness?.state.groups["shop"]?.mode === "hold");
+}
+
+for (const [who, lateMs] of [
+  ["the leader", 1000],
+  ["every witness", 20_000],
+] as const)
+  test(`a timed hold neither ends early nor starts over when ${who} restarts`, () => {
+    const w = begun(1, []);
+    w.run(8000);
+    assert.equal(ask(w, HOLD).kind, "accepted");
+    w.run(65_000);
+    const answer = ask(w, { kind: "explain", group: "shop" });
+    assert.ok(answer.kind === "explain");
+    assert.match(answer.explanation.missing.join(), /the hold has to end, in 1[45]/);
+    assert.match(answer.explanation.report.readiness?.obstacles[0]?.message ?? "", /the hold ends in 1[45]/);
+    const lost = w.processes.filter((one) => who === "every witness" || leads(one));
+    for (const one of lost) w.crash(one);
+    w.run(4000);
+    for (const one of lost) w.start(one);
+    w.run(10_500);
+    assert.ok(isHeld(w));
+    assert.ok(w.runUntil(() => !isHeld(w), 500 + lateMs));
+  });
+
+test("a timed hold never reaches a witness that would ignore the time", () => {
+  assert.equal(writeRequest(HOLD).method, "HoldFor");
+  const w = begun(2, [{ ...THIS_RELEASE, logVersion: HOLD_TIMES_VERSION - 1 }]);
+  w.run(3000);
+  w.watch({
+    onEffect: (_, effect) => assert.ok(effect.kind !== "send" || effect.message.kind !== "forward"),
+  });
+  const answers: AdminResponse[] = [];
+  for (const one of w.processes.slice(1)) w.request(one, HOLD, (answer) => answers.push(answer));
+  w.run(2000);
+  assert.deepEqual(
+    answers.map((one) => one.kind === "refused" && one.code),
+    ["older_release", "older_release"],
+  );
+  assert.equal(isHeld(w), false);
+});
