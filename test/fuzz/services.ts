@@ -204,8 +204,7 @@ export const readers = [
       fc.constant({ status: "success", data: { resultType: "vector", result: [{ value: [1, "0.5"] }] } }),
     ),
     call: (body) => queried(body),
-    holds: (found) =>
-      assert.ok(!("series" in found) || found.series.every(({ least, most }) => least <= most)),
+    holds: (found) => assert.ok(!("values" in found) || found.values.every((value) => !Number.isNaN(value))),
   }),
   reader({
     name: "answers of webhooks",

@@ -3,7 +3,8 @@
  *
  * Node looks names up with `getaddrinfo`, on the same few threads that LevelDB writes on. Without an answer it holds a
  * thread for ten seconds and more, and it cannot be cancelled. So each name has at most one lookup in flight. While the
- * resolver fails or does not answer, the cached addresses stay in use.
+ * resolver fails or does not answer, the cached addresses stay in use. The same goes for a name that is gone:
+ * either the zone is wrong or service discovery has dropped a dead host, and only the last address can tell which.
  */
 import { type LookupAddress, lookup as lookupByNode } from "node:dns";
 import type { LookupFunction } from "node:net";
@@ -22,21 +23,12 @@ export interface CachedLookupOptions {
   readonly parallelMax: number;
   /** How long an answer is used without asking again. Unit: ms. */
   readonly freshMs: number;
-  /** Whether cached addresses stay in use even when the resolver says that the name does not exist. */
-  readonly keepsMissing: boolean;
 }
 
-/** Names of probed targets. One that does not exist any more is the target's fault, not the resolver's. */
-export const TARGET_NAMES: CachedLookupOptions = { parallelMax: 2, freshMs: 5000, keepsMissing: false };
-/**
- * Names of witnesses: a wrong zone must not partition them, and while one name waits for a dead name server the others
- * are needed most.
- */
-export const PEER_NAMES: CachedLookupOptions = {
-  parallelMax: Number.POSITIVE_INFINITY,
-  freshMs: 15_000,
-  keepsMissing: true,
-};
+/** Names of probed targets. */
+export const TARGET_NAMES: CachedLookupOptions = { parallelMax: 2, freshMs: 5000 };
+/** Names of witnesses: while one name waits for a dead name server, the others are needed most. */
+export const PEER_NAMES: CachedLookupOptions = { parallelMax: Number.POSITIVE_INFINITY, freshMs: 15_000 };
 
 type Wake = (error: NodeJS.ErrnoException | null) => void;
 
@@ -44,6 +36,7 @@ interface Entry {
   addresses: readonly LookupAddress[];
   readonly waiting: Wake[];
   knownAtMs: number;
+  isFailing: boolean;
 }
 
 export class CachedLookup {
@@ -76,6 +69,11 @@ export class CachedLookup {
     });
   };
 
+  /** Whether the last lookup of a known name failed, so that its earlier addresses are in use. */
+  isFailing(name: string): boolean {
+    return this.#entries.get(name)?.isFailing === true;
+  }
+
   #find(
     name: string,
     done: (error: NodeJS.ErrnoException | null, all: readonly LookupAddress[]) => void,
@@ -84,6 +82,7 @@ export class CachedLookup {
       addresses: [],
       waiting: [],
       knownAtMs: Number.NEGATIVE_INFINITY,
+      isFailing: false,
     };
     this.#entries.set(name, entry);
     if (performance.now() - entry.knownAtMs < this.#options.freshMs) {
@@ -112,8 +111,8 @@ export class CachedLookup {
     const entry = this.#entries.get(name);
     if (entry === undefined) return;
     const waiting = entry.waiting.splice(0);
-    const keepsCached =
-      entry.addresses.length > 0 && (this.#options.keepsMissing || error?.code !== "ENOTFOUND");
+    const keepsCached = entry.addresses.length > 0;
+    entry.isFailing = error !== null;
     if (error === null) {
       entry.addresses = addresses;
       entry.knownAtMs = performance.now();

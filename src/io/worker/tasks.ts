@@ -11,22 +11,23 @@ export type Found =
   | { readonly is: "a value"; readonly value: string | number | boolean | null }
   | { readonly is: "nothing" | "a list" | "an object" | "no JSON" };
 
-/** The values of one time series. NaN, which 0/0 gives, does not count as a value. */
-export interface Series {
-  readonly count: number;
-  readonly least: number;
-  readonly most: number;
-}
-
-/** The result of a Prometheus query. `atSeconds`: the time of its first value, by the server's clock. */
+/** The result of a Prometheus query. `values`: one for each series; NaN, which 0/0 gives, is left out. */
 export type Queried =
-  | { readonly is: "values" | "ranges"; readonly series: readonly Series[]; readonly atSeconds: number }
+  | { readonly is: "a scalar" | "a vector"; readonly values: readonly number[] }
+  | { readonly is: "ranges" }
+  | { readonly is: "partial"; readonly text: string }
   | { readonly is: "an error"; readonly text: string }
   | { readonly is: "no answer" };
 
 export const tasks = {
   /** Whether the pattern (JavaScript's form, `u` flag) is found in the text. */
   matches: (pattern: string, text: string): boolean => new RegExp(pattern, "u").test(text),
+
+  /** The same after the last character of every match was changed, as on the page of a service that has failed. */
+  matchesSpoiled(pattern: string, text: string): boolean {
+    const spoiled = text.replace(new RegExp(pattern, "gu"), (match) => `${match.slice(0, -1)}\0`);
+    return new RegExp(pattern, "u").test(spoiled);
+  },
 
   contains: (part: string, text: string): boolean => text.includes(part),
 
@@ -57,30 +58,25 @@ export const tasks = {
     } catch {
       return { is: "no answer" };
     }
-    const { status, error, isPartial, data } = answer ?? {};
+    const { status, error, isPartial, warnings, data } = answer ?? {};
     if (typeof error === "string") return { is: "an error", text: error };
-    if (isPartial === true) return { is: "an error", text: "the server has only a part of the data" };
+    if (isPartial === true) return { is: "partial", text: "isPartial" };
+    // A store that is down gives only a warning, in its own words. Remarks on the query itself are marked.
+    const warning = (Array.isArray(warnings) ? warnings : []).find(
+      (one) => typeof one === "string" && !/^PromQL (info|warning)|^\d+ more .*annotations omitted/.test(one),
+    );
+    if (warning !== undefined) return { is: "partial", text: warning };
     const { resultType, result } = (data ?? {}) as Record<string, unknown>;
     if (status !== "success" || !Array.isArray(result)) return { is: "no answer" };
-    const lists: unknown[] =
-      resultType === "scalar" ? [[result]] : result.map((one) => one?.values ?? [one?.value]);
-    const samples = lists.filter(Array.isArray).map((list) => list.filter(Array.isArray));
-    const series = samples.flatMap((list) => {
-      const values = list
-        .flatMap(([, value]) =>
-          typeof value === "string" ? Number.parseFloat(value.replace("Inf", "Infinity")) : [],
-        )
-        .filter((value) => !Number.isNaN(value));
-      return values.length === 0
-        ? []
-        : { count: values.length, least: Math.min(...values), most: Math.max(...values) };
-    });
-    const at: unknown = samples[0]?.[0]?.[0];
-    return {
-      is: resultType === "matrix" ? "ranges" : "values",
-      series,
-      atSeconds: typeof at === "number" ? at : 0,
-    };
+    if (resultType === "matrix") return { is: "ranges" };
+    const samples: unknown[] = resultType === "scalar" ? [result] : result.map((one) => one?.value);
+    const values = samples
+      .filter(Array.isArray)
+      .flatMap(([, value]) =>
+        typeof value === "string" ? Number.parseFloat(value.replace("Inf", "Infinity")) : [],
+      )
+      .filter((value) => !Number.isNaN(value));
+    return { is: resultType === "scalar" ? "a scalar" : "a vector", values };
   },
 
   /**

@@ -1,10 +1,10 @@
 /**
- * Classifies all socket, name lookup and TLS errors by what they say about the target.
+ * Classifies all socket and TLS errors by what they say about the target.
  *
  *   definite   someone at the target's address answered: refused, reset, spoke no TLS or HTTP, showed a bad certificate
- *   ambiguous  nobody did: timeouts, no route, a name server that does not answer (the site's own may be down with it)
- *   failed     it never left this machine: out of sockets, no local address, refused by the local firewall. And a
- *              name that does not exist: the name server spoke, about a name; of the target that says nothing.
+ *   ambiguous  nobody did: timeouts, no route
+ *   failed     it never left this machine: out of sockets, no local address, refused by the local firewall, or a name
+ *              without a known address (names.ts).
  *              Unknown codes, too: what we do not understand is no reason to move traffic.
  */
 
@@ -18,9 +18,9 @@ const AMBIGUOUS = new Set([
   "EHOSTUNREACH",
   "ENETUNREACH",
   "EHOSTDOWN",
-  "EAI_AGAIN",
-  "ESERVFAIL",
-  "ETIMEOUT",
+  // ICMP's "host isolated" and "protocol unreachable".
+  "ENONET",
+  "ENOPROTOOPT",
 ]);
 
 const PHRASES: Readonly<Record<string, string>> = {
@@ -33,10 +33,6 @@ const PHRASES: Readonly<Record<string, string>> = {
   EHOSTUNREACH: "no route to host",
   ENETUNREACH: "no route to the network of",
   EHOSTDOWN: "host is down:",
-  EAI_AGAIN: "no name server answers for",
-  ESERVFAIL: "name server failed to resolve",
-  ETIMEOUT: "no name server answers for",
-  ENOTFOUND: "this name does not exist:",
   EMFILE: "this witness has too many open files to probe",
   ENFILE: "this machine has too many open files to probe",
   EADDRNOTAVAIL: "this machine has no free local address to reach",
@@ -51,7 +47,7 @@ export function classify(error: unknown, where: string, rttMs: number): ProbeRes
   // Several addresses were tried. If one is silent, a refusal by another says nothing about it. An address with no
   // route from here (usually IPv6) is not counted as one of the target's.
   if (error instanceof AggregateError && error.errors.length > 0) {
-    const hasRoute = (inner: NodeJS.ErrnoException): boolean => inner.code !== "ENETUNREACH";
+    const hasRoute = (inner: unknown): boolean => codeOf(inner) !== "ENETUNREACH";
     const errors = error.errors.some(hasRoute) ? error.errors.filter(hasRoute) : error.errors;
     const results = errors.map((inner) => classify(inner, where, rttMs));
     const found = (kind: ProbeResult["kind"]) => results.find((result) => result.kind === kind);
@@ -61,7 +57,7 @@ export function classify(error: unknown, where: string, rttMs: number): ProbeRes
       results[0] ?? { kind: "failed", text: `cannot reach ${where}` }
     );
   }
-  const code = String((error as NodeJS.ErrnoException)?.code ?? "");
+  const code = codeOf(error);
   const message = error instanceof Error ? error.message : String(error);
   const phrase = PHRASES[code];
   const text =
@@ -69,4 +65,14 @@ export function classify(error: unknown, where: string, rttMs: number): ProbeRes
   if (DEFINITE.has(code) || isTlsCode(code) || code.startsWith("HPE_"))
     return { kind: "definite", rttMs, text };
   return { kind: AMBIGUOUS.has(code) ? "ambiguous" : "failed", text };
+}
+
+/** The error's code. Linux reports two kinds of unreachable host with codes that look like local faults. */
+function codeOf(error: unknown): string {
+  const { code = "", syscall, message = "" } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
+  // A blackhole route, which is often what remains when a site's route is withdrawn.
+  if (code === "EINVAL" && syscall === "connect") return "ENETUNREACH";
+  // ICMPv6's "administratively prohibited". If this machine itself refuses to connect, Node adds the local address.
+  const wasSent = syscall === "recvmsg" || (syscall === "connect" && !message.includes(" - Local"));
+  return code === "EACCES" && wasSent ? "EHOSTUNREACH" : String(code);
 }

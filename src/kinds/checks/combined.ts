@@ -1,5 +1,5 @@
 /**
- * One result of several checks. A check without an opinion never makes the target fail.
+ * One result of several checks. A check without an opinion never makes the target fail, so a passing result names it.
  *
  * On a lossy link some check is silent nearly every time, but each time another one. So while the result is silence,
  * the answers of the other checks are kept, and the silence lasts only as long as the same checks stay silent.
@@ -41,9 +41,20 @@ function combine({ parts, atLeast }: CombinedProbe, results: readonly ProbeResul
   const others = results.flatMap(({ kind, text }) => (kind === "ok" ? [] : [text]));
   const text = oneLine([`${count}, ${atLeast} needed`, ...others].join("; "), TEXT_MAX);
   const rttMs = Math.max(0, ...results.map((result) => ("rttMs" in result ? result.rttMs : 0)));
-  if (passed >= atLeast) return { kind: "ok", rttMs, text };
+  if (passed >= atLeast) return { kind: "ok", rttMs, text, ...blindness(results) };
   if (weightOf("ok", "ambiguous", "failed") < atLeast) return { kind: "definite", rttMs, text };
   if (weightOf("ok", "failed") < atLeast) return { kind: "ambiguous", text };
   const ran = results.every((result) => result.kind !== "failed" || result.ran === true);
   return { kind: "failed", text, ...(ran ? { ran } : {}) };
+}
+
+/** The first part whose failure would go unnoticed. */
+function blindness(results: readonly ProbeResult[]): { readonly blind?: string } {
+  for (const [at, result] of results.entries()) {
+    if (result.kind === "failed")
+      return { blind: `item ${at + 1} gives no opinion, so repair or remove it: ${result.text}` };
+    if (result.kind === "ok" && result.blind !== undefined)
+      return { blind: `item ${at + 1} cannot fail: ${result.blind}` };
+  }
+  return {};
 }

@@ -8,6 +8,7 @@
 import type { ProbeResult } from "../../core/model/observation.js";
 import { Deadline } from "../../io/net/deadline.js";
 import type { ProbeOptions } from "./attempt.js";
+import { decode } from "./http/decode.js";
 import { HttpProber } from "./http/driver.js";
 import { type Answer, quote } from "./http/response.js";
 import type { HttpProbe } from "./http/spec.js";
@@ -36,7 +37,9 @@ export function getFrom(
     };
     let got: Answer | undefined;
     const { text } = await http.run(request, Math.ceil(deadline.leftMs), signal, async (answer) => {
-      got = answer;
+      // A proxy may compress only long answers, such as those of a failure.
+      const decoded = await decode(answer.bytes, answer.coding);
+      got = { ...answer, ...decoded, cut: answer.cut || decoded?.cut === true };
       return noOpinion("");
     });
     return got ?? noOpinion(`${spec.kind} gave no answer: ${text}`);

@@ -12,13 +12,14 @@
  */
 
 import { setMaxListeners } from "node:events";
-import type { ProbeSpec, TargetKey } from "../../core/model/config.js";
+import type { CombinedProbe, ProbeSpec, TargetKey } from "../../core/model/config.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../../io/log/printable.js";
 import { CachedLookup, TARGET_NAMES } from "../../io/net/cached-lookup.js";
 import { type KeepOpen, KeptConnections } from "../../io/net/kept-connections.js";
 import { CombinedProber } from "./combined.js";
 import { checkDriverOf } from "./drivers.js";
+import { withNames } from "./names.js";
 
 export interface ProberOptions {
   /** Added to the environment of exec probes. Default: nothing. */
@@ -43,34 +44,30 @@ export function createProber(options: ProberOptions = {}): Prober {
   const closing = new AbortController();
   // Each probe under way listens; that is no leak.
   setMaxListeners(0, closing.signal);
-  const { lookup } = new CachedLookup(TARGET_NAMES);
+  const names = new CachedLookup(TARGET_NAMES);
   const combined = new CombinedProber();
   const kept = new KeptConnections();
 
   const dispatch = (
-    spec: ProbeSpec,
+    spec: Exclude<ProbeSpec, CombinedProbe>,
     timeoutMs: number,
     target: TargetKey,
     keepOpen?: KeepOpen,
   ): Promise<ProbeResult> => {
     if (spec.kind === "heartbeat")
       return Promise.resolve({ kind: "failed", text: "a heartbeat cannot be probed" });
-    if (spec.kind === "combined") return combined.run(spec, (part) => prober.run(part, timeoutMs, target));
     const { env = {} } = options;
-    return checkDriverOf(spec).run(spec, {
-      timeoutMs,
-      signal: closing.signal,
-      lookup,
-      target,
-      env,
-      kept,
-      keepOpen,
-    });
+    const { signal } = closing;
+    return withNames(names, (lookup) =>
+      checkDriverOf(spec).run(spec, { timeoutMs, signal, lookup, target, env, kept, keepOpen }),
+    );
   };
 
   const prober: Prober = {
     async run(spec, timeoutMs, target = "", keepOpen) {
       if (closing.signal.aborted) return { kind: "failed", text: "this witness is stopping" };
+      // Each part has its own test for lateness: one that is slow to evaluate must not void another's silence.
+      if (spec.kind === "combined") return combined.run(spec, (part) => prober.run(part, timeoutMs, target));
       const startedAt = performance.now();
       let result: ProbeResult;
       try {

@@ -70,7 +70,7 @@ export interface Storage {
    */
   adopt(adopted: Adopted): Promise<void>;
   /**
-   * Tests whether the disk would take the writes of a failover. Null if so; otherwise a phrase that follows "its disk ",
+   * Tests whether the disk would take the writes of a failover. Null if so; else a phrase that follows "its disk ",
    * and stays the same while the fault lasts. The first call sets the reserve aside (disk-check.ts). Never rejects, but
    * waits for as long as the disk stalls. Calls must not overlap.
    */

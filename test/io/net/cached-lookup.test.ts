@@ -66,7 +66,7 @@ test("a dead resolver holds two threads and no more", async () => {
   assert.deepEqual(await Promise.all(found), ["10.0.0.1", "10.0.0.2", "10.0.0.3"]);
 });
 
-test("the addresses known last serve on while the resolver is silent, but not when the name is gone", async () => {
+test("the addresses known last serve on while the resolver is silent, and when the name is gone", async () => {
   const resolver = new Resolver();
   const cache = new CachedLookup(STALE_AT_ONCE, resolver.resolve);
   const first = find(cache, "a.example");
@@ -77,10 +77,10 @@ test("the addresses known last serve on while the resolver is silent, but not wh
   assert.equal(await second, "10.0.0.1");
   const third = find(cache, "a.example");
   resolver.fail("a.example", "ENOTFOUND");
-  await assert.rejects(third, { code: "ENOTFOUND" });
+  assert.equal(await third, "10.0.0.1");
   const fourth = find(cache, "a.example");
-  resolver.fail("a.example", "EAI_AGAIN");
-  await assert.rejects(fourth, { code: "EAI_AGAIN" });
+  resolver.answer("a.example", "10.0.0.2");
+  assert.equal(await fourth, "10.0.0.2");
 });
 
 test("a resolver that hangs costs a known name no probe: its addresses serve meanwhile", async () => {

@@ -18,7 +18,7 @@ test("each error counts as the word of the target, as silence, or as our own tro
       "CERT_HAS_EXPIRED",
       "DEPTH_ZERO_SELF_SIGNED_CERT",
     ],
-    ambiguous: ["ETIMEDOUT", "EHOSTUNREACH", "ENETUNREACH", "EHOSTDOWN", "EAI_AGAIN"],
+    ambiguous: ["ETIMEDOUT", "EHOSTUNREACH", "ENETUNREACH", "EHOSTDOWN", "ENONET", "ENOPROTOOPT"],
     failed: [
       "EMFILE",
       "ENFILE",
@@ -28,6 +28,7 @@ test("each error counts as the word of the target, as silence, or as our own tro
       "EACCES",
       "ENETDOWN",
       "ENOTFOUND",
+      "EAI_AGAIN",
       "ENEWCODE",
     ],
   };

@@ -1,8 +1,10 @@
 /** Runs checks that are written as in a configuration, and asserts how they end. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import type { AddressInfo, Server, Socket } from "node:net";
 import { join } from "node:path";
-import { after } from "node:test";
+import { after, type TestContext } from "node:test";
 import type { ProbeResult } from "../../../src/core/model/observation.js";
 import { createProber } from "../../../src/kinds/checks/prober.js";
 import { targetOf } from "../../config/fixture.js";
@@ -24,6 +26,7 @@ export async function expectEnd(check: string, kind: ProbeResult["kind"], text: 
   const result = await run(check);
   assert.equal(result.kind, kind, result.text);
   assert.match(result.text, text);
+  assert.ok(!("blind" in result), JSON.stringify(result));
 }
 
 /** Asks until it ends so: a service may be starting, or this process may stand still during a short timeout. */
@@ -31,6 +34,29 @@ export async function awaitEnd(check: string, kind: ProbeResult["kind"], text: R
   await until(`${check} is ${kind}`, async () => {
     const result = await run(check, kind === "ok" ? ANSWER_MS : SILENCE_MS);
     assert.deepEqual([result.kind, text.test(result.text)], [kind, true], result.text);
+    return true;
+  });
+}
+
+/** Gives its address. */
+export async function listen(t: TestContext, server: Server): Promise<string> {
+  const sockets: Socket[] = [];
+  server.on("connection", (socket) => sockets.push(socket.on("error", () => {})));
+  t.after(() => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+/** Asks until the check passes, but says that it could not fail. */
+export async function awaitBlind(check: string, why: RegExp): Promise<void> {
+  const { probe } = targetOf(check);
+  await until(`${check} is blind`, async () => {
+    const result = await prober.run(probe, ANSWER_MS);
+    assert.ok(result.kind === "ok", result.text);
+    assert.match(result.blind ?? "", why);
     return true;
   });
 }

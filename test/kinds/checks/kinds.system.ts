@@ -126,7 +126,7 @@ test("prometheus: values, no data, and a server that is gone", {
   }
   await expectEnd(ask("error_rate"), "failed", /has no data/);
   await expectEnd(ask("vector(0/0)"), "failed", /has no data/);
-  await expectEnd(ask("(vector(0/0) >= 0) or vector(0)"), "ok", /is 0$/);
+  await expectEnd(ask("(vector(0/0) >= 0) or on() vector(0)"), "ok", /is 0$/);
   await expectEnd(ask("rate("), "failed", /is refused: .*parse error/);
   await expectEnd(ask("error_rate[5m]"), "failed", /leave out the \[range\]/);
   await expectEnd(

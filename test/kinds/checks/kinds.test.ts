@@ -1,7 +1,6 @@
 /** Each kind of check, written as in a configuration, against servers in this process. */
-import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
-import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Server as GrpcServer, ServerCredentials } from "@grpc/grpc-js";
@@ -11,19 +10,7 @@ import { encodeValue } from "../../../src/io/dns/rdata.js";
 import { recordOf, speaker } from "../../io/dns-client/speaker.js";
 import { scratchDirectory } from "../../support/daemon.js";
 import { startMailServer } from "../../support/mail-server.js";
-import { awaitEnd, certify, expectEnd } from "./kinds.fixture.js";
-
-/** Gives its address. */
-async function listen(t: TestContext, server: Server): Promise<string> {
-  const sockets: Socket[] = [];
-  server.on("connection", (socket) => sockets.push(socket.on("error", () => {})));
-  t.after(() => {
-    server.close();
-    for (const socket of sockets) socket.destroy();
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
+import { awaitEnd, certify, expectEnd, listen } from "./kinds.fixture.js";
 
 test("tcp: the greeting of a mail server", async (t) => {
   const mail = await startMailServer(scratchDirectory(t), { secure: true });

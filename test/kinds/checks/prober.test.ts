@@ -262,7 +262,7 @@ describe("http", () => {
     assert.ok(written < 60, `the server could send ${written} MB`);
     const json = httpSpec(url("/huge"), { expectBody: { kind: "json", path: "$.a", equals: 1 } });
     written = 0;
-    await expectEnd(json, "failed", /longer than 64 KiB and was not checked/);
+    await expectEnd(json, "definite", /is not JSON: .* in its first 64 KiB/);
   });
 
   test("interim answers without end, and a body in single bytes, end at once", async () => {

@@ -20,7 +20,9 @@ async function askAlertmanager({ alert, labels }: AlertmanagerProbe, get: Get): 
   const body = status === 200 ? answer.bytes.toString().trim() : "";
   if (/^\[\s*\]$/.test(body))
     return { kind: "ok", rttMs, text: `alert ${quote(alert)} is not firing at ${where}` };
-  return /^\[\s*\{/.test(body) && body.includes('"fingerprint"')
+  // Annotations come first, and may be longer than what is read.
+  const isAlert = body.includes('"fingerprint"') || (answer.cut && body.includes('"annotations"'));
+  return /^\[\s*\{/.test(body) && isAlert
     ? { kind: "definite", rttMs, text: `alert ${quote(alert)} is firing at ${where}` }
     : invalidResponse("Alertmanager", answer);
 }

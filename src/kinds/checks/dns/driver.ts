@@ -58,6 +58,9 @@ function plainValue(type: DnsProbe["type"], value: string): string {
 
 function classifyDns(error: unknown, where: string, rttMs: number): ProbeResult {
   if (!(error instanceof DnsError)) return classify(error, where, rttMs);
+  const { code, syscall } = (error.cause ?? {}) as Partial<NodeJS.ErrnoException>;
+  // Connecting a UDP socket sends nothing, so only this machine can have forbidden it.
+  if (code === "EACCES" && syscall === "connect") return classify({ code }, where, rttMs);
   if (error.cause instanceof Error && error.code !== "dns_malformed")
     return classify(error.cause, where, rttMs);
   const text = oneLine(error.message);

@@ -48,7 +48,13 @@ async function probeExec(spec: ExecProbe, options: CheckContext): Promise<ProbeR
   const { exitCode, durationMs: rttMs } = result;
   if (exitCode === null) return { kind: "failed", text: `${program} was killed by ${result.signal}${tail}` };
   const expected = [spec.expectExit, ...(spec.alsoExpectExit ?? [])];
-  if (expected.includes(exitCode)) return { kind: "ok", rttMs, text: `${program} exit ${exitCode}${tail}` };
+  if (expected.includes(exitCode))
+    return {
+      kind: "ok",
+      rttMs,
+      text: `${program} exit ${exitCode}${tail}`,
+      ...blindness(program, result.output, expected),
+    };
   const problem = problemOf(exitCode, result.output, expected);
   if (problem !== null) {
     const ran = NOT_RUN.includes(exitCode) ? {} : ({ ran: true } as const);
@@ -65,6 +71,19 @@ function problemOf(exitCode: number, output: string, expected: readonly number[]
   if (exitCode === 1 && /\bWARNING\b/.test(firstLine)) return "WARNING";
   const isPlugin = /\bUNKNOWN\b/.test(firstLine) || (expected.includes(0) && expected.includes(1));
   return exitCode === 3 && isPlugin ? "UNKNOWN" : null;
+}
+
+/** A passing command that prints a warning, of ssh or psql perhaps, will print it when it fails too. */
+function blindness(
+  program: string,
+  output: string,
+  expected: readonly number[],
+): { readonly blind?: string } {
+  // A plugin says OK, and may go on to count its warnings.
+  if (expected.includes(1) || /^.*\bOK\b/.test(output) || problemOf(1, output, expected) === null) return {};
+  return {
+    blind: `${program} prints WARNING in its first line even when it passes, so exit code 1 would not count as a failure: remove that warning from its output`,
+  };
 }
 
 export const exec: CheckDriver<ExecProbe> = { run: probeExec };

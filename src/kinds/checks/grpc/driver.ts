@@ -79,7 +79,12 @@ function call(self: Attempt, socket: Socket, spec: GrpcProbe, method: CheckMetho
       refuse(`gRPC error ${status[Number(code)] ?? quote(String(code))} from ${who}: ${details}`);
     } else if (health === "SERVING")
       self.end({ kind: "ok", rttMs: self.elapsedMs(), text: `${who} is SERVING` });
-    else if (health === "UNKNOWN") self.end({ kind: "failed", text: `${who} says UNKNOWN`, ran: true });
+    else if (health === "UNKNOWN")
+      self.end({
+        kind: "failed",
+        text: `${who} says UNKNOWN: make it report SERVING or NOT_SERVING`,
+        ran: true,
+      });
     else refuse(health === undefined ? `${who} sent no health status` : `${who} is ${health}`);
   };
   self.on(stream, "error", broken);

@@ -82,3 +82,17 @@ export async function matches(body: string, pattern: string, target: string): Pr
     throw error;
   }
 }
+
+/**
+ * Whether a pattern that is found in the body would take too long to find nothing there. Rejects with `TaskError` if
+ * that could not be tried.
+ */
+export async function isSlowToFail(body: string, pattern: string): Promise<boolean> {
+  try {
+    await thread.run("matchesSpoiled", [stripLeadingRepetition(pattern), body], { ...BUDGET, isSlow: true });
+    return false;
+  } catch (error) {
+    if (error instanceof TaskError && error.why === "late") return true;
+    throw error;
+  }
+}

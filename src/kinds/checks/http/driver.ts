@@ -179,6 +179,8 @@ function onResponse(
   const coding = codingOf(response.headers);
   const received = new BoundedBytes(BODY_MAX);
   const evaluate = (cut: boolean): void => {
+    // The end of a body may still be reported after it was cut.
+    if (self.ended) return;
     const answer = { status, bytes: received.bytes, coding, cut, rttMs: self.elapsedMs(), where };
     self.end(spec.evaluate?.(answer) ?? evaluateResponse(spec, answer));
   };
@@ -193,7 +195,7 @@ function onResponse(
     if (self.ended) return;
     if (!received.add(chunk)) evaluate(true);
     else if (++pieces > BODY_PIECES_MAX) {
-      const text = `the body from ${where} came in more than ${BODY_PIECES_MAX} pieces and was not checked`;
+      const text = `the body from ${where} came in more than ${BODY_PIECES_MAX} pieces and was not checked: check a shorter page`;
       self.end({ kind: "failed", text, ran: true });
     }
   });

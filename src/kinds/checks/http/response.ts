@@ -2,18 +2,24 @@
  * Evaluates an HTTP response against what the operator expects: status ranges, and what the body must say.
  *
  * At most 64 KiB of a body are read. A text that is searched for is searched in that much, and the evidence
- * says so. JSON that was cut cannot be evaluated, nor can a body in a coding that we cannot undo: that is our limit
- * and not the target's fault.
+ * says so. JSON that was cut fails if its beginning is wrong, and otherwise cannot be evaluated. Nor can a body in a
+ * coding that we cannot undo: that is our limit and not the target's fault.
  */
 
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { BODY_MAX } from "../../../io/limits/probes.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { TaskError } from "../../../io/worker/thread.js";
-import { contains, matches, valueAt } from "./body-match.js";
+import { withTrial } from "../trial.js";
+import { contains, isSlowToFail, matches, valueAt } from "./body-match.js";
 import { decode } from "./decode.js";
 import { parseJsonPath } from "./json-path.js";
+import { closeJsonPrefix } from "./json-prefix.js";
 import type { HttpProbe } from "./spec.js";
+
+/** Control characters, and bytes that are not UTF-8. */
+const BINARY = /[^\P{Cc}\s]|\uFFFD/u;
+const SIMPLER_PATTERN = "use fewer repetitions (* and +), or `contains`";
 
 export interface Response {
   readonly status: number;
@@ -52,10 +58,24 @@ export async function evaluateResponse(spec: HttpProbe, answer: Answer): Promise
   // .NET and others begin with a byte order mark, which is no part of the text.
   const body = (decoded?.bytes ?? bytes).toString("utf8").replace(/^\uFEFF/, "");
   const result = await evaluateBody(spec, { ...rest, body, cut: rest.cut || decoded?.cut === true });
-  if (isPlain || decoded !== null || result.kind !== "definite") return result;
-  // Some servers declare an encoding but send plain text, which may still contain the expected text.
-  const text = `HTTP ${rest.status} from ${rest.where}, but its body was not checked: it cannot be read as ${quote(coding)}, its Content-Encoding`;
+  // Some servers declare an encoding but send plain text.
+  if (isPlain || decoded !== null || !BINARY.test(body)) return withPatternTrial(spec, body, result);
+  const why = `cannot be read as ${quote(coding)}, its Content-Encoding: have the server send it uncompressed, or in gzip`;
+  if (result.kind === "ok") return { ...result, blind: `the body from ${rest.where} ${why}` };
+  if (result.kind !== "definite") return result;
+  const text = `HTTP ${rest.status} from ${rest.where}, but its body was not checked: it ${why}`;
   return { kind: "failed", text, ran: true };
+}
+
+/** A pattern that backtracks is quick while it matches, and slow just when it does not. */
+function withPatternTrial({ expectBody }: HttpProbe, body: string, result: ProbeResult): ProbeResult {
+  if (result.kind !== "ok" || expectBody?.kind !== "matches") return result;
+  const { pattern } = expectBody;
+  return withTrial(result, expectBody, async () =>
+    (await isSlowToFail(body, pattern))
+      ? `the pattern ${quote(pattern)} takes too long on this page once it no longer matches: ${SIMPLER_PATTERN}`
+      : null,
+  );
 }
 
 /** The verdict on a whole response whose status was expected. Never rejects. */
@@ -85,11 +105,12 @@ export async function evaluateBody(spec: HttpProbe, response: Response): Promise
         if (steps === null) {
           return { kind: "failed", text: `the path in expectBody is not valid: ${quote(expected.path)}` };
         }
-        if (cut) {
-          const text = `the JSON body from ${where} is longer than ${BODY_MAX / 1024} KiB and was not checked`;
+        const found = await valueAt(cut ? closeJsonPrefix(body) : body, steps);
+        const isWrong = found.is === "a value" && found.value !== expected.equals;
+        if (cut && !isWrong && /^\s*([[{"]|$)/.test(body)) {
+          const text = `the JSON body from ${where} is longer than ${BODY_MAX / 1024} KiB and was not checked: shorten it, or use \`contains\``;
           return { kind: "failed", text, ran: true };
         }
-        const found = await valueAt(body, steps);
         if (found.is === "no JSON") return bad(`is not JSON: ${quote(body)}`);
         if (found.is === "a value" && found.value === expected.equals) return good;
         const actual = found.is === "a value" ? show(found.value) : found.is;
@@ -108,10 +129,9 @@ function notEvaluated({ expectBody }: HttpProbe, { body, where }: Response, erro
   if (expectBody?.kind !== "matches" || error.why !== "late") {
     return { kind: "failed", text: `${page}: ${error.message}`, ran: true };
   }
-  const remedy = "use fewer repetitions (* and +), or `contains`";
   return {
     kind: "failed",
-    text: `${page}: the pattern ${quote(expectBody.pattern)} takes too long on them; ${remedy}`,
+    text: `${page}: the pattern ${quote(expectBody.pattern)} takes too long on them; ${SIMPLER_PATTERN}`,
     ran: true,
   };
 }

@@ -14,29 +14,56 @@ import type { IcmpProbe } from "./spec.js";
 /** How far `ping` may exceed its timeout, including its startup. Unit: ms. */
 const START_MS = 1000;
 
-/** Pings once. Never rejects. `ping` itself times the silence, so its slow start on a busy witness does not count. */
-function probeIcmp({ host }: IcmpProbe, { timeoutMs, signal, lookup }: ProbeOptions): Promise<ProbeResult> {
+/** The time allowed for starting a `ping` that has to be killed. Unit: ms. */
+const KILLED_START_MS = 100;
+/** The first iputils that takes a fraction for -W. Earlier ones read 0.5 as "for ever", and other pings refuse it. */
+const FRACTIONS_SINCE = 20190324;
+
+/** Whether this machine's `ping` takes a fraction; undefined until it has told its version. */
+let takesFractions: boolean | undefined;
+
+/** Pings once. Never rejects. */
+async function probeIcmp(
+  { host }: IcmpProbe,
+  { timeoutMs, signal, lookup }: ProbeOptions,
+): Promise<ProbeResult> {
+  if (takesFractions === undefined) {
+    const { exitCode, output } = await ping(["-V"], timeoutMs + START_MS, signal);
+    if (exitCode !== null)
+      takesFractions = Number(/iputils[ -]s?(\d{8})/.exec(output)?.[1]) >= FRACTIONS_SINCE;
+  }
+  // Where it can, `ping` itself times the silence, so that its slow start on a busy witness does not count.
+  const isKilled = takesFractions === false;
+  const seconds = isKilled ? Math.ceil(timeoutMs / 1000) : timeoutMs / 1000;
+  const limitMs = timeoutMs + (isKilled ? KILLED_START_MS : START_MS);
   const stage = (): string => `no address for ${host}`;
   return attempt({ where: host, timeoutMs: timeoutMs + 2 * START_MS, signal, stage }, (self) =>
     resolve(self, host, lookup, (address) => {
       const ended = new AbortController();
       self.onEnd(() => ended.abort());
-      void runCommand({
-        command: ["ping", "-n", "-c", "1", "-W", String(timeoutMs / 1000), address],
-        // The configuration supplies only an address, so no list of allowed programs is needed.
-        configured: null,
-        env: baseEnvironment({ LC_ALL: "C" }),
-        timeoutMs: timeoutMs + START_MS,
-        signal: ended.signal,
-        leftovers: "kill",
-      }).then(self.guard((result) => self.end(evaluate(result, host))));
+      void ping(["-n", "-c", "1", "-W", String(seconds), address], limitMs, ended.signal).then(
+        self.guard((result) => self.end(evaluate(result, host, isKilled))),
+      );
     }),
   );
+}
+
+function ping(words: readonly string[], timeoutMs: number, signal: AbortSignal): Promise<CommandResult> {
+  return runCommand({
+    command: ["ping", ...words],
+    // The configuration supplies only an address, so no list of allowed programs is needed.
+    configured: null,
+    env: baseEnvironment({ LC_ALL: "C" }),
+    timeoutMs,
+    signal,
+    leftovers: "kill",
+  });
 }
 
 function evaluate(
   { exitCode, output, spawnError, durationMs, timedOut }: CommandResult,
   host: string,
+  isKilled: boolean,
 ): ProbeResult {
   if (exitCode === 0) {
     const rttMs = Number(/\btime=(\d+(?:\.\d+)?) ms/.exec(output)?.[1] ?? durationMs);
@@ -44,13 +71,20 @@ function evaluate(
   }
   if (spawnError?.code === "ENOENT")
     return { kind: "failed", text: "ping is not installed: install iputils-ping" };
-  // The exit code is 1 also when the packet never left this machine; only a complaint tells that apart.
-  const complaint = spawnError?.message ?? /^ping: (.*)/m.exec(output)?.[1];
+  // The exit code is 1 also when the packet never left this machine; only a complaint tells that apart. Other
+  // complaints, about IPv6 for example, do not keep `ping` from working.
+  const unsent = /\b(?:connect|sendmsg|sendto|sending packet|local error): .*/i.exec(output)?.[0];
+  // "Invalid argument" is a blackhole route, except from sendmsg, which follows a connect that found a route.
   const isSilence =
-    complaint === undefined ? /packets transmitted/.test(output) : /unreachable|no route/i.test(complaint);
+    unsent === undefined
+      ? /packets transmitted/.test(output) || (isKilled && timedOut)
+      : /unreachable|no route|host is down|(?<!sendmsg): invalid argument/i.test(unsent);
   if (isSilence) return { kind: "ambiguous", text: `no echo reply from ${host}` };
+  const complaint = spawnError?.message ?? unsent ?? /^ping: (.*)/m.exec(output)?.[1];
   const why = oneLine(complaint ?? (timedOut ? "ping timed out" : output));
-  const remedy = /EPERM|socket/i.test(why) ? "; give the witness the capability CAP_NET_RAW" : "";
+  const remedy = /EPERM|socket|are you root/i.test(why)
+    ? "; give the witness the capability CAP_NET_RAW"
+    : "";
   return { kind: "failed", text: `cannot ping ${host}: ${why}${remedy}` };
 }
 

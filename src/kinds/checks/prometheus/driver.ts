@@ -2,65 +2,89 @@
 import type { ProbeResult } from "../../../core/model/observation.js";
 import { BODY_MAX } from "../../../io/limits/probes.js";
 import { oneLine } from "../../../io/log/printable.js";
-import type { Queried, Series } from "../../../io/worker/tasks.js";
+import type { Queried } from "../../../io/worker/tasks.js";
+import type { ProbeOptions } from "../attempt.js";
 import type { CheckDriver } from "../driver.js";
 import { queried } from "../http/body-match.js";
 import { type Answer, quote } from "../http/response.js";
-import { type Get, getFrom, invalidResponse, noOpinion } from "../monitors.js";
+import { getFrom, invalidResponse, noOpinion } from "../monitors.js";
+import { withTrial } from "../trial.js";
+import { extremesQuery, lastingQuery } from "./queries.js";
 import type { PrometheusProbe } from "./spec.js";
-
-/** Number of steps that `for` is divided into, unless they would be shorter than a second. */
-const STEPS = 30;
 
 /** Thanos and VictoriaMetrics would otherwise omit the data of a store that is down. Prometheus ignores these. */
 const NO_PARTIAL_RESPONSE = { partial_response: "false", deny_partial_response: "1" };
 
-export const prometheus: CheckDriver<PrometheusProbe> = {
-  run: (check, context) => askPrometheus(check, getFrom(check, context)),
-};
+type Values = Extract<Queried, { values: unknown }> & { readonly subject: string; readonly rttMs: number };
+type Ask = (query: string) => Promise<Answer | ProbeResult>;
+
+export const prometheus: CheckDriver<PrometheusProbe> = { run: askPrometheus };
 
 /** As in an alerting rule, one series beyond a limit is enough. */
-async function askPrometheus(spec: PrometheusProbe, get: Get): Promise<ProbeResult> {
-  const { query, above, below, forMs } = spec;
-  const now = await readValues(
-    spec,
-    await get("/api/v1/query", new URLSearchParams({ query, ...NO_PARTIAL_RESPONSE })),
-  );
+async function askPrometheus(spec: PrometheusProbe, options: ProbeOptions): Promise<ProbeResult> {
+  const ask = askerOf(spec, options);
+  const now = await readNow(spec, ask);
   if ("kind" in now) return now;
-  const { subject, rttMs, series, atSeconds } = now;
-  if (now.is === "ranges")
-    return noOpinion(`${subject} returns several values for each series: leave out the [range]`);
-  if (series.length === 0) return noOpinion(`${subject} has no data`);
-  const isAbove = ({ least }: Series): boolean => above !== null && least > above;
-  const isBelow = ({ most }: Series): boolean => below !== null && most < below;
-  const values = series.map(({ least }) => Number(least.toPrecision(6)));
-  const [low, high] = [Math.min(...values), Math.max(...values)];
-  const beyond = series.some(isAbove)
-    ? `${high}, above ${above}`
-    : series.some(isBelow)
-      ? `${low}, below ${below}`
-      : null;
-  if (beyond === null)
-    return { kind: "ok", rttMs, text: `${subject} is ${low === high ? low : `${low} to ${high}`}` };
-  if (forMs === 0) return { kind: "definite", rttMs, text: `${subject} is ${beyond}` };
-  // The server remembers the past, so a restart of this witness does not reset the duration.
-  const step = Math.ceil(forMs / 1000 / STEPS);
-  const [steps, end] = [Math.ceil(forMs / 1000 / step), Math.floor(atSeconds)];
-  const range = {
-    query,
-    start: `${end - steps * step}`,
-    end: `${end}`,
-    step: `${step}`,
-    ...NO_PARTIAL_RESPONSE,
-  };
-  const past = await readValues(spec, await get("/api/v1/query_range", new URLSearchParams(range)));
+  const { subject, rttMs, values } = now;
+  const beyond = beyondLimit(spec, values);
+  if (beyond === null) {
+    const [low, high] = [rounded(Math.min(...values)), rounded(Math.max(...values))];
+    const text = `${subject} is ${low === high ? low : `${low} to ${high}`}`;
+    const passed = { kind: "ok", rttMs, text } as const;
+    return spec.forMs === 0 ? passed : withTrial(passed, spec, () => tryPast(spec, askerOf(spec, options)));
+  }
+  const [text, hint, seconds] = [`${subject} is ${beyond}`, hintOnDefault(spec, values), spec.forMs / 1000];
+  if (seconds === 0) return { kind: "definite", rttMs, text: `${text}${hint}` };
+  const past = await readPast(spec, ask, now);
   if ("kind" in past) return past;
-  return past.series.some((one) => one.count > steps && (isAbove(one) || isBelow(one)))
-    ? { kind: "definite", rttMs, text: `${subject} is ${beyond} for at least ${forMs / 1000} s` }
-    : { kind: "ok", rttMs, text: `${subject} is ${beyond}, but not yet for ${forMs / 1000} s` };
+  return past.values.some((count) => count > 0)
+    ? { kind: "definite", rttMs, text: `${text} for at least ${seconds} s${hint}` }
+    : { kind: "ok", rttMs, text: `${text}, but not yet for ${seconds} s` };
 }
 
-type Values = Extract<Queried, { series: unknown }> & { readonly subject: string; readonly rttMs: number };
+function askerOf(spec: PrometheusProbe, options: ProbeOptions): Ask {
+  const get = getFrom(spec, options);
+  return (query) => get("/api/v1/query", new URLSearchParams({ query, ...NO_PARTIAL_RESPONSE }));
+}
+
+async function readNow(spec: PrometheusProbe, ask: Ask): Promise<Values | ProbeResult> {
+  const answer = await ask(spec.query);
+  // A failure may multiply the series, with one for each path and error code, say.
+  return readValues(spec, "cut" in answer && answer.cut ? await ask(extremesQuery(spec)) : answer);
+}
+
+/** The server remembers the past, so a restart of this witness does not reset the duration. */
+async function readPast(spec: PrometheusProbe, ask: Ask, now: Values): Promise<Values | ProbeResult> {
+  return readValues(spec, await ask(lastingQuery(spec, now.is === "a scalar")));
+}
+
+/** Asks all that a failing check would, within one timeout. Gives the reason if the last question fails. */
+async function tryPast(spec: PrometheusProbe, ask: Ask): Promise<string | null> {
+  const now = await readNow(spec, ask);
+  if ("kind" in now) return null;
+  const past = await readPast(spec, ask, now);
+  return "kind" in past
+    ? `the query fails over the period of \`for\` (${past.text}): query a recording rule, or raise \`timeout\``
+    : null;
+}
+
+function beyondLimit({ above, below }: PrometheusProbe, values: readonly number[]): string | null {
+  const [low, high] = [Math.min(...values), Math.max(...values)];
+  if (above !== null && high > above) return `${rounded(high)}, above ${above}`;
+  return below !== null && low < below ? `${rounded(low)}, below ${below}` : null;
+}
+
+function rounded(value: number): number {
+  return Number(value.toPrecision(6));
+}
+
+/** Without `on()`, a default value is added beside every result that has labels. */
+function hintOnDefault(spec: PrometheusProbe, values: readonly number[]): string {
+  const value = /\bor\s+vector\((-?[\d.]+)\)\s*$/i.exec(spec.query)?.[1];
+  return value !== undefined && values.length > 1 && beyondLimit(spec, [Number(value)]) !== null
+    ? `; the query adds ${value} even when there is data: write \`or on() vector(${value})\``
+    : "";
+}
 
 /** The values in an answer, or the result that says why there are none. */
 async function readValues(
@@ -71,10 +95,20 @@ async function readValues(
   const subject = `${quote(query)} at ${answer.where}`;
   if (answer.cut)
     return noOpinion(
-      `${subject} returns more than ${BODY_MAX / 1024} KiB: aggregate it, with max() for example`,
+      `${subject} returns more than ${BODY_MAX / 1024} KiB even when aggregated: check the url`,
     );
   const found = await queried(answer.bytes.toString());
   if (found.is === "an error") return noOpinion(`${subject} is refused: ${oneLine(found.text, 160)}`);
   if (found.is === "no answer" || answer.status !== 200) return invalidResponse("Prometheus", answer);
+  if (found.is === "partial")
+    return noOpinion(
+      `${subject} covers only a part of the data (${oneLine(found.text, 120)}): check that server's stores`,
+    );
+  if (found.is === "ranges")
+    return noOpinion(`${subject} returns several values for each series: leave out the [range]`);
+  if (found.values.length === 0)
+    return noOpinion(
+      `${subject} has no data: correct the query, or give it a default with \`or on() vector(…)\``,
+    );
   return { ...found, subject, rttMs: answer.rttMs };
 }

@@ -164,7 +164,7 @@ describe("a compressed page", () => {
       const result = await ask(url, { expectBody: { kind: "contains", text: "ready" } });
       assert.match(result.text, /lacks "ready" in its first 64 KiB/);
       const json = await ask(url, { expectBody: { kind: "json", path: "status", equals: "ok" } });
-      assert.match(json.text, /longer than 64 KiB and was not checked/);
+      assert.match(json.text, /is not JSON: .* in its first 64 KiB/);
     }
   });
 });

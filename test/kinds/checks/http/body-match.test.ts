@@ -6,6 +6,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { ProbeResult } from "../../../../src/core/model/observation.js";
 import { MATCH_TIMEOUT_MS } from "../../../../src/io/limits/probes.js";
+import { isSlowToFail } from "../../../../src/kinds/checks/http/body-match.js";
 import { stripLeadingRepetition } from "../../../../src/kinds/checks/http/pattern.js";
 import { evaluateBody } from "../../../../src/kinds/checks/http/response.js";
 import type { HttpProbe } from "../../../../src/kinds/checks/http/spec.js";
@@ -32,6 +33,7 @@ test("a loop before the word that is looked for costs nothing, and the page is j
   for (const pattern of [".*ready.*", "\\s+ready", "[^<]*?ready"]) {
     const result = await judge(pattern, " x".repeat(32_768));
     assert.equal(result.kind, "definite", result.text);
+    assert.equal(await isSlowToFail(`${" x".repeat(32_000)} ready`, pattern), false);
   }
 });
 
