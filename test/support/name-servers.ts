@@ -30,6 +30,8 @@ export interface TestKey {
 export interface NameServerOptions {
   /** Default "example.test". */
   readonly zone?: string;
+  /** Where its directory is made. Default: the temporary directory. */
+  readonly parent?: string;
   /** Listen address. Default 127.0.0.1. */
   readonly host?: string;
   /** Further addresses to listen on, at the same port. */
@@ -66,6 +68,8 @@ export interface NameServer {
   /** "host:port". */
   readonly address: string;
   readonly key: TestKey;
+  /** Holds server.conf, zone.db and the journal. */
+  readonly directory: string;
   /** What the server wrote to its log so far. */
   log(): string;
   /** BIND with `controlPort` only: `rndc` with these words, such as freeze and a zone. */
@@ -219,7 +223,7 @@ export async function startNameServer(
   const prefix = options.argvPrefix ?? [];
   const port = options.port ?? (prefix.length > 0 ? 5353 : await freePort(host));
   const key = options.key ?? testKey();
-  const dir = await mkdtemp(join(tmpdir(), `pointsman-${kind}-`));
+  const dir = await mkdtemp(join(options.parent ?? tmpdir(), `pointsman-${kind}-`));
   await mkdir(join(dir, "db"));
   await writeFile(join(dir, "zone.db"), zoneFile(zone, host, options));
   const keys = [key, ...(options.otherKeys ?? [])];
@@ -289,6 +293,7 @@ export async function startNameServer(
     port,
     address: host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`,
     key,
+    directory: dir,
     log: () => text,
     control: (...words) => {
       const { name, algorithm, secret } = key;

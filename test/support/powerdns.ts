@@ -18,13 +18,19 @@ const MODULES = ["/usr/lib/x86_64-linux-gnu/pdns", "/usr/lib/aarch64-linux-gnu/p
 /** Why tests of PowerDNS are skipped here, or false; in CI nothing is skipped. */
 export function skipPowerdns(): string | false {
   if ((existsSync(BINARY) && existsSync(SCHEMA)) || process.env["CI"] === "true") return false;
-  return "PowerDNS is not installed (Debian packages pdns-server, pdns-backend-sqlite3, sqlite3)";
+  return "PowerDNS is not installed (Debian packages pdns-server, pdns-backend-sqlite3, pdns-backend-bind, sqlite3)";
 }
 
 export interface PowerdnsOptions {
   /** Default "example.com". */
   readonly zone?: string;
   readonly host?: string;
+  /** Where its directory is made. Default: the temporary directory. */
+  readonly parent?: string;
+  /** Serves the zone from a file (`launch=bind`), without `addresses`. */
+  readonly hasZoneFile?: boolean;
+  /** More lines of pdns.conf. */
+  readonly settings?: readonly string[];
   /** Records at the start: name to IPv4 address. */
   readonly addresses?: Readonly<Record<string, string>>;
   readonly argvPrefix?: readonly string[];
@@ -43,6 +49,8 @@ export interface Powerdns {
   /** Of the API. */
   readonly url: string;
   readonly key: string;
+  /** The path of the SQLite file. */
+  readonly database: string;
   /** "host:port" of the name server. */
   readonly address: string;
   /** The API as a person would ask it; rejects for an answer that is no 2xx. */
@@ -51,6 +59,14 @@ export interface Powerdns {
   util(...args: readonly string[]): void;
   log(): string;
   close(): Promise<void>;
+}
+
+/** Returns the path of a named.conf that lists the zone. */
+async function writeZoneFile(directory: string, zone: string): Promise<string> {
+  const [file, config] = [join(directory, "zone.db"), join(directory, "named.conf")];
+  await writeFile(file, "$TTL 60\n@ IN SOA ns1 hostmaster 1 3600 600 86400 60\n@ IN NS ns1\n");
+  await writeFile(config, `zone "${zone}" { type master; file "${file}"; };\n`);
+  return config;
 }
 
 /** Starts it and returns when the zone is served. */
@@ -63,14 +79,16 @@ export async function startPowerdns(options: PowerdnsOptions = {}): Promise<Powe
     apiHost = host,
     secondaryPort,
   } = options;
-  const directory = await mkdtemp(join(tmpdir(), "pointsman-pdns-"));
+  const directory = await mkdtemp(join(options.parent ?? tmpdir(), "pointsman-pdns-"));
   const database = join(directory, "zones.sqlite3");
   execFileSync("sqlite3", [database], { input: readFileSync(SCHEMA) });
   const ports = options.ports ?? { dns: await freePort(host), api: await freePort(host) };
   const key = "a-key-for-tests-only";
   const lines = [
-    "launch=gsqlite3",
-    `gsqlite3-database=${database}`,
+    ...(options.hasZoneFile === true
+      ? ["launch=bind", `bind-config=${await writeZoneFile(directory, zone)}`]
+      : ["launch=gsqlite3", `gsqlite3-database=${database}`]),
+    ...(options.settings ?? []),
     `module-dir=${MODULES.find(existsSync)}`,
     `local-address=${host}`,
     `local-port=${ports.dns}`,
@@ -145,7 +163,7 @@ export async function startPowerdns(options: PowerdnsOptions = {}): Promise<Powe
       if (trial === 600 || child.exitCode !== null) throw new Error(`pdns_server did not come up:\n${log}`);
       await sleep(50);
     }
-    await api("POST", "/zones", {
+    if (options.hasZoneFile !== true) await api("POST", "/zones", {
       name: `${zone}.`,
       kind: secondaryPort === undefined ? "Native" : "Master",
       nameservers: secondaryPort === undefined ? [`ns1.${zone}.`] : [`ns1.${zone}.`, `ns2.${zone}.`],
@@ -163,5 +181,5 @@ export async function startPowerdns(options: PowerdnsOptions = {}): Promise<Powe
   const util = (...words: readonly string[]): void => {
     execFileSync("pdnsutil", [`--config-dir=${directory}`, ...words], { stdio: "pipe" });
   };
-  return { url, key, address: `${host}:${ports.dns}`, api, util, log: () => log, close };
+  return { url, key, database, address: `${host}:${ports.dns}`, api, util, log: () => log, close };
 }
