@@ -85,6 +85,7 @@ const ROUND_MS = 30_000;
  * Long enough for a silent server's 3 s timeout, and short enough that a forwarding witness is still waiting. Unit: ms.
  */
 const FRESH: Urgency = { maxAgeMs: 0, waitMs: 3500 };
+const PLANNED: Urgency = { ...FRESH, mayWrite: true };
 /** While a site is not yet stable, `switchover --wait` asks for the plan twice a second. */
 const POLLED: Urgency = { ...FRESH, maxAgeMs: 5000 };
 /** Only missing files count then, and those are found at once. */
@@ -115,7 +116,7 @@ export async function answerAfterPreflight(
     return request.kind === "plan" ? planned : ask(request);
   const { remedy = null } = preview.refusal ?? {};
   if (request.kind === "plan") {
-    const obstacles = await findObstacles(subject, preview, remedy === "wait" ? POLLED : FRESH, preflight);
+    const obstacles = await findObstacles(subject, preview, remedy === "wait" ? POLLED : PLANNED, preflight);
     if (obstacles.length === 0) return planned;
     const isForLeaderToo = isLeader() || obstacles.some(({ stops }) => stops === "any_witness");
     // The core's own refusal goes first, unless --despite-checks would overcome only that one.

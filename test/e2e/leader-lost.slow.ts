@@ -330,8 +330,8 @@ async function play(t: TestContext, scene: Scene, props: Props): Promise<void> {
 /** Counts updates and their answers' codes at the proxy. */
 function refusals(proxy: DnsProxy): { updates: number; codes: number[] } {
   const seen = { updates: 0, codes: [] as number[] };
-  proxy.damage = (answer) => {
-    if (isUpdate(answer)) {
+  proxy.damage = (answer, request) => {
+    if (isUpdate(request)) {
       seen.updates += 1;
       seen.codes.push(answer.readUInt8(3) & 0xf);
     }

@@ -67,7 +67,8 @@ async function withGroups(
       announce: [hook],
       route: [{ exec: { command: hook.exec, timeout: "2s" } }],
     },
-    verify: { probe: { http: `${base}/${name}-verify` }, timeout: "5s" },
+    // Preflight checks send no POST, so the journal shows only the step.
+    verify: { probe: { http: { url: `${base}/${name}-verify`, method: "POST" } }, timeout: "5s" },
     ...links[name],
   });
   const options = {

@@ -28,6 +28,8 @@ export interface Cloudflare {
   readonly asked: readonly string[];
   /** So many requests are still refused with 429, and what `retry-after` says then. */
   busy: { times: number; readonly retryAfter: string | null };
+  /** The answer to every batch, if set. */
+  batchRefusal?: Refusal;
   close(): Promise<void>;
 }
 
@@ -111,7 +113,7 @@ export async function startCloudflare(): Promise<Cloudflare> {
       return answer(200, { success: true, errors: [], messages: [], result, result_info });
     }
     if (request.method === "POST" && url.pathname === `${place}/batch`) {
-      const refusal = runBatch(JSON.parse(body) as Batch);
+      const refusal = lab.batchRefusal ?? runBatch(JSON.parse(body) as Batch);
       if (refusal !== null) return refuse(refusal);
       return answer(200, { success: true, errors: [], messages: [], result: {} });
     }

@@ -20,7 +20,7 @@ export interface DnsProxy {
   /** Decides on each request; the bytes are the message without its length. */
   fate: (message: Buffer) => Fate;
   /** Changes each answer on its way back. */
-  damage: (answer: Buffer) => Buffer;
+  damage: (answer: Buffer, request: Buffer) => Buffer;
   /** Requests held back so far. */
   readonly held: readonly Buffer[];
   /** Sends the held requests to the server, each on a connection of its own, and gives the answers. */
@@ -33,13 +33,14 @@ export interface DnsProxy {
 }
 
 /**
- * True for a dynamic update (opcode 5) or the answer to one. The trial update of a preflight check does not count: it
- * requires that the zone has no SOA record, so a server always refuses it.
+ * True for a dynamic update (opcode 5) or the answer to one. The requests of a preflight check do not count: they have
+ * no prerequisite, or require that the zone has no SOA record.
  */
 export function isUpdate(message: Buffer): boolean {
   if (((message.readUInt8(2) >> 3) & 0xf) !== 5) return false;
   const { answers: prerequisites } = decodeMessage(message);
-  return !prerequisites.some(({ type }) => type === TYPE.SOA);
+  const isAnswer = (message.readUInt8(2) & 0x80) !== 0;
+  return (isAnswer || prerequisites.length > 0) && !prerequisites.some(({ type }) => type === TYPE.SOA);
 }
 
 /** Calls `onMessage` for each whole message of a stream. */
@@ -89,6 +90,7 @@ export async function startDnsProxy(host: string, port: number, listenHost = "12
     const upstream = createConnection({ host, port });
     const lost = new Set<number>();
     const late = new Set<number>();
+    const requests = new Map<number, Buffer>();
     keep(client);
     keep(upstream);
     client.on("close", () => upstream.destroy());
@@ -102,13 +104,14 @@ export async function startDnsProxy(host: string, port: number, listenHost = "12
       } else {
         if (fate === "lose_answer") lost.add(message.readUInt16BE(0));
         if (fate === "hold_answer") late.add(message.readUInt16BE(0));
+        requests.set(message.readUInt16BE(0), message);
         upstream.write(frame(message));
       }
     });
     splitMessages(upstream, (answer) => {
       const id = answer.readUInt16BE(0);
       if (lost.has(id)) return;
-      const send = (): void => void client.write(frame(proxy.damage(answer)));
+      const send = (): void => void client.write(frame(proxy.damage(answer, requests.get(id) ?? answer)));
       if (late.delete(id)) heldAnswers.push(send);
       else send();
     });

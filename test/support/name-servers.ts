@@ -44,6 +44,8 @@ export interface NameServerOptions {
   readonly nameServers?: readonly string[];
   /** Default: a fresh hmac-sha256 key. */
   readonly key?: TestKey;
+  /** BIND: the record types that the key may change. Default: those in docs/deploy.md. */
+  readonly types?: string;
   /** Further keys that the server knows but that may not update the zone. */
   readonly otherKeys?: readonly TestKey[];
   /** Words before the server's own command line. */
@@ -127,6 +129,7 @@ interface ServerPlace {
   readonly alsoListen: readonly string[];
   readonly controlPort: number | undefined;
   readonly secondaryPort: number | undefined;
+  readonly types: string;
   readonly withoutKey: NameServerOptions["withoutKey"];
 }
 
@@ -136,7 +139,7 @@ function bindConfig(dir: string, server: ServerPlace, keys: readonly TestKey[]) 
   const whoMayAsk = server.withoutKey === "refused" ? `allow-query { key "${own?.name}"; };` : "";
   const zone =
     `zone "${server.zone}" { type primary; file "${join(dir, "zone.db")}"; max-journal-size 1m; ${whoMayAsk} ` +
-    `update-policy { grant ${own?.name} zonesub A AAAA CNAME TXT; }; };`;
+    `update-policy { grant ${own?.name} zonesub ${server.types}; }; };`;
   const listen = `port ${server.port} { ${[server.host, ...server.alsoListen].join("; ")}; }`;
   return [
     `options { directory "${dir}"; listen-on ${isV6 ? "{ none; }" : listen}; listen-on-v6 ${isV6 ? listen : "{ none; }"};`,
@@ -229,10 +232,10 @@ export async function startNameServer(
   const keys = [key, ...(options.otherKeys ?? [])];
   const config = join(dir, "server.conf");
   const configText = kind === "bind" ? bindConfig : knotConfig;
-  const { alsoListen = [], controlPort, secondaryPort, withoutKey } = options;
+  const { alsoListen = [], controlPort, secondaryPort, withoutKey, types = "A AAAA CNAME TXT" } = options;
   if (Array.isArray(withoutKey))
     await writeFile(join(dir, "inner.db"), zoneFile(zone, host, { ...options, records: withoutKey }));
-  const place = { zone, host, port, alsoListen, controlPort, secondaryPort, withoutKey };
+  const place = { zone, host, port, alsoListen, controlPort, secondaryPort, withoutKey, types };
   await writeFile(config, configText(dir, place, keys), { mode: 0o600 });
   const [program = "", ...args] = [...prefix, ...argvOf(kind, binary, config)];
   let child: ChildProcess | null = null;

@@ -163,17 +163,18 @@ export async function startPowerdns(options: PowerdnsOptions = {}): Promise<Powe
       if (trial === 600 || child.exitCode !== null) throw new Error(`pdns_server did not come up:\n${log}`);
       await sleep(50);
     }
-    if (options.hasZoneFile !== true) await api("POST", "/zones", {
-      name: `${zone}.`,
-      kind: secondaryPort === undefined ? "Native" : "Master",
-      nameservers: secondaryPort === undefined ? [`ns1.${zone}.`] : [`ns1.${zone}.`, `ns2.${zone}.`],
-      rrsets: Object.entries({ [`ns1.${zone}`]: host, ...addresses }).map(([name, address]) => ({
-        name: `${name}.`,
-        type: "A",
-        ttl: 60,
-        records: [{ content: address, disabled: false }],
-      })),
-    });
+    if (options.hasZoneFile !== true)
+      await api("POST", "/zones", {
+        name: `${zone}.`,
+        kind: secondaryPort === undefined ? "Native" : "Master",
+        nameservers: secondaryPort === undefined ? [`ns1.${zone}.`] : [`ns1.${zone}.`, `ns2.${zone}.`],
+        rrsets: Object.entries({ [`ns1.${zone}`]: host, ...addresses }).map(([name, address]) => ({
+          name: `${name}.`,
+          type: "A",
+          ttl: 60,
+          records: [{ content: address, disabled: false }],
+        })),
+      });
   } catch (error) {
     await close();
     throw error;

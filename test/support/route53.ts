@@ -46,6 +46,8 @@ export interface Route53 {
   pageMax: number;
   /** The operations that were asked for. */
   readonly asked: readonly string[];
+  /** Operations that are always refused, with code, message and status. */
+  readonly refusals: Map<string, readonly [string, string, number]>;
   /** Writes a set as somebody else would, in place of what is there. */
   put(set: RecordSet53): void;
   close(): Promise<void>;
@@ -122,6 +124,8 @@ export async function startRoute53(): Promise<Route53> {
       const { name, id } = operationOf(request.method ?? "", url.pathname);
       asked.push(name);
       if (isOverRate()) throw new AwsRefusal("Throttling", "Rate exceeded");
+      const refusal = lab.refusals.get(name);
+      if (refusal !== undefined) throw new AwsRefusal(...refusal);
       const output = operations[name]?.(id, url.searchParams, body);
       const xml = writeShape(MODEL, MODEL.operations[name]?.output.shape ?? "", `${name}Response`, output);
       answer(200, xml.replace(">", `${NAMESPACE}>`));
@@ -149,6 +153,7 @@ export async function startRoute53(): Promise<Route53> {
     region: "us-east-1",
     pageMax: 300,
     asked,
+    refusals: new Map(),
     get sets() {
       return sets;
     },

@@ -8,6 +8,8 @@ export interface ProviderErrorFacts {
   readonly retriable: boolean;
   /** There was no response at all: it may be down along with its site. */
   readonly isSilent?: boolean;
+  /** It reports a fault of its own (5xx), as opposed to too many requests. */
+  readonly isInternal?: boolean;
   /** How long it asks us to wait before retrying. Unit: ms. */
   readonly retryAfterMs?: number;
   /** Why it refused, in its own words. */
@@ -17,6 +19,7 @@ export interface ProviderErrorFacts {
 export class ProviderError extends DriverError {
   override readonly name = "ProviderError";
   readonly isSilent: boolean;
+  readonly isInternal: boolean;
   /** 0: it did not say. */
   readonly retryAfterMs: number;
   readonly words: string;
@@ -24,6 +27,7 @@ export class ProviderError extends DriverError {
   constructor(code: string, message: string, facts: ProviderErrorFacts) {
     super(code, message, facts);
     this.isSilent = facts.isSilent ?? false;
+    this.isInternal = facts.isInternal ?? false;
     this.retryAfterMs = facts.retryAfterMs ?? 0;
     this.words = facts.words ?? "";
   }

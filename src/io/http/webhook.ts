@@ -36,6 +36,10 @@ const CODES: Readonly<Record<string, string>> = {
   api_tls: "webhook_tls",
 };
 
+export function announceCodeOf(code: string): string {
+  return CODES[code] ?? code;
+}
+
 /** Scheme and host of a URL, for messages. */
 export function showUrl(url: string): string {
   return URL.canParse(url) ? new URL(url).origin : "(no URL)";
@@ -66,7 +70,7 @@ export async function postWebhook(webhook: WebhookRequest): Promise<StepOutcome>
     return outcomeOfStatus(product, answer.status, oneLine(answer.text, WEBHOOK_ANSWER_BYTES_MAX));
   } catch (error) {
     if (!(error instanceof ProviderError)) throw error;
-    return { ...outcomeOf(error), code: CODES[error.code] ?? error.code };
+    return { ...outcomeOf(error), code: announceCodeOf(error.code) };
   }
 }
 

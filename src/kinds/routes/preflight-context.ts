@@ -7,6 +7,7 @@ import type { FormerRecords } from "../../core/model/records.js";
 import type { Routed } from "../../core/model/state.js";
 import { DnsFormatError } from "../../io/dns/error.js";
 import { DriverError } from "../../io/driver-error.js";
+import { ProviderError } from "../../io/http/error.js";
 import type { Secrets } from "../../io/secrets/secret.js";
 import type { AskBalancer } from "../balancers/contract.js";
 import type { Pacer } from "./pacer.js";
@@ -39,6 +40,8 @@ export interface PreflightContext extends Subject {
   readonly askBalancer?: AskBalancer | undefined;
   /** Remembered results count only up to this age; infinite in a routine check. Unit: ms. */
   readonly maxAgeMs: number;
+  /** `maxAgeMs` also applies to the test that changes a zone's serial number. */
+  readonly mayWrite: boolean;
   /** The witness is stopping. */
   readonly signal: AbortSignal;
 }
@@ -50,12 +53,21 @@ export const EXCHANGE_MS = 3000;
 export const ONE_ROUND: Lifetime = { okMs: 20_000, failedMs: 4000 };
 /** Records can change while the serial number stays, for example by an edit of the server's database. */
 export const UNTIL_SERIAL_CHANGES: Lifetime = { okMs: 600_000, failedMs: 0 };
-/** The server logs each proof of the right to write. */
-export const PROOF: Lifetime = { okMs: 6 * 3_600_000, failedMs: 30_000 };
+/** The server may log each proof of the right to write, so it is repeated only in every second round. */
+export const PROOF: Lifetime = { okMs: 50_000, failedMs: 30_000 };
 
 /** The sites that the group could move to. */
 export function standbysOf({ group, primary }: Subject): readonly GroupSite[] {
   return group.sites.filter(({ site }) => site !== primary);
+}
+
+/** Whether a fence may have closed the standby's service, or it may open only through a hook or another group. */
+export function mayStandbyBeClosed({ config, group }: Subject): boolean {
+  const { id, fence, drain, promote, route, after = [], with: partners = [] } = group;
+  const hasOwnRoute = route.some(({ kind }) => kind === "exec" || kind === "webhook");
+  const needsOthers =
+    after.length + partners.length > 0 || config.groups.some((other) => other.with?.includes(id));
+  return fence.kind !== "none" || drain !== null || promote !== null || hasOwnRoute || needsOthers;
 }
 
 /** A failure of a server, a link or a key, as the route step would report it. Throws any other error again. */
@@ -65,7 +77,8 @@ export function findingOf(error: unknown, where = ""): Fault {
   if (error instanceof DnsFormatError)
     return { step: "route", site: null, stops: "any_witness", code: "dns_invalid_request", message };
   // The step waits for a provider that is busy, and has priority over checks there.
-  const stops = error.code === "api_busy" ? "nobody" : "this_witness";
+  const isThrottled = error instanceof ProviderError && error.code === "api_busy" && !error.isInternal;
+  const stops = isThrottled ? "nobody" : "this_witness";
   return { step: "route", site: null, stops, code: error.code, message };
 }
 

@@ -190,6 +190,11 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
         "all authoritative servers agree; a listed resolver still returns the old records after their TTL: which server does it query?",
       ],
       [
+        "route_bypassed",
+        "(verify)",
+        "a DNS record or a server of HAProxy that the switch does not change can send clients elsewhere; the message names it",
+      ],
+      [
         "address_not_serving",
         "(verify)",
         "the new site does not answer `verify.probe` at its new address: check firewall, certificate and virtual host",

@@ -21,7 +21,9 @@ import { Postponed, RequestBudget } from "../../kinds/routes/request-budget.js";
 import { ResultCache } from "../../kinds/routes/result-cache.js";
 import type { Throttle } from "../../kinds/routes/zone/provider-route.js";
 import { isVerifiable } from "../steps/verify-step.js";
+import { checkAnnouncements } from "./announce.js";
 import { checkFiles, checkRehearsals } from "./hooks.js";
+import { checkVerifyProbe } from "./verify-probe.js";
 import { checkVerifyServers } from "./verify-servers.js";
 
 export interface PreflightOptions {
@@ -46,6 +48,8 @@ export interface Urgency {
   readonly maxAgeMs: number;
   /** A part that takes longer gives what it found the last time. Unit: ms. */
   readonly waitMs: number;
+  /** Also repeats the test write to zones. Not before a move: BIND would then notify secondaries of the move late. */
+  readonly mayWrite?: boolean;
 }
 
 /** One part of a check, and what it has found. */
@@ -113,11 +117,11 @@ export class Preflights {
   }
 
   /** Includes the proof of the right to write and the rehearsals. Never rejects. */
-  async fresh(subject: Subject, { maxAgeMs, waitMs }: Urgency): Promise<readonly Fault[]> {
-    const key = `${subject.group.id} ${subject.epoch} ${subject.config.version} ${maxAgeMs}`;
+  async fresh(subject: Subject, { maxAgeMs, waitMs, mayWrite = false }: Urgency): Promise<readonly Fault[]> {
+    const key = `${subject.group.id} ${subject.epoch} ${subject.config.version} ${maxAgeMs} ${mayWrite}`;
     let parts = this.#fresh.get(key);
     if (parts === undefined) {
-      parts = this.#start(subject, maxAgeMs);
+      parts = this.#start(subject, maxAgeMs, mayWrite);
       this.#fresh.set(key, parts);
       void Promise.all(parts.map(({ ended }) => ended)).then(() => this.#fresh.delete(key));
     }
@@ -136,11 +140,17 @@ export class Preflights {
     return last;
   }
 
-  #start(subject: Subject, maxAgeMs: number): readonly Part[] {
+  #start(subject: Subject, maxAgeMs: number, mayWrite = false): readonly Part[] {
     const controller = new AbortController();
     setMaxListeners(0, controller.signal);
     this.#running.add(controller);
-    const check: PreflightContext = { ...subject, ...this.#tools, maxAgeMs, signal: controller.signal };
+    const check: PreflightContext = {
+      ...subject,
+      ...this.#tools,
+      maxAgeMs,
+      mayWrite,
+      signal: controller.signal,
+    };
     const last = this.#lastOf(subject);
     const parts = partsOf(check, this.#options.routesOnly === true).map(({ name, step, work }, at): Part => {
       const fault = (code: string, what: string): Fault[] => [
@@ -263,6 +273,8 @@ function partsOf(check: PreflightContext, routesOnly: boolean): Work[] {
     ...routeParts,
     ...zoneParts,
     { name: "the rehearsals", step: "route", work: checkRehearsals(check) },
+    { name: "`verify.probe`", step: "verify", work: checkVerifyProbe(check) },
+    { name: "the announcements", step: "announce", work: checkAnnouncements(check) },
   ];
 }
 
@@ -275,8 +287,8 @@ async function checkRoute(route: RouteConfig, check: PreflightContext): Promise<
   }
 }
 
-function isBusy({ code }: Fault): boolean {
-  return code === "api_busy";
+function isBusy({ code, stops }: Fault): boolean {
+  return code === "api_busy" && stops === "nobody";
 }
 
 /** Messages in which only figures such as the time of day change. */

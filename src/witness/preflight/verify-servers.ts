@@ -62,7 +62,10 @@ export async function checkVerifyServers(
 ): Promise<Fault[]> {
   const { cache, maxAgeMs, group } = check;
   const targets = serversToQuery(zone, routes, { ...check, deadlineMs: 0 });
-  if (routes.some(isEmbedded)) return checkEmbedded(zone, targets.authoritative, check);
+  if (routes.some(isEmbedded)) {
+    const found = [checkEmbedded(zone, targets.authoritative, check), checkResolvers(zone, check)];
+    return (await Promise.all(found)).flat();
+  }
   const hidden = await Promise.all(routes.map((route) => isPrivate(route, check, check)));
   const request = { ...targets, zone, isPrivate: hidden.includes(true) };
   const keys = await keysOf(routes, check);
@@ -95,10 +98,16 @@ export async function checkVerifyServers(
           },
           () => findOutdated(servers, marked, keys, check.signal),
         );
+  // With several routes, the servers of each have serial numbers of their own.
+  const isLate = ({ behindSinceMs }: Reply): boolean =>
+    routes.length === 1 && atMs - (behindSinceMs ?? atMs) > group.verify.timeoutMs;
+  return faultsOf(zone, replies, (reply) => isLate(reply) || outdated.includes(reply.server));
+}
+
+function faultsOf(zone: string, replies: readonly Reply[], isBehind: (reply: Reply) => boolean): Fault[] {
   return replies.flatMap((reply): Fault[] => {
-    const { server, role, isSilent, behindSinceMs } = reply;
-    const isBehind = atMs - (behindSinceMs ?? atMs) > group.verify.timeoutMs;
-    const problem = reply.problem ?? (isBehind || outdated.includes(server) ? BEHIND : null);
+    const { server, role, isSilent } = reply;
+    const problem = reply.problem ?? (isBehind(reply) ? BEHIND : null);
     if (problem === null) return [];
     const message = `zone ${zone}: ${role} ${server} ${problem}`;
     const finding = { step: "verify", site: null, code: "dns_not_converged", message } as const;
@@ -112,13 +121,42 @@ export async function checkVerifyServers(
   });
 }
 
-/** One witness that answers is enough for the step, and a witness that is lost is reported elsewhere. */
+/** The resolvers of an embedded zone. There, even a planned move passes over a silent one. */
+async function checkResolvers(zone: string, check: PreflightContext): Promise<Fault[]> {
+  const { cache, maxAgeMs, signal, group } = check;
+  const { resolvers } = group.verify;
+  const replies = await cache.recall<Reply[]>(
+    {
+      key: ["resolvers", zone, resolvers],
+      lifetime: ONE_ROUND,
+      maxAgeMs,
+      isFailure: (found) => found.some(({ problem }) => problem !== null),
+    },
+    () => askResolvers(resolvers, zone, Deadline.in(EXCHANGE_MS), signal),
+  );
+  return faultsOf(zone, replies, () => false).map(({ stopsPlannedMove: _, ...fault }) => fault);
+}
+
+function askResolvers(
+  resolvers: readonly string[],
+  zone: string,
+  deadline: Deadline,
+  signal: AbortSignal,
+): Promise<Reply[]> {
+  return mapInBatches(resolvers, (server) =>
+    askSoa(server, "resolver", zone, async () => [
+      await askOnce(server, zone, "SOA", { recursion: true, deadline, signal }),
+    ]),
+  );
+}
+
+/** One witness that answers is enough for the step, if it outlives the primary's site. */
 async function checkEmbedded(
   zone: string,
   servers: readonly string[],
   check: PreflightContext,
 ): Promise<Fault[]> {
-  const { cache, maxAgeMs, signal } = check;
+  const { cache, maxAgeMs, signal, config, primary } = check;
   const answers = async (server: string): Promise<void> => {
     const limits = { recursion: false, deadline: Deadline.in(EXCHANGE_MS), signal };
     const reply = await askSoa(server, "name server", zone, async () => [
@@ -126,16 +164,28 @@ async function checkEmbedded(
     ]);
     if (reply.problem !== null) throw new Error(reply.problem);
   };
-  try {
-    await cache.recall(
-      { key: ["embedded", zone, servers], lifetime: { ...ONE_ROUND, failedMs: 1000 }, maxAgeMs },
-      () => Promise.any(servers.map(answers)),
-    );
-    return [];
-  } catch {
-    const message = `zone ${zone}: no witness answers for it at ${servers.join(", ")}: check their \`dns\` addresses and the firewall`;
-    return [{ step: "verify", site: null, stops: "this_witness", code: "dns_not_converged", message }];
-  }
+  const anyAnswers = (asked: readonly string[]): Promise<boolean> =>
+    cache
+      .recall({ key: ["embedded", zone, asked], lifetime: { ...ONE_ROUND, failedMs: 1000 }, maxAgeMs }, () =>
+        Promise.any(asked.map(answers)),
+      )
+      .then(
+        () => true,
+        () => false,
+      );
+  const fault = (stops: Fault["stops"], who: string, asked: readonly string[]): Fault[] => {
+    const message = `zone ${zone}: ${who} answers for it at ${asked.join(", ")}: check their \`dns\` addresses and the firewall`;
+    return [{ step: "verify", site: null, stops, code: "dns_not_converged", message }];
+  };
+  const outside = servers.filter(
+    (server) =>
+      !config.witnesses.some(({ dns, site }) => dns === server && site !== null && site === primary),
+  );
+  const [isServed, survives] = await Promise.all([anyAnswers(servers), anyAnswers(outside)]);
+  if (!isServed) return fault("this_witness", "no witness", servers);
+  return survives || outside.length === 0
+    ? []
+    : fault("nobody", `no witness outside site ${primary}`, outside);
 }
 
 async function survey(
@@ -155,11 +205,7 @@ async function survey(
     mapInBatches(asked, (server) =>
       askSoa(server, "name server", zone, () => questions.ask(server, zone, "SOA")),
     ),
-    mapInBatches(request.resolvers, (server) =>
-      askSoa(server, "resolver", zone, async () => [
-        await askOnce(server, zone, "SOA", { recursion: true, deadline, signal }),
-      ]),
-    ),
+    askResolvers(request.resolvers, zone, deadline, signal),
   ]);
   const primarySerial = own.find(({ server }) => server === primary)?.serial ?? null;
   const hasChanged = primarySerial !== null && (last?.primarySerial ?? primarySerial) !== primarySerial;

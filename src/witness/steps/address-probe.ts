@@ -17,23 +17,23 @@ import { wildcardsOver } from "../../kinds/routes/zone/zone-names.js";
 const RETRY_PAUSE_MS = 500;
 const REQUEST_MS = 2000;
 
-/** Asks until the service answers as expected, or time runs out. Never rejects. */
+/** Asks until the service answers as expected, or time or attempts run out. Never rejects. */
 export async function probeAddress(
   probe: VerifyProbe,
   target: GroupSite,
-  limits: { readonly timeoutMs: number; readonly signal: AbortSignal },
+  limits: { readonly timeoutMs: number; readonly signal: AbortSignal; readonly attempts?: number },
 ): Promise<StepOutcome> {
   const { signal } = limits;
   const endAt = performance.now() + limits.timeoutMs;
   const prober = createProber();
   const redirected = atNewAddress(probe, target);
   try {
-    for (;;) {
+    for (let attempt = 1; ; attempt++) {
       const leftMs = endAt - performance.now();
       const result = await prober.run(redirected, Math.max(50, Math.min(REQUEST_MS, leftMs)));
       if (result.kind === "ok")
         return done(`the service answers at the address of site ${target.site}: ${result.text}`);
-      if (signal.aborted || endAt - performance.now() <= RETRY_PAUSE_MS) {
+      if (signal.aborted || attempt === limits.attempts || endAt - performance.now() <= RETRY_PAUSE_MS) {
         const message = `the service does not answer as expected at the address of site ${target.site}: ${result.text}; check its firewall, certificate and virtual host`;
         return failed("address_not_serving", message, true);
       }

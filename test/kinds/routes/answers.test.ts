@@ -133,7 +133,20 @@ test("what HAProxy says is read in one pass, and its words are cut", async (cont
     [view.mark, view.servers.get("web")],
     [
       "epoch=1 site=a",
-      { ordered: "ready", status: "UP", statusAgeS: 7, check: "L7OK", fall: 2, sessions: 3 },
+      {
+        ordered: "ready",
+        status: "UP",
+        statusAgeS: 7,
+        check: "L7OK",
+        fall: 2,
+        sessions: 3,
+        idleS: Number.POSITIVE_INFINITY,
+        hasWeight: true,
+        isBackup: false,
+        tracked: "",
+        address: null,
+        checkAddress: null,
+      },
     ],
   );
   assert.equal(view.servers.get("old")?.ordered, "maint");

@@ -15,6 +15,7 @@ import { rdataKey, TYPE } from "../../../io/dns/rdata.js";
 import { type Budget, ProviderError } from "../../../io/http/error.js";
 import { askHedged, exchangeHttp, type HttpAnswer, type HttpRequest } from "../../../io/http/exchange.js";
 import { oneLine } from "../../../io/log/printable.js";
+import type { OtherRecord } from "../zone/switch.js";
 import {
   isMovedType,
   presentValue,
@@ -54,6 +55,7 @@ const TTL_AUTOMATIC = 1;
 /** The token may send a batch, but this one does not fit the records. */
 const REFUSED_BATCH: readonly number[] = [400, 404, 409, 422];
 const NO_RECORD_ID = "0".repeat(32);
+const NO_SUCH_RECORD = /\b81044\b|\brecord\b.*(not exist|not found|identifier)/i;
 
 export interface CloudflareOptions {
   readonly url: string;
@@ -77,7 +79,7 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
     filter: string,
     names: readonly string[],
     budget: Budget,
-  ): Promise<FoundRecord[] | null> => {
+  ): Promise<AnyRecord[] | null> => {
     const url = `${place}?${filter}&per_page=${RECORDS_MAX}`;
     const answer = await exchangeHttp(
       request({ method: "GET", url, pick: { list: "result", names } }),
@@ -87,16 +89,17 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
     if (refusal !== null) throw refusal;
     const { result, result_info: info } = readJson(product, answer, listSchema);
     if (info !== undefined && info.count < info.total_count) return null;
-    return result.flatMap(({ name: shown, type, content, ...rest }): FoundRecord[] => {
+    return result.flatMap(({ name: shown, type, content, ...rest }): AnyRecord[] => {
       const name = tryCanonicalName(shown);
-      if (name === null || !names.includes(name) || !isMovedType(type)) return [];
+      if (name === null || !names.includes(name)) return [];
+      if (!isMovedType(type)) return [{ name, type, value: content }];
       const [rdata = Buffer.alloc(0)] = readValues(product, name, type, [content]);
       return [{ ...rest, name, type, rdata }];
     });
   };
 
   /** One request for all names, unless too many other names match too. */
-  const readRecords = async (names: readonly string[], budget: Budget): Promise<FoundRecord[]> => {
+  const readRecords = async (names: readonly string[], budget: Budget): Promise<AnyRecord[]> => {
     const endAt = performance.now() + budget.timeoutMs;
     const suffix = encodeURIComponent(commonParent(names));
     const all = await askHedged((part) => list(`name.endswith=${suffix}`, names, part), budget);
@@ -117,7 +120,8 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
     compares: true,
     settles: false,
     async read(names, budget): Promise<ZoneReading> {
-      const records = await readRecords(names, budget);
+      const all = await readRecords(names, budget);
+      const records = all.filter((one) => "rdata" in one);
       const other = records.find((one) => one.type !== "TXT" && one.proxied !== options.proxied);
       if (other !== undefined) {
         const is = other.proxied ? "is proxied by Cloudflare" : "is not proxied";
@@ -133,6 +137,7 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
       }
       return {
         sets: [...sets.values()],
+        others: all.filter((one) => "value" in one),
         async replace(wanted, ttlSeconds, part) {
           const ttl = options.proxied ? TTL_AUTOMATIC : ttlSeconds;
           const body = batchOf(wanted, records, { ttl, proxied: options.proxied });
@@ -151,8 +156,9 @@ export function cloudflareZone(options: CloudflareOptions): ZoneApi {
     async checkWriteAccess(_sets, _ttlSeconds, budget) {
       const body = { deletes: [{ id: NO_RECORD_ID }] };
       const answer = await exchangeHttp(request({ method: "POST", url: `${place}/batch`, body }), budget);
-      if (REFUSED_BATCH.includes(answer.status)) return;
-      const refusal = refusalOf(product, answer, false, errorTextOf(answer));
+      const words = errorTextOf(answer);
+      if (REFUSED_BATCH.includes(answer.status) && NO_SUCH_RECORD.test(words)) return;
+      const refusal = refusalOf(product, answer, false, words);
       if (refusal !== null) throw refusal;
     },
     close: () => {},
@@ -169,6 +175,8 @@ interface FoundRecord {
   readonly ttl: number;
   readonly proxied: boolean;
 }
+
+type AnyRecord = FoundRecord | OtherRecord;
 
 /** The longest name that all of these are at or below. */
 function commonParent([first = ".", ...names]: readonly string[]): string {

@@ -7,7 +7,7 @@
  * A process variable carries the mark of whoever changed the backend last (`get var proc.pointsman_BACKEND`). HAProxy
  * forgets it at a restart together with the servers' states, which is how a restart is noticed.
  */
-import type { Socket } from "node:net";
+import { isIP, type Socket } from "node:net";
 import { parseEndpoint } from "../../../io/dns-client/endpoint.js";
 import { type Budget, ProviderError } from "../../../io/http/error.js";
 import { dropSocket } from "../../../io/http/socket.js";
@@ -15,6 +15,7 @@ import { HAPROXY_BYTES_MAX, HAPROXY_LINES_MAX } from "../../../io/limits/provide
 import { oneLine } from "../../../io/log/printable.js";
 import { BoundedBytes } from "../../../io/net/bounded-bytes.js";
 import { dial } from "../../../io/net/dial.js";
+import type { HostPort } from "../../../io/net/host-port.js";
 
 /** A server of a backend. */
 export interface HaproxyServer {
@@ -33,6 +34,17 @@ export interface HaproxyServer {
   readonly fall: number;
   /** Sessions at this moment. */
   readonly sessions: number;
+  /** Time since it last got a session; infinite if it never did. Unit: s. */
+  readonly idleS: number;
+  /** With weight 0, it gets no new clients. */
+  readonly hasWeight: boolean;
+  readonly isBackup: boolean;
+  /** "backend/server" whose state it follows, or empty. */
+  readonly tracked: string;
+  /** Null: it has no fixed IP address and port. */
+  readonly address: HostPort | null;
+  /** Where its health checks go; null: it has none. */
+  readonly checkAddress: HostPort | null;
 }
 
 /** The state of one instance. */
@@ -57,6 +69,8 @@ export interface HaproxyCommands {
 /** In `srv_admin_state`: forced into maintenance, and forced to drain. */
 const FORCED_MAINT = 0x01;
 const FORCED_DRAIN = 0x08;
+/** In `srv_check_state`. */
+const CHECK_CONFIGURED = 0x02;
 /** Precedes the table of `show servers state`. */
 const STATE_VERSION = "1";
 /** Maximum length of a word in the answer; anything longer is not from HAProxy. Unit: characters. */
@@ -103,7 +117,18 @@ function readTable(header: string): (line: string) => Cells {
   };
 }
 
-function readServer(cell: Cells, adminState: number): HaproxyServer {
+function readAddress(host: string, portText: string): HostPort | null {
+  const port = Number(portText);
+  const isFixed = isIP(host) !== 0 && host !== "0.0.0.0" && host !== "::";
+  return isFixed && Number.isInteger(port) && port > 0 && port < 65_536 ? { host, port } : null;
+}
+
+/** `cell`: its line of `show stat`. `state`: that of `show servers state`. */
+function readServer(cell: Cells, state: Cells = () => ""): HaproxyServer {
+  const adminState = Number(state("srv_admin_state"));
+  const ofCheck = (name: string): string =>
+    ["", "-", "0"].includes(state(`srv_check_${name}`)) ? state(`srv_${name}`) : state(`srv_check_${name}`);
+  const hasCheck = (Number(state("srv_check_state")) & CHECK_CONFIGURED) !== 0;
   return {
     ordered: adminState & FORCED_MAINT ? "maint" : adminState & FORCED_DRAIN ? "drain" : "ready",
     status: cell("status"),
@@ -111,6 +136,12 @@ function readServer(cell: Cells, adminState: number): HaproxyServer {
     check: cell("check_status"),
     fall: Number(cell("check_fall")),
     sessions: Number(cell("scur")),
+    idleS: /^\d+$/.test(cell("lastsess")) ? Number(cell("lastsess")) : Number.POSITIVE_INFINITY,
+    hasWeight: state("srv_uweight") !== "0",
+    isBackup: cell("bck") === "1",
+    tracked: cell("tracked"),
+    address: readAddress(state("srv_addr"), state("srv_port")),
+    checkAddress: hasCheck ? readAddress(ofCheck("addr"), ofCheck("port")) : null,
   };
 }
 
@@ -123,7 +154,7 @@ function readVariable(line: string): string {
 
 function readAnswer(socket: string, backend: string, answer: string, isChange: boolean): HaproxyView {
   const servers = new Map<string, HaproxyServer>();
-  const adminStates = new Map<string, number>();
+  const states = new Map<string, Cells>();
   const errors: string[] = [];
   let mark: string | null = null;
   let table: ReturnType<typeof readTable> | null = null;
@@ -139,9 +170,9 @@ function readAnswer(socket: string, backend: string, answer: string, isChange: b
       table = null;
     } else if (table !== null) {
       const cell = table(line);
-      if (cell("be_name") === backend) adminStates.set(cell("srv_name"), Number(cell("srv_admin_state")));
+      if (cell("be_name") === backend) states.set(cell("srv_name"), cell);
       if (cell("pxname") === backend)
-        servers.set(cell("svname"), readServer(cell, adminStates.get(cell("svname")) ?? 0));
+        servers.set(cell("svname"), readServer(cell, states.get(cell("svname"))));
     } else if (line.startsWith("proc.")) {
       mark = readVariable(line);
     } else if (line !== "Variable not found." && line !== STATE_VERSION) {

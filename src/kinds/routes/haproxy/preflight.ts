@@ -9,16 +9,18 @@ import {
   standbysOf,
 } from "../preflight-context.js";
 import { asForecast } from "../zone/judge-names.js";
-import { askHaproxy, type HaproxyServer, type HaproxyView } from "./api.js";
+import { askHaproxy, type HaproxyView } from "./api.js";
 import type { HaproxyRoute } from "./spec.js";
+import { checkStandby } from "./standby.js";
 import { validateBackend } from "./steps.js";
+import { findLeaks, findUnlisted } from "./traffic.js";
 
 /** Never rejects for external failures. */
 export async function checkBalancers(route: HaproxyRoute, context: PreflightContext): Promise<Fault[]> {
   const views = await Promise.all(route.sockets.map((socket) => readView(socket, route, context)));
   const isSilent = (view: HaproxyView | ProviderError): boolean =>
     view instanceof ProviderError && view.isSilent;
-  return views.flatMap((view, at): Fault[] => {
+  const found = views.map(async (view, at): Promise<Fault[]> => {
     if (!(view instanceof ProviderError))
       return findViewFaults(route.sockets[at] ?? "", route, view, context);
     const finding = findingOf(view);
@@ -30,6 +32,7 @@ export async function checkBalancers(route: HaproxyRoute, context: PreflightCont
         : { ...finding, message, stops: "nobody", stopsPlannedMove: true },
     ];
   });
+  return (await Promise.all(found)).flat();
 }
 
 async function readView(
@@ -65,12 +68,12 @@ async function readView(
   return silence ?? own ?? pacer.runAt(route, ask);
 }
 
-function findViewFaults(
+async function findViewFaults(
   socket: string,
   route: HaproxyRoute,
   view: HaproxyView,
   context: PreflightContext,
-): Fault[] {
+): Promise<Fault[]> {
   const standbys = standbysOf(context).map(({ site }) => site);
   const mark = { epoch: context.epoch + 1, site: standbys[0] ?? "", group: context.group.id };
   const problem = validateBackend(route, mark, view);
@@ -84,20 +87,19 @@ function findViewFaults(
       { step: "route", site: null, stops: "any_witness", code, message: `HAProxy at ${socket}: ${text}` },
     ];
   }
-  return route.servers
-    .filter(
-      ({ site, names }) => standbys.includes(site) && names.every((name) => isDown(view.servers.get(name))),
-    )
-    .map(({ site, names }) => {
-      const shown = names.map(
-        (name) => `${name} is ${view.servers.get(name)?.status.replace(/ \d+\/\d+$/, "")}`,
-      );
-      const message = `HAProxy at ${socket}, backend ${route.backend}, has no working server of site ${site} (${shown.join(", ")}): check their addresses and health checks`;
-      return { step: "verify", site, stops: "any_witness", code: "haproxy_not_ready", message };
-    });
-}
-
-/** It would not be up after it is made ready. HAProxy checks no server in maintenance, so little is known of those. */
-function isDown(server: HaproxyServer | undefined): boolean {
-  return /^(DOWN|MAINT \((resolution|via ))/.test(server?.status ?? "");
+  const bypass = (site: Fault["site"], stops: Fault["stops"], text: string): Fault => {
+    return { step: "verify", site, stops, code: "route_bypassed", message: `HAProxy at ${socket}: ${text}` };
+  };
+  const targets = route.servers.filter(({ site }) => standbys.includes(site));
+  const unlisted = targets.map(({ names }) => findUnlisted(route, names, view));
+  const isForAll = new Set(unlisted).size === 1;
+  const unfit = await Promise.all(standbys.map((site) => checkStandby(socket, route, site, view, context)));
+  return [
+    ...(isForAll ? targets.slice(0, 1) : targets).flatMap(({ site }, at) => {
+      const text = unlisted[at] ?? null;
+      return text === null ? [] : [bypass(isForAll ? null : site, "any_witness", text)];
+    }),
+    ...unfit.flat(),
+    ...findLeaks(route, view).map((text) => bypass(null, "nobody", text)),
+  ];
 }

@@ -20,6 +20,7 @@ import { isPlannedMove, type StepContext } from "../../step-context.js";
 import { type EpochMark, formatEpochMark, readEpochMark, staleSwitch } from "../zone/epoch.js";
 import { askHaproxy, type HaproxyCommands, type HaproxyServer, type HaproxyView } from "./api.js";
 import type { HaproxyRoute } from "./spec.js";
+import { findUnlisted } from "./traffic.js";
 
 /** One exchange; a lost packet costs a try, not the step. Unit: ms. */
 const EXCHANGE_MS = 1500;
@@ -51,7 +52,7 @@ export function switchHaproxy(route: HaproxyRoute, context: StepContext): Promis
   return runAtEach(route, context, route.timeoutMs, (view) => evaluateSwitch(order, view));
 }
 
-/** Waits until every instance has the backend as ordered and sees a server of the new site alive. Never rejects. */
+/** Waits until every instance sends only to the new site, and sees one of its servers alive. Never rejects. */
 export function verifyBalancer(
   route: HaproxyRoute,
   context: StepContext,
@@ -62,6 +63,8 @@ export function verifyBalancer(
     // One that was restarted since has forgotten the switch, and is told again.
     const decision = evaluateSwitch(order, view);
     if (decision === null || !("kind" in decision) || decision.kind !== "done") return decision;
+    const unlisted = findUnlisted(route, order.ready, view);
+    if (unlisted !== null) return failed("route_bypassed", unlisted, true);
     const isAlive = order.ready.some((name) => isHealthy(view.servers.get(name)));
     return isAlive ? done(`sends to ${order.mark.site}: ${show(order.ready, view)}`) : null;
   });
@@ -72,6 +75,7 @@ export function verifyBalancer(
  * the same, and shows what its last check found before the maintenance, which may be long ago.
  */
 function isHealthy(server: HaproxyServer | undefined): boolean {
+  if (server?.hasWeight === false) return false;
   if (server?.status === "no check") return true;
   // "UP 1/3" until a check has passed. With `fall 1` there is no such stage: then only time tells. A server that
   // follows the checks of another (`track`) has none of its own to show.
@@ -266,7 +270,9 @@ async function runAtOne(
   if (maybeDone !== null) return { outcome: unknown(maybeDone.code, maybeDone.message), isSilent: false };
   if (last !== null) return { outcome: failed(last.code, last.message, true), isSilent: !hasAnswered };
   const shown = [...(view?.servers ?? [])]
-    .map(([name, { status, check }]) => `${name} ${status} ${check}`.trimEnd())
+    .map(([name, { status, check, hasWeight }]) =>
+      `${name} ${status} ${hasWeight ? check : "with weight 0"}`.trimEnd(),
+    )
     .join(", ");
   const message = `HAProxy at ${socket}, backend ${backend}, has no working server of the new site: ${oneLine(shown, SHOWN_MAX)}; find out why its health checks do not pass`;
   return { outcome: failed("haproxy_not_ready", message, true), isSilent: false };

@@ -8,10 +8,14 @@
  */
 import { z } from "zod";
 import { type Budget, ProviderError } from "../../../io/http/error.js";
-import { askHedged, exchangeHttp, type HttpRequest } from "../../../io/http/exchange.js";
+import { askHedged, exchangeHttp, type HttpAnswer, type HttpRequest } from "../../../io/http/exchange.js";
+import { Deadline } from "../../../io/net/deadline.js";
+import { pause } from "../../../io/net/pause.js";
+import { testRecordName } from "../zone/epoch.js";
 import {
   isMovedType,
   isNamed,
+  isOtherType,
   presentValue,
   readJson,
   readValues,
@@ -47,6 +51,9 @@ export interface PowerdnsOptions {
 
 /** A notify request is quick; a server that does not accept it has other problems. Unit: ms. */
 const NOTIFY_MS = 1000;
+/** SQLite refuses a write while another runs, so a test write is repeated after a random pause. Unit: ms. */
+const LOCKED_PAUSE_MS = 150;
+const WRITE_ATTEMPTS = 8;
 
 /** How one zone is named in messages and addressed in requests. */
 function apiClient({ url, zone, key, caFile }: PowerdnsOptions) {
@@ -90,6 +97,46 @@ export async function findSerialFault(options: PowerdnsOptions, budget: Budget):
   );
 }
 
+/** Tests the backend and its database, without a change to the records or the serial number. */
+async function checkWritable(options: PowerdnsOptions, budget: Budget): Promise<void> {
+  const { zone } = options;
+  const { product, zoneUrl, request, get } = apiClient(options);
+  const { kind = "" } = await askHedged((part) => get(zone, [], part), budget);
+  if (/^(slave|secondary|consumer)$/i.test(kind)) {
+    const message = `${product} has it as a secondary zone, so the next transfer would undo a switch: set \`url\` to the primary's API`;
+    throw new ProviderError("api_rejected", message, { maybeDone: false, retriable: false });
+  }
+  const deadline = Deadline.in(budget.timeoutMs);
+  const write = async (what: string, facts: Parameters<typeof request>[0]): Promise<HttpAnswer> => {
+    for (let attempt = 1; ; attempt++) {
+      const answer = await exchangeHttp(request(facts), {
+        ...budget,
+        timeoutMs: Math.max(1, deadline.leftMs),
+      });
+      if (answer.status < 500) return answer;
+      if (attempt === WRITE_ATTEMPTS) {
+        const message = `${product} answered ${answer.status} to a test write of ${what}: read its log, and check that its database is writable and not full`;
+        throw new ProviderError("api_busy", message, { maybeDone: false, retriable: true, isInternal: true });
+      }
+      await pause(Math.random() * LOCKED_PAUSE_MS, budget.signal);
+    }
+  };
+  // PowerDNS makes the first change, stumbles over the second, and rolls both back.
+  const records = [{ content: '"preflight check"', disabled: false }];
+  const rrsets = [
+    { name: `${testRecordName(zone)}.`, type: "TXT", ttl: 0, changetype: "REPLACE", records },
+    { name: `${zone}.`, type: "TXT", changetype: "PREFLIGHT" },
+  ];
+  const answer = await write("a record", { method: "PATCH", url: zoneUrl, body: { rrsets } });
+  const isExpected = answer.status === 422 && /changetype/i.test(answer.text);
+  const refusal = isExpected ? null : refusalOf(product, answer, false, answer.text);
+  if (refusal !== null) throw refusal;
+  // Only a commit needs disk space. A proxy or a backend may refuse metadata, which says nothing about a switch.
+  const url = `${zoneUrl}/metadata/X-POINTSMAN-CHECK`;
+  const { status } = await write("metadata", { method: "PUT", url, body: { metadata: ["1"] } });
+  if (status < 300) await write("metadata", { method: "PUT", url, body: { metadata: [] } });
+}
+
 /** The zone as one that can be read and changed. */
 export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
   const { product, zoneUrl, request, get } = apiClient(options);
@@ -104,7 +151,16 @@ export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
         return [{ name: wanted, type, rdata: readValues(product, wanted, type, active) }];
       }),
     );
-    return { sets, isTransferred, isAll: rrsets.some((set) => !isNamed(set.name, name)) };
+    const others = names.flatMap((wanted) =>
+      rrsets
+        .filter((set) => isOtherType(set.type) && isNamed(set.name, wanted))
+        .flatMap(({ type, records }) =>
+          records
+            .filter(({ disabled }) => !disabled)
+            .map(({ content }) => ({ name: wanted, type, value: content })),
+        ),
+    );
+    return { sets, others, isTransferred, isAll: rrsets.some((set) => !isNamed(set.name, name)) };
   };
 
   /** Notifies the secondaries. Failing to do so does not fail the change. */
@@ -150,21 +206,16 @@ export function powerdnsZone(options: PowerdnsOptions): ZoneApi {
           if (answer.isTransferred) await notify(limit);
         }
       };
-      if (answer.isAll) return { sets: answer.sets, replace };
+      if (answer.isAll) return { sets: answer.sets, others: answer.others, replace };
       const rest = { ...budget, timeoutMs: Math.max(1, endAt - performance.now()) };
       const others = names.filter((name) => name !== first);
       const found = await Promise.all(
         others.map((name) => askHedged((part) => ask(name, [name], part), rest)),
       );
-      return { sets: [...answer.sets, ...found.flatMap(({ sets }) => sets)], replace };
+      const all = [answer, ...found];
+      return { sets: all.flatMap((one) => one.sets), others: all.flatMap((one) => one.others), replace };
     },
-    async checkWriteAccess(_sets, _ttlSeconds, budget) {
-      // An unknown kind of change: even an empty PATCH would raise the serial number.
-      const rrsets = [{ name: `${options.zone}.`, type: "TXT", changetype: "PREFLIGHT" }];
-      const answer = await exchangeHttp(request({ method: "PATCH", url: zoneUrl, body: { rrsets } }), budget);
-      const refusal = answer.status === 422 ? null : refusalOf(product, answer, false, answer.text);
-      if (refusal !== null) throw refusal;
-    },
+    checkWriteAccess: (_sets, _ttlSeconds, budget) => checkWritable(options, budget),
     async serial(budget) {
       const { serial = null, soa_edit_api } = await askHedged((part) => get(options.zone, [], part), budget);
       return soa_edit_api === "" ? null : serial;

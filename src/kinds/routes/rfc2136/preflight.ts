@@ -1,9 +1,6 @@
 /**
- * The preflight check of an `rfc2136` route: at each server the SOA, the group's names, and the right to change them.
- *
- * The right is proved with the real update and a prerequisite that never holds: "the zone has no SOA record". BIND,
- * Knot and PowerDNS check the key, the access rules and the state of the zone first, so YXRRSET means that all of these
- * are in order.
+ * The preflight check of an `rfc2136` route: at each server the SOA, the group's names, the right to change them, and
+ * whether a change can be stored.
  */
 
 import type { SiteId } from "../../../core/base/ids.js";
@@ -17,7 +14,6 @@ import { parseEndpoint } from "../../../io/dns-client/endpoint.js";
 import { type AskContext, ask, refusal } from "../../../io/dns-client/exchange.js";
 import { openHedged } from "../../../io/dns-client/hedge.js";
 import { queryMessage, recordSet } from "../../../io/dns-client/query.js";
-import { change, prerequisite, sendUpdate } from "../../../io/dns-client/update.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import type { RouteResult } from "../preflight-context.js";
 import {
@@ -29,13 +25,30 @@ import {
   standbysOf,
   UNTIL_SERIAL_CHANGES,
 } from "../preflight-context.js";
-import { fingerprint } from "../result-cache.js";
-import { epochRecordName } from "../zone/epoch.js";
+import { fingerprint, type Lifetime } from "../result-cache.js";
 import { findNameFaults, nextSwitch } from "../zone/judge-names.js";
-import { buildUpdate, type NameState, type Switch } from "../zone/switch.js";
+import type { NameState } from "../zone/switch.js";
 import { tsigKeyOf } from "./key.js";
+import { withOtherRecords } from "./other-records.js";
 import type { Rfc2136Route } from "./spec.js";
+import {
+  proveContent,
+  proveRights,
+  touchEpochRecord,
+  undoneChanges,
+  writeTestRecords,
+} from "./test-updates.js";
 import { readNames } from "./update.js";
+
+/** With many groups, a witness proves the rights of one of them in this time. Unit: ms. */
+const PROOF_GAP_MS = 10_000;
+/** The server logs this proof as a failed update. */
+const CONTENT: Lifetime = { ...PROOF, okMs: 6 * 3_600_000 };
+/** A test write raises the serial number, and secondaries transfer it. */
+const HOURLY: Lifetime = { ...PROOF, okMs: 3_600_000 };
+/** Scripts may ask for plans in a loop, so only so many in this time repeat the test write. */
+const DEMANDS_MAX = 5;
+const DEMANDS: Lifetime = { okMs: 600_000, failedMs: 0 };
 
 /** One server of the route, and how it is asked. */
 interface Access {
@@ -87,11 +100,18 @@ async function checkServer(access: Access, context: PreflightContext): Promise<R
         isFailure: (read) => findNameFaults(route, context, read).length > 0,
       },
       () =>
-        pacer.runAt(route, () =>
-          readNames(order, { servers: [server], key, timeoutMs: EXCHANGE_MS }, signal),
-        ),
+        pacer.runAt(route, async () => {
+          const owned = await readNames(order, { servers: [server], key, timeoutMs: EXCHANGE_MS }, signal);
+          const orders = standbysOf(context).map((target) => nextSwitch(route, context, target));
+          return withChannel(access, context, (session) => withOtherRecords(owned, orders, session));
+        }),
     );
-    return { states, findings: await proveUpdates(access, states, context) };
+    const refusals = await proveUpdates(access, states, context);
+    const isRefused = refusals.some(({ site }) => site === null);
+    return {
+      states,
+      findings: [...refusals, ...(isRefused ? [] : await checkStorage(access, states, context))],
+    };
   } catch (error) {
     return { states: null, findings: [findingOf(error, `zone ${route.zone}`)] };
   }
@@ -134,7 +154,7 @@ async function proveUpdates(
   context: PreflightContext,
 ): Promise<Fault[]> {
   const { route, id } = access;
-  const { cache, pacer, maxAgeMs, group } = context;
+  const { cache, pacer, maxAgeMs, group, config } = context;
   const proofs = new Map<string, { readonly changes: ResourceRecord[]; readonly sites: SiteId[] }>();
   for (const target of standbysOf(context)) {
     const changes = undoneChanges(nextSwitch(route, context, target), states);
@@ -143,11 +163,14 @@ async function proveUpdates(
   }
   const found = [...proofs].map(async ([rights, { changes, sites }]): Promise<Fault[]> => {
     try {
-      await cache.recall({ key: ["proof", id, group.id, rights], lifetime: PROOF, maxAgeMs }, () =>
-        pacer.runAt(route, () =>
-          withChannel(access, context, (session) => prove(route.zone, changes, session)),
-        ),
-      );
+      const run = (test: typeof proveRights, lifetime: Lifetime): Promise<void> =>
+        cache.recall({ key: [test.name, id, group.id, rights], lifetime, maxAgeMs }, () =>
+          pacer.runAt(route, () =>
+            withChannel(access, context, (session) => test(route.zone, changes, session)),
+          ),
+        );
+      await run(proveRights, { ...PROOF, okMs: Math.max(PROOF.okMs, PROOF_GAP_MS * config.groups.length) });
+      await run(proveContent, CONTENT);
       return [];
     } catch (error) {
       const finding = findingOf(error, `zone ${route.zone} cannot be updated`);
@@ -157,29 +180,35 @@ async function proveUpdates(
   return (await Promise.all(found)).flat();
 }
 
-/**
- * The changes of the real update, followed by those that put back what was read. They need no further right, and keep
- * the traffic where it is even at a server that ignores prerequisites.
- */
-function undoneChanges(order: Switch, states: readonly NameState[]): ResourceRecord[] {
-  const { changes } = buildUpdate(order, states);
-  const touched = states
-    .flatMap(({ name, epochData, sets }) => [
-      { name: epochRecordName(name), type: TYPE.TXT, rdatas: epochData },
-      ...[...sets].map(([type, rdatas]) => ({ name, type, rdatas })),
-    ])
-    .filter(({ name, type }) => changes.some((one) => one.name === name && one.type === type));
-  return [
-    ...changes,
-    ...touched.flatMap(({ name, type }) => change.deleteSet(name, type)),
-    ...touched.flatMap(({ name, type, rdatas }) => change.add(name, type, order.ttlSeconds, rdatas)),
-  ];
-}
-
-async function prove(zone: string, changes: readonly ResourceRecord[], session: AskContext): Promise<void> {
+/** One test write for all groups of the zone. */
+async function checkStorage(
+  access: Access,
+  states: readonly NameState[],
+  context: PreflightContext,
+): Promise<Fault[]> {
+  const { route, id } = access;
+  const { cache, mayWrite } = context;
+  const never = Number.POSITIVE_INFINITY;
+  const demands = await cache.recall(
+    { key: ["demands", id], lifetime: DEMANDS, maxAgeMs: never },
+    async () => ({ count: 0 }),
+  );
+  const maxAgeMs = mayWrite && demands.count++ < DEMANDS_MAX ? context.maxAgeMs : never;
+  const write = async (): Promise<void> => {
+    try {
+      await withChannel(access, context, (session) => writeTestRecords(route.zone, session));
+    } catch (error) {
+      if (!(error instanceof DnsError) || error.code === "dns_servfail") throw error;
+      // The key may be limited to the group's names, or the link to small messages.
+      await withChannel(access, context, (session) => touchEpochRecord(route, states, session));
+    }
+  };
   try {
-    await sendUpdate({ zone, prerequisites: prerequisite.setAbsent(zone, TYPE.SOA), changes }, session);
+    await cache.recall({ key: ["storage", id], lifetime: HOURLY, maxAgeMs }, write);
+    return [];
   } catch (error) {
-    if (!(error instanceof DnsError) || error.code !== "dns_yxrrset") throw error;
+    const fault = findingOf(error, `the server of zone ${route.zone} cannot store an update`);
+    // The other witnesses would take up to an hour to agree.
+    return [fault.code === "dns_servfail" ? { ...fault, stops: "any_witness" } : fault];
   }
 }

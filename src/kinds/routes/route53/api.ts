@@ -11,7 +11,6 @@
 import { Agent } from "node:https";
 import { pipeline, type Readable, Transform } from "node:stream";
 import { z } from "zod";
-import type { DnsRecordType } from "../../../core/model/config.js";
 import { type Budget, ProviderError } from "../../../io/http/error.js";
 import { readRetryAfter } from "../../../io/http/exchange.js";
 import { ROUTE53_BYTES_MAX } from "../../../io/limits/providers.js";
@@ -22,6 +21,7 @@ import { TokenBucket } from "../../../io/token-bucket.js";
 import {
   isMovedType,
   isNamed,
+  isOtherType,
   presentValue,
   readValues,
   tryCanonicalName,
@@ -86,7 +86,7 @@ interface FoundSet {
   readonly set: z.output<typeof listSchema>["ResourceRecordSets"][number];
   /** Canonical. */
   readonly name: string;
-  readonly type: DnsRecordType;
+  readonly type: string;
 }
 const changeSchema = z.object({ ChangeInfo: z.object({ Id: z.string(), Status: z.string() }) });
 
@@ -99,6 +99,10 @@ const POLL_INTERVAL_MS = 2000;
  * sends four at once and then one each quarter of a second; the rest is left for the account's other users.
  */
 const rate = new TokenBucket({ perSecond: 4, burst: 4 });
+
+/** What the batch of a preflight check runs into: its deletion fails, and what it creates is still there. */
+const EXPECTED_REFUSAL = /Tried to (delete|create)|conflict/i;
+const NO_CHANGE_ID = "C00000000000000000000";
 
 /** Reserved for private hosted zones; asked directly it says nothing of them. */
 const PRIVATE_SERVER = "ns-0.awsdns-00.com";
@@ -244,8 +248,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
       const asked = new Set(open.filter((name) => !later.includes(name)));
       for (const set of page.ResourceRecordSets) {
         const name = tryCanonicalName(fromOctal(set.Name));
-        if (name !== null && asked.has(name) && isMovedType(set.Type))
-          found.push({ set, name, type: set.Type });
+        if (name !== null && asked.has(name)) found.push({ set, name, type: set.Type });
       }
       open = later;
     }
@@ -271,7 +274,8 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
       // Route 53 shows * as \052, which sorts elsewhere: a page that begins with such a name has it in either order.
       const starred = names.filter((name) => name.includes("*"));
       const parts = [names.filter((name) => !starred.includes(name)), ...starred.map((name) => [name])];
-      const records = (await Promise.all(parts.map((part) => readSets(part, budget)))).flat();
+      const all = (await Promise.all(parts.map((part) => readSets(part, budget)))).flat();
+      const records = all.flatMap(({ type, ...rest }) => (isMovedType(type) ? [{ ...rest, type }] : []));
       const special = records.find(({ set }) => set.ResourceRecords === undefined || "SetIdentifier" in set);
       if (special !== undefined) {
         const message = `${special.name} ${special.type} is an alias or has a routing policy: replace it with a plain record, as Pointsman moves only plain records`;
@@ -282,6 +286,11 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
           const values = ResourceRecords.map(({ Value }) => fromOctal(Value));
           return { name, type, rdata: readValues(product, name, type, values) };
         }),
+        others: all
+          .filter(({ type }) => isOtherType(type))
+          .flatMap(({ name, type, set }) =>
+            (set.ResourceRecords ?? [{ Value: "" }]).map(({ Value }) => ({ name, type, value: Value })),
+          ),
         async replace(wanted, ttlSeconds, part) {
           const owned = records.filter(({ name, type }) =>
             wanted.some((set) => set.name === name && set.type === type),
@@ -333,6 +342,16 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
         await ask("ChangeResourceRecordSetsCommand", input, changeSchema, budget);
       } catch (error) {
         if (!(error instanceof ProviderError) || error.code !== "api_changed") throw error;
+        if (!EXPECTED_REFUSAL.test(error.words) || error.words.includes("not permitted in zone")) {
+          const message = `${product} does not accept the change (${error.words}): check hostedZoneId and the records`;
+          throw new ProviderError("api_rejected", message, { maybeDone: false, retriable: false });
+        }
+      }
+      // The step also has to follow its change, which is a right of its own.
+      try {
+        await ask("GetChangeCommand", { Id: NO_CHANGE_ID }, changeSchema, budget);
+      } catch (error) {
+        if (!(error instanceof ProviderError) || error.code !== "api_rejected") throw error;
       }
     },
     isPrivate(budget) {
@@ -443,6 +462,7 @@ function errorOf(product: string, error: unknown, wasSent: boolean, isLate: bool
       maybeDone: wasSent && maybeDone,
       retriable,
       isSilent: status === undefined,
+      isInternal: status !== undefined && status >= 500,
       retryAfterMs: readRetryAfter($response?.headers?.["retry-after"]),
       words,
     });

@@ -7,7 +7,7 @@ import type { WebhookRoute } from "./spec.js";
 
 /** Never rejects for external failures. */
 export async function checkWebhook(
-  { url, caFile }: WebhookRoute,
+  { url, caFile }: Pick<WebhookRoute, "url" | "caFile">,
   context: PreflightContext,
 ): Promise<Fault[]> {
   const { cache, maxAgeMs, signal } = context;

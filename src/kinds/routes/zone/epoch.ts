@@ -24,6 +24,11 @@ export function epochRecordName(name: string): string {
   return name === "." ? "_pointsman" : `_pointsman.${name}`;
 }
 
+/** The name at which preflight checks try to write. */
+export function testRecordName(zone: string): string {
+  return `_pointsman-check.${zone}`;
+}
+
 /** The text of an epoch record. */
 export function formatEpochMark(mark: EpochMark): string {
   return `epoch=${mark.epoch} site=${mark.site} group=${mark.group}`;

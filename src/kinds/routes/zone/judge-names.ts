@@ -3,8 +3,10 @@
 import type { GroupSite } from "../../../core/model/config.js";
 import type { Fault } from "../../../core/model/readiness.js";
 import type { ExternalZoneRoute } from "../../../core/model/route.js";
+import { TYPE } from "../../../io/dns/rdata.js";
 import { type PreflightContext, standbysOf } from "../preflight-context.js";
 import { epochRecordName } from "./epoch.js";
+import { findBypass, findCnameConflict } from "./other-records.js";
 import { knownRecords, recordsOf } from "./records.js";
 import {
   evaluateState,
@@ -35,8 +37,29 @@ export function nextSwitch(
   });
 }
 
-/** What the route step would refuse to overwrite; or a warning if the names are not as they were written last. */
+/** What the names' records would do to the next switch. */
 export function findNameFaults(
+  route: ExternalZoneRoute,
+  context: PreflightContext,
+  states: readonly NameState[],
+): Fault[] {
+  const owned = findOwnedFaults(route, context, states);
+  const others = states.flatMap((state) => (state.sets.has(TYPE.A) ? (state.others ?? []) : []));
+  if (others.length === 0) return owned;
+  const conflicts = standbysOf(context).flatMap((target): Fault[] => {
+    // Cloudflare allows other records beside a CNAME.
+    const message =
+      route.kind === "cloudflare" ? null : findCnameConflict(nextSwitch(route, context, target), others);
+    return message === null
+      ? []
+      : [{ step: "route", site: target.site, stops: "any_witness", code: "foreign_change", message }];
+  });
+  const bypasses = others.flatMap((record) => findBypass(record, route.zone, context));
+  return [...owned, ...conflicts, ...new Map(bypasses.map((one) => [one.message, one])).values()];
+}
+
+/** What the route step would refuse to overwrite; or a warning if the names are not as they were written last. */
+function findOwnedFaults(
   route: ExternalZoneRoute,
   context: PreflightContext,
   states: readonly NameState[],

@@ -23,6 +23,9 @@ import { setsOf, statesOf } from "./provider-route.js";
 import type { NameState } from "./switch.js";
 import type { ZoneApi } from "./zone-api.js";
 
+/** At a metered provider, the right to write is proved once in so many reads. */
+const READS_PER_PROOF = 20;
+
 /** Rejects with `SecretError`, and with `Postponed` when the provider's budget is used up. */
 export async function checkProvider<R extends ProviderRoute>(
   kind: Provider<R>,
@@ -64,15 +67,20 @@ export async function checkProvider<R extends ProviderRoute>(
         lifetime: isMetered ? paced : serial === null ? ONE_ROUND : UNTIL_SERIAL_CHANGES,
         isFailure: (read) => findNameFaults(route, context, read).length > 0,
       },
-      async (api, budget) => statesOf(order, (await api.read(names, budget)).sets),
+      async (api, budget) => {
+        const { sets, others = [] } = await api.read(names, budget);
+        return statesOf(order, sets).map((state) => ({
+          ...state,
+          others: others.filter(({ name }) => name === state.name),
+        }));
+      },
     );
     findings.push(...findNameFaults(route, context, states));
     const sets = standbysOf(context).flatMap((target) => setsOf(nextSwitch(route, context, target)));
     const scope = kind.hasPerNamePermissions ? order.names : null;
-    const lifetime = {
-      ...PROOF,
-      failedMs: isMetered ? Math.max(PROOF.failedMs, paced.failedMs) : PROOF.failedMs,
-    };
+    const lifetime = isMetered
+      ? { okMs: READS_PER_PROOF * paced.okMs, failedMs: Math.max(PROOF.failedMs, paced.failedMs) }
+      : PROOF;
     await recall({ key: ["proof", id, scope], lifetime }, (api, budget) =>
       api.checkWriteAccess(sets, route.ttlSeconds, budget),
     );

@@ -53,6 +53,17 @@ export interface NameState {
   readonly name: string;
   readonly epochData: readonly Buffer[];
   readonly sets: Sets;
+  /** Read only by preflight checks. */
+  readonly others?: readonly OtherRecord[];
+}
+
+/** A record that is neither an address nor a CNAME. */
+export interface OtherRecord {
+  /** Canonical. */
+  readonly name: string;
+  readonly type: string;
+  /** As in a zone file, as far as other-records.ts judges it. */
+  readonly value: string;
 }
 
 /** What the state of the zone means for the order. */

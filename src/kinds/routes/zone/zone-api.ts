@@ -12,6 +12,7 @@ import { encodeValue, showValue, TYPE, txtBytes, txtRdata } from "../../../io/dn
 import { type Budget, ProviderError } from "../../../io/http/error.js";
 import type { HttpAnswer } from "../../../io/http/exchange.js";
 import { oneLine } from "../../../io/log/printable.js";
+import type { OtherRecord } from "./switch.js";
 
 /** The records of one name and type; none: it does not exist, or must not. */
 export interface ZoneSet {
@@ -28,6 +29,8 @@ export interface ZoneSet {
 export interface ZoneReading {
   /** All sets of the names that were asked for, of the types that Pointsman moves. */
   readonly sets: readonly ZoneSet[];
+  /** The records at those names that a switch may leave alone. */
+  readonly others?: readonly OtherRecord[];
   /** Makes each of these sets exactly so, all or none. Rejects with `ProviderError`. */
   replace(sets: readonly ZoneSet[], ttlSeconds: number, budget: Budget): Promise<void>;
 }
@@ -44,8 +47,8 @@ export interface ZoneApi {
   readonly settles: boolean;
   read(names: readonly string[], budget: Budget): Promise<ZoneReading>;
   /**
-   * Sends a change that the provider refuses after it has checked the right to write these sets; nothing is changed.
-   * Rejects with `ProviderError` if the right is missing.
+   * Sends a change that the provider refuses after it has checked the right to write these sets; no record changes.
+   * Rejects with `ProviderError` unless the refusal is the expected one.
    */
   checkWriteAccess(sets: readonly ZoneSet[], ttlSeconds: number, budget: Budget): Promise<void>;
   /** The zone's serial number; null, or left out: changes through the API do not raise it. */
@@ -61,6 +64,11 @@ const MOVED: readonly string[] = ["A", "AAAA", "CNAME", "TXT"];
 /** True for the record types that Pointsman moves. */
 export function isMovedType(type: string): type is DnsRecordType {
   return MOVED.includes(type);
+}
+
+/** True for the types that a group may leave alone at its names. */
+export function isOtherType(type: string): boolean {
+  return type === "TXT" || !isMovedType(type);
 }
 
 /** A value in the presentation form that APIs use; TXT in quotes. */
@@ -168,6 +176,7 @@ export function refusalOf(
       {
         maybeDone: isChange && maybeDone,
         retriable,
+        isInternal: status >= 500,
         retryAfterMs,
         words,
       },
