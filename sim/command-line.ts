@@ -23,8 +23,9 @@ export function readOptions<const T extends Options>(program: string, options: T
   }
 }
 
-/** The first comment of a compiled file, without its stars. */
+/** The first comment of a program, without its stars. It is read from the source, because the build drops comments. */
 function helpOf(program: string): string {
-  const [, comment = ""] = /^\/\*\*\n(.*?)\n? \*\//s.exec(readFileSync(fileURLToPath(program), "utf8")) ?? [];
+  const source = fileURLToPath(program).replace(/^(.*)\/dist\/(.*)\.js$/, "$1/$2.ts");
+  const [, comment = ""] = /^\/\*\*\n(.*?)\n? \*\//s.exec(readFileSync(source, "utf8")) ?? [];
   return comment.replace(/^ \* ?/gm, "");
 }
