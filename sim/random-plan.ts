@@ -205,18 +205,42 @@ function drawReadinessPlan(seed: number): Plan {
   const rounds = Array.from({ length: 4 }, (): ReadinessRound => {
     const count = dice.pick([0, 1, 1, 2, 2, 3]);
     return {
-      faults: Array.from({ length: count }, () => drawBreak(dice, targets, standing)),
+      faults: Array.from({ length: count }, () =>
+        dice.chance(0.2) ? drawNoVerdict(dice, targets) : [drawBreak(dice, targets, standing)],
+      ).flat(),
       fails: dice.pick(["service", "site"]),
     };
   });
   return { ...plan, cluster, stormMs, faults, ending: { kind: "readiness", rounds } };
 }
 
+/** One check, or all checks of a site, give no verdict at one witness or at all. */
+function drawNoVerdict(dice: Dice, { targets, sites, witnesses }: FaultTargets): Fault[] {
+  const site = dice.pick(sites);
+  const chosen = dice.chance(0.5) ? [dice.pick(targets)] : targets.filter((one) => one.includes(`/${site}/`));
+  const answers = [dice.pick(["unjudged", "unjudged", "blind"] as const)];
+  const seenBy = dice.chance(0.6) ? { seenBy: dice.pick(witnesses) } : {};
+  return chosen.map((target) => ({ atMs: 0, kind: "hostile_service", target, answers, ...seenBy }));
+}
+
 /** A fault that lasts a whole round and leaves a majority of the witnesses running. */
 function drawBreak(dice: Dice, targets: FaultTargets, standing: readonly FaultKind[]): Fault {
-  const kind = dice.pick([...standing, "means", "means", "service", "service", "crash", "ask"] as const);
+  const kind = dice.pick([
+    ...standing,
+    "means",
+    "means",
+    "service",
+    "service",
+    "crash",
+    "disk_full",
+    "disk_stall",
+    "ask",
+  ] as const);
   const [witness = "", group = ""] = [dice.pick(targets.witnesses), targets.groups[0]];
-  if (kind === "crash") return { atMs: 0, kind, witness: dice.pick(targets.expendable) };
+  if (kind === "crash" || kind === "disk_stall")
+    return { atMs: 0, kind, witness: dice.pick(targets.expendable) };
+  if (kind === "disk_full")
+    return { atMs: 0, kind, witness: dice.pick(targets.expendable), hasReserve: dice.chance(0.7) };
   if (kind === "ask") return { atMs: 0, kind, wish: "hold", group, at: witness, patient: true };
   if (kind !== "service") return drawFault(dice, targets, [kind], 0);
   const seenBy = dice.chance(0.6) ? { seenBy: witness } : {};

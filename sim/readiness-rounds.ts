@@ -53,11 +53,11 @@ function playRound(scene: Scene, { faults, fails }: ReadinessRound): void {
     );
     return !isAsking && askStatus(world)?.state === "ready";
   });
-  const { ticket, lastEpoch, lastSwitchAtMs } = groupOf(world) ?? {};
+  const { ticket, lastEpoch, lastSwitchAtMs, plan } = groupOf(world) ?? {};
   const { holdDownMs = 0 } = findGroup(world.options.config, GROUP) ?? {};
   const sinceMs = (statusOf(world)?.clusterTimeMs ?? 0) - (lastSwitchAtMs ?? Number.NEGATIVE_INFINITY);
-  if (sinceMs < holdDownMs)
-    throw new Violation(READY_IS_TRUE, `${GROUP} is ready ${sinceMs} ms after a switch`);
+  if (sinceMs < holdDownMs && plan?.kind === "failover" && plan.from !== null)
+    throw new Violation(READY_IS_TRUE, `${GROUP} is ready ${sinceMs} ms after a failover`);
   const primary = ticket?.site ?? "";
   const affectsPrimary = (fault: Fault): boolean =>
     (fault.kind === "service" && fault.target.startsWith(`${GROUP}/${primary}/`)) ||

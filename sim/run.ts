@@ -29,6 +29,7 @@ import { LeaderAlarms } from "./checks/leader-alarm.js";
 import { watchLogs } from "./checks/logs.js";
 import { watchMoves } from "./checks/moves.js";
 import { watchNameServer } from "./checks/name-server.js";
+import { watchNewSite } from "./checks/new-site.js";
 import { Notifications } from "./checks/notifications.js";
 import { watchOnePrimary } from "./checks/one-primary.js";
 import { Orders } from "./checks/orders.js";
@@ -157,6 +158,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   watchDecisions(world);
   watchHooks(world);
   watchPlans(world);
+  watchNewSite(world);
   watchMoves(world);
   watchTogether(world, plan.cluster);
   watchStaleViews(world);

@@ -59,6 +59,8 @@ export interface Process {
   diskMs: readonly [number, number] | null;
   /** Writes fail. */
   isDiskFull: boolean;
+  /** The disk has filled up, but the log still fits into the space that the witness had reserved. */
+  isOnReserve: boolean;
   /** The operations waiting on a stalled disk, in order; null: it is not stalled. */
   stuck: (() => void)[] | null;
   /** Inputs that came while it was paused. */
@@ -191,6 +193,7 @@ export class World {
       pausedAtMs: 0,
       diskMs: null,
       isDiskFull: false,
+      isOnReserve: false,
       stuck: null,
       held: [],
       turn: [],
@@ -489,6 +492,13 @@ export class World {
       case "compact":
         return process.writer?.compact(effect, (base) =>
           this.input(process, incarnation, { kind: "compacted", base }),
+        );
+      case "check_disk":
+        return this.agenda.in(DISK_MS[1], () =>
+          this.#atDisk(process, () => {
+            const fault = process.isDiskFull || process.isOnReserve ? "is full" : null;
+            this.input(process, incarnation, { kind: "disk_checked", fault });
+          }),
         );
       case "send":
         return this.#send(process, effect.to, effect.message);

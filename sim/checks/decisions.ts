@@ -8,7 +8,8 @@ import type { Command, Envelope } from "../../src/core/model/command.js";
 import { decodeEnvelopes } from "../../src/core/model/command-codec.js";
 import type { GroupConfig } from "../../src/core/model/config.js";
 import { agentsAt, agentTarget, needsOneAgent } from "../../src/core/model/lease.js";
-import type { State } from "../../src/core/model/state.js";
+import { movesOf } from "../../src/core/model/move.js";
+import type { GroupState, State } from "../../src/core/model/state.js";
 import { setOf } from "../../src/core/model/together.js";
 import { Violation } from "../violation.js";
 import { leads, type Process, type World } from "../world.js";
@@ -124,7 +125,15 @@ function objection(state: State, command: Decide, atMs: number): string | null {
     if (!evidence.some((line) => line.includes("sees it down"))) return "it names no evidence";
   }
   const isHeldDown = atMs - (was.lastSwitchAtMs ?? Number.NEGATIVE_INFINITY) < group.holdDownMs;
-  return isHeldDown ? "the hold-down has not expired" : null;
+  return isHeldDown && waitsForHoldDown(was, plan) ? "the hold-down has not expired" : null;
+}
+
+/** A failover waits only after another failover. */
+export function waitsForHoldDown(was: GroupState, kind: string): boolean {
+  const last = [was.plan, ...movesOf(was)].find(
+    (one) => one?.endedAtMs === was.lastSwitchAtMs && one.from !== null,
+  );
+  return kind !== "failover" || last?.kind === "failover";
 }
 
 /** The weights of the site's targets that have been down for the group's stability, or have not been up for it. */

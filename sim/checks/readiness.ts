@@ -10,6 +10,7 @@ import {
   findGroup,
   type GroupConfig,
   type GroupSite,
+  type TargetConfig,
 } from "../../src/core/model/config.js";
 import { agentsAt } from "../../src/core/model/lease.js";
 import type { Readiness } from "../../src/core/model/readiness.js";
@@ -30,6 +31,8 @@ export const NOTICED_MS = 2 * PREFLIGHT_EVERY_MS + 2000;
 
 /** The obstacles that the rounds can bring about. */
 const KNOWN = [
+  "primary_unknown",
+  "primary_unseen",
   "hold",
   "no_candidate",
   "no_majority",
@@ -116,6 +119,9 @@ export function checkSaid(steady: Steady, readiness: Readiness): void {
     const expected = [
       ...faultsAt(steady, id).map(({ code }) => code),
       ...(hosts.all.some(({ isUnable }) => isUnable) ? ["no_interface"] : []),
+      ...(group.sites.some((at) => at.targets.some((one) => !givesVerdict(steady, at, one, id)))
+        ? ["no_verdict"]
+        : []),
     ];
     const told = named.filter(({ witnesses }) => witnesses.includes(id)).map(({ code }) => code);
     const lost = expected.find((code) => !told.includes(code));
@@ -137,7 +143,31 @@ function running({ world }: Steady) {
 
 function faultsAt({ world, state, group }: Steady, witness: string) {
   const current = state.groups[group.id];
-  return current === undefined ? [] : preflightFaults(world, witness, { group, epoch: current.lastEpoch });
+  const disk = { step: "precheck", stops: "this_witness", code: "disk_fault" };
+  return [
+    ...(canWrite(world, witness) ? [] : [disk]),
+    ...(current === undefined ? [] : preflightFaults(world, witness, { group, epoch: current.lastEpoch })),
+  ];
+}
+
+function canWrite(world: World, witness: string): boolean {
+  const { stuck, isDiskFull, isOnReserve } = world.process(witness);
+  return stuck === null && !isDiskFull && !isOnReserve;
+}
+
+function answerOf({ world, group }: Steady, { site }: GroupSite, { id }: TargetConfig, witness: string) {
+  return world.outside.steadyAnswer(`${group.id}/${site}/${id}`, witness);
+}
+
+/** Whether the witness would see the target down if it failed. */
+function givesVerdict(steady: Steady, at: GroupSite, target: TargetConfig, witness: string): boolean {
+  return answerOf(steady, at, target, witness) === null;
+}
+
+function seesUp(steady: Steady, at: GroupSite, target: TargetConfig, witness: string): boolean {
+  const answer = answerOf(steady, at, target, witness);
+  if (answer !== null) return answer === "blind";
+  return steady.world.outside.isUp(`${steady.group.id}/${at.site}/${target.id}`, witness);
 }
 
 function holds(steady: Steady, { to }: Readiness, code: string): boolean {
@@ -149,18 +179,30 @@ function holds(steady: Steady, { to }: Readiness, code: string): boolean {
   const isMajority = (ids: readonly string[]): boolean => ids.length * 2 > config.witnesses.length;
   const candidatesFor = (ids: readonly string[]) =>
     group.sites.filter(
-      ({ site, targets }) =>
-        site !== primary &&
-        current?.failedSites.includes(site) !== true &&
-        targets
+      (at) =>
+        at.site !== primary &&
+        current?.failedSites.includes(at.site) !== true &&
+        at.targets
           .filter(({ required, forPromotion }) => required || forPromotion === true)
-          .every(({ id }) =>
-            isMajority(ids.filter((witness) => world.outside.isUp(`${group.id}/${site}/${id}`, witness))),
-          ),
+          .every((target) => isMajority(ids.filter((witness) => seesUp(steady, at, target, witness)))),
+    );
+  /** For each required check of the primary: whether the test holds at a majority among `ids`. */
+  const atPrimary = (ids: readonly string[], test: typeof seesUp): boolean[] =>
+    group.sites.flatMap((at) =>
+      at.targets
+        .filter(({ required }) => required && at.site === primary)
+        .map((target) => isMajority(ids.filter((witness) => test(steady, at, target, witness)))),
     );
   const isUnable = ({ site }: GroupSite): boolean =>
     agentsAt(group, site).some((agent) => hosts.host(agent).isUnable);
   switch (code) {
+    case "primary_unknown":
+      return atPrimary(alive, seesUp).includes(false);
+    case "primary_unseen":
+      return (
+        atPrimary(alive, givesVerdict).includes(false) ||
+        (group.fence.kind !== "agent" && !atPrimary(left, givesVerdict).includes(true))
+      );
     case "hold":
       return current?.mode === "hold";
     case "budget_spent":
@@ -168,7 +210,7 @@ function holds(steady: Steady, { to }: Readiness, code: string): boolean {
     case "no_candidate":
       return candidatesFor(alive).length === 0;
     case "no_majority":
-      return !isMajority(left);
+      return !isMajority(left.filter((id) => canWrite(world, id)));
     case "standby_unseen":
       return candidatesFor(left).every(isUnable);
     case "no_interface": {

@@ -22,6 +22,7 @@ import type { GroupState, Plan, State } from "../../src/core/model/state.js";
 import { type Partner, setOf } from "../../src/core/model/together.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
+import { waitsForHoldDown } from "./decisions.js";
 
 /** Maximum age of a record on which a decision is based. Unit: ms of cluster time, like all times here. */
 const RECENT_MS = 3000;
@@ -186,7 +187,7 @@ export function watchReasons(world: World): void {
     if (plan.kind === "failover" && !isDown(group) && !set.some((one) => isDown(one.group)))
       return wrong("S5 NoFalseSwitch", `no majority had a target of ${was.ticket.site} on record as down`);
     const sinceMs = plan.startedAtMs - (was.lastSwitchAtMs ?? Number.NEGATIVE_INFINITY);
-    return sinceMs < group.holdDownMs
+    return sinceMs < group.holdDownMs && waitsForHoldDown(was, plan.kind)
       ? wrong("S5 HoldDown", `only ${sinceMs} ms after the last switch`)
       : null;
   };

@@ -38,16 +38,17 @@ export const DISKS: Family<"disk_stall" | "disk_slow" | "disk_full" | "disk_lost
       weight: 1,
       lastsMs: [100, 8000],
       draw: (dice, { witnesses }) => ({ witness: dice.pick(witnesses) }),
-      begin: (context, { witness }) => {
+      begin: (context, { witness, hasReserve = false }) => {
         const { world } = context;
         const process = world.process(witness);
+        const condition = hasReserve ? "isOnReserve" : "isDiskFull";
         return context.overlap(
-          `full ${witness}`,
+          `${condition} ${witness}`,
           () => {
-            process.isDiskFull = true;
+            process[condition] = true;
           },
           () => {
-            process.isDiskFull = false;
+            process[condition] = false;
             world.start(process);
           },
         );

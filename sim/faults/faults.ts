@@ -59,7 +59,7 @@ export interface FaultParams {
   /** The machine is down, and its data directory is gone when it comes back. */
   readonly disk_lost: { readonly witness: string };
   /** Writes fail, and a witness that cannot write exits. */
-  readonly disk_full: { readonly witness: string };
+  readonly disk_full: { readonly witness: string; readonly hasReserve?: boolean };
   /** Somebody copies the data directory, and puts the copy back at the end. */
   readonly disk_old: { readonly witness: string };
   /** The machine is down, and something on its disk is damaged meanwhile. */

@@ -18,9 +18,9 @@ export type HookState = "works" | "fails" | "asks_again" | "hangs";
 
 /**
  * One answer of a hostile service. `unjudged`: no witness can evaluate it in time, so it says nothing about the
- * service; `late`: the same, but known only after a long wait.
+ * service; `late`: the same, but known only after a long wait. `blind`: it passes, but a failure would give no verdict.
  */
-export type Answer = "ok" | "wrong" | "silent" | "unjudged" | "late";
+export type Answer = "ok" | "wrong" | "silent" | "unjudged" | "late" | "blind";
 /**
  * How a hostile server handles a group's names: it refuses, sends malformed answers, contradicts itself, or answers
  * just before the step's deadline.
@@ -175,6 +175,12 @@ export class Outside {
     );
   }
 
+  /** The answer that the witness gets from the target every time; null if the target is not hostile, or varies. */
+  steadyAnswer(target: TargetKey, witness: string): Answer | null {
+    const [first = null, ...rest] = this.#scriptOf(target, witness)?.answers ?? [];
+    return rest.length === 0 ? first : null;
+  }
+
   /** Whether anything listens at `WRONG_PORT`. */
   isWrongPortOpen = true;
 
@@ -288,6 +294,8 @@ function hostileResult({ answers, given }: Script, witness: string, rttMs: numbe
   switch (answers[count % answers.length] ?? "ok") {
     case "ok":
       return { kind: "ok", rttMs, text };
+    case "blind":
+      return { kind: "ok", rttMs, text, blind: "a member of `any` gives no opinion" };
     case "wrong":
       return { kind: "definite", rttMs, text };
     case "silent":

@@ -116,7 +116,7 @@ export const groupSchema = z.strictObject({
   ),
   holdDown: describe(
     duration({ minMs: 0 }).optional(),
-    "For this long after a successful switch, the group does not switch automatically. Time without a leader does not count.",
+    "For this long after a successful switch, the group does not switch automatically, except that it may fail over right after a planned move. Time without a leader does not count.",
     profileDefault(({ holdDownMs }) => holdDownMs),
   ),
   budget: describe(

@@ -6,6 +6,7 @@
 import type { GroupReport, StatusReport } from "../core/model/admin.js";
 import { PRIMARY_SILENT } from "../core/model/failsafe.js";
 import type { SiteVerdict } from "../core/model/observation.js";
+import { PRIMARY_UNKNOWN } from "../core/model/readiness.js";
 import { hasProblem } from "../core/model/status-filter.js";
 import { hasUnrecognized } from "../protocol/protobuf/unrecognized.js";
 import { formatInUse } from "./failsafe.js";
@@ -92,14 +93,16 @@ export function groupFindings(report: GroupReport, nowMs: number): Finding[] {
     found.push(warning(`${formatHold(group, nowMs)}: ${group.holdReason ?? "no reason was kept"}`));
   if (proposal !== null && proposal.rejected === null)
     found.push(warning(`a ${proposal.plan} to ${proposal.to} waits for approval`));
-  if (primary !== null && verdict !== "down" && verdict !== "up")
-    found.push(warning(`no majority knows whether ${primary}, which is primary, is up`));
+  const { state, obstacles: [stopper] = [], warnings: [fault] = [] } = report.readiness ?? {};
+  if (primary !== null && verdict !== "down" && verdict !== "up") {
+    const level = state === "not_ready" && stopper?.code === PRIMARY_UNKNOWN ? critical : warning;
+    found.push(level(`no majority knows whether ${primary}, which is primary, is up`));
+  }
   const { site, obstacles } = successorOf(report);
   if (primary !== null && site === null && obstacles.length > 0)
     found.push(warning(`no site could take over: ${obstacles.join(", ")}`));
   else if (failedSites.length > 0) found.push(warning(`${listed(failedSites)} failed to take over`));
   if (standing.noteworthy && found.length === 0) found.push(warning(standing.message));
-  const { state, obstacles: [stopper] = [], warnings: [fault] = [] } = report.readiness ?? {};
   if (state === "not_ready" && stopper !== undefined && (found.length === 0 || stopper.witnesses.length > 0))
     found.push(warning(`not ready for a failover: ${formatObstacle(stopper)}`));
   else if (fault !== undefined) found.push(warning(formatObstacle(fault)));

@@ -36,6 +36,8 @@ export interface World {
   adopt(effect: Extract<Effect, { kind: "adopt" }>): Promise<void>;
   /** Resolves with the index up to which the log is gone. */
   compact(effect: Extract<Effect, { kind: "compact" }>): Promise<LogIndex>;
+  /** Resolves with what is wrong with the disk, or null. */
+  checkDisk(): Promise<string | null>;
   peers(effect: Extract<Effect, { kind: "peers" }>): void;
   send(effect: Extract<Effect, { kind: "send" }>): void;
   /** `onClosed`: the target has ended the connection that was kept open afterwards. */
@@ -255,6 +257,9 @@ export class Runtime {
           (base) => this.post({ kind: "compacted", base }),
           (thrown: unknown) => this.diskFailed(thrown),
         );
+        return;
+      case "check_disk":
+        void this.world.checkDisk().then((fault) => this.post({ kind: "disk_checked", fault }));
         return;
       case "peers":
         return this.world.peers(effect);

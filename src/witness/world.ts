@@ -53,6 +53,10 @@ export class WitnessWorld implements World {
     return this.#drivers.storage.compact(snapshot, keepFrom);
   }
 
+  checkDisk(): ReturnType<World["checkDisk"]> {
+    return this.#drivers.storage.check();
+  }
+
   peers({ peers }: Of<"peers">): void {
     this.#drivers.transport.updatePeers(peers);
   }

@@ -43,6 +43,22 @@ async function play(t: TestContext, cluster: Cluster, disk: FrozenDisk): Promise
   await cluster.settled("w-b", "a");
   await cluster.calm("w-b");
 
+  await act(
+    t,
+    "an idle follower's disk stands still: the group is not ready until it writes again",
+    async () => {
+      const readiness = async () => (await cluster.status("w-b")).groups[0]?.readiness;
+      await lead(cluster, "w-b");
+      await until("the group is ready", async () => (await readiness())?.state === "ready");
+      disk.freeze();
+      await until("readiness names the disk", async () =>
+        /repair the disk of w-c/.test((await readiness())?.obstacles[0]?.message ?? ""),
+      );
+      disk.thaw();
+      await until("the group is ready again", async () => (await readiness())?.state === "ready");
+    },
+  );
+
   await act(t, "the leader's disk stands still: another one leads, and the group goes on", async () => {
     await lead(cluster, STALLED);
     const lines = (await cluster.logLines(STALLED)).length;

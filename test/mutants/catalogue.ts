@@ -11,6 +11,7 @@ import { HOLDS } from "./catalogue/holds.js";
 import { MANY_GROUPS } from "./catalogue/many-groups.js";
 import { MEMBERSHIP } from "./catalogue/membership.js";
 import { MOVES } from "./catalogue/moves.js";
+import { NEW_SITE } from "./catalogue/new-site.js";
 import { NOTIFICATIONS } from "./catalogue/notifications.js";
 import { OUTSIDERS } from "./catalogue/outsiders.js";
 import { READINESS } from "./catalogue/readiness.js";
@@ -34,6 +35,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...DECISIONS,
   ...PLANS,
   ...MOVES,
+  ...NEW_SITE,
   ...READINESS,
   ...TICKETS,
   ...FAILSAFE,

@@ -39,6 +39,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   E: "Reads and leases",
   F: "Storage and process",
   P: "Detection, decisions and plans",
+  W: "The new site of a plan",
   Y: "Readiness",
   T: "Tickets and agents",
   S: "The failsafe",

@@ -96,12 +96,15 @@ scenario("F1: a site that regains its ticket keeps its former panels", (seed) =>
     {},
     withGroups((group) => ({ ...group, steps: { route } })),
   ).begin();
-  const hear = scene.deaf("b-1");
   scene.deaf("a-1");
   scene.switchover("b");
   scene.untilFence();
+  const hear = scene.deaf("b-1");
   scene.insist({ kind: "abort", group: "shop", by: "ann", reason: "" });
   scene.until("site a has the ticket again", () => scene.group()?.ticket.status === "held");
+  // Only a move from a site that is down does not wait for b-1 to hear of it.
+  failService(scene);
+  scene.world.run(LEASE_MS);
   scene.switchover("b");
   scene.untilFence();
   scene.serves("a");

@@ -47,6 +47,7 @@ function stage(voters: readonly string[] = ["w-a", "w-b", "w-c"]): Stage {
     },
     adopt: async () => undefined,
     compact: async ({ keepFrom }) => keepFrom,
+    checkDisk: async () => null,
     peers: () => undefined,
     send: ({ to, message }: Extract<Effect, { kind: "send" }>) => {
       // Views go out all the time; these tests are about what has to wait for the disk.

@@ -16,13 +16,7 @@ import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { span } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, cliErrorOf, EXIT, exitOfRefusal } from "../exit-codes.js";
-import {
-  type DrillMove,
-  type DrillResult,
-  formatGroupState,
-  formatHoldDown,
-  movingTo,
-} from "../render/drill.js";
+import { type DrillMove, type DrillResult, formatGroupState, movingTo } from "../render/drill.js";
 import type { WriteOptions } from "../request/options.js";
 
 export interface DrillOptions extends WriteOptions {
@@ -265,11 +259,7 @@ class Drill {
       : null;
     const state = rested ?? (await look().catch(() => null));
     const isAtRest = state !== null && movingTo(state) === null;
-    const lines = [
-      `the drill ended early: ${error.message}`,
-      ...formatGroupState(group, this.#home, state),
-      ...(isAtRest && state.lastSwitchAtMs !== this.#before.lastSwitchAtMs ? [formatHoldDown(group)] : []),
-    ];
+    const lines = [`the drill ended early: ${error.message}`, ...formatGroupState(group, this.#home, state)];
     const [there = null, back = null] = this.#moves;
     const primary = isAtRest && state.ticket.status === "held" ? state.ticket.site : null;
     const facts = { group, from: this.#home, to: this.#options.to, there, back, primary };

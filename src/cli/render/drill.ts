@@ -31,10 +31,6 @@ export interface DrillResult {
   readonly readiness: Readiness | null;
 }
 
-export function formatHoldDown(group: string): string {
-  return `The hold-down has started: until \`holdDown\` has passed, ${group} does not fail over automatically. A manual switchover is still possible`;
-}
-
 export function renderDrill(result: DrillResult, paint: Paint): string {
   const { group, from, to, there, back, stayedMs, readiness } = printable(result);
   const moves = [there, back];
@@ -54,7 +50,6 @@ export function renderDrill(result: DrillResult, paint: Paint): string {
     "",
     ...(cacheMs === 0 ? [] : [`DNS caches may have kept the old answer for up to ${span(cacheMs)} longer.`]),
     `${paint.green("The drill succeeded")}: ${group} is primary at ${from} again, after ${span(stayedMs)} at ${to}.`,
-    ...(readiness?.state === "ready" ? [] : [`${formatHoldDown(group)}.`]),
     ...(readiness === null
       ? []
       : ["If the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),

@@ -268,6 +268,8 @@ export class Holder {
     const next = reply.over === NONE ? NONE : reply.over + 1;
     const mine = isPast ? NONE : (reply.held ?? coming);
     group.memory = { seen: epoch(Math.max(seen, mine, next)), own: epoch(Math.max(own, mine)) };
+    // A planned move waits for the report that names its epoch.
+    if (coming > seen) this.context.isReportDue = true;
     group.ended = group.gate.onReply(reply, isPast ? null : reply.held, this.monoMs) ?? group.ended;
     group.ordered = orders.filter(({ key }) => key.epoch >= group.memory.seen);
   }

@@ -107,6 +107,8 @@ interface Schedule {
   dueMs: number | null;
   /** When a sign of a failure last brought a probe forward. */
   askedAgainMs?: number;
+  /** When its latest probe was sent. */
+  sentMs?: number;
   /** The probes under way, oldest first; several only while a silence is confirmed. */
   running: readonly Running[];
 }
@@ -301,6 +303,28 @@ export class Detector {
     if (nowMs - (schedule.askedAgainMs ?? Number.NEGATIVE_INFINITY) < config.intervalMs) return;
     schedule.askedAgainMs = nowMs;
     schedule.dueMs = Math.min(schedule.dueMs, nowMs);
+  }
+
+  /**
+   * Whether the target has passed a probe sent at `sinceMs` or later; if not, one is sent soon. Also true if this witness
+   * cannot tell: for a heartbeat, a check without a verdict, and a target that it alone has long been unable to reach.
+   */
+  confirmUp(target: TargetKey, sinceMs: number, nowMs: number): boolean {
+    const schedule = this.#schedules.get(target);
+    if (schedule?.dueMs == null) return true;
+    const { watch, sentMs = Number.NEGATIVE_INFINITY } = schedule;
+    const { isDown, answeredMs, failingSinceMs } = watch.times;
+    if (answeredMs !== null && answeredMs >= sinceMs) return true;
+    if (watch.opinion === "unknown" && watch.whyNoVerdict !== null) return true;
+    const noticedMs = expectedSilenceMs(watch.config) + (watch.config.confirmMs ?? 0);
+    if (isDown && nowMs - (failingSinceMs ?? nowMs) > 2 * noticedMs) return true;
+    schedule.dueMs = Math.min(schedule.dueMs, sentMs < sinceMs ? nowMs : sentMs + REVIVAL_MS);
+    return false;
+  }
+
+  /** See `TargetWatch.whyNoVerdict`. */
+  whyNoVerdict(target: TargetKey): string | null {
+    return this.#schedules.get(target)?.watch.whyNoVerdict ?? null;
   }
 
   /** The required targets with `confirm` that have begun to refuse since the last call. */
@@ -514,6 +538,7 @@ export class Detector {
     schedule.dueMs = schedule.gridMs;
     if (watch.isNew) schedule.dueMs = Math.min(schedule.dueMs, nowMs + Math.max(REVIVAL_MS, timeoutMs));
     this.#probe++;
+    schedule.sentMs = nowMs;
     const giveUpMs = nowMs + 2 * timeoutMs + GIVE_UP_MS;
     schedule.running = [...schedule.running, { probe: this.#probe, sentMs: nowMs, giveUpMs }];
     const order = { target: watch.key, probe: this.#probe, spec, timeoutMs };

@@ -74,6 +74,10 @@ export class TargetWatch {
   #answeredMs: number | null = null;
   /** When the first failed probe since the target was last healthy was sent; null if none has failed. */
   #failingSinceMs: number | null = null;
+  /** How many results in a row gave no verdict, or showed that a failure would give none. */
+  #inconclusive = 0;
+  /** Why the check cannot be relied on, as a phrase to follow its name. It keeps its wording while that lasts. */
+  whyNoVerdict: string | null = null;
 
   constructor(key: TargetKey, config: TargetConfig, path: Path) {
     this.key = key;
@@ -149,6 +153,7 @@ export class TargetWatch {
     this.#lastText = result.text;
     this.#lastRan = result.kind !== "failed" || result.ran === true;
     if (result.kind !== "failed") this.path.neighbours.note(this.key, sentMs, result.kind === "ambiguous");
+    this.#noteInconclusive(result);
     if (result.kind === "failed") this.#onFailed();
     else if (result.kind === "ambiguous") this.#onSilence(sentMs, nowMs);
     else this.#onAnswer(result, sentMs, nowMs);
@@ -258,6 +263,19 @@ export class TargetWatch {
       ` (${this.#lastText}), a healthy target on this path (${formatLoss(this.path.loss.loss)})` +
       ` does that at most ${formatChance(chance)}`;
     this.#settle("down", "ambiguous", text, this.#silences, chance);
+  }
+
+  #noteInconclusive(result: ProbeResult): void {
+    // Silence may be a lost packet, which says nothing about the check.
+    if (result.kind === "ambiguous" && this.opinion !== "down") return;
+    const blind = result.kind === "ok" ? result.blind : undefined;
+    this.#inconclusive = result.kind === "failed" || blind !== undefined ? this.#inconclusive + 1 : 0;
+    if (this.#inconclusive < this.config.fall) this.whyNoVerdict = null;
+    else
+      this.whyNoVerdict ??=
+        blind === undefined
+          ? `gives no verdict: ${result.text}`
+          : `would give no verdict on a failure: ${blind}`;
   }
 
   #onFailed(): void {

@@ -333,3 +333,8 @@ export function routeTtlSeconds(config: ClusterConfig, route: RouteConfig): numb
   if (!isEmbedded(route)) return route.ttlSeconds;
   return config.dns?.zones.find((zone) => zone.name === route.zone)?.ttlSeconds ?? 0;
 }
+
+/** The longest that a witness takes to see a target up again after it has recovered. Unit: ms. */
+export function riseMsOf({ rise, intervalMs, timeoutMs }: TargetConfig): number {
+  return (rise + 1) * intervalMs + timeoutMs;
+}

@@ -28,8 +28,9 @@ import type { State } from "./state.js";
  *   8  witnesses pass beats on, and a switchover by policy counts as automatic (model/group.ts)
  *   9  a step that keeps failing is noted, which notifies people (witness/conductor.ts)
  *  10  a first ticket waits until no panel of an earlier cluster is in use (state-machine/apply-failsafe.ts)
+ *  11  a primary that stays unknown is a critical event (state-machine/notices.ts)
  */
-const BEHAVIOUR_VERSION = 10;
+const BEHAVIOUR_VERSION = 11;
 
 const ADDED = entryPaths().filter(({ since }) => since > 0);
 

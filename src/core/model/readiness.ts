@@ -5,7 +5,7 @@
  * A fault is never "down": it starts no failover.
  */
 import type { Epoch, SiteId, WitnessId } from "../base/ids.js";
-import type { GroupConfig } from "./config.js";
+import type { GroupConfig, TargetKey } from "./config.js";
 import { isSkippable, type StepName } from "./step.js";
 
 /**
@@ -27,6 +27,23 @@ export interface Fault {
   readonly code: string;
   /** Names what is broken, and the remedy; no full stop. The same text for as long as the fault lasts. */
   readonly message: string;
+}
+
+/** The code of the fault that a witness cannot write to its own disk. */
+export const DISK_FAULT = "disk_fault";
+
+export function isDiskFault({ code }: Fault): boolean {
+  return code === DISK_FAULT;
+}
+
+/** A check gives this witness no verdict, or would give none if its target failed. */
+export function noVerdictFault(target: TargetKey, site: SiteId, why: string): Fault {
+  // Other witnesses find the target at the start of the message.
+  return { step: "precheck", site, stops: "nobody", code: "no_verdict", message: `${target} ${why}` };
+}
+
+export function isNoVerdictOn(target: TargetKey): (fault: Fault) => boolean {
+  return ({ code, message }) => code === "no_verdict" && message.startsWith(`${target} `);
 }
 
 /** What an agent found wrong with its host; it concerns a switch to the agent's site. */
@@ -183,6 +200,10 @@ export const READINESS_CODES = {
   no_primary: "the group has no settled primary, so there is nothing to fail over from",
   primary_down: "the primary is down already, and the group has not moved",
   no_majority: "without the primary's site, too few witnesses would be left to decide",
+  primary_unseen: "too few witnesses would see the primary down if its service or its whole site failed",
+  no_verdict: "a warning: a check tells a witness neither up nor down, or would not if its target failed",
+  disk_fault:
+    "a witness's disk is full, stalled or read-only, so that witness does not count towards the majority for a failover",
   standby_unseen: "without the primary's site, too few witnesses would see the standby up",
   standby_changes: "a preferred standby is about to become stable, so either of two sites might take over",
   promise_unheard:
@@ -198,3 +219,8 @@ export const READINESS_CODES = {
 
 /** The log version from which preflight checks are replicated. */
 export const READINESS_SINCE_VERSION = 5;
+
+/** The code of policy and readiness for a primary that is neither up nor down for a majority. */
+export const PRIMARY_UNKNOWN = "primary_unknown";
+/** The log version from which it is a critical event. */
+export const PRIMARY_UNKNOWN_VERSION = 11;

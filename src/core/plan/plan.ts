@@ -52,6 +52,7 @@ import { lacksMeans, mayPass } from "../model/step.js";
 import { isAgentsOnly, nobodyDrains, outcomeWithAgents, overdue } from "./agent-steps.js";
 import { failureOf, isForeignChange } from "./failure.js";
 import { giveUp } from "./give-up.js";
+import { AWAIT_NEW_SITE, beforeGrant, freshReport, unlessSiteDown } from "./new-site.js";
 import { isPreflightDue, PREFLIGHT_MS, precheck } from "./precheck.js";
 import { previewSteps } from "./preview.js";
 import { attemptsOf, canRetry, deadlineMs, mayOutliveLeader, retryAtMs, retryOf, stepsOf } from "./steps.js";
@@ -59,8 +60,8 @@ import { stopAction } from "./stop.js";
 import { togetherAction } from "./together.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
-export type { AgentsJudge, PlanAction, PlanInput } from "./types.js";
-export { outcomeWithAgents };
+export type { AgentsJudge, NewSiteJudge, PlanAction, PlanInput } from "./types.js";
+export { outcomeWithAgents, unlessSiteDown };
 
 /** If a leadership transfer succeeds at all, it does so within this time. Unit: ms. */
 const TRANSFER_MS = 2_000;
@@ -132,7 +133,9 @@ export function nextAction(input: PlanInput): PlanAction {
   if (plan.aborted !== null) return stopPlan(input, plan);
   const own = ownAction(input, plan);
   const hasFailed = own.kind === "close" && own.status !== "done";
-  return hasFailed || currentStep(plan)?.status === "begun" ? own : (togetherAction(input, plan) ?? own);
+  return hasFailed || currentStep(plan)?.status === "begun"
+    ? own
+    : (togetherAction(input, plan) ?? beforeGrant(input, plan, own) ?? own);
 }
 
 function ownAction(input: PlanInput, plan: Plan): PlanAction {
@@ -204,14 +207,18 @@ function begunAction(input: PlanInput, plan: Plan, record: StepRecord): PlanActi
     const outcome = precheck(input, plan);
     if (outcome === null)
       return { kind: "wait", untilMs: null, why: "this leader has not yet heard what every witness sees" };
-    return outcome.kind === "done" && isPreflightDue(input, plan, record, key)
-      ? { kind: "run", key, deadlineMs: PREFLIGHT_MS }
-      : finishAction(input, plan, key, outcome);
+    if (outcome.kind === "done" && isPreflightDue(input, plan, record, key))
+      return { kind: "run", key, deadlineMs: PREFLIGHT_MS };
+    const report = outcome.kind === "done" ? freshReport(input, plan) : outcome;
+    if (report === "awaited") return AWAIT_NEW_SITE;
+    return finishAction(input, plan, key, report === "fresh" ? outcome : report);
   }
   if (isAgentsOnly(input, record.step)) return agentsAction(input, plan, record, key);
   if (input.mine(key)) {
     const allowedMs = deadlineMs(group, record.step);
     const overdueAtMs = (record.begunAtMs ?? 0) + allowedMs + input.takeoverMs;
+    if (nowMs < overdueAtMs && unlessSiteDown(input, plan, record.step, null) !== null)
+      return { kind: "stop", key };
     if (nowMs < overdueAtMs)
       return { kind: "run", key, deadlineMs: Math.min(allowedMs, overdueAtMs - nowMs) };
     return finishAction(input, plan, key, {
@@ -248,6 +255,8 @@ function agentsAction(input: PlanInput, plan: Plan, record: StepRecord, key: Ste
   const { step } = record;
   const outcome = step === "fence" ? agents.fenced() : (agents.done(key) ?? nobodyDrains(input, step));
   if (outcome !== null) return finishAction(input, plan, key, outcome);
+  const siteDown = unlessSiteDown(input, plan, step, null);
+  if (siteDown !== null) return finishAction(input, plan, key, siteDown);
   // A lease expires by itself, and the plan cannot continue before that, so there is no deadline.
   if (step === "fence")
     return { kind: "wait", untilMs: null, why: "the lease of the old primary has not expired yet" };
@@ -320,7 +329,8 @@ function isWaitedFor(
   return pointsToDownSite && verdictOf(plan.to) !== "down";
 }
 
-function finishAction(input: PlanInput, plan: Plan, key: StepKey, outcome: StepOutcome): PlanAction {
+function finishAction(input: PlanInput, plan: Plan, key: StepKey, ended: StepOutcome): PlanAction {
+  const outcome = unlessSiteDown(input, plan, key.step, ended) ?? ended;
   const { next } = judgeOutcome(input.group, turnsIn(input), plan, key, outcome);
   return { kind: "finish", key, outcome, next };
 }

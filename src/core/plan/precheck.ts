@@ -1,5 +1,6 @@
 /** The precheck step: whether the new site can take over, and whether the leader has to run a preflight check first. */
 import type { Plan, StepKey, StepOutcome, StepRecord } from "../model/state.js";
+import { describeDown } from "./new-site.js";
 import type { PlanInput } from "./types.js";
 
 /** The deadline for checking hooks and keys; only a hung file system takes longer. Unit: ms. */
@@ -35,7 +36,10 @@ export function precheck(input: PlanInput, plan: Plan): StepOutcome | null {
   return {
     kind: "failed",
     code: verdict === "down" ? "target_down" : "target_unknown",
-    message: `site ${plan.to} is ${verdict} for a majority of the witnesses`,
+    message:
+      site?.verdict === "down"
+        ? describeDown(site)
+        : `site ${plan.to} is unknown for a majority of the witnesses`,
     // Silence may end soon; a site that is down is abandoned for another candidate.
     retriable: verdict === "unknown",
     detail,

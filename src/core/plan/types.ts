@@ -1,6 +1,6 @@
 /** The input of `nextAction`, and the actions that it returns to the leader. */
 import type { Epoch, SiteId, WitnessId } from "../base/ids.js";
-import type { ClusterConfig, GroupConfig } from "../model/config.js";
+import type { ClusterConfig, GroupConfig, TargetKey } from "../model/config.js";
 import type { SiteVerdict } from "../model/observation.js";
 import type { GroupState, StepKey, StepOutcome } from "../model/state.js";
 import type { Partner } from "../model/together.js";
@@ -48,6 +48,16 @@ export interface PlanInput {
   readonly leaderSinceMs: number;
   /** What the leader itself sees of the group's agents. */
   readonly agents: AgentsJudge;
+  /** Absent: the verdicts are all that is known. */
+  readonly newSite?: NewSiteJudge;
+}
+
+/** What the leader knows about the plan's new site, beyond its verdict. */
+export interface NewSiteJudge {
+  /** Asks for a fresh, healthy answer from its required checks and agents, and names those that have given none. */
+  ask(): { readonly missing: readonly string[]; readonly isOverdue: boolean };
+  /** A majority sees the target down because it does not answer at all. */
+  isSilent(target: TargetKey): boolean;
 }
 
 /**

@@ -23,6 +23,8 @@ export interface PolicyInput {
   readonly heard?: readonly HeardView[];
   /** The other groups that move together with it, each without partners of its own. Absent: none. */
   readonly partners?: readonly PolicyInput[];
+  /** Only in the input that stands for a whole set: the groups that were merged into it. */
+  readonly merged?: readonly PolicyInput[];
   readonly maintenance?: readonly Maintenance[] | undefined;
   /** The failback windows that are open now, as written in the configuration. Absent: none. */
   readonly openWindows?: readonly string[] | undefined;
@@ -37,6 +39,8 @@ export interface HeardView {
   readonly ageMs: number;
   readonly unheard: readonly UnheardSite[];
   readonly looks: readonly Look[];
+  /** The log may not show this: if most disks stall, nothing can be written. */
+  readonly hasDiskFault?: boolean;
   /** Only in a follower's reports: the real view does not reach the follower, and this is a guess. */
   readonly isMissing?: true;
 }

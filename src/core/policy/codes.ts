@@ -10,7 +10,8 @@ export const POLICY_CODES = {
   plan_running: "a plan is under way",
   primary_up: "the primary is up; nothing to do",
   primary_degraded: "the primary is up but degraded, and no healthier site can take over now",
-  failover_waits: "the primary is down; the new site has to answer once more first",
+  failover_waits:
+    "the primary is down; the new site has to answer once more first, or the primary has only just been promoted",
   failback_waits: "the primary is up; the site to fail back to is not ready yet",
   primary_unknown: "no majority agrees on whether the primary is up or down",
   agents_missing:
@@ -19,7 +20,7 @@ export const POLICY_CODES = {
     "the primary is down, but its agents are silent, and it may still be serving on the failsafe",
   all_down:
     "a majority sees every site down: each lacks a service, or the witnesses' own network is at fault",
-  hold_down: "the primary is down, but the last switch was too recent",
+  hold_down: "the primary is down, but the last failover was too recent",
   budget_spent: "the primary is down, but the group has used up its automatic switches",
   no_candidate: "a new primary is needed, and no site can take over",
   initial_waits: "there is no primary yet; the preferred site is up, but not for long enough",

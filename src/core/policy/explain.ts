@@ -5,7 +5,7 @@ import { missingApproval } from "./approval.js";
 import { firstCandidate, isAllDown, type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";
 import { decide, wantedOf } from "./decide.js";
 import { duration, names } from "./evidence-text.js";
-import { budgetLeftMs, describeBudget, holdDownLeftMs, whyUngated } from "./limits.js";
+import { budgetLeftMs, describeBudget, failoverHoldDownLeftMs, whyUngated } from "./limits.js";
 import { describePlan } from "./plan-status.js";
 import { failbackObstacles } from "./planned-moves.js";
 import { otherSites } from "./site-order.js";
@@ -37,8 +37,8 @@ export function explainMissing(input: PolicyInput): readonly string[] {
       .map((target) => `${target.target} ${target.down.length}`);
     lines.push(`${needed}; now: ${counts.length === 0 ? "no target has a verdict" : counts.join(", ")}`);
   }
-  if (primary !== null && holdDownLeftMs(input) > 0) {
-    lines.push(`the hold-down has to end, in ${duration(holdDownLeftMs(input))}`);
+  if (primary !== null && failoverHoldDownLeftMs(input) > 0) {
+    lines.push(`the hold-down has to end, in ${duration(failoverHoldDownLeftMs(input))}`);
   }
   if (primary !== null && budgetLeftMs(input) > 0) lines.push(`${describeBudget(input)}`);
   lines.push(

@@ -6,7 +6,13 @@ import { firstCandidate, isAllDown, isHeardSince, type PolicyInput, verdictOn } 
 import { allDown, stay, switchTo } from "./decisions.js";
 import { duration, siteBecause } from "./evidence-text.js";
 import { firstGrant, unplaced } from "./first-grant.js";
-import { budgetLeftMs, describeBudget, holdDownLeftMs, whyUngated } from "./limits.js";
+import {
+  budgetLeftMs,
+  describeBudget,
+  failoverHoldDownLeftMs,
+  mayBeRecovering,
+  whyUngated,
+} from "./limits.js";
 import { placementOf } from "./placement.js";
 import { primaryUp } from "./planned-moves.js";
 import { otherSites } from "./site-order.js";
@@ -46,7 +52,7 @@ function decideByVerdict(input: PolicyInput): Wanted {
 function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
   if (isAllDown(input)) return allDown(input);
   const down = `site ${primary} is primary and down (${siteBecause(verdictOn(input, primary))})`;
-  const leftMs = holdDownLeftMs(input);
+  const leftMs = failoverHoldDownLeftMs(input);
   if (leftMs > 0) {
     return stay(
       input,
@@ -61,6 +67,12 @@ function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
       input,
       "no_candidate",
       `${down}, and no site can take over: ${passed.join("; ") || "there is no other"}`,
+    );
+  if (mayBeRecovering(input, primary))
+    return stay(
+      input,
+      "failover_waits",
+      `${down}; it has just been promoted, and its checks may be about to pass`,
     );
   return switchTo(input, "failover", site, [down, ...passed, `site ${site} is up and stable`].join("; "));
 }

@@ -21,10 +21,11 @@
  * - A site that served before its group had agents keeps the ticket until they run: nothing else can stop it serving.
  * - A primary that is only degraded is replaced by a planned move, which obeys the hold-down and the budget
  *   (planned-moves.ts).
- * - Every finished plan except the first grant starts a hold-down, including an operator's switchover.
+ * - Every finished plan except the first grant starts a hold-down, but a failover waits only for that of a failover.
  */
 import { POLICY_CODES } from "./codes.js";
 import { decide, isAtRest, standing } from "./decide.js";
+import { siteBecause } from "./evidence-text.js";
 import { explainMissing, whenHoldEnds } from "./explain.js";
 import { whyPanelsRun } from "./failsafe.js";
 import { judgeApproval, judgeOwnSwitchover, judgeSwitchover } from "./requests.js";
@@ -42,6 +43,7 @@ export {
   judgeOwnSwitchover,
   judgeSwitchover,
   POLICY_CODES,
+  siteBecause,
   standing,
   whenHoldEnds,
   whyPanelsRun,

@@ -128,6 +128,7 @@ export function jointInput(input: PolicyInput): PolicyInput {
     nowMs,
     maintenance,
     openWindows,
+    merged: placed,
     verdicts: jointVerdicts(lead, placed),
     group: {
       ...lead.group,

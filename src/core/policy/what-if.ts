@@ -6,7 +6,7 @@ import { firstCandidate, type PolicyInput, unseenWithout, whyNotUp } from "./can
 import type { PolicyCode } from "./codes.js";
 import { wantedOf } from "./decide.js";
 import { duration } from "./evidence-text.js";
-import { budgetLeftMs, describeBudget, holdDownLeftMs, whyUngated } from "./limits.js";
+import { budgetLeftMs, describeBudget, failoverHoldDownLeftMs, whyUngated } from "./limits.js";
 import { otherSites } from "./site-order.js";
 import { jointInput } from "./together.js";
 
@@ -69,7 +69,7 @@ function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId, notic
   if (ungated !== null) return hindered("agents_missing", ungated, false);
   // This can last for a day, so it is not reported as something that passes.
   if (budgetLeftMs(now) > 0) return hindered("budget_spent", describeBudget(now), false);
-  const leftMs = holdDownLeftMs(now);
+  const leftMs = failoverHoldDownLeftMs(now);
   if (leftMs > 0)
     return hindered("hold_down", `the hold-down after the last switch ends in ${duration(leftMs)}`, true);
   return hindered("no_candidate", `site ${to} ${whyNotUp(now, to, group.stabilityMs)}`, true);

@@ -7,6 +7,7 @@
 import type { Command } from "../model/command.js";
 import { PRIMARY_SILENT } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
+import { logVersionOf } from "../model/log-version.js";
 import {
   ALL_EVENTS,
   NO_NOTIFICATIONS,
@@ -15,6 +16,7 @@ import {
   type Outbox,
   type ReceiverConfig,
 } from "../model/notify.js";
+import { PRIMARY_UNKNOWN, PRIMARY_UNKNOWN_VERSION } from "../model/readiness.js";
 import type { State } from "../model/state.js";
 import { matchesGlob } from "../model/status-filter.js";
 import { STEP_RETRIED } from "../model/step.js";
@@ -123,8 +125,11 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
     const { plan, from, to } = command;
     return [{ event: "proposal", ...told, switch: { kind: plan, from, to, epoch: null } }];
   }
-  if (command.kind === "readiness")
-    return [{ event: command.code === null ? "ready" : "not_ready", ...told }];
+  if (command.kind === "readiness") {
+    const change: Occurrence = { event: command.code === null ? "ready" : "not_ready", ...told };
+    const mayBeDown = command.code === PRIMARY_UNKNOWN && logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;
+    return mayBeDown ? [change, { event: "switch_blocked", ...told }] : [change];
+  }
   // Before a group has its first primary, every start would count as a blocked switch.
   if (command.kind === "note")
     return BLOCKED.has(command.code) && group.ticket.site !== null

@@ -25,13 +25,21 @@ import type { GroupState, Plan, StepKey, StepOutcome, StepRecord } from "../mode
 import { STEP_RETRIED } from "../model/step.js";
 import { setOf } from "../model/together.js";
 import { turnsOf } from "../model/turns.js";
-import { judgeOutcome, nextAction, outcomeWithAgents, type PlanInput, retryNote } from "../plan/plan.js";
+import {
+  judgeOutcome,
+  nextAction,
+  outcomeWithAgents,
+  type PlanInput,
+  retryNote,
+  unlessSiteDown,
+} from "../plan/plan.js";
 import { decide, isAtRest, type PolicyInput, whyPanelsRun } from "../policy/policy.js";
 import { newConfigRefusal } from "../state-machine/apply-config.js";
 import type { Founder } from "./bootstrap.js";
 import type { BootstrapDriver } from "./bootstrap-driver.js";
 import { DueGroups } from "./due-groups.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
+import type { NewSiteWatch } from "./new-site-watch.js";
 import type { Panels } from "./panels.js";
 import { decideCommand, policyInputOf } from "./policy-input.js";
 import { byPriority, RouteSlots } from "./route-slots.js";
@@ -50,6 +58,7 @@ interface Parts {
   readonly views: Views;
   readonly tickets: Pick<Tickets, "judge" | "asking">;
   readonly panels: Pick<Panels, "running" | "isSilent" | "mayLeave">;
+  readonly newSite: Pick<NewSiteWatch, "judge">;
   readonly bootstrap: Pick<BootstrapDriver, "founders">;
   readonly upgrade: Pick<Upgrade, "waitsFor">;
   readonly leadershipTransfer: Pick<LeadershipTransfer, "yieldAfterFailure">;
@@ -394,6 +403,7 @@ export class Conductor {
       plan,
       () => this.parts.panels.running(input.state).length > 0,
     );
+    const seen = { ...input, agents, newSite: this.parts.newSite.judge(input, plan) };
     const turns = turnsOf(this.context.state, config, plan);
     const ended = this.outcomeOf(plan);
     if (ended !== null || currentStep(plan)?.step !== "route") this.slots.release(group.id);
@@ -402,15 +412,16 @@ export class Conductor {
     if (ended !== null && !hasLooked) {
       // A plan that is being stopped does not wait for the agents' part.
       const outcome =
-        plan.aborted === null ? outcomeWithAgents({ ...input, agents }, ended.record, ended) : ended.outcome;
+        plan.aborted === null
+          ? unlessSiteDown(seen, plan, ended.key.step, outcomeWithAgents(seen, ended.record, ended))
+          : ended.outcome;
       if (outcome === null) return;
       const { next } = judgeOutcome(group, turns, plan, ended.key, outcome);
       propose({ kind: "finish", key: ended.key, outcome, next });
       return;
     }
     const action = nextAction({
-      ...input,
-      agents,
+      ...seen,
       hasLooked,
       turns,
       me: this.context.self,
@@ -432,7 +443,7 @@ export class Conductor {
       case "run":
         return this.run(action.key, action.deadlineMs, plan, input);
       case "stop":
-        return this.stop(action.key, propose);
+        return this.stop(action.key);
       case "finish":
         // An overdue step is abandoned: whatever is still running must not overlap with the next attempt.
         this.abandon(action.key);
@@ -507,13 +518,12 @@ export class Conductor {
     this.context.emit({ kind: "actuate", key, plan, group, routed: state.routed, ...former, deadlineMs });
   }
 
-  /** Cancels a running step, once; its outcome arrives as usual. A step that never started finishes immediately. */
-  private stop(key: StepKey, propose: (command: Command) => void): void {
+  /** Cancels a running step, once; its outcome arrives as usual. A step that never started ends immediately. */
+  private stop(key: StepKey): void {
     const text = keyText(key);
     if (!this.running.has(text)) {
       const message = "stopped before it ran; nothing was done";
-      const outcome: StepOutcome = { kind: "failed", code: "aborted", message, retriable: false, detail: "" };
-      propose({ kind: "finish", key, outcome, next: false });
+      this.onActuated(key, { kind: "failed", code: "aborted", message, retriable: false, detail: "" });
     } else if (!this.stopping.has(text)) {
       this.stopping.add(text);
       this.context.emit({ kind: "cancel", key });

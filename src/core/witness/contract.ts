@@ -138,6 +138,8 @@ export type Input =
   | { readonly kind: "persisted"; readonly write: number }
   /** The answer to `compact`: entries up to `base` are gone from the disk. */
   | { readonly kind: "compacted"; readonly base: LogIndex }
+  /** `fault`: what is wrong and the remedy, as a phrase to follow "its disk"; null: nothing. */
+  | { readonly kind: "disk_checked"; readonly fault: string | null }
   /** A snapshot (a Raft message with one) was fully delivered, or abandoned. */
   | { readonly kind: "snapshot_sent"; readonly to: WitnessId; readonly index: LogIndex; readonly ok: boolean }
   | {
@@ -200,6 +202,8 @@ export type Effect =
    * Answered by `compacted`; one at a time.
    */
   | { readonly kind: "compact"; readonly snapshot: StateSnapshot; readonly keepFrom: LogIndex }
+  /** Prove that the disk takes a write and has room. Answered by `disk_checked`; one at a time. */
+  | { readonly kind: "check_disk" }
   /** The other witnesses and their addresses from now on. */
   | { readonly kind: "peers"; readonly peers: readonly PeerAddress[] }
   /** `urgent`: a small message (heartbeat, vote, acknowledgement, view) that is sent over every connection. */

@@ -5,7 +5,7 @@
  * Safety does not depend on who is in a panel. The choice serves availability: a silent member would make the panel
  * useless to the holder, and could not end it for a failover.
  */
-import { findGroup, type GroupConfig, majority } from "../model/config.js";
+import { findGroup, type GroupConfig, majority, riseMsOf } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
 import {
   compareFloors,
@@ -222,7 +222,7 @@ export class Panels {
       return required && definite.length >= majority(config);
     });
     const targets = group.sites.find(({ site }) => site === verdict.site)?.targets ?? [];
-    const riseMs = Math.max(0, ...targets.map((one) => (one.rise + 1) * one.intervalMs + one.timeoutMs));
+    const riseMs = Math.max(0, ...targets.map(riseMsOf));
     const forMs = isRefused ? 0 : riseMs + grantorWaitMs(this.contacts.terms);
     return holders.every((agent) => {
       const contact = this.contacts.contactOf(agent);

@@ -6,10 +6,18 @@
  */
 import { type Epoch, epoch, type SiteId } from "../base/ids.js";
 import type { Detector } from "../health/health.js";
-import { type ClusterConfig, findGroup, type GroupConfig } from "../model/config.js";
+import { type ClusterConfig, findGroup, type GroupConfig, targetKey } from "../model/config.js";
 import { lookup, rollbackOwed, runningPlan } from "../model/group.js";
 import { agentsAt } from "../model/lease.js";
-import { type Fault, type Preflight, type PreflightResult, worstFaults } from "../model/readiness.js";
+import {
+  cutFaultText,
+  DISK_FAULT,
+  type Fault,
+  noVerdictFault,
+  type Preflight,
+  type PreflightResult,
+  worstFaults,
+} from "../model/readiness.js";
 import type { GroupState } from "../model/state.js";
 import { lacksMeans, mayPass } from "../model/step.js";
 import type { WitnessContext } from "./witness-context.js";
@@ -38,10 +46,11 @@ interface Schedule {
 
 export class PreflightSchedule {
   private readonly context: Pick<WitnessContext, "state" | "monoMs" | "timings" | "preflightMs" | "emit">;
-  private readonly detector: Pick<Detector, "faultsOfAgent" | "touch">;
+  private readonly detector: Pick<Detector, "faultsOfAgent" | "whyNoVerdict" | "touch">;
   private config: ClusterConfig | null = null;
   private schedules = new Map<string, Schedule>();
   private turn = 0;
+  private diskFaults: readonly Fault[] = [];
 
   constructor(context: PreflightSchedule["context"], detector: PreflightSchedule["detector"]) {
     this.context = context;
@@ -110,6 +119,13 @@ export class PreflightSchedule {
     this.detector.touch(result.group);
   }
 
+  /** This witness's disk has a new fault, or (null) none any more. It concerns every group. */
+  onDiskFault(text: string | null): void {
+    const fault = { step: "precheck", site: null, stops: "this_witness", code: DISK_FAULT } as const;
+    this.diskFaults = text === null ? [] : [{ ...fault, message: cutFaultText(text) }];
+    for (const id of this.schedules.keys()) this.detector.touch(id);
+  }
+
   /** The group's entry in the view: one report, or none if there is nothing to report. */
   reportsOf(id: string): readonly Preflight[] {
     this.follow();
@@ -117,10 +133,23 @@ export class PreflightSchedule {
     if (schedule === undefined) return [];
     const { group, found } = schedule;
     const own = found?.faults ?? [];
-    const faults = [...own, ...this.atHosts(group)];
+    const faults = [...this.diskFaults, ...own, ...this.atHosts(group), ...this.ofChecks(group)];
     if (found === null && faults.length === 0) return [];
     const since = found !== null && own.length > 0 ? found.epoch : epoch(0);
     return [{ group: id, checked: found !== null, epoch: since, faults }];
+  }
+
+  /** The checks that give this witness no verdict, the required ones first. */
+  private ofChecks({ id, sites }: GroupConfig): readonly Fault[] {
+    return sites.flatMap(({ site, targets }) => {
+      const faults: Fault[] = [];
+      for (const target of targets) {
+        const key = targetKey(id, site, target.id);
+        const why = this.detector.whyNoVerdict(key);
+        if (why !== null) faults[target.required ? "unshift" : "push"](noVerdictFault(key, site, why));
+      }
+      return worstFaults(faults);
+    });
   }
 
   private atHosts(group: GroupConfig): readonly Fault[] {

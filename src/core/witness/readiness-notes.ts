@@ -5,8 +5,9 @@
  * affected by an event or waiting on a timer are checked.
  */
 import type { GroupConfig } from "../model/config.js";
+import { lookup } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
-import { READINESS_SINCE_VERSION } from "../model/readiness.js";
+import { PRIMARY_UNKNOWN, READINESS_SINCE_VERSION } from "../model/readiness.js";
 import { policyInputOf } from "./policy-input.js";
 import { readinessOf } from "./readiness.js";
 import type { WitnessContext } from "./witness-context.js";
@@ -44,7 +45,7 @@ export class ReadinessNotes {
     const { state, moment } = this.context;
     if (logVersionOf(state) < READINESS_SINCE_VERSION) return;
     const dueMs = moment.monoMs + CHECK_FRACTION * this.context.preflightMs;
-    for (const { id } of judged) if (!this.watched.has(id)) this.watched.set(id, { dueMs });
+    for (const { id } of judged) this.watch(id, dueMs);
     if (moment.monoMs === this.checkedAtMonoMs) return;
     this.checkedAtMonoMs = moment.monoMs;
     let left = CHECKS_PER_TICK;
@@ -56,6 +57,14 @@ export class ReadinessNotes {
     }
   }
 
+  /** An unknown primary may be an outage, so the policy's note counts as the first of the two checks. */
+  private watch(id: string, dueMs: number): void {
+    const { notedCode, notReady, plan } = lookup(this.context.state.groups, id) ?? {};
+    const isUrgent = notedCode === PRIMARY_UNKNOWN && notReady !== PRIMARY_UNKNOWN && plan?.status === "done";
+    if (isUrgent && this.watched.get(id)?.seen !== PRIMARY_UNKNOWN) this.watched.delete(id);
+    if (!this.watched.has(id)) this.watched.set(id, isUrgent ? { dueMs, seen: PRIMARY_UNKNOWN } : { dueMs });
+  }
+
   /** Proposes a change once it persists. Returns null if the group needs no further check. */
   private look(id: string, { seen }: Watch): Pick<Watch, "seen"> | null {
     const { state, moment } = this.context;
@@ -64,8 +73,9 @@ export class ReadinessNotes {
     if (input === null || input.state.ticket.site === null) return null;
     const current = input.state;
     const readiness = readinessOf(state, input);
-    if (readiness.state === "pending") return {};
-    const [worst] = readiness.obstacles;
+    const unknown = readiness.obstacles.find((one) => one.code === PRIMARY_UNKNOWN);
+    if (readiness.state === "pending" && unknown === undefined) return {};
+    const worst = unknown ?? readiness.obstacles[0];
     const code = worst?.code ?? null;
     // A spent budget, its own or a partner's, is the one lasting obstacle that ends without an event.
     if (code === (current.notReady ?? null))

@@ -1,9 +1,9 @@
 /**
  * A group's readiness, from the replicated state alone, so that every witness gives the same answer. Only the warnings
- * and cautions about the failsafe also use what this witness hears from agents.
+ * and cautions about the failsafe, and stalled disks, also use what this witness hears directly.
  *
- * Three questions: would the policy move the group, would it still if the primary's whole site went dark, and could a
- * surviving witness then carry out the steps?
+ * Four questions: would the primary's failure be noticed, would the policy move the group, would it still if the
+ * primary's whole site went dark, and could a surviving witness then carry out the steps?
  */
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { type GroupConfig, majority } from "../model/config.js";
@@ -15,7 +15,10 @@ import {
   currentFaults,
   type Fault,
   isChecked,
+  isDiskFault,
   type Obstacle,
+  PRIMARY_UNKNOWN,
+  PRIMARY_UNKNOWN_VERSION,
   READINESS_SINCE_VERSION,
   type Readiness,
   stopsFailover,
@@ -26,6 +29,7 @@ import { TRIES_OF_ONE } from "../model/turns.js";
 import { attemptLimit } from "../plan/plan.js";
 import { ifPrimaryFailed, type PolicyInput, standing, whenHoldEnds } from "../policy/policy.js";
 import { failsafeReadiness } from "./failsafe-status.js";
+import { whyUnnoticed } from "./noticing.js";
 import { expectedOutage } from "./outage.js";
 
 /** An obstacle, and whether it clears by itself. */
@@ -51,7 +55,14 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
   const preflight = evaluatePreflights(state, input, to, able);
   const partners = input.partners ?? [];
   const { cautions, ...failsafe } = failsafeReadiness(state, input, hearing);
+  const unnoticed = whyUnnoticed(state, input, primary, left);
+  // Witnesses that restart know nothing for a moment. The leader notes it if it lasts (readiness-notes.ts).
+  const isBrief =
+    unnoticed?.code === PRIMARY_UNKNOWN &&
+    current.notReady !== PRIMARY_UNKNOWN &&
+    logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;
   const found: Found[] = [
+    ...(unnoticed === null ? [] : [{ ...unnoticed, witnesses: [], passes: isBrief }]),
     ...(current.mode === "hold" ? [onHold(input)] : []),
     ...(hindrance === null ? [] : [{ ...hindrance, witnesses: [] }]),
     ...(next === undefined ? [] : [changeOfStandby(to, next)]),
@@ -63,6 +74,7 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
       })),
     ),
     ...withoutSite(input, primary, unseen, left),
+    ...withoutDisks(state, input, primary, left),
     // Without a site to take over, silent standbys are reported already.
     ...(to === null ? [] : failsafe.obstacles.map((one) => ({ ...one, passes: false }))),
   ];
@@ -146,6 +158,30 @@ function withoutSite(
   ];
 }
 
+/** The survivors must also be able to write the failover to their logs. */
+function withoutDisks(
+  state: State,
+  { config, group, heard = [] }: PolicyInput,
+  primary: SiteId,
+  left: readonly WitnessId[],
+): Found[] {
+  const recent = heard.filter(({ ageMs }) => ageMs < config.timings.viewTimeoutMs);
+  const faulty = left.filter(
+    (id) =>
+      lookup(lookup(state.witnesses, id)?.preflights ?? {}, group.id)?.faults.some(isDiskFault) === true ||
+      recent.some(({ witness, hasDiskFault }) => witness === id && hasDiskFault === true),
+  );
+  const [writers, needed] = [left.length - faulty.length, majority(config)];
+  if (left.length < needed || writers >= needed) return [];
+  const count = `${writers} of ${config.witnesses.length} witnesses could write the failover to disk, and ${needed} are needed`;
+  return [
+    lasting(
+      "no_majority",
+      `if all of site ${primary} failed, ${count}: repair the disk of ${faulty.join(", ")}`,
+    ),
+  ];
+}
+
 /** `able`: the witnesses that might lead the switch. One of them is enough, because a leader that fails hands over. */
 function evaluatePreflights(
   state: State,
@@ -192,7 +228,7 @@ function evaluatePreflights(
  */
 function usesUpAttempts(group: GroupConfig, fault: Fault, stopping: readonly (readonly Fault[])[]): boolean {
   const costsAttempts = (one: Fault): boolean =>
-    one.stops === "this_witness" && one.step === fault.step && !lacksMeans(one);
+    one.stops === "this_witness" && one.step === fault.step && !lacksMeans(one) && !isDiskFault(one);
   if (!costsAttempts(fault)) return false;
   const failing = stopping.filter((faults) => faults.some(costsAttempts)).length;
   // A second witness always retries a server that the first could not reach.

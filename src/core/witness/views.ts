@@ -22,7 +22,13 @@ import type {
   ViewPart,
   ViewRequest,
 } from "../model/observation.js";
-import { isSamePreflight, type Preflight, READINESS_SINCE_VERSION, UNCHECKED } from "../model/readiness.js";
+import {
+  isDiskFault,
+  isSamePreflight,
+  type Preflight,
+  READINESS_SINCE_VERSION,
+  UNCHECKED,
+} from "../model/readiness.js";
 import type { RecordedObservation, State, WitnessRecord } from "../model/state.js";
 import type { HeardView } from "../policy/policy.js";
 import { isSameContent, type JoinedView, ViewJoiner } from "./view-parts.js";
@@ -201,7 +207,9 @@ export class Views {
   newest(monoMs: number, group?: string): readonly HeardView[] {
     return [...this.heard.values()].map(({ header: { witness }, groups, atMonoMs }) => {
       const { unheard = [], looks = [] } = (group === undefined ? ofAll(groups) : groups.get(group)) ?? {};
-      return { witness, ageMs: monoMs - atMonoMs, unheard, looks };
+      const [anyGroup] = groups.values();
+      const disk = anyGroup?.preflights?.[0]?.faults.some(isDiskFault) ? { hasDiskFault: true } : {};
+      return { witness, ageMs: monoMs - atMonoMs, unheard, looks, ...disk };
     });
   }
 

@@ -32,6 +32,7 @@ import { HoldTimers } from "./hold-timers.js";
 import { LeaderAlarm } from "./leader-alarm.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
 import { isFromLeader, Membership, type Sender } from "./membership.js";
+import { NewSiteWatch } from "./new-site-watch.js";
 import { Notifier } from "./notifier.js";
 import { Panels } from "./panels.js";
 import { PendingRequests } from "./pending-requests.js";
@@ -114,15 +115,6 @@ export class Witness {
     this.panels = new Panels(context, this.tickets);
     this.holdTimers = new HoldTimers(context);
     this.powerOff = new PowerOff(context, this.panels);
-    this.conductor = new Conductor(context, {
-      views,
-      tickets: this.tickets,
-      panels: this.panels,
-      bootstrap: this.bootstrap,
-      upgrade: this.membership.upgrade,
-      leadershipTransfer: this.leadershipTransfer,
-    });
-    this.recordUpdates = new RecordUpdates(context, this.leadershipTransfer);
     this.detector = new Detector({
       config: options.config,
       witness: options.self,
@@ -131,6 +123,16 @@ export class Witness {
       // A gap between ticks that is longer than this is this witness's own stall.
       stallMs: Math.max(4 * timings.tickMs, timings.electionMinMs),
     });
+    this.conductor = new Conductor(context, {
+      views,
+      tickets: this.tickets,
+      panels: this.panels,
+      newSite: new NewSiteWatch(context, this.detector, this.tickets),
+      bootstrap: this.bootstrap,
+      upgrade: this.membership.upgrade,
+      leadershipTransfer: this.leadershipTransfer,
+    });
+    this.recordUpdates = new RecordUpdates(context, this.leadershipTransfer);
     this.firstRefusals = new FirstRefusals(context, this.detector);
     this.beatRelay = new BeatRelay(context, this.detector);
     this.discovery = new PrimaryDiscovery(context, this.detector);
@@ -146,7 +148,7 @@ export class Witness {
     );
     this.notifier = new Notifier(context);
     this.leaderAlarm = new LeaderAlarm(context);
-    this.storageWatch = new StorageWatch(context);
+    this.storageWatch = new StorageWatch(context, (fault) => this.preflights.onDiskFault(fault));
     this.requestHandler = new RequestHandler(context, {
       requests: this.requests,
       leadershipTransfer: this.leadershipTransfer,
@@ -237,6 +239,8 @@ export class Witness {
       }
       case "compacted":
         return context.raft.onCompacted(input.base);
+      case "disk_checked":
+        return this.storageWatch.onChecked(input.fault);
       case "snapshot_sent": {
         const node = context.raft.nodeOf(input.to);
         if (node !== null) context.raft.node.reportSnapshot(node, input.ok);

@@ -531,6 +531,7 @@ test("a site whose agents are lost while it is drained does not hold up the swit
   const seen = (agents: Opinion): SiteVerdict[] =>
     verdicts("down").map((one) => ({
       ...one,
+      verdict: one.site === log.group.plan?.to ? "up" : "down",
       targets: [
         { target: `shop/${one.site}/agent ${one.site}`, required: true, verdict: agents, up: [], down: [] },
       ].map((target) => ({ ...target, unknown: [], reasons: [], sinceMs: null })),

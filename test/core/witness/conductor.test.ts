@@ -65,6 +65,7 @@ function stage(by = ME, underWay = "") {
     views: new Views(400),
     tickets: { judge: () => NO_AGENTS, asking: () => [] },
     panels: { running: () => [], isSilent: () => false, mayLeave: () => true },
+    newSite: { judge: () => ({ ask: () => ({ missing: [], isOverdue: false }), isSilent: () => false }) },
     bootstrap: { founders: [] },
     upgrade: { waitsFor: () => null },
     leadershipTransfer: { yieldAfterFailure: () => false },

@@ -228,7 +228,11 @@ function scheduled(log: Log) {
     preflightMs: 30_000,
     emit: (effect: Effect) => void effects.push(effect),
   };
-  const preflights = new PreflightSchedule(context, { faultsOfAgent: () => [], touch: () => undefined });
+  const preflights = new PreflightSchedule(context, {
+    faultsOfAgent: () => [],
+    whyNoVerdict: () => null,
+    touch: () => undefined,
+  });
   const run = (untilMs: number, faults: readonly Fault[], at = log.group.lastEpoch): number[] => {
     const times: number[] = [];
     for (; context.monoMs < untilMs; context.monoMs += 50) {

@@ -1,10 +1,10 @@
 /** Family Y: readiness that says "ready" of a failover that fails, or names an obstacle that does not hold. */
-import { agent, type Edit, health, type Mutant, model, policy, witness } from "../mutant.js";
+import { agent, type Edit, health, type Mutant, model, policy, stateMachine, witness } from "../mutant.js";
 
 const READY = "S4 ReadyIsTrue";
 const HOLDS = "S7 ObstaclesHold";
 
-const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit])[] = [
+const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit, scenario?: string])[] = [
   [
     "the witness at the primary's site is counted on, although it would go with the site",
     READY,
@@ -99,12 +99,61 @@ const BUGS: readonly (readonly [what: string, breaks: string, edit: Edit])[] = [
     READY,
     witness("readiness", "isForAll || usesUpAttempts(group, fault, stopping)", "isForAll"),
   ],
+  [
+    "a full disk is not reported",
+    READY,
+    witness("storage-watch", "this.setFault(fault);", "this.setFault(null);"),
+    "disk is full",
+  ],
+  [
+    "a test of the disk may hang unnoticed",
+    READY,
+    witness("storage-watch", "this.checkTicks++", "this.checkTicks"),
+    "tie-breaker's disk stalls",
+  ],
+  [
+    "a witness that cannot write counts towards the majority",
+    READY,
+    witness("readiness", "left.length - faulty.length", "left.length"),
+    "disk is full",
+  ],
+  [
+    "a stalled disk counts only once the log says so",
+    READY,
+    witness("readiness", "hasDiskFault === true", "false"),
+    "cannot be written to the log",
+  ],
+  [
+    "the witness at the primary's site is counted on to notice the loss of that site",
+    READY,
+    witness("noticing", "left.length - best.unable.length >= needed", "true"),
+    "cannot check the primary",
+  ],
+  [
+    "a check that passes, but could never fail, is trusted",
+    READY,
+    witness("noticing", "faultAt(id, one) === undefined", "true"),
+    "could never fail",
+  ],
+  [
+    "a check that gives verdicts again is still reported",
+    HOLDS,
+    health("target-watch", "this.whyNoVerdict = null;", ";"),
+    "stays unknown",
+  ],
+  [
+    "a primary that stays unknown pages nobody",
+    "S7 PeopleAreTold",
+    stateMachine("notices", "return mayBeDown ?", "return false ?"),
+    "stays unknown",
+  ],
 ];
 
-export const READINESS: readonly Mutant[] = BUGS.map(([what, breaks, edit], at) => ({
+export const READINESS: readonly Mutant[] = BUGS.map(([what, breaks, edit, name], at) => ({
   id: `Y${at + 1}`,
   what,
   from: "own",
   breaks,
   edits: [edit],
+  ...(name === undefined ? {} : { scenario: { file: "sim/unknown", name } }),
 }));
