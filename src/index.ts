@@ -25,4 +25,4 @@ export type {
   HistoryPage,
   WatchMessage as WatchEvent,
 } from "./protocol/admin/wire.js";
-export type { ConfigReport, ConfigTrial } from "./protocol/admin/wire-config.js";
+export type { ConfigReport, ConfigTrial, ServiceEffect } from "./protocol/admin/wire-config.js";

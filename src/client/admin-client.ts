@@ -247,7 +247,7 @@ export class AdminClient {
     return (await this.withWitness((witness, { leftMs }) => witness.getConfig(query, leftMs))).answer;
   }
 
-  /** Previews `applyConfig`: the differences, and each witness's results from testing the new settings. */
+  /** Previews `applyConfig`: the differences, their effects on the services, and each witness's trial results. */
   async tryConfig(request: Given<ConfigProposal, "document">): Promise<ConfigTrial> {
     const proposal = this.#proposal(request);
     return this.#withTrial((witness) => witness.tryConfig(proposal, CALL_TIMEOUT_MS));
@@ -341,7 +341,13 @@ export class AdminClient {
     const { document } = fieldsOf("a configuration", request);
     if (typeof document !== "string")
       throw new AdminError("usage", "usage", "document is missing: give its text");
-    const defaults = { baseVersion: null, despiteTrial: false, by: this.#settings.by, reason: "" };
+    const defaults = {
+      baseVersion: null,
+      despiteTrial: false,
+      allowInterruption: false,
+      by: this.#settings.by,
+      reason: "",
+    };
     return { ...filled(configProposal, defaults, request), document };
   }
 

@@ -51,7 +51,7 @@ export function summarize(differences: readonly Difference[], linesMax: number):
 }
 
 function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined): string[] {
-  if (after === undefined) return ["removed; its names and its primary are left as they are"];
+  if (after === undefined) return ["removed"];
   const sites = ({ sites }: GroupConfig): string[] => sites.map(({ site }) => site);
   if (before === undefined) return [`new group, at ${sites(after).join(", ")}`];
   if (isSameGroup(before, after)) return [];
@@ -76,7 +76,7 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
     ),
     ...[...names(before)]
       .filter((name) => !kept.has(name))
-      .map((name) => `${name} is no longer a name of the group, so its records are deleted`),
+      .map((name) => `${name} is no longer a name of the group`),
     ...ofValues("", rest(before), rest(after)),
   ];
 }

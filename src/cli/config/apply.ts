@@ -18,6 +18,7 @@ export interface ApplyOptions extends WriteOptions {
   readonly dryRun: boolean;
   readonly yes: boolean;
   readonly despiteTrial: boolean;
+  readonly allowInterruption: boolean;
   readonly ifVersion?: number;
   /** Unit: ms. */
   readonly wait: number;
@@ -60,9 +61,9 @@ async function apply(
   options: ApplyOptions,
   cli: Cli,
 ): Promise<void> {
-  const { by, reason, despiteTrial, ifVersion = null, json } = options;
+  const { by, reason, despiteTrial, allowInterruption, ifVersion = null, json } = options;
   const say = (text: string): void => (json ? undefined : cli.out(text));
-  const request = { document, by, reason, despiteTrial };
+  const request = { document, by, reason, despiteTrial, allowInterruption };
   const trial = await client.tryConfig({ ...request, baseVersion: ifVersion });
   if (trial.errors.length > 0) {
     const errors = trial.errors.map((problem) => ({ ...problem, file }));
@@ -76,6 +77,10 @@ async function apply(
   // A dry run is useful even before `config adopt`.
   const isOnlyInFiles = refusal?.code === "config_in_files" && options.dryRun;
   if (refusal !== null && !isOnlyInFiles) throw refusalError(refusal, trial);
+  if (trial.effects === undefined && trial.differences.length > 0)
+    cli.note(
+      "warning: this witness runs an older release, which does not check whether the change interrupts a service",
+    );
   if (trial.unchanged || options.dryRun) {
     if (json) cli.json({ changed: false, version: baseVersion, trial });
     else

@@ -1,4 +1,5 @@
 /** Prepares the configurations that the cluster stores for editing, comparing and applying again. */
+
 import { parseDocument } from "yaml";
 import type { AdminClient } from "../../client/admin-client.js";
 import { parseConfig } from "../../config/config.js";
@@ -10,6 +11,7 @@ import { oneLine } from "../../io/log/printable.js";
 import type { ConfigReport } from "../../protocol/admin/wire-config.js";
 import { formatProblem } from "../../schema/problem.js";
 import { CliError, EXIT } from "../exit-codes.js";
+import { type Preview, previewEffects } from "./preview.js";
 import { readOrThrow } from "./read-text.js";
 
 /**
@@ -76,14 +78,18 @@ export async function compare(
   client: AdminClient,
   from: string,
   to: string | undefined,
-): Promise<Difference[]> {
+): Promise<{ readonly differences: readonly Difference[] } & Preview> {
   const read = async (name: string): Promise<ClusterConfig> =>
     /^\d{1,15}$/.test(name)
       ? configOf((await fetchConfigText(client, Number(name))).document, `version ${name}`)
       : configOf(await readOrThrow(name), name);
-  if (to !== undefined) return differencesOf(await read(from), await read(to));
+  if (to !== undefined) return { differences: differencesOf(await read(from), await read(to)) };
   const next = await read(from);
-  return differencesOf(settingsOf(await client.getConfig({ withDocument: true })), next);
+  const differences = differencesOf(settingsOf(await client.getConfig({ withDocument: true })), next);
+  return {
+    differences,
+    ...(differences.length === 0 ? { effects: [] } : await previewEffects(client, next)),
+  };
 }
 
 /** The current configuration. Throws `CliError` if the witness sent something else. */

@@ -1,14 +1,19 @@
 /** Differences between configurations, the trial of a new one, and the list of versions. */
 
 import { type Difference, summarize } from "../../config/difference.js";
-import type { ConfigReport, ConfigTrial, TrialItem } from "../../protocol/admin/wire-config.js";
+import type {
+  ConfigReport,
+  ConfigTrial,
+  ServiceEffect,
+  TrialItem,
+} from "../../protocol/admin/wire-config.js";
 import { type Paint, printable } from "../../text/terminal.js";
 import { listed } from "../../text/words.js";
 
 type Version = ConfigReport["versions"][number];
 
 /** Maximum number of lines shown of each list before a change; `--json` has all. */
-const SHOWN = { differences: 40, failed: 10, passed: 5 };
+const SHOWN = { differences: 40, effects: 20, failed: 10, passed: 5 };
 
 export function renderDifferences(
   differences: readonly Difference[],
@@ -18,6 +23,23 @@ export function renderDifferences(
   return printable(summarize(differences, linesMax))
     .map((line) => `${indent}${line}`)
     .join("\n");
+}
+
+/** What would happen to the services; groups with the same effect share a line. */
+export function renderEffects(effects: readonly ServiceEffect[], linesMax: number, paint: Paint): string {
+  if (effects.length === 0) return "effect on the services: nothing stops or moves";
+  const linesOf = (interrupts: boolean): string[] =>
+    printable(
+      summarize(
+        effects.filter((one) => one.interrupts === interrupts),
+        linesMax,
+      ),
+    );
+  return [
+    "effect on the services:",
+    ...linesOf(true).map((line) => `  ${paint.red("INTERRUPTS")}  ${line}`),
+    ...linesOf(false).map((line) => `  ${line}`),
+  ].join("\n");
 }
 
 /** Everything the operator needs before confirming. `inForce` is undefined if that version's author is unknown. */
@@ -36,6 +58,8 @@ export function renderTrial(raw: ConfigTrial, inForce: Version | undefined, pain
   if (failed.length > SHOWN.failed) lines.push(`  and ${failed.length - SHOWN.failed} more that fail`);
   for (const { subject } of passed.slice(0, SHOWN.passed)) lines.push(`  ${paint.green("ok")}  ${subject}`);
   if (passed.length > SHOWN.passed) lines.push("  and more that pass");
+  if (raw.effects !== undefined && differences.length > 0)
+    lines.push(renderEffects(raw.effects, SHOWN.effects, paint));
   const warn = (text: string): number => lines.push(`${paint.yellow("warning:")} ${text}`);
   // Most of them are the same at every change, and would hide what matters now.
   if (!unchanged && warnings.length > 0)

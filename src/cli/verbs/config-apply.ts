@@ -65,9 +65,18 @@ export function registerConfigApply(config: Command, cli: Cli, user: string): vo
 
 function withApplyOptions(command: Command, user: string): Command {
   command
-    .option("--dry-run", "show the differences and run the trial, but change nothing", false)
+    .option(
+      "--dry-run",
+      "show the differences and their effects, and run the trial, but change nothing",
+      false,
+    )
     .option("-y, --yes", "do not ask for confirmation", false)
     .option("--despite-trial", "apply it even if the trial fails", false)
+    .option(
+      "--allow-interruption",
+      "apply it even if it stops or moves a service, or promotes a site without fencing the one that serves",
+      false,
+    )
     .addOption(
       new Option("--if-version <number>", "apply only if this is the current version").argParser(
         parseVersion,

@@ -2,9 +2,9 @@
  * `pointsman config show`, `diff` and `history`: the configuration of a running cluster, and its earlier versions.
  */
 import { Argument, type Command } from "commander";
-import type { Cli } from "../../text/terminal.js";
+import { type Cli, printable } from "../../text/terminal.js";
 import { EXIT } from "../exit-codes.js";
-import { renderDifferences, renderVersions } from "../render/config-change.js";
+import { renderDifferences, renderEffects, renderVersions } from "../render/config-change.js";
 import { withClient } from "../request/ask.js";
 import { type ClientOptions, parseVersion, withClientOptions } from "../request/options.js";
 
@@ -39,10 +39,15 @@ export function registerConfigShow(config: Command, cli: Cli): void {
   withClientOptions(diff).action(
     async (from: string, to: string | undefined, options: ClientOptions & { exitCode: boolean }) => {
       const { compare } = await import("../config/documents.js");
-      const differences = await withClient(options, cli.note, (client) => compare(client, from, to));
-      if (options.json) cli.json({ differences });
+      const { differences, effects, problem } = await withClient(options, cli.note, (client) =>
+        compare(client, from, to),
+      );
+      if (options.json) cli.json({ differences, effects });
       else
         cli.out(differences.length === 0 ? "no differences" : renderDifferences(differences, Infinity, ""));
+      if (!options.json && effects !== undefined && effects.length > 0)
+        cli.out(renderEffects(effects, Infinity, cli.paint));
+      if (problem !== undefined) cli.note(`cannot tell the effect on the services: ${printable(problem)}`);
       if (options.exitCode && differences.length > 0) cli.finish(EXIT.refused);
     },
   );

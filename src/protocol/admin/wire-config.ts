@@ -21,6 +21,7 @@ import {
   oneOf,
   optional,
   string,
+  wireObject,
 } from "../protobuf/codec.js";
 import { openEnum, openRefusalCode } from "./open-sets.js";
 import { AUTHOR_FIELDS } from "./requests.js";
@@ -64,6 +65,8 @@ export interface ConfigProposal extends Author {
   readonly baseVersion: number | null;
   /** Apply it even if the trial finds failures. Anything that a witness forbids is still refused. */
   readonly despiteTrial: boolean;
+  /** Apply it even if an effect `interrupts`. Absent, as from older clients: it is applied, with a warning. */
+  readonly allowInterruption?: boolean;
 }
 
 export interface ConfigAdoption extends Author {
@@ -89,6 +92,17 @@ export interface TrialItem {
   readonly results: readonly ({ readonly witness: string } & Omit<TrialFinding, "subject">)[];
 }
 
+/** One thing that a configuration would do to a service. */
+export interface ServiceEffect extends Difference {
+  /** `stops`, `moves`, `first_primary` or `stays`; a newer release may have more. */
+  readonly kind: string;
+  /** The sites that serve before and after; null: none, or not known. */
+  readonly from: string | null;
+  readonly to: string | null;
+  /** It interrupts the service, or promotes a site without fencing the one that serves. */
+  readonly interrupts: boolean;
+}
+
 /** What would happen if a configuration were applied. */
 export interface ConfigTrial {
   /** The version with which it was compared. */
@@ -105,6 +119,8 @@ export interface ConfigTrial {
   readonly silent: readonly string[];
   /** Settings that take effect only when a witness restarts. */
   readonly needsRestart: readonly string[];
+  /** Interruptions first. Absent: it was refused before that was worked out, or the witness runs an older release. */
+  readonly effects?: readonly ServiceEffect[];
   /** Why it would be refused; null: it would be applied. */
   readonly refusal: { readonly code: RefusalCode; readonly message: string } | null;
 }
@@ -149,6 +165,7 @@ export const configReport = message<ConfigReport>({
 export const configProposal = message<Omit<ConfigProposal, "document">>({
   baseVersion: nullable(count),
   despiteTrial: flag,
+  allowInterruption: optional(flag),
   ...AUTHOR_FIELDS,
 });
 
@@ -174,6 +191,17 @@ const problems = list(
   }),
 );
 
+const effects = list(
+  message<ServiceEffect>({
+    group: nullable(string),
+    kind: string,
+    from: nullable(string),
+    to: nullable(string),
+    interrupts: flag,
+    text: string,
+  }),
+);
+
 export const configTrial = message<ConfigTrial>({
   baseVersion: count,
   errors: problems,
@@ -195,5 +223,10 @@ export const configTrial = message<ConfigTrial>({
   ),
   silent: list(string),
   needsRestart: list(string),
+  // A list cannot be absent, but a message that wraps it can.
+  effects: optional<readonly ServiceEffect[]>({
+    encode: (value) => ({ list: effects.encode(value) }),
+    decode: (wire) => effects.decode(wireObject(wire)["list"]),
+  }),
   refusal: nullable(message<NonNullable<ConfigTrial["refusal"]>>({ code: openRefusalCode, message: string })),
 });

@@ -1,18 +1,20 @@
 /**
  * Serves the configuration RPCs. The witness that receives a change parses it in a child process, has every witness try
- * it, and only then submits it to the core.
+ * it, works out what it would do to the services, and only then submits it to the core.
  */
 
 import type { ConfigResult } from "../../config/config.js";
 import { differencesOf, summarize } from "../../config/difference.js";
 import { parseInChild } from "../../config/load-in-child.js";
 import { packText, unpackText, withVersionLine } from "../../config/stored-text.js";
+import { assert } from "../../core/base/assert.js";
 import { type AdminResponse, type ConfigWrite, type Refusal, refuse } from "../../core/model/admin.js";
-import type { ClusterConfig } from "../../core/model/config.js";
+import type { ClusterConfig, GroupConfig } from "../../core/model/config.js";
 import { configSourceOf, SUMMARY_LINES_MAX } from "../../core/model/config-change.js";
 import { logVersionOf } from "../../core/model/log-version.js";
+import type { Look } from "../../core/model/observation.js";
 import { siteToUpdate } from "../../core/model/records.js";
-import type { SessionKey, State } from "../../core/model/state.js";
+import type { SessionKey } from "../../core/model/state.js";
 import { NO_GROUPS } from "../../core/model/status-filter.js";
 import { newConfigRefusal } from "../../core/state-machine/apply-config.js";
 import { adoptRefusal, changeRefusal } from "../../core/state-machine/config-versions.js";
@@ -28,11 +30,22 @@ import type {
   ConfigQuery,
   ConfigReport,
   ConfigTrial,
+  ServiceEffect,
 } from "../../protocol/admin/wire-config.js";
 import { mergeWarnings } from "../../schema/merge-warnings.js";
 import { formatPath, formatProblem } from "../../schema/problem.js";
 import type { Runtime } from "../runtime.js";
-import { itemsOf, refusalOfItems, restartSettings, runningRefusal } from "./judge.js";
+import { effectsOf, hasUnwatchedAgents } from "./effects.js";
+import { type Configured, stateUnder } from "./forecast.js";
+import {
+  interruptionWarnings,
+  itemsOf,
+  refusalOfEffects,
+  refusalOfItems,
+  restartSettings,
+  runningRefusal,
+} from "./judge.js";
+import { lookUpNames, outlookOfTrial } from "./outlook.js";
 import type { TrialResults, Trials } from "./trials.js";
 import type { Versions } from "./versions.js";
 
@@ -43,9 +56,9 @@ export interface ChangesOptions {
   readonly runtime: Pick<Runtime, "request" | "state">;
   readonly versions: Pick<Versions, "ofAll">;
   readonly trials: Pick<Trials, "everywhere">;
+  /** Finds out where the group's names point. */
+  readonly look: (group: GroupConfig) => Promise<Look>;
 }
-
-type Configured = State & { readonly config: ClusterConfig };
 
 /** A configuration that was parsed as the successor of `baseVersion`. */
 interface Prepared {
@@ -98,8 +111,11 @@ export class ConfigChanges implements ConfigBackend {
     if (isRefusal(state)) return state;
     // What was wrong may have been repaired since.
     if (this.#prepared !== null) this.#prepared.results = null;
-    const evaluated = await this.#evaluate(state, proposal);
-    return isRefusal(evaluated) ? evaluated : evaluated.trial;
+    const evaluated = await this.#evaluate(state, proposal, signal);
+    if (isRefusal(evaluated)) return evaluated;
+    const { trial } = evaluated;
+    if (proposal.allowInterruption !== undefined) return trial;
+    return { ...trial, differences: [...interruptionWarnings(trial.effects), ...trial.differences] };
   }
 
   async apply(proposal: ConfigProposal, signal: AbortSignal): Promise<AdminResponse> {
@@ -109,14 +125,17 @@ export class ConfigChanges implements ConfigBackend {
     const early =
       this.#answerOf(session) ?? changeRefusal(state, proposal.baseVersion ?? state.config.version);
     if (early !== null) return early;
-    const evaluated = await this.#evaluate(state, proposal);
+    const evaluated = await this.#evaluate(state, proposal, signal);
     if (isRefusal(evaluated)) return evaluated;
     const { trial, read } = evaluated;
     if (trial.refusal !== null || read.kind === "refused")
       return (
         this.#answerOf(session) ?? refuse(trial.refusal?.code ?? "invalid", trial.refusal?.message ?? "")
       );
-    const summary = summarize(trial.differences, SUMMARY_LINES_MAX).map((line) => oneLine(line, 300));
+    const warnings = interruptionWarnings(trial.effects);
+    const summary = summarize([...warnings, ...trial.differences], SUMMARY_LINES_MAX).map((line) =>
+      oneLine(line, 300),
+    );
     const change = { by, reason, text: packText(document), summary };
     if (
       Buffer.byteLength(JSON.stringify(read.config)) + change.text.length >
@@ -126,11 +145,15 @@ export class ConfigChanges implements ConfigBackend {
         "invalid",
         "the configuration is too large, counting both its text and its settings: split the groups between clusters",
       );
-    return this.#write(
+    const answer = await this.#write(
       { kind: "config_apply", config: read.config, hash: read.hash, change },
       session,
       signal,
     );
+    // A program may apply a configuration without ever asking for its trial.
+    return answer.kind === "accepted"
+      ? { ...answer, message: [answer.message, ...summarize(warnings, 3)].join("; ") }
+      : answer;
   }
 
   async adopt({ source, by, reason, session }: ConfigAdoption, signal: AbortSignal): Promise<AdminResponse> {
@@ -199,13 +222,15 @@ export class ConfigChanges implements ConfigBackend {
   async #evaluate(
     state: Configured,
     proposal: ConfigProposal,
+    signal: AbortSignal,
   ): Promise<{ readonly trial: ConfigTrial; readonly read: ConfigResult } | Refusal> {
     if (this.#preparing >= TRIALS_MAX)
       return refuse("busy", "other configurations are being tried; try again");
     this.#preparing++;
     try {
       const prepared = await this.#prepare(proposal.document, state.config.version);
-      return { trial: await this.#trialOf(state, prepared, proposal), read: prepared.read };
+      const trial = await this.#trialOf(state, prepared, proposal, signal);
+      return isRefusal(trial) ? trial : { trial, read: prepared.read };
     } finally {
       this.#preparing--;
     }
@@ -227,7 +252,12 @@ export class ConfigChanges implements ConfigBackend {
     }, PREPARED_MS).unref();
   }
 
-  async #trialOf(state: Configured, prepared: Prepared, proposal: ConfigProposal): Promise<ConfigTrial> {
+  async #trialOf(
+    state: Configured,
+    prepared: Prepared,
+    proposal: ConfigProposal,
+    signal: AbortSignal,
+  ): Promise<ConfigTrial | Refusal> {
     const { read, baseVersion, document } = prepared;
     const untried = {
       baseVersion,
@@ -267,15 +297,42 @@ export class ConfigChanges implements ConfigBackend {
     }
     const { results } = prepared;
     const items = itemsOf(state, config, results);
+    // Looking up names sends secrets, which a witness may have just forbidden.
+    const isForbidden = refusalOfItems(items, true) !== null;
+    const effects = isForbidden ? undefined : await this.#effectsOf(state, config, results, signal);
+    if (effects !== undefined && isRefusal(effects)) return effects;
     const refusal =
       refusalOfItems(items, proposal.despiteTrial) ??
-      changeRefusal(state, proposal.baseVersion ?? baseVersion);
+      changeRefusal(state, proposal.baseVersion ?? baseVersion) ??
+      (proposal.allowInterruption === false ? refusalOfEffects(effects ?? []) : null);
     const silent = [...results].flatMap(([witness, findings]) => (findings === null ? [witness] : []));
     return {
       ...described,
       items,
       silent,
+      ...(effects && { effects }),
       refusal: refusal && { code: refusal.code, message: refusal.message },
     };
+  }
+
+  async #effectsOf(
+    base: Configured,
+    config: ClusterConfig,
+    results: TrialResults,
+    signal: AbortSignal,
+  ): Promise<readonly ServiceEffect[] | Refusal> {
+    const filter = hasUnwatchedAgents(base) ? { briefAbove: 0 } : NO_GROUPS;
+    const answer = await this.#ask({ kind: "status", linearizable: false, filter }, signal);
+    if (answer.kind === "refused") return answer;
+    assert(answer.kind === "status", "a status is answered with a status");
+    const { clusterTimeMs: nowMs, agents } = answer.status;
+    // Groups may have moved during the trial. If the configuration has changed too, the leader refuses this one.
+    const latest = this.#options.runtime.state();
+    const before =
+      latest.config?.version === base.config.version ? { ...latest, config: latest.config } : base;
+    const after = stateUnder(before, config, nowMs);
+    if (typeof after === "string") return refuse("config_conflict", after);
+    const looks = await lookUpNames({ before, after }, this.#options.look);
+    return effectsOf({ before, after }, { nowMs, agents, looks, ...outlookOfTrial(results) });
   }
 }

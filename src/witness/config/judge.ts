@@ -1,10 +1,10 @@
-/** Reasons to refuse a new configuration, beyond the core's own: trial findings, and settings that need a restart. */
+/** Reasons to refuse a new configuration, beyond the core's own: trial findings, interruptions, needed restarts. */
 
-import { isSame } from "../../config/difference.js";
+import { type Difference, isSame, summarize } from "../../config/difference.js";
 import { allTargets, type ClusterConfig, majority } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
 import type { State } from "../../core/model/state.js";
-import type { ConfigTrial, TrialItem } from "../../protocol/admin/wire-config.js";
+import type { ConfigTrial, ServiceEffect, TrialItem } from "../../protocol/admin/wire-config.js";
 import type { Started } from "./own-settings.js";
 import type { TrialResults } from "./trials.js";
 
@@ -14,6 +14,11 @@ export const RUNNING_SUBJECT = "settings that need a restart first";
 /** The subject of a check's findings. */
 export function checkSubject(key: string): string {
   return `check ${key}`;
+}
+
+/** The subject of the findings on a group's switch procedure. */
+export function switchSubject(group: string): string {
+  return `a switch of ${group}`;
 }
 
 /**
@@ -57,6 +62,22 @@ export function refusalOfItems(items: readonly TrialItem[], despiteTrial: boolea
   const more = others.length === 0 ? "" : `, and ${others.length} more`;
   const message = `${first.subject} fails at ${failed.map(({ witness }) => witness).join(", ")} (${failed[0]?.text})${more}`;
   return { code: "trial_failed", message };
+}
+
+/** Null: no service is interrupted. */
+export function refusalOfEffects(effects: readonly ServiceEffect[]): ConfigTrial["refusal"] {
+  const [first, ...others] = effects.filter(({ interrupts }) => interrupts);
+  if (first === undefined) return null;
+  const more = others.length === 0 ? "" : ` (and ${others.length} more)`;
+  const message = `the change would disrupt a service${more}. ${summarize([first], 1).join()}. If you intend this, add --allow-interruption`;
+  return { code: "config_conflict", message };
+}
+
+/** The interruptions in the form of differences, which the history keeps and the clients of every release show. */
+export function interruptionWarnings(effects: readonly ServiceEffect[] = []): readonly Difference[] {
+  return effects.flatMap(({ group, interrupts, text }) =>
+    interrupts ? [{ group, text: `WARNING: ${text}` }] : [],
+  );
 }
 
 /** The settings that differ, and that a witness reads only when it starts. */

@@ -28,7 +28,7 @@ import { resolveSecret, SecretError } from "../../io/secrets/secret.js";
 import type { Prober } from "../../kinds/checks/prober.js";
 import { checkSpecOf } from "../../kinds/checks/specs.js";
 import { Preflights, subjectOf } from "../preflight/preflight.js";
-import { checkSubject, RUNNING_SUBJECT, startedRefusal } from "./judge.js";
+import { checkSubject, RUNNING_SUBJECT, startedRefusal, switchSubject } from "./judge.js";
 import type { LocalRules } from "./local.js";
 import { type Started, trialsOfOwnSettings } from "./own-settings.js";
 
@@ -181,7 +181,7 @@ function groupJobs(
     const formerRecords = (current && withChangedRecords(current, old, group).outdated?.former) ?? [];
     const asked = { ...subjectOf(config, group, now), formerRecords };
     const found = await (tries === 1 ? preflights.routine(asked) : preflights.fresh(asked, FRESH));
-    const subject = `a switch of ${group.id}`;
+    const subject = switchSubject(group.id);
     if (found === null)
       return finding(subject, "passed", "not checked, to stay within the provider's rate limit");
     const isFailed = found.some(({ stops }) => stops !== "nobody");

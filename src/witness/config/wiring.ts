@@ -76,6 +76,6 @@ export function acceptConfigChanges(
   return {
     onMessage: (from, message) =>
       message.kind === "config_version" ? versions.onMessage(from, message) : trials.onMessage(from, message),
-    changes: new ConfigChanges({ ...parts, trials, versions }),
+    changes: new ConfigChanges({ ...parts, trials, versions, look: (group) => drivers.actuator.look(group) }),
   };
 }
