@@ -29,6 +29,7 @@ import { TRIES_OF_ONE } from "../model/turns.js";
 import { attemptLimit } from "../plan/plan.js";
 import { ifPrimaryFailed, type PolicyInput, standing, whenHoldEnds } from "../policy/policy.js";
 import { failsafeReadiness } from "./failsafe-status.js";
+import { monitorReadiness } from "./monitors.js";
 import { whyUnnoticed } from "./noticing.js";
 import { expectedOutage } from "./outage.js";
 
@@ -54,7 +55,9 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
   const able = left.length > 0 ? left : heard.map(({ id }) => id);
   const preflight = evaluatePreflights(state, input, to, able);
   const partners = input.partners ?? [];
-  const { cautions, ...failsafe } = failsafeReadiness(state, input, hearing);
+  const failsafe = failsafeReadiness(state, input, hearing);
+  const monitors = monitorReadiness(input, primary, to);
+  const cautions = [...failsafe.cautions, ...monitors.cautions];
   const unnoticed = whyUnnoticed(state, input, primary, left);
   // Witnesses that restart know nothing for a moment. The leader notes it if it lasts (readiness-notes.ts).
   const isBrief =
@@ -75,6 +78,7 @@ export function readinessOf(state: State, input: PolicyInput, hearing?: Hearing)
     ),
     ...withoutSite(input, primary, unseen, left),
     ...withoutDisks(state, input, primary, left),
+    ...monitors.obstacles.map((one) => ({ ...one, passes: false })),
     // Without a site to take over, silent standbys are reported already.
     ...(to === null ? [] : failsafe.obstacles.map((one) => ({ ...one, passes: false }))),
   ];

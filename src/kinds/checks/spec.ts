@@ -7,6 +7,8 @@ export interface CheckSpec<C> extends Spec<C> {
   describe(check: C): string;
   /** The host that it asks, in lower case; checks of one host share their loss statistics. Absent: no single one. */
   host?(check: C): string;
+  /** The host of the monitoring server that it asks instead of the target. */
+  monitor?(check: C): string;
   /** The operator's command that it runs. */
   command?(check: C): readonly string[];
   /** Whether runs may overlap to confirm silence sooner. Not for programs, or where silence is not the target's. */
@@ -35,3 +37,9 @@ export interface Monitor {
 }
 
 export const monitorFields = { url: text, headers: list(pair(text)), tls: probeTls };
+
+/** In lower case, and without brackets. */
+export function hostOfUrl({ url }: { readonly url: string }): string {
+  const host = /^[a-z]+:\/\/(?:[^/?#@]*@)?(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? url;
+  return host.replace(/^\[|\]$/g, "").toLowerCase();
+}

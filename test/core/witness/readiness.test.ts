@@ -79,6 +79,34 @@ test("a group is not called ready before a witness has checked it", () => {
   assert.equal(brief(report(log, [W[1]], [])), "ready b (dns_badsig)");
 });
 
+test("a monitor that would be lost with the primary's site is not counted on", () => {
+  const withMonitor = (watched: string, host: string): Readiness => {
+    const tls = { verify: true, caFile: null, serverName: null };
+    const probe = {
+      kind: "alertmanager",
+      url: `http://${host}:9093`,
+      headers: [],
+      tls,
+      alert: "Down",
+      labels: [],
+    } as const;
+    const sites = group().sites.map((at) =>
+      at.site === watched ? { ...at, targets: at.targets.map((one) => ({ ...one, probe })) } : at,
+    );
+    const log = report(settled({ sites }), W, []);
+    const input = inputOf(log);
+    const witnesses = input.config.witnesses.map((one, at) =>
+      at === 0 ? { ...one, site: A, peers: ["[fd00::a]:7400"] } : one,
+    );
+    return readinessOf(log.state, { ...input, config: { ...input.config, witnesses } });
+  };
+  assert.equal(withMonitor(A, "[fd00::a]").obstacles[0]?.code, "primary_unseen");
+  assert.equal(withMonitor(B, "[fd00::a]").obstacles[0]?.code, "standby_unseen");
+  const { state, cautions } = withMonitor(A, "monitor.example.test");
+  assert.deepEqual([state, cautions?.[0]?.code], ["ready", "primary_unseen"]);
+  assert.equal(withMonitor(B, "monitor.example.test").state, "ready");
+});
+
 test("one fault at several witnesses is one obstacle, which names them", () => {
   assert.deepEqual(said(report(settled(), W, [KEY])).obstacles, [
     { code: "dns_badsig", message: "wrong key", witnesses: W },

@@ -1,6 +1,6 @@
 /** How an `http` check is stored. */
 import { count, list, orNull, pair, scalar, text, union } from "../../../core/model/shape.js";
-import { type CheckSpec, type ProbeTls, probeTls } from "../spec.js";
+import { type CheckSpec, hostOfUrl, type ProbeTls, probeTls } from "../spec.js";
 
 export interface HttpProbe {
   readonly kind: "http";
@@ -35,10 +35,7 @@ export const http: CheckSpec<HttpProbe> = {
     tls: probeTls,
   },
   describe: ({ method, url }) => `${method} ${url}`,
-  host({ url }) {
-    const host = /^[a-z]+:\/\/(?:[^/?#@]*@)?(\[[^\]]*\]|[^:/?#]*)/i.exec(url)?.[1] ?? url;
-    return host.replace(/^\[|\]$/g, "").toLowerCase();
-  },
+  host: hostOfUrl,
   keepsConnection: true,
   mayOverlap: true,
   startsProcess: false,

@@ -1,6 +1,6 @@
 /** How a `prometheus` check is stored. */
 import { amount, finite, orNull, text } from "../../../core/model/shape.js";
-import { type CheckSpec, type Monitor, monitorFields } from "../spec.js";
+import { type CheckSpec, hostOfUrl, type Monitor, monitorFields } from "../spec.js";
 
 /** Fails while a value of the query is above `above` or below `below`; null: no such limit. */
 export interface PrometheusProbe extends Monitor {
@@ -16,6 +16,7 @@ export const prometheus: CheckSpec<PrometheusProbe> = {
   since: 5,
   fields: { ...monitorFields, query: text, above: orNull(finite), below: orNull(finite), forMs: amount },
   describe: ({ url }) => `prometheus ${url}`,
+  monitor: hostOfUrl,
   mayOverlap: false,
   startsProcess: false,
 };
