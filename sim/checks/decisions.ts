@@ -128,12 +128,16 @@ function objection(state: State, command: Decide, atMs: number): string | null {
   return isHeldDown && waitsForHoldDown(was, plan) ? "the hold-down has not expired" : null;
 }
 
-/** A failover waits only after another failover. */
+/** A failover waits only after another failover, which may have been forced. */
 export function waitsForHoldDown(was: GroupState, kind: string): boolean {
   const last = [was.plan, ...movesOf(was)].find(
     (one) => one?.endedAtMs === was.lastSwitchAtMs && one.from !== null,
   );
-  return kind !== "failover" || last?.kind === "failover";
+  return (
+    kind !== "failover" ||
+    last?.kind === "failover" ||
+    (last === was.plan && was.plan?.leavesDownSite === true)
+  );
 }
 
 /** The weights of the site's targets that have been down for the group's stability, or have not been up for it. */

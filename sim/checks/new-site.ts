@@ -7,6 +7,7 @@ import { currentStep } from "../../src/core/model/group.js";
 import { agentsAt, agentTarget } from "../../src/core/model/lease.js";
 import { LOG_VERSION, logVersionOf } from "../../src/core/model/log-version.js";
 import type { Plan, State } from "../../src/core/model/state.js";
+import { setOf } from "../../src/core/model/together.js";
 import { FIRST_GROUPS } from "../document.js";
 import { Violation } from "../violation.js";
 import type { World } from "../world.js";
@@ -29,7 +30,14 @@ export function watchNewSite(world: World): void {
         decided.set(plan.group, { index: plan.index, atMs: world.agenda.nowMs });
       return;
     }
-    if (record === null || record.step === "precheck") return;
+    // With the old site lost too, or with partners that have moved, pressing on may be right.
+    const isOldSiteSilent = Object.values(state.witnesses).some(({ observations }) =>
+      Object.entries(observations).some(
+        ([key, seen]) => key.startsWith(`${plan.group}/${plan.from}/agent `) && seen.opinion === "down",
+      ),
+    );
+    if (isOldSiteSilent) decided.delete(plan.group);
+    if (record === null || record.step === "precheck" || isOldSiteSilent) return;
     if (agents.every((agent) => (reportedAtMs.get(agent) ?? -1) < known.atMs))
       throw new Violation("S6 FreshReport", `${what}: ${record.step}, and no agent there has reported since`);
     const wasLost = (agent: string): boolean =>
@@ -40,7 +48,8 @@ export function watchNewSite(world: World): void {
         return Math.max(sinceMs, seen.sinceMs) < (record.begunAtMs ?? 0);
       });
     const isSpent = record.outcome?.code === "deadline" && ["promote", "route"].includes(record.step);
-    if (isSpent && world.agenda.nowMs - electedAtMs > SETTLED_MS && agents.every(wasLost))
+    const isAlone = state.config !== null && setOf(state.config, plan.group).length === 0;
+    if (isSpent && isAlone && world.agenda.nowMs - electedAtMs > SETTLED_MS && agents.every(wasLost))
       throw new Violation("S6 NoWaitForTheDead", `${what}: ${record.step} waited for agents that were lost`);
   };
 

@@ -68,9 +68,8 @@ scenario("a switchover is called off if the new agent reports, but does not hear
 scenario("a leader that alone cannot reach the new site's service still moves the group", (seed) => {
   const scene = begin(seed);
   scene.world.outside.set("shop/b/web", "silent", scene.leader().id);
-  scene.world.run(5000);
   scene.switchover("b");
-  scene.movesTo("b", "shop", LEASE_MS);
+  scene.movesTo("b");
 });
 
 scenario("the new site is asked again after a long drain", (seed) => {
@@ -168,4 +167,88 @@ scenario("a failback still waits for the hold-down of a switchover", (seed) => {
   scene.movesTo("b");
   scene.serves("b", 5000);
   scene.movesTo("a");
+});
+
+/** The new site's agent is away for long enough to count as down, while that group's promote hook runs. */
+function blipDuringPromote(scene: Scene, id: string, meanwhile = (): void => undefined): void {
+  scene.world.outside.hookMs.set("promote", 4000);
+  scene.until(`${id} is promoted`, () => scene.group(id)?.ticket.site === "b");
+  meanwhile();
+  scene.world.run(300);
+  scene.host("b-1").kill();
+  scene.world.run(2500);
+  scene.host("b-1").start();
+  for (const group of scene.config.groups) scene.movesTo("b", group.id);
+  assert.equal(story(scene).length, 1);
+}
+
+scenario("a failover is not given up for a site that is down for a partner", (seed) => {
+  const scene = begin(seed, { promote: PATIENT_HOOK }, { groups: 2, together: "chain" });
+  scene.world.outside.set("mail/a/web", "refused");
+  blipDuringPromote(scene, "shop");
+});
+
+scenario("a switchover does not hurry back to an old site that is lost", (seed) => {
+  const scene = begin(seed, { promote: PATIENT_HOOK });
+  scene.switchover("b");
+  blipDuringPromote(scene, "shop", () => scene.host("a-1").kill());
+});
+
+function withPromotionCheck(seed: number, intervalMs: number, shape: Partial<ClusterShape> = {}): Scene {
+  const check = { id: "db", required: false, forPromotion: true, intervalMs } as const;
+  const edit = withGroups((group) => ({
+    ...group,
+    holdDownMs: 60_000,
+    promote: PATIENT_HOOK,
+    sites: group.sites.map((at) => ({
+      ...at,
+      targets: at.targets.flatMap((one) => [one, { ...one, ...check }]),
+    })),
+  }));
+  return new Scene(seed, shape, edit).begin();
+}
+
+scenario("a switchover does not hurry back to old data once the new site has served", (seed) => {
+  const scene = withPromotionCheck(seed, 100, { groups: 2, together: "chain" });
+  scene.switchover("b");
+  blipDuringPromote(scene, "mail", () => scene.world.outside.set("shop/a/db", "wrong"));
+});
+
+scenario("the old primary is not promoted on a verdict from before the switchover", (seed) => {
+  const scene = withPromotionCheck(seed, 2000);
+  scene.switchover("b");
+  scene.movesTo("b");
+  scene.world.outside.set("shop/a/db", "wrong");
+  scene.world.outside.set("shop/b/web", "refused");
+  scene.serves("b", 10_000);
+  assert.equal(scene.group()?.notedCode, "no_candidate");
+});
+
+scenario("a forced failover holds back the next failover", (seed) => {
+  const scene = begin(seed);
+  const { outside } = scene.world;
+  scene.hold();
+  outside.set("shop/a/web", "refused");
+  scene.world.run(LEASE_MS);
+  scene.switchover("b", { primaryDown: true });
+  scene.movesTo("b");
+  scene.resume();
+  outside.set("shop/a/web", "up");
+  scene.world.run(2000);
+  outside.set("shop/b/web", "refused");
+  scene.serves("b");
+  assert.equal(scene.group()?.notedCode, "hold_down");
+});
+
+scenario("a new site may fail its checks from the fence until its promotion", (seed) => {
+  const scene = begin(seed);
+  scene.switchover("b");
+  scene.untilFence();
+  const hear = scene.deaf("a-1");
+  scene.world.outside.set("shop/b/web", "wrong");
+  untilStep(scene, "promote");
+  hear();
+  scene.world.outside.set("shop/b/web", "up");
+  scene.movesTo("b");
+  assert.deepEqual(story(scene), ["switchover b done"]);
 });

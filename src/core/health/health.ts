@@ -307,17 +307,17 @@ export class Detector {
 
   /**
    * Whether the target has passed a probe sent at `sinceMs` or later; if not, one is sent soon. Also true if this witness
-   * cannot tell: for a heartbeat, a check without a verdict, and a target that it alone has long been unable to reach.
+   * cannot tell: for a heartbeat, a check without a verdict, and a failure that a majority would have seen by now.
    */
   confirmUp(target: TargetKey, sinceMs: number, nowMs: number): boolean {
     const schedule = this.#schedules.get(target);
     if (schedule?.dueMs == null) return true;
     const { watch, sentMs = Number.NEGATIVE_INFINITY } = schedule;
-    const { isDown, answeredMs, failingSinceMs } = watch.times;
+    const { answeredMs, failingSinceMs } = watch.times;
     if (answeredMs !== null && answeredMs >= sinceMs) return true;
     if (watch.opinion === "unknown" && watch.whyNoVerdict !== null) return true;
     const noticedMs = expectedSilenceMs(watch.config) + (watch.config.confirmMs ?? 0);
-    if (isDown && nowMs - (failingSinceMs ?? nowMs) > 2 * noticedMs) return true;
+    if (nowMs - (failingSinceMs ?? nowMs) > 2 * noticedMs) return true;
     schedule.dueMs = Math.min(schedule.dueMs, sentMs < sinceMs ? nowMs : sentMs + REVIVAL_MS);
     return false;
   }

@@ -5,16 +5,18 @@
  * seconds. Later, a step that needs the new site ends when a majority sees that site down, provided that the group has
  * somewhere else to go. Otherwise waiting for the site is the best that the plan can do.
  */
-import { type TargetKey, targetKey } from "../model/config.js";
+import type { SiteId } from "../base/ids.js";
+import { targetKey } from "../model/config.js";
 import { currentStep, isGranted } from "../model/group.js";
 import { agentsAt, agentTarget } from "../model/lease.js";
-import type { Plan, StepName, StepOutcome } from "../model/state.js";
+import type { SiteVerdict } from "../model/observation.js";
+import type { Plan, StepName, StepOutcome, StepRecord } from "../model/state.js";
 import { isPlanned, sharesOf } from "../model/together.js";
-import { isForeignChange } from "./failure.js";
+import { failureOf, isForeignChange } from "./failure.js";
 import { attemptsOf } from "./steps.js";
 import type { PlanAction, PlanInput } from "./types.js";
 
-export type NewSiteInput = Pick<PlanInput, "group" | "state" | "verdicts" | "partners" | "newSite">;
+type Input = Pick<PlanInput, "group" | "state" | "verdicts" | "partners" | "newSite">;
 
 export const AWAIT_NEW_SITE: PlanAction = {
   kind: "wait",
@@ -22,40 +24,31 @@ export const AWAIT_NEW_SITE: PlanAction = {
   why: "the new site has to answer once more first",
 };
 
-/** Whether the old site works, so that the move can be postponed or called off. */
-function isOptional(plan: Plan): boolean {
-  return isPlanned(plan) && plan.from !== null && plan.leavesDownSite !== true;
-}
-
 /** Whether the new site of a planned move has just answered; an outcome if it has not in time. */
-export function freshReport({ newSite }: NewSiteInput, plan: Plan): "fresh" | "awaited" | StepOutcome {
-  if (newSite === undefined || !isOptional(plan)) return "fresh";
-  const { missing, isOverdue } = newSite.ask();
+export function freshReport(input: Input, plan: Plan): "fresh" | "awaited" | StepOutcome {
+  if (input.newSite === undefined || !canGoBack(input, plan)) return "fresh";
+  const { missing, isOverdue } = input.newSite.ask();
   if (missing.length === 0) return "fresh";
   if (!isOverdue) return "awaited";
   return failure("target_unknown", `site ${plan.to} gave no fresh, healthy answer: ${missing.join(", ")}`);
 }
 
 /**
- * Between the precheck and the grant: the action to take instead of `next`, or null. A fence that has
- * begun is never interrupted, since the old site must be in a known state for the rollback.
+ * Between the precheck and the grant: the action to take instead of `next`, or null. A fence that has begun is never
+ * interrupted, since the old site must be in a known state for the rollback.
  */
-export function beforeGrant(input: PlanInput, plan: Plan, next: PlanAction): PlanAction | null {
+export function beforeGrant(input: Input, plan: Plan, next: PlanAction): PlanAction | null {
   if (plan.kind === "failover" && plan.from !== null && next.kind === "grant") {
-    const down = hasAlternative(input, plan, "promote") ? siteDown(input, plan, false) : null;
-    return down === null ? null : callOff("failed", down);
+    const down = siteDown(input, plan, false);
+    return down !== null && input.newSite?.hasOtherCandidate() === true ? callOff("failed", down) : null;
   }
-  if (!isOptional(plan) || isGranted(input.state, plan)) return null;
   const isFirstAttempt = next.kind === "begin" && currentStep(plan)?.status === "pending";
   if (next.kind !== "grant" && !(isFirstAttempt && next.key.step !== "precheck")) return null;
-  const isFenced = plan.steps.some(({ step, status }) => step === "fence" && status === "done");
-  const found = siteDown(input, plan, false) ?? (isFenced ? "fresh" : freshReport(input, plan));
+  if (isGranted(input.state, plan) || !canGoBack(input, plan)) return null;
+  const found =
+    siteDown(input, plan, false) ?? (isPastFence(input, plan) ? "fresh" : freshReport(input, plan));
   if (found === "fresh") return null;
   return found === "awaited" ? AWAIT_NEW_SITE : callOff("rolled_back", found);
-}
-
-function callOff(status: "failed" | "rolled_back", { code, message }: StepOutcome): PlanAction {
-  return { kind: "close", status, reason: `called off [${code}]: ${message}`, hold: null };
 }
 
 /**
@@ -63,67 +56,88 @@ function callOff(status: "failed" | "rolled_back", { code, message }: StepOutcom
  * while it runs.
  */
 export function unlessSiteDown(
-  input: NewSiteInput,
+  input: Input,
   plan: Plan,
   step: StepName,
   outcome: StepOutcome | null,
 ): StepOutcome | null {
-  if (
+  const isFinal =
     outcome !== null &&
-    (outcome.kind === "done" || outcome.code === "target_down" || isForeignChange(outcome))
-  )
-    return outcome;
-  if (!needsNewSite(input, plan, step) || !hasAlternative(input, plan, step)) return outcome;
+    (outcome.kind === "done" || outcome.code === "target_down" || isForeignChange(outcome));
+  if (isFinal || !needsNewSite(input, step)) return outcome;
   const hasTimedOut = outcome !== null && (outcome.kind === "unknown" || step === "verify");
   const down = siteDown(input, plan, hasTimedOut);
-  if (down === null) return outcome;
+  if (down === null || !hasAlternative(input, plan, step)) return outcome;
   // What was under way may have taken effect.
   return { ...down, kind: outcome?.kind ?? "unknown", detail: outcome?.message ?? "" };
 }
 
-function needsNewSite({ group }: NewSiteInput, plan: Plan, step: StepName): boolean {
-  if (step === "drain") return isOptional(plan);
-  // Name servers can be verified without it. A failover then follows, which heeds the checks for promotion.
-  if (step === "verify") return group.verify.probe !== undefined || group.route.some((one) => "drain" in one);
-  return step === "promote" || step === "route";
-}
-
-function hasAlternative({ group, state, verdicts }: NewSiteInput, plan: Plan, step: StepName): boolean {
-  if (plan.kind === "rollback" || attemptsOf(group, step) === Number.POSITIVE_INFINITY) return false;
-  // The old site of a planned move may look down only because it was stopped.
-  if (isOptional(plan)) return true;
-  return verdicts.some(
-    ({ site, verdict, targets }) =>
-      verdict === "up" &&
-      !state.failedSites.includes(site) &&
-      targets.every((one) => one.forPromotion !== true || one.verdict === "up"),
-  );
-}
-
-/** Null unless a majority sees the new site down. `hasTimedOut`: the site has had a whole attempt to come up. */
-function siteDown(input: NewSiteInput, plan: Plan, hasTimedOut: boolean): StepOutcome | null {
-  const { group, verdicts, partners = [], newSite } = input;
-  const site = verdicts.find((one) => one.site === plan.to);
-  if (site?.verdict !== "down") return null;
-  const required = site.targets.filter((one) => one.required && one.isNew !== true);
-  // A promote hook may restart the service, so from then on only a host that falls silent counts.
-  const mayBeRestarting = [plan, ...sharesOf(plan, partners).map((share) => share.plan)].some(({ steps }) =>
-    steps.some(({ step, attempt }) => step === "promote" && attempt > 0),
-  );
-  const agents = agentsAt(group, plan.to).map((agent) => targetKey(group.id, plan.to, agentTarget(agent)));
-  const isSilent = ({ target }: { readonly target: TargetKey }): boolean =>
-    newSite?.isSilent(target) === true;
-  const isHostLost =
-    required.every(isSilent) || required.some((one) => agents.includes(one.target) && isSilent(one));
-  if (mayBeRestarting && !isHostLost && !hasTimedOut) return null;
-  return failure("target_down", describeDown(site));
-}
-
 /** Names what is down, with one witness's evidence. */
-export function describeDown({ site, targets }: PlanInput["verdicts"][number]): string {
+export function describeDown({ site, targets }: SiteVerdict): string {
   const down = targets.find(({ required, verdict }) => required && verdict === "down");
   const why = down?.reasons[0] === undefined ? "" : ` (${down.target}: ${down.reasons[0].text})`;
   return `site ${site} is down for a majority of the witnesses${why}`;
+}
+
+function needsNewSite({ group }: Input, step: StepName): boolean {
+  // Name servers can be verified without it, unlike balancers.
+  if (step === "verify") return group.verify.probe !== undefined || group.route.some((one) => "drain" in one);
+  return step === "drain" || step === "promote" || step === "route";
+}
+
+/** Whether the group would get another site without a person if the step failed now. */
+function hasAlternative(input: Input, plan: Plan, step: StepName): boolean {
+  const follows = failureOf(input.group, plan, step);
+  if (follows === "wait" || attemptsOf(input.group, step) === Number.POSITIVE_INFINITY) return false;
+  return isPlanned(plan) ? canGoBack(input, plan) : input.newSite?.hasOtherCandidate() === true;
+}
+
+/** Whether a planned move could return to its old site. That site's service may be down only because it was stopped. */
+function canGoBack(input: Input, plan: Plan): boolean {
+  const { from, leavesDownSite } = plan;
+  if (!isPlanned(plan) || from === null || leavesDownSite === true || isHostLost(input, from)) return false;
+  // Clients may have written to the new site, and a rollback does not look at the data.
+  const hasServed = stepsOfMove(input, plan).some(
+    ({ step, status }) => step === "route" && status === "done",
+  );
+  return !hasServed || input.newSite?.isOldSiteFit() === true;
+}
+
+/** Null unless a majority sees the new site down. `hasTimedOut`: the site has had a whole attempt to come up. */
+function siteDown(input: Input, plan: Plan, hasTimedOut: boolean): StepOutcome | null {
+  const site = input.verdicts.find((one) => one.site === plan.to);
+  if (site?.verdict !== "down") return null;
+  // The service may need the old site until a promote hook has run, and the hook may restart it.
+  const mayBeRestarting =
+    isPastFence(input, plan) && stepsOfMove(input, plan).some(({ step }) => step === "promote");
+  if (mayBeRestarting && !isHostLost(input, plan.to) && !hasTimedOut) return null;
+  return failure("target_down", describeDown(site));
+}
+
+/** Whether a majority hears nothing from a required agent of the site, or from any of its required checks. */
+function isHostLost({ group, verdicts, newSite }: Input, site: SiteId): boolean {
+  const { targets = [] } = verdicts.find((one) => one.site === site) ?? {};
+  const required = targets.filter((one) => one.required && one.isNew !== true).map(({ target }) => target);
+  const silent = required.filter((target) => newSite?.isSilent(target));
+  const isAgentLost = agentsAt(group, site).some((agent) =>
+    silent.includes(targetKey(group.id, site, agentTarget(agent))),
+  );
+  return isAgentLost || (silent.length > 0 && silent.length === required.length);
+}
+
+/** Whether any group of the move has begun its fence, or a later step. */
+function isPastFence(input: Input, plan: Plan): boolean {
+  return stepsOfMove(input, plan).some(
+    ({ step, attempt }) => attempt > 0 && step !== "precheck" && step !== "drain",
+  );
+}
+
+function stepsOfMove({ partners = [] }: Input, plan: Plan): readonly StepRecord[] {
+  return [...plan.steps, ...sharesOf(plan, partners).flatMap((share) => share.plan.steps)];
+}
+
+function callOff(status: "failed" | "rolled_back", { code, message }: StepOutcome): PlanAction {
+  return { kind: "close", status, reason: `called off [${code}]: ${message}`, hold: null };
 }
 
 function failure(code: string, message: string): StepOutcome {

@@ -52,12 +52,16 @@ export interface PlanInput {
   readonly newSite?: NewSiteJudge;
 }
 
-/** What the leader knows about the plan's new site, beyond its verdict. */
+/** What the leader knows about the plan's new site and the alternatives to it, beyond their verdicts. */
 export interface NewSiteJudge {
   /** Asks for a fresh, healthy answer from its required checks and agents, and names those that have given none. */
   ask(): { readonly missing: readonly string[]; readonly isOverdue: boolean };
   /** A majority sees the target down because it does not answer at all. */
   isSilent(target: TargetKey): boolean;
+  /** Policy would at once choose another site if the plan failed. */
+  hasOtherCandidate(): boolean;
+  /** The old site passes the checks for promotion of every group that has left it. */
+  isOldSiteFit(): boolean;
 }
 
 /**

@@ -20,7 +20,7 @@ export const POLICY_CODES = {
     "the primary is down, but its agents are silent, and it may still be serving on the failsafe",
   all_down:
     "a majority sees every site down: each lacks a service, or the witnesses' own network is at fault",
-  hold_down: "the primary is down, but the last failover was too recent",
+  hold_down: "the primary is down, but the last switch was too recent",
   budget_spent: "the primary is down, but the group has used up its automatic switches",
   no_candidate: "a new primary is needed, and no site can take over",
   initial_waits: "there is no primary yet; the preferred site is up, but not for long enough",

@@ -1,11 +1,12 @@
 /** Explains why a group does not move. */
 import { majority } from "../model/config.js";
 import { isLastPlanFailed, runningPlan } from "../model/group.js";
+import { failoverHoldDownLeftMs } from "./after-planned-move.js";
 import { missingApproval } from "./approval.js";
 import { firstCandidate, isAllDown, type PolicyInput, verdictOn, whyNotUp, whyUnfit } from "./candidates.js";
 import { decide, wantedOf } from "./decide.js";
 import { duration, names } from "./evidence-text.js";
-import { budgetLeftMs, describeBudget, failoverHoldDownLeftMs, whyUngated } from "./limits.js";
+import { budgetLeftMs, describeBudget, whyUngated } from "./limits.js";
 import { describePlan } from "./plan-status.js";
 import { failbackObstacles } from "./planned-moves.js";
 import { otherSites } from "./site-order.js";

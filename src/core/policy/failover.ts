@@ -1,18 +1,13 @@
 /** Policy for a group that moves alone: follow the primary's verdict, and recover from a failed switch. */
 import type { SiteId } from "../base/ids.js";
 import { isLastPlanFailed } from "../model/group.js";
+import { failoverHoldDownLeftMs, mayBeRecovering } from "./after-planned-move.js";
 import type { Wanted } from "./approval.js";
 import { firstCandidate, isAllDown, isHeardSince, type PolicyInput, verdictOn } from "./candidates.js";
 import { allDown, stay, switchTo } from "./decisions.js";
 import { duration, siteBecause } from "./evidence-text.js";
 import { firstGrant, unplaced } from "./first-grant.js";
-import {
-  budgetLeftMs,
-  describeBudget,
-  failoverHoldDownLeftMs,
-  mayBeRecovering,
-  whyUngated,
-} from "./limits.js";
+import { budgetLeftMs, describeBudget, whyUngated } from "./limits.js";
 import { placementOf } from "./placement.js";
 import { primaryUp } from "./planned-moves.js";
 import { otherSites } from "./site-order.js";
@@ -57,7 +52,7 @@ function primaryDown(input: PolicyInput, primary: SiteId): Wanted {
     return stay(
       input,
       "hold_down",
-      `${down}; the last switch was ${duration(input.group.holdDownMs - leftMs)} ago, and the hold-down ends in ${duration(leftMs)}`,
+      `${down}; the last switch was ${duration(input.nowMs - (input.state.lastSwitchAtMs ?? 0))} ago, and the hold-down ends in ${duration(leftMs)}`,
     );
   }
   if (budgetLeftMs(input) > 0) return stay(input, "budget_spent", `${down}; ${describeBudget(input)}`);

@@ -1,58 +1,12 @@
 /** What blocks a switch whatever its target: the hold-down, the budget, and agents that have never run. */
-
-import type { SiteId } from "../base/ids.js";
-import { riseMsOf, targetKey } from "../model/config.js";
 import { isUngated } from "../model/lease.js";
-import { movesOf } from "../model/move.js";
-import type { Plan } from "../model/state.js";
-import { type PolicyInput, verdictOn } from "./candidates.js";
+import type { PolicyInput } from "./candidates.js";
 import { duration, names } from "./evidence-text.js";
 
 /** How much of the hold-down is left; 0 when it has passed or there was no switch. Unit: ms. */
 export function holdDownLeftMs(input: PolicyInput): number {
   const { lastSwitchAtMs } = input.state;
   return lastSwitchAtMs === null ? 0 : Math.max(0, lastSwitchAtMs + input.group.holdDownMs - input.nowMs);
-}
-
-/**
- * How much of the hold-down is left for a failover. Only an earlier failover holds it back: a planned move is no sign
- * of flapping, and must not leave the group unprotected. Unit: ms.
- */
-export function failoverHoldDownLeftMs(input: PolicyInput): number {
-  if (holdDownLeftMs(input) === 0) return 0;
-  const held = (input.merged ?? [input]).filter(({ state }) => !wasLastSwitchPlanned(state));
-  return Math.max(0, ...held.map(({ state }) => holdDownLeftMs({ ...input, state })));
-}
-
-/** A rollback counts as part of the planned move that it undoes. */
-function wasLastSwitchPlanned(state: PolicyInput["state"]): boolean {
-  const isSwitch = ({ status, from }: Pick<Plan, "status" | "from">): boolean =>
-    status === "done" && from !== null;
-  const last = state.plan !== null && isSwitch(state.plan) ? state.plan : movesOf(state).findLast(isSwitch);
-  return last !== undefined && last.kind !== "failover";
-}
-
-/**
- * Whether the primary may look down only because the promote hook of a planned move restarted it, and its checks have
- * not had the time to pass again.
- */
-export function mayBeRecovering(input: PolicyInput, primary: SiteId): boolean {
-  const members = input.merged ?? [input];
-  const promotions = members.flatMap(({ state: { plan } }) =>
-    plan === null || plan.kind === "failover" || plan.kind === "initial"
-      ? []
-      : (plan.steps.find(({ step }) => step === "promote")?.finishedAtMs ?? []),
-  );
-  const sinceMs = input.nowMs - Math.max(...promotions);
-  const riseMs = members.flatMap((member) => {
-    const checks = member.group.sites.find(({ site }) => site === primary)?.targets ?? [];
-    const down = verdictOn(member, primary).targets.filter((one) => one.required && one.verdict === "down");
-    return down.map(({ target }) => {
-      const check = checks.find(({ id }) => target === targetKey(member.group.id, primary, id));
-      return check === undefined ? 0 : riseMsOf(check);
-    });
-  });
-  return riseMs.length > 0 && sinceMs < Math.min(input.group.holdDownMs, ...riseMs);
 }
 
 /**

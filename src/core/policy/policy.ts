@@ -23,13 +23,14 @@
  *   (planned-moves.ts).
  * - Every finished plan except the first grant starts a hold-down, but a failover waits only for that of a failover.
  */
+import { whyUnfit } from "./candidates.js";
 import { POLICY_CODES } from "./codes.js";
 import { decide, isAtRest, standing } from "./decide.js";
 import { siteBecause } from "./evidence-text.js";
 import { explainMissing, whenHoldEnds } from "./explain.js";
 import { whyPanelsRun } from "./failsafe.js";
 import { judgeApproval, judgeOwnSwitchover, judgeSwitchover } from "./requests.js";
-import { ifPrimaryFailed } from "./what-if.js";
+import { hasOtherCandidate, ifPrimaryFailed } from "./what-if.js";
 
 export type { Decision, Move } from "./approval.js";
 export type { HeardView, PolicyInput } from "./candidates.js";
@@ -37,6 +38,7 @@ export type { HeardView, PolicyInput } from "./candidates.js";
 export {
   decide,
   explainMissing,
+  hasOtherCandidate,
   ifPrimaryFailed,
   isAtRest,
   judgeApproval,
@@ -47,4 +49,5 @@ export {
   standing,
   whenHoldEnds,
   whyPanelsRun,
+  whyUnfit,
 };

@@ -1,12 +1,20 @@
-/** Predicts what policy would do if the primary failed now, for the readiness report. */
+/** Predicts what policy would do if the primary, or the running plan, failed now. */
 import type { SiteId } from "../base/ids.js";
 import { workingMode } from "../model/group.js";
 import type { TargetVerdict } from "../model/observation.js";
-import { firstCandidate, type PolicyInput, unseenWithout, whyNotUp } from "./candidates.js";
+import { failoverHoldDownLeftMs } from "./after-planned-move.js";
+import {
+  firstCandidate,
+  type PolicyInput,
+  unseenWithout,
+  whyNotCandidate,
+  whyNotUp,
+  whyUnable,
+} from "./candidates.js";
 import type { PolicyCode } from "./codes.js";
 import { wantedOf } from "./decide.js";
 import { duration } from "./evidence-text.js";
-import { budgetLeftMs, describeBudget, failoverHoldDownLeftMs, whyUngated } from "./limits.js";
+import { budgetLeftMs, describeBudget, whyUngated } from "./limits.js";
 import { otherSites } from "./site-order.js";
 import { jointInput } from "./together.js";
 
@@ -73,4 +81,14 @@ function successorOf({ heard: _, ...input }: PolicyInput, primary: SiteId, notic
   if (leftMs > 0)
     return hindered("hold_down", `the hold-down after the last switch ends in ${duration(leftMs)}`, true);
   return hindered("no_candidate", `site ${to} ${whyNotUp(now, to, group.stabilityMs)}`, true);
+}
+
+/** Whether policy would at once move the group and its partners elsewhere if their running plan to `to` failed. */
+export function hasOtherCandidate(input: PolicyInput, to: SiteId): boolean {
+  const suits = (site: SiteId, member: PolicyInput): boolean =>
+    member.state.mode === "automatic" &&
+    (whyNotCandidate(member, site, member.group.stabilityMs) ?? whyUnable(member, site)) === null;
+  return otherSites(input, to).some((site) =>
+    [input, ...(input.partners ?? [])].every((one) => suits(site, one)),
+  );
 }

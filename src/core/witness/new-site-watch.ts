@@ -5,14 +5,17 @@ import { majority, type TargetKey, targetKey } from "../model/config.js";
 import { agentsAt, agentTarget, needsOneAgent } from "../model/lease.js";
 import type { Plan } from "../model/state.js";
 import type { NewSiteJudge } from "../plan/plan.js";
-import type { PolicyInput } from "../policy/policy.js";
+import { hasOtherCandidate, type PolicyInput, whyUnfit } from "../policy/policy.js";
 import type { Tickets } from "./tickets.js";
 import type { WitnessContext } from "./witness-context.js";
 
 /** How long a complete set of answers counts as fresh. Unit: ms. */
 const FRESH_MS = 1000;
-/** Maximum wait for the answers, on top of the longest probe timeout and the agents' report interval. Unit: ms. */
-const PATIENCE_MS = 5000;
+/**
+ * Maximum wait for the answers, on top of the longest probe timeout or report interval. A check may fail at this witness
+ * alone, so the majority gets time to settle it. Unit: ms.
+ */
+const PATIENCE_MS = { agents: 5000, checks: 30_000 };
 
 interface Question {
   readonly epoch: Epoch;
@@ -42,7 +45,15 @@ export class NewSiteWatch {
   }
 
   judge(input: PolicyInput, plan: Plan): NewSiteJudge {
-    return { ask: () => this.ask(input, plan), isSilent: (target) => this.isSilent(input, target) };
+    return {
+      ask: () => this.ask(input, plan),
+      isSilent: (target) => this.isSilent(input, target),
+      hasOtherCandidate: () => hasOtherCandidate(input, plan.to),
+      isOldSiteFit: () =>
+        [input, ...(input.partners ?? [])].every(
+          (one) => plan.from !== null && whyUnfit(one, plan.from) === null,
+        ),
+    };
   }
 
   private ask({ group }: PolicyInput, plan: Plan): ReturnType<NewSiteJudge["ask"]> {
@@ -62,7 +73,8 @@ export class NewSiteWatch {
     question.isAnswered = missing.length === 0;
     question.checkedAtMonoMs = monoMs;
     const slowestMs = Math.max(this.tickets.terms.renewEveryMs, ...checks.map(({ timeoutMs }) => timeoutMs));
-    return { missing, isOverdue: monoMs - askedAtMonoMs > PATIENCE_MS + slowestMs };
+    const patienceMs = PATIENCE_MS[missing.length > unconfirmed.length ? "agents" : "checks"];
+    return { missing, isOverdue: monoMs - askedAtMonoMs > patienceMs + slowestMs };
   }
 
   /** Asks anew after a long drain, a pause, or a time without leadership. */

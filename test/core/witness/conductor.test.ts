@@ -65,7 +65,14 @@ function stage(by = ME, underWay = "") {
     views: new Views(400),
     tickets: { judge: () => NO_AGENTS, asking: () => [] },
     panels: { running: () => [], isSilent: () => false, mayLeave: () => true },
-    newSite: { judge: () => ({ ask: () => ({ missing: [], isOverdue: false }), isSilent: () => false }) },
+    newSite: {
+      judge: () => ({
+        ask: () => ({ missing: [], isOverdue: false }),
+        hasOtherCandidate: () => false,
+        isOldSiteFit: () => true,
+        isSilent: () => false,
+      }),
+    },
     bootstrap: { founders: [] },
     upgrade: { waitsFor: () => null },
     leadershipTransfer: { yieldAfterFailure: () => false },
