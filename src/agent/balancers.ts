@@ -12,12 +12,14 @@ import {
   type Balancer,
   type BalancerAnswer,
   BalancerError,
+  type BalancerFinding,
   type BalancerOrder,
   type Server,
   type Setting,
 } from "../kinds/balancers/contract.js";
 import type { BalancerConfig } from "../kinds/balancers/drivers.js";
 import { openBalancer } from "../kinds/balancers/drivers.js";
+import { atRisk, formatFindings, isWarning } from "../kinds/balancers/findings.js";
 
 /** Timeout for connecting to a server. Unit: ms. */
 const CONNECT_MS = 1000;
@@ -26,19 +28,19 @@ type OnChanged = (order: BalancerOrder, message: string) => void;
 
 export class Balancers {
   readonly #onChanged: OnChanged;
-  readonly #configs: readonly BalancerConfig[];
+  readonly #opened: readonly { readonly config: BalancerConfig; readonly balancer: Balancer }[];
   #queue: Promise<unknown> = Promise.resolve();
   /** Queued and running orders, as text: a duplicate that arrives meanwhile gets the same answer. */
   readonly #pending = new Map<string, Promise<BalancerAnswer>>();
 
   constructor(configs: readonly BalancerConfig[], onChanged: OnChanged = () => {}) {
-    this.#configs = configs;
+    this.#opened = configs.map((config) => ({ config, balancer: openBalancer(config) }));
     this.#onChanged = onChanged;
   }
 
   /** Returns a description of what went wrong. Never rejects. */
   async prepare(): Promise<string[]> {
-    const results = await Promise.allSettled(this.#configs.map((config) => openBalancer(config).prepare()));
+    const results = await Promise.allSettled(this.#opened.map(({ balancer }) => balancer.prepare()));
     return results.flatMap((result) =>
       result.status === "rejected" ? [refusalOf(result.reason).message] : [],
     );
@@ -61,38 +63,83 @@ export class Balancers {
   }
 
   async #carryOut(order: BalancerOrder): Promise<BalancerAnswer> {
-    const config = this.#configs.find(({ group }) => group === order.group);
-    const servers = config?.servers.filter(({ site }) => site === order.site) ?? [];
-    if (config === undefined || servers.length === 0) {
-      const what = config === undefined ? "no balancer for" : `no servers at site ${order.site} for`;
+    const opened = this.#opened.find(({ config }) => config.group === order.group);
+    const servers = opened?.config.servers.filter(({ site }) => site === order.site) ?? [];
+    if (opened === undefined || servers.length === 0) {
+      const what = opened === undefined ? "no balancer for" : `no servers at site ${order.site} for`;
       const message = `the agent's file has ${what} group ${order.group}: add that under \`balancers\`, and restart the agent`;
       throw new BalancerError(message, "balancer_not_configured");
     }
+    const { config, balancer } = opened;
     // A check changes nothing, and must not keep a switch waiting.
-    if (order.action === "check") return check(openBalancer(config), order);
-    const changed = this.#queue.then(() => change(config, order));
+    if (order.action === "check") return check(balancer, servers, order);
+    const changed = this.#queue.then(() => change(balancer, config, order));
     this.#queue = changed.catch(() => {});
     const result = await changed;
     if (result.changed) this.#onChanged(order, result.message);
-    if (order.action !== "verify" || result.code !== "ok" || !openBalancer(config).isTcp) return result;
-    const alive = await Promise.any(servers.map(reach)).catch(() => null);
-    if (alive !== null)
-      return { ...result, message: `${result.message}, where ${alive} accepts connections` };
-    const all = servers.map(formatHostPort).join(", ");
-    throw new BalancerError(
-      `no server of site ${order.site} accepts a connection from this host (${all})`,
-      "balancer_not_ready",
-    );
+    if (order.action !== "verify" || result.code !== "ok") return result;
+    return { ...result, message: result.message + (await verify(balancer, servers, order.site)) };
   }
 }
 
-async function check(balancer: Balancer, order: BalancerOrder): Promise<BalancerAnswer> {
-  await balancer.check();
-  return conflictOf((await balancer.read()).setting, order) ?? answer("ok", "it could be switched");
+/** The harmless parts of `change` and `verify`. */
+async function check(
+  balancer: Balancer,
+  servers: readonly Server[],
+  order: BalancerOrder,
+): Promise<BalancerAnswer> {
+  const reaching = reachFindings(balancer, servers, order.site);
+  const conflict = conflictOf((await balancer.read()).setting, order);
+  if (conflict !== null) return conflict;
+  await balancer.tryWrite();
+  const findings = [...(await balancer.inspect(order.site)), ...(await reaching)];
+  return answer("ok", `it could be switched${formatFindings(findings)}`);
 }
 
-async function change(config: BalancerConfig, order: BalancerOrder): Promise<BalancerAnswer> {
-  const balancer = openBalancer(config);
+/** Returns what it saw, to follow the message of the switch. */
+async function verify(balancer: Balancer, servers: readonly Server[], site: string): Promise<string> {
+  const alive = balancer.isTcp
+    ? await Promise.any(servers.map(reach)).catch(() => Promise.reject(notReady(servers, site)))
+    : null;
+  const findings = await balancer.inspect(site);
+  const fault = findings.find((one) => !isWarning(one));
+  if (fault !== undefined) throw new BalancerError(fault.message, fault.code);
+  const warning = findings[0] === undefined ? "" : `; but ${findings[0].message}`;
+  return `${alive === null ? "" : `, where ${alive} accepts connections`}${warning}`;
+}
+
+/** Never rejects. */
+async function reachFindings(
+  balancer: Balancer,
+  servers: readonly Server[],
+  site: string,
+): Promise<BalancerFinding[]> {
+  if (!balancer.isTcp) return [];
+  // `verify` also tries again, so one lost packet is no fault.
+  const results = await Promise.allSettled(servers.map((server) => reach(server).catch(() => reach(server))));
+  const dead = servers.filter((_, at) => results[at]?.status === "rejected");
+  if (dead.length === servers.length) return [notReady(servers, site)];
+  if (balancer.skipsDeadServers) return [];
+  return dead.map((server) =>
+    atRisk(
+      `${formatHostPort(server)} of site ${site} accepts no connection from this host, and would still get its share of the clients: start it, or remove it from the agent's file`,
+    ),
+  );
+}
+
+function notReady(servers: readonly Server[], site: string): BalancerError {
+  const all = servers.map(formatHostPort).join(", ");
+  return new BalancerError(
+    `no server of site ${site} accepts a connection from this host (${all}): check the service, the firewall, and \`servers\` in the agent's file`,
+    "balancer_not_ready",
+  );
+}
+
+async function change(
+  balancer: Balancer,
+  config: BalancerConfig,
+  order: BalancerOrder,
+): Promise<BalancerAnswer> {
   const { setting, isInForce } = await balancer.read();
   const conflict = conflictOf(setting, order);
   if (conflict !== null) return conflict;

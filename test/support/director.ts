@@ -24,6 +24,7 @@ const MODULES = [
     "virtio_net",
   ],
   ...["libcrc32c", "nf_defrag_ipv4", "nf_defrag_ipv6", "nf_conntrack", "ip_vs", "ip_vs_wrr"],
+  ...["ip_vs_sh", "ip_vs_mh", "ip_vs_dh"],
 ];
 
 export interface DirectorOptions {

@@ -5,19 +5,23 @@
  * Every check runs even if an earlier one failed, and nothing is changed: trials run in a transaction that undoes
  * itself. A running agent is not disturbed.
  */
+
+import { dirname, relative } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeWatch, findProcess } from "../../agent/host/find-process.js";
 import { type AgentConfig, loadAgentConfig } from "../../config/agent-file.js";
 import type { GroupResources, ProcessWatch } from "../../config/host-config.js";
 import type { TlsEndpoint } from "../../io/tls/certificate-policy.js";
 import { expiryWarning } from "../../io/tls/warnings.js";
-import { openBalancer } from "../../kinds/balancers/drivers.js";
+import { type BalancerConfig, openBalancer } from "../../kinds/balancers/drivers.js";
+import { isWarning } from "../../kinds/balancers/findings.js";
 import { openAgentTransport, type WitnessContact } from "../../protocol/transport/agent-transport.js";
 import { openAgentTls } from "../../runtime/tls.js";
 import type { ConfigProblem } from "../../schema/problem.js";
+import { pathExists } from "../path-exists.js";
 import { checkHost } from "./agent-host.js";
 import { checkListen } from "./agent-listen.js";
-import { finding, type HostFinding } from "./finding.js";
+import { errorText, type HostFinding } from "./finding.js";
 
 /** The whole result; also its JSON form. */
 export interface AgentCheck {
@@ -51,13 +55,11 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
     askWitnesses(config, tls),
     checkListen(config, tls, SILENT),
   ]);
-  const balancers = (config.balancers ?? []).map((one) =>
-    finding(`${one.kind} for group ${one.group}`, () => openBalancer(one).check()),
-  );
+  const balancers = (config.balancers ?? []).map((one) => checkBalancer(one, config.dataDir));
   const watches = config.groups.flatMap((group) => (group.watches ?? []).map(checkWatch));
   const host = [
     ...found,
-    ...(await Promise.all([...balancers, ...watches])),
+    ...(await Promise.all([...balancers, ...watches])).flat(),
     ...checkCertificate(tls),
     ...listen,
   ];
@@ -73,6 +75,21 @@ export async function checkAgent(file: string): Promise<AgentCheck> {
     witnesses,
     groups: config.groups.map((group) => ({ group: group.group, holds: holdings(group) })),
   };
+}
+
+async function checkBalancer(config: BalancerConfig, dataDir: string): Promise<HostFinding[]> {
+  const what = `${config.kind} for group ${config.group}`;
+  const balancer = openBalancer(config);
+  try {
+    // The agent creates its data directory when it first starts.
+    if (relative(dataDir, dirname(config.file)) !== "" || (await pathExists(dataDir)))
+      await balancer.tryWrite();
+    const findings = await balancer.inspect(null);
+    if (findings.length === 0) return [{ what, problem: null, isNeeded: true }];
+    return findings.map((one) => ({ what, problem: one.message, isNeeded: !isWarning(one) }));
+  } catch (thrown) {
+    return [{ what, problem: errorText(thrown), isNeeded: true }];
+  }
 }
 
 /** An agent that starts with a watch that fails takes its site down at once. */

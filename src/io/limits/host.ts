@@ -69,5 +69,8 @@ export const BALANCER_TOOL_MS_MAX = 5000;
 /** Output of `nginx` or `ipvsadm`. Unit: bytes. */
 export const BALANCER_OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 
+/** The end of nginx's error log that is searched for a failed reload. Unit: bytes. */
+export const NGINX_LOG_BYTES_MAX = 256 * 1024;
+
 /** Balancer commands queued at one agent. */
 export const BALANCER_ORDERS_MAX = 256;

@@ -6,7 +6,7 @@ import { DriverError } from "../../io/driver-error.js";
 export interface BalancerOrder {
   /**
    * `check`: could a switch to `site` under `epoch` be made? `drain`: no new session goes anywhere. `switch`: sessions
-   * go to `site`. `verify`: the same, and one of its servers accepts a connection from that host.
+   * go to `site`. `verify`: the same, no other server can get them, and one of its own accepts a connection.
    */
   readonly action: "check" | "drain" | "switch" | "verify";
   readonly group: string;
@@ -17,6 +17,7 @@ export interface BalancerOrder {
 export interface BalancerAnswer {
   /** `ok`, or one of `BALANCER_CODES`, or `stale_epoch` or `foreign_change`. */
   readonly code: string;
+  /** After a `check` that is `ok`, further lines hold its findings (findings.ts). */
   readonly message: string;
   /** The order changed something. */
   readonly changed: boolean;
@@ -37,7 +38,16 @@ export const BALANCER_CODES = {
   balancer_down: "nginx is not running",
   balancer_failed: "nginx or ipvsadm refused the change",
   balancer_not_ready: "no server of the new site accepts a connection from the balancer's host",
+  balancer_ineffective: "a server or setting that the agent does not manage keeps clients from the new site",
+  balancer_at_risk:
+    "a warning: a switch of the balancer may fail, or miss some clients; the message says why",
 } as const;
+
+/** A fault that does not keep the agent from changing the balancer. */
+export interface BalancerFinding {
+  readonly code: keyof typeof BALANCER_CODES;
+  readonly message: string;
+}
 
 /** What keeps an order from being carried out; the message names the remedy. */
 export class BalancerError extends DriverError<keyof typeof BALANCER_CODES> {
@@ -74,12 +84,19 @@ export interface Setting {
 export interface Balancer {
   /** Whether its servers can be tried with a TCP connection. */
   readonly isTcp: boolean;
+  /** Whether it tries the next server when one refuses a client. */
+  readonly skipsDeadServers: boolean;
   /** Makes what the balancer needs before the first order. */
   prepare(): Promise<void>;
   /** `setting` null: it never took an order. `isInForce` false: the setting was lost, or never took effect. */
   read(): Promise<{ readonly setting: Setting | null; readonly isInForce: boolean }>;
-  /** Rejects if a change would fail; changes nothing. */
-  check(): Promise<void>;
+  /** Rejects if the file of `set` could not be written; changes nothing. */
+  tryWrite(): Promise<void>;
+  /**
+   * Looks at the whole balancer for what defeats a switch to `site` (null: to any site). Rejects if the change itself
+   * would fail; changes nothing.
+   */
+  inspect(site: string | null): Promise<BalancerFinding[]>;
   /** Resolves when it is in force. */
   set(setting: Setting): Promise<void>;
   sessions(servers: readonly Server[]): Promise<number>;

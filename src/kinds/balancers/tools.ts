@@ -1,10 +1,14 @@
-/** What nginx and IPVS share: the file whose first line records the last order, and how their programs are run. */
-import { readFile } from "node:fs/promises";
+/** What nginx and IPVS share: the file whose first line records the last order, running programs, and addresses. */
+import { chmod, readFile } from "node:fs/promises";
+import { isIPv6 } from "node:net";
+import { ipv6Hex } from "../../core/base/ipv6.js";
 import { baseEnvironment, runCommand } from "../../io/exec/run-command.js";
 import { replaceFile } from "../../io/files.js";
 import { BALANCER_OUTPUT_BYTES_MAX, BALANCER_TOOL_MS_MAX } from "../../io/limits/host.js";
 import { oneLine } from "../../io/log/printable.js";
-import { BalancerError, type Setting } from "./contract.js";
+import { formatHostPort, readHostPort } from "../../io/net/host-port.js";
+import { tryReplaceFile, unwritableText } from "../../io/try-replace.js";
+import { BalancerError, type Server, type Setting } from "./contract.js";
 
 /** No site has this name. */
 const DRAINED = "(drained)";
@@ -28,16 +32,21 @@ export function readText(file: string): Promise<string | null> {
   });
 }
 
-export function writeText(file: string, text: string): Promise<void> {
-  return replaceFile(file, text).catch((error: NodeJS.ErrnoException) => {
-    throw unwritable(file, error);
-  });
+export async function writeText(file: string, text: string): Promise<void> {
+  try {
+    await replaceFile(file, text);
+    // nginx may run as another user.
+    await chmod(file, 0o644);
+  } catch (error) {
+    throw new BalancerError(unwritableText(file, error as NodeJS.ErrnoException));
+  }
 }
 
-export function unwritable(file: string, { code }: NodeJS.ErrnoException): BalancerError {
-  return new BalancerError(
-    `cannot write ${file} (${code}): create its directory, and let the agent write there (under systemd: ReadWritePaths)`,
-  );
+/** Rejects as `writeText` would, and leaves the file alone. */
+export function tryWrite(file: string): Promise<void> {
+  return tryReplaceFile(file).catch((error: NodeJS.ErrnoException) => {
+    throw new BalancerError(unwritableText(file, error));
+  });
 }
 
 /** What the program printed; null: too much. Rejects unless it ends with 0. */
@@ -60,4 +69,16 @@ export async function runBalancerTool(command: readonly string[], stdinText = ""
   throw new BalancerError(
     `\`${command.join(" ")}\` ${timedOut ? "timed out" : `failed: ${oneLine(printed, 300)}`}`,
   );
+}
+
+export function isAt(server: Server, address: string): boolean {
+  return plainAddress(formatHostPort(server)) === plainAddress(address);
+}
+
+/** One spelling for `host:port`. A firewall mark stays as it is. */
+export function plainAddress(text: string): string {
+  const address = readHostPort(text);
+  return typeof address === "string" || !isIPv6(address.host)
+    ? text
+    : `${ipv6Hex(address.host)}:${address.port}`;
 }

@@ -4,17 +4,28 @@
  * A change is written, tested with `nginx -T`, and loaded with SIGHUP. nginx does not say whether a reload worked, so
  * the agent waits until new workers have replaced the old ones, and only then marks the file as loaded.
  */
-import { access, constants, readdir, readFile } from "node:fs/promises";
 import { isIPv6 } from "node:net";
 import { endianness } from "node:os";
-import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ipv6Hex } from "../../../core/base/ipv6.js";
 import { BALANCER_TOOL_MS_MAX } from "../../../io/limits/host.js";
 import { Deadline } from "../../../io/net/deadline.js";
 import { formatHostPort } from "../../../io/net/host-port.js";
-import { type Balancer, type BalancerBase, BalancerError, type Server, type Setting } from "../contract.js";
-import { parseSetting, readText, runBalancerTool, settingLine, unwritable, writeText } from "../tools.js";
+import {
+  type Balancer,
+  type BalancerBase,
+  BalancerError,
+  type BalancerFinding,
+  type Server,
+  type Setting,
+} from "../contract.js";
+import { atRisk } from "../findings.js";
+import { parseSetting, readText, runBalancerTool, settingLine, tryWrite, writeText } from "../tools.js";
+import { type Dump, parseDump } from "./dump.js";
+import { findErrorLog, lastReloadError } from "./error-log.js";
+import { LoadedFiles } from "./loaded.js";
+import { generationOf, masterOf, processFindings, signal, workersOf } from "./processes.js";
+import { NOTICE, upstreamFindings } from "./upstreams.js";
 
 const LOADED = "# loaded\n";
 const POLL_INTERVAL_MS = 20;
@@ -30,7 +41,9 @@ export interface NginxConfig extends BalancerBase {
 
 export class Nginx implements Balancer {
   readonly isTcp = true;
+  readonly skipsDeadServers = true;
   readonly #config: NginxConfig;
+  readonly #loaded = new LoadedFiles();
 
   constructor(config: NginxConfig) {
     this.#config = config;
@@ -48,13 +61,28 @@ export class Nginx implements Balancer {
     return { setting, isInForce: setting !== null && text === this.#textOf(setting) + LOADED };
   }
 
-  async check(): Promise<void> {
-    const { file } = this.#config;
-    await access(dirname(file), constants.W_OK).catch((error: NodeJS.ErrnoException) => {
-      throw unwritable(file, error);
-    });
-    await this.#test();
-    await this.#master();
+  tryWrite(): Promise<void> {
+    return tryWrite(this.#config.file);
+  }
+
+  async inspect(site: string | null): Promise<BalancerFinding[]> {
+    const { pidFile } = this.#config;
+    // As in a switch, a broken configuration is reported before a missing master.
+    const running = await masterOf(pidFile).then(generationOf, () => null);
+    const dump = await this.#test();
+    const master = await masterOf(pidFile);
+    if (dump === null)
+      return [
+        atRisk(
+          "`nginx -T` prints more than the agent reads: check yourself that the upstream has no other servers",
+        ),
+      ];
+    const [mainFile = ""] = dump.files.keys();
+    return [
+      ...(await processFindings(master, pidFile, mainFile)),
+      ...upstreamFindings(dump, this.#config, site),
+      ...(running === null ? [] : await this.#loaded.findings(master, running, dump)),
+    ];
   }
 
   async set(setting: Setting): Promise<void> {
@@ -62,14 +90,15 @@ export class Nginx implements Balancer {
     const before = await readText(file);
     const text = this.#textOf(setting);
     await writeText(file, text);
+    let dump: Dump | null;
     try {
-      await this.#test();
+      dump = await this.#test();
     } catch (error) {
       // The next start of nginx must not fail because of this file.
       await writeText(file, before ?? this.#serverLines(null));
       throw error;
     }
-    await this.#reload();
+    await this.#reload(dump);
     await writeText(file, text + LOADED);
   }
 
@@ -91,18 +120,21 @@ export class Nginx implements Balancer {
       const words = [formatHostPort(server), ...server.parameters, ...(server.site === site ? [] : ["down"])];
       return `server ${words.join(" ")}; # site ${server.site}\n`;
     });
-    return `# The Pointsman agent writes this file, and undoes changes to it.\n${lines.join("")}`;
+    return NOTICE + lines.join("");
   }
 
-  async #test(): Promise<void> {
+  /** Null: the configuration passes, but is too long to read. */
+  async #test(): Promise<Dump | null> {
     const { file, config } = this.#config;
     const dump = await runBalancerTool(["nginx", "-T", "-q", ...(config === null ? [] : ["-c", config])]);
     if (dump?.includes(`# configuration file ${file}:`) === false)
       throw new BalancerError(`nginx does not read ${file}: add \`include ${file};\` to the upstream block`);
+    return dump === null ? null : parseDump(dump);
   }
 
-  async #reload(): Promise<void> {
-    const master = await this.#master();
+  async #reload(dump: Dump | null): Promise<void> {
+    const master = await masterOf(this.#config.pidFile);
+    const log = await findErrorLog(dump, master);
     const old = await workersOf(master);
     signal(master, "SIGHUP");
     const deadline = Deadline.in(BALANCER_TOOL_MS_MAX);
@@ -110,56 +142,11 @@ export class Nginx implements Balancer {
       await sleep(POLL_INTERVAL_MS);
       const workers = await workersOf(master);
       if (workers.length > 0 && !workers.some((pid) => old.includes(pid))) return;
+      const error = await lastReloadError(log, master);
+      if (error !== null && error.offset >= (log?.size ?? 0)) throw new BalancerError(error.message);
     }
     throw new BalancerError("nginx did not start new workers after the reload: look at its error log");
   }
-
-  async #master(): Promise<number> {
-    const { pidFile } = this.#config;
-    const pid = Number(await readText(pidFile));
-    // The file may be stale, and its pid may now belong to another process.
-    if (!(await titleOf(pid)).startsWith("nginx: master process"))
-      throw new BalancerError(
-        `nginx is not running, or its pid is not in ${pidFile}: start it, or correct \`pidFile\``,
-        "balancer_down",
-      );
-    signal(pid, 0);
-    return pid;
-  }
-}
-
-function signal(pid: number, name: "SIGHUP" | 0): void {
-  try {
-    process.kill(pid, name);
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    throw new BalancerError(
-      `the agent may not signal nginx (${code}): run both as the same user, or give it CAP_KILL`,
-    );
-  }
-}
-
-/** Empty: there is no such process. */
-async function titleOf(pid: number): Promise<string> {
-  const line = await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
-  return line.replaceAll("\0", " ").trim();
-}
-
-/** The workers that accept connections; one that only finishes its old ones has another title. */
-async function workersOf(master: number): Promise<number[]> {
-  const workers: number[] = [];
-  for (const pid of await candidatesOf(master)) {
-    if ((await titleOf(pid)) !== "nginx: worker process") continue;
-    const status = await readFile(`/proc/${pid}/status`, "utf8").catch(() => "");
-    if (status.includes(`\nPPid:\t${master}\n`)) workers.push(pid);
-  }
-  return workers;
-}
-
-/** The children of a process, or all processes where the kernel does not list those. */
-async function candidatesOf(parent: number): Promise<number[]> {
-  const children = await readFile(`/proc/${parent}/task/${parent}/children`, "utf8").catch(() => null);
-  return (children?.split(" ") ?? (await readdir("/proc"))).map(Number).filter((pid) => pid > 0);
 }
 
 /** As /proc/net/tcp writes an address: words of 32 bits in the machine's byte order, then the port. */

@@ -1,7 +1,12 @@
 /** The preflight check of a `balancer` route. */
+import type { SiteId } from "../../../core/base/ids.js";
 import type { Fault } from "../../../core/model/readiness.js";
+import { setOf } from "../../../core/model/together.js";
+import type { BalancerFinding } from "../../balancers/contract.js";
+import { isWarning, parseFindings } from "../../balancers/findings.js";
 import type { PreflightContext } from "../preflight-context.js";
 import { EXCHANGE_MS, standbysOf } from "../preflight-context.js";
+import { routeSpecOf } from "../specs.js";
 import type { BalancerRoute } from "./spec.js";
 import { unreachableText } from "./steps.js";
 
@@ -14,12 +19,18 @@ export async function checkAgentBalancers(
   if (askBalancer === undefined) return [];
   const faultsAt = async (agent: string): Promise<Fault[] | null> => {
     const faults: Fault[] = [];
-    for (const { site } of standbysOf(context)) {
+    const asked = standbysOf(context).map(async ({ site }) => {
       const order = { action: "check", group: group.id, site, epoch: epoch + 1 } as const;
-      const { answer } = await askBalancer(agent, order, { timeoutMs: EXCHANGE_MS, signal });
+      return { site, ...(await askBalancer(agent, order, { timeoutMs: EXCHANGE_MS, signal })) };
+    });
+    for (const { site, answer } of await Promise.all(asked)) {
       if (answer === null) return null;
       const { code } = answer;
-      if (code === "ok") continue;
+      if (code === "ok") {
+        for (const finding of parseFindings(answer.message))
+          faults.push(faultOf(finding, agent, site, context));
+        continue;
+      }
       const isSiteSpecific = code === "balancer_not_configured";
       const message = `agent ${agent}: ${answer.message}`;
       faults.push({ step: "route", site: isSiteSpecific ? site : null, stops: "any_witness", code, message });
@@ -45,4 +56,20 @@ export async function checkAgentBalancers(
     if (!isUnavailable(own) || found.every(isUnavailable)) return faults;
     return faults.map((fault): Fault => ({ ...fault, stops: "nobody", stopsPlannedMove: true }));
   });
+}
+
+function faultOf(finding: BalancerFinding, agent: string, site: SiteId, context: PreflightContext): Fault {
+  const { code } = finding;
+  const mayOpen = code === "balancer_not_ready" && opensStandby(context);
+  const note = mayOpen ? ". This is expected if the standby is fenced, or a hook starts it" : "";
+  const stops = mayOpen || isWarning(finding) ? "nobody" : "any_witness";
+  return { step: "verify", site, stops, code, message: `agent ${agent}: ${finding.message}${note}` };
+}
+
+/** Whether the switch, or that of a group that moves with it, may be what makes a standby accept connections. */
+function opensStandby({ config, group }: PreflightContext): boolean {
+  return [group, ...setOf(config, group.id)].some(
+    ({ fence, promote, route }) =>
+      fence.kind !== "none" || promote !== null || route.some((one) => routeSpecOf(one).hook !== undefined),
+  );
 }

@@ -15,6 +15,7 @@ import type { BalancerRoute } from "./spec.js";
 const INTERVAL_MS = 200;
 /** Extra time for a drain's last session count after its deadline. Unit: ms. */
 const LAST_COUNT_MS = 800;
+const RETRIABLE: readonly string[] = ["balancer_failed", "balancer_down", "balancer_ineffective"];
 
 /** What an answer means; null: ask again. */
 type Evaluator = (answer: BalancerAnswer) => StepOutcome | null;
@@ -120,6 +121,6 @@ function outcomeOf(agent: string, answer: BalancerAnswer, evaluate: Evaluator): 
   const outcome =
     answer.code === "ok"
       ? evaluate(answer)
-      : failed(answer.code, answer.message, ["balancer_failed", "balancer_down"].includes(answer.code));
+      : failed(answer.code, answer.message, RETRIABLE.includes(answer.code));
   return outcome && { ...outcome, message: `agent ${agent}: ${outcome.message}` };
 }
