@@ -17,6 +17,11 @@ import { EPOCHS_BYTES_MAX } from "../io/limits/host.js";
 
 const NAME = "epochs.json";
 
+/** Where an agent with this data directory keeps its epochs. */
+export function epochPath(directory: string): string {
+  return join(directory, NAME);
+}
+
 export interface OpenedEpochs {
   readonly file: EpochFile;
   /** Empty on a blank disk. */
@@ -54,7 +59,7 @@ export class EpochFile {
   /** The same without a write, which would wait for the disk and could undo one of a running agent. */
   static async read(directory: string, owner: Owner): Promise<OpenedEpochs> {
     await ensureDirectory(directory);
-    const path = join(directory, NAME);
+    const path = epochPath(directory);
     const read = await readEpochs(path, owner);
     return { file: new EpochFile(path, owner, read.memory), ...read };
   }

@@ -24,7 +24,7 @@ import { openAgentTls, watchFiles } from "../runtime/tls.js";
 import { formatProblem } from "../schema/problem.js";
 import { claimName } from "./agent-name.js";
 import { Balancers } from "./balancers.js";
-import { EpochFile, type OpenedEpochs } from "./epoch-file.js";
+import { EpochFile, epochPath, type OpenedEpochs } from "./epoch-file.js";
 import type { HostStart } from "./host/contract.js";
 import { describeWatch, type Found } from "./host/find-process.js";
 import { addressesFound } from "./host/found-addresses.js";
@@ -192,8 +192,9 @@ function run(
     end = resolve;
   });
   const preflight = new HostPreflight({
-    groups,
-    dataDir: config.dataDir,
+    ...config,
+    epochFile: epochPath(config.dataDir),
+    hostFaults: () => host.faults(),
     onChecked: (group, faults) => runtime.post({ kind: "checked", group, faults }),
     log,
   });
@@ -277,7 +278,7 @@ function run(
   const headStart = setTimeout(
     () => {
       preflight.start();
-      watchProcesses(config, runtime, log, ending.signal);
+      watchProcesses(config, runtime, preflight, log, ending.signal);
     },
     note !== undefined || doors.size > 0 ? HEAD_START_MS : 0,
   );
@@ -309,14 +310,18 @@ async function leave(
   }
 }
 
-function watchProcesses({ groups }: AgentConfig, runtime: AgentRuntime, log: Log, signal: AbortSignal): void {
+function watchProcesses(
+  { groups }: AgentConfig,
+  runtime: AgentRuntime,
+  preflight: HostPreflight,
+  log: Log,
+  signal: AbortSignal,
+): void {
   for (const { group, watches = [] } of groups)
     for (const [at, watch] of watches.entries()) {
       const onFound = (found: Found): void => {
-        if (found.kind === "unknown") {
-          const message = `cannot tell whether ${describeWatch(watch)} runs: ${found.why}`;
-          return log.warn({ code: "hands_watch_failed", group }, message);
-        }
+        preflight.onWatched(group, watch, found);
+        if (found.kind === "unknown") return;
         const absent = found.kind === "absent" ? found.why : null;
         runtime.post({ kind: "watched", group, watch: at, absent });
         log.info({ event: "watch", group }, `${group}: ${absent ?? `${describeWatch(watch)} runs`}`);

@@ -142,6 +142,10 @@ const nextHop = leaf("an address, or self", (value) =>
 
 const hook = z.strictObject({
   exec: describe(command, "The hook's command, run by the agent on this host."),
+  rehearse: describe(
+    command.optional(),
+    "A [dry run](agents.md#hooks) of `exec` that you provide: it should change nothing, and fail if `exec` would fail.",
+  ),
   timeout: describe(
     duration({ minMs: 100, maxMs: 3_600_000 }).optional(),
     "The time limit for the command.",
@@ -428,5 +432,9 @@ function buildRoute({ bird, exabgp }: z.output<typeof routeSchema>): RouteAnnoun
 function buildHook(section: z.output<typeof hook> | undefined): ExecHook | null {
   return section === undefined
     ? null
-    : { command: section.exec, timeoutMs: section.timeout ?? DEFAULTS.hookTimeoutMs };
+    : {
+        command: section.exec,
+        ...(section.rehearse && { rehearse: section.rehearse }),
+        timeoutMs: section.timeout ?? DEFAULTS.hookTimeoutMs,
+      };
 }

@@ -120,7 +120,9 @@ export function commandsOfAgent({
   hooks,
 }: GroupResources): Pick<ConfiguredCommand, "path" | "command">[] {
   return Object.entries(hooks).flatMap(([name, hook]) =>
-    hook === null ? [] : [{ path: ["groups", group, name, "exec"], command: hook.command }],
+    Object.entries({ exec: hook?.command, rehearse: hook?.rehearse }).flatMap(([key, command]) =>
+      command === undefined ? [] : [{ path: ["groups", group, name, key], command }],
+    ),
   );
 }
 

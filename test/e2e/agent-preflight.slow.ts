@@ -193,6 +193,39 @@ function rowsOf(lab: Lab, cluster: () => Cluster): Row[] {
       ],
     },
     {
+      group: "rehearsal",
+      holds: {
+        ports: { tcp: 9003 },
+        promote: { exec: ["/bin/true"], rehearse: [lab.path("dry-run")] },
+        // A standby does not rehearse this one.
+        demote: { exec: ["/bin/true"], rehearse: ["/bin/false"] },
+      },
+      faults: [
+        {
+          code: "rehearsal_failed",
+          says: /the rehearsal of promote fails: .*exit code 1: rehearsal from a to b/,
+          break: () =>
+            lab.script(
+              "dry-run",
+              "#!/bin/sh\necho $POINTSMAN_KIND from $POINTSMAN_FROM to $POINTSMAN_TO $$; exit 1\n",
+            ),
+          repair: () => lab.script("dry-run"),
+        },
+      ],
+    },
+    {
+      group: "watch",
+      holds: { ports: { tcp: 9004 }, watch: [{ pidFile: lab.path("db.pid"), runsAt: "primary" }] },
+      faults: [
+        {
+          code: "hands_watch_failed",
+          says: /cannot tell whether the process of .*db.pid runs/,
+          isWarning: true,
+          ...atB(`mkdir ${lab.path("db.pid")}`, `rmdir ${lab.path("db.pid")}`),
+        },
+      ],
+    },
+    {
       group: "demote",
       holds: hook("demote", 9002),
       faults: [
@@ -317,7 +350,7 @@ function holdingsOf(rows: readonly Row[]): Record<string, Partial<Record<Site, S
 function prepareHosts(lab: Lab): Promise<true> {
   for (const name of ["lan1", "lan2", "lan3"]) lab.addInterface("b", name);
   for (const site of ["a", "b", "c"] as const) lab.addInterface(site, "lan4");
-  for (const name of ["promote", "demote"]) lab.script(name);
+  for (const name of ["promote", "demote", "dry-run"]) lab.script(name);
   lab.writeBirdConfig("vip");
   lab.startDaemon("bird");
   lab.startDaemon("exabgp");

@@ -1,5 +1,5 @@
 /**
- * Side-effect-free checks of what an agent needs from its host. A running agent repeats them (preflight.ts), and
+ * Harmless checks of what an agent needs from its host. A running agent repeats them (preflight.ts), and
  * `pointsman agent check` runs them once.
  *
  * Each returns its fault, or null. A message follows the name of what was checked ("interface eth1: …"), names the
@@ -8,9 +8,12 @@
 import { constants } from "node:fs";
 import { access, statfs } from "node:fs/promises";
 import { isIPv6 } from "node:net";
+import { dirname } from "node:path";
 import type { RouteAnnouncement, VirtualAddress } from "../../config/host-config.js";
 import type { HostFault } from "../../core/model/readiness.js";
 import { startFault } from "../../io/exec/start-fault.js";
+import { exists } from "../../io/files.js";
+import { tryReplaceFile, unwritableText } from "../../io/try-replace.js";
 import { prefixOn } from "./address-commands.js";
 import { Addresses } from "./addresses.js";
 import { askBird } from "./bird.js";
@@ -18,7 +21,7 @@ import { reachHelper } from "./exabgp.js";
 import type { HostCode } from "./host-error.js";
 import { hasIpv6, hasNeighbours, linkState, readInterfaces } from "./interface.js";
 import { answersDirectly, isNear, plain, whoAnswers, withoutStatic } from "./neighbours.js";
-import { ipShow, runTool, TOOL_PACKAGES, type Tool } from "./tools.js";
+import { ipShow, runTool, TOOL_PACKAGES, type Tool, tryTool } from "./tools.js";
 
 /** The fault of one of several addresses that were checked together. */
 export type AddressFault = readonly [VirtualAddress, HostFault];
@@ -105,6 +108,28 @@ export async function wrongToolFault(tool: Tool): Promise<HostFault | null> {
   return unusable(tool, "this program is not the one from iputils, and cannot announce an address");
 }
 
+/** Calls that need the same privileges as the real ones, but change nothing and stay on this host. */
+const TRIALS: Readonly<Record<Tool, readonly string[]>> = {
+  ip: ["link", "set", "dev", "lo"],
+  arping: ["-D", "-c", "1", "-w", "1", "-I", "lo", "127.0.0.1"],
+  ndptool: ["-t", "ns", "-T", "::1", "-i", "lo", "send"],
+  ping: ["-c", "1", "-W", "1", "-I", "lo", "127.0.0.1"],
+};
+
+/** Whether an installed program starts, and has the privileges for its work. Other failures of a trial mean nothing. */
+export async function deniedToolFault(tool: Tool): Promise<HostFault | null> {
+  const { exitCode, output, spawnError } = await tryTool(tool, TRIALS[tool]);
+  if (exitCode === 127) return unusable(tool, "it lacks a library or a program that it needs");
+  // A packet that the firewall drops on `lo` fails with the same error.
+  const refusal =
+    /^(?!.*(?:send|Command failed)).*(?:not permitted|permission denied|family not supported)/im;
+  // Linux refuses to start a program whose file capabilities exceed the bounding set.
+  if (spawnError?.code !== "EPERM" && (exitCode === 0 || !refusal.test(output))) return null;
+  const capability = tool === "ip" ? "CAP_NET_ADMIN" : "CAP_NET_RAW";
+  const message = `it is denied access to the network: give the agent ${capability} (under systemd, also check RestrictAddressFamilies). Until then, ${WITHOUT[tool]}`;
+  return { code: "hands_no_tool", message, blocks: tool === "ip" };
+}
+
 /** A running agent keeps its `nft` open, and needs the file only to start it again. */
 export async function missingNftFault(): Promise<HostFault | null> {
   const fault = await startFault("nft");
@@ -140,6 +165,20 @@ export async function directoryFault(path: string): Promise<HostFault | null> {
   return isFull ? unwritable("its file system is full. Free some space on it") : null;
 }
 
+/** Finds what only a real write shows, such as a quota or a failing disk. */
+export function writeFault(code: HostCode, file: string): Promise<HostFault | null> {
+  return tryReplaceFile(file).then(
+    () => null,
+    (error: NodeJS.ErrnoException) => blocking(code, unwritableText(file, error)),
+  );
+}
+
+/** The agent creates the missing directories of Keepalived's file, so the first of them is tried in its place. */
+export async function keepalivedFault(file: string): Promise<HostFault | null> {
+  const hasDirectory = await exists(dirname(file)).catch(() => true);
+  return hasDirectory ? writeFault("hands_route_failed", file) : keepalivedFault(dirname(file));
+}
+
 /** Whether the routing daemon listens. */
 export async function socketFault({ kind, socket }: RouteAnnouncement): Promise<HostFault | null> {
   try {
@@ -152,11 +191,27 @@ export async function socketFault({ kind, socket }: RouteAnnouncement): Promise<
   }
 }
 
-/** The kind of one of BIRD's protocols, such as `Direct`, or why there is none. Rejects when BIRD does not answer. */
+/** The kind of one of BIRD's protocols, such as `Direct`, or why it cannot be enabled. Rejects without an answer. */
 export async function birdProtocol(socket: string, protocol: string): Promise<string | HostFault> {
   const kind = /^1002-\S+\s+(\S+)/m.exec(await askBird(socket, `show protocols ${protocol}`))?.[1];
-  return (
-    kind ?? blocking("hands_route_failed", "BIRD has no such protocol: `birdc show protocols` lists them")
+  if (kind === undefined)
+    return blocking("hands_route_failed", "BIRD has no such protocol: `birdc show protocols` lists them");
+  // No name has a space, so this pattern enables nothing. 8007 is "access denied".
+  if (!/^8007/m.test(await askBird(socket, 'enable "pointsman trial"'))) return kind;
+  return blocking(
+    "hands_route_failed",
+    "this socket is restricted to reading. Use BIRD's main control socket",
+  );
+}
+
+/** BIRD enables a protocol even if it has no neighbour to tell. */
+export async function birdSessionFault(socket: string): Promise<HostFault | null> {
+  const listing = await askBird(socket, "show protocols").catch(() => "");
+  const speakers = [...listing.matchAll(/^(?:1002-| )\S+ +(?:BGP|OSPF|RIP|Babel) +\S+ +(\S+)/gm)];
+  if (speakers.length === 0 || speakers.some(([, state]) => state === "up")) return null;
+  return blocking(
+    "hands_route_failed",
+    "BIRD has no session with a router, so nobody would learn the route. `birdc show protocols` says why",
   );
 }
 

@@ -79,13 +79,18 @@ export class ExabgpRoute implements Route {
   }
 }
 
-/** Connects to the helper and disconnects, which changes no route. Rejects when nobody listens. */
+/**
+ * Connects, hangs up, and waits until the helper does too: the kernel accepts connections even for one that is frozen.
+ * It changes no route. Rejects when the helper does not answer.
+ */
 export function reachHelper(path: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    const socket = createConnection(path, () => {
-      socket.destroy();
-      resolve();
-    });
-    socket.on("error", reject);
+    const socket = createConnection(path);
+    const timer = setTimeout(() => socket.destroy(new Error("no answer")), ROUTE_ANSWER_MS_MAX);
+    socket
+      .on("error", reject)
+      .on("end", resolve)
+      .on("close", () => clearTimeout(timer));
+    socket.resume().end();
   });
 }

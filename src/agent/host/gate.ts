@@ -81,6 +81,8 @@ export async function installShutGate({
 }
 
 export class Gate {
+  /** Why the last periodic check could neither read nor restore the table; null: it could. */
+  failure: HostError | null = null;
   readonly #options: GateOptions;
   readonly #table: string;
   readonly #wallMs: () => number;
@@ -118,9 +120,14 @@ export class Gate {
     const found = await this.#enqueue(() => this.#takeOver());
     if (this.#checkTimer !== null) clearInterval(this.#checkTimer);
     this.#checkTimer = setInterval(() => {
-      this.#enqueue(() => this.#check()).catch(() => {
-        // `onLost` has reported it, and it is tried again in a second.
-      });
+      this.#enqueue(() => this.#check()).then(
+        () => {
+          this.failure = null;
+        },
+        (error: Error) => {
+          this.failure ??= error instanceof HostError ? error : refusedHost(error.message);
+        },
+      );
     }, CHECK_MS);
     return found;
   }

@@ -9,6 +9,15 @@ import type { StepOutcome } from "../../core/model/state.js";
 import { done } from "../../io/outcome.js";
 import { runHookProgram } from "../../kinds/hook.js";
 
+export interface Rehearsal extends Omit<HookOrder, "plan"> {
+  readonly plan: {
+    readonly kind: "rehearsal";
+    readonly from: string | null;
+    readonly to: string | null;
+    readonly reason: "";
+  };
+}
+
 /** Runs it, if the group has one of that name. Never rejects. */
 export async function runAgentHook(
   config: HostConfig,
@@ -17,6 +26,16 @@ export async function runAgentHook(
 ): Promise<StepOutcome> {
   const hook = config.groups.find(({ group }) => group === order.group)?.hooks[order.name] ?? null;
   if (hook === null) return done(`agent ${config.agent} has no ${order.name} hook`);
+  return runWithFacts(config, hook, order, signal);
+}
+
+/** Runs a hook's command, or its rehearsal. Never rejects. */
+export function runWithFacts(
+  config: Pick<HostConfig, "cluster" | "agent" | "site">,
+  hook: Parameters<typeof runHookProgram>[0],
+  order: HookOrder | Rehearsal,
+  signal: AbortSignal,
+): Promise<StepOutcome> {
   const { plan } = order;
   const facts = {
     cluster: config.cluster,
@@ -28,7 +47,7 @@ export async function runAgentHook(
     step: order.name,
     attempt: order.attempt,
     kind: plan?.kind ?? null,
-    idempotencyKey: `${order.group}:${order.epoch}:${order.name}`,
+    idempotencyKey: `${order.group}:${order.epoch}:${plan?.kind === "rehearsal" ? plan.kind : order.name}`,
     agent: config.agent,
     site: config.site,
     reason: plan?.reason ?? null,

@@ -11,8 +11,8 @@ export const HOST_CODES = {
     "install the package nftables; run the agent as root or with CAP_NET_ADMIN; without it nothing is served",
   ],
   hands_no_tool: [
-    "a program that is needed for addresses or announcements is missing",
-    "install the package that the message names",
+    "a program that is needed for addresses or announcements is missing, or lacks a privilege",
+    "install the package, or grant the capability, that the message names",
   ],
   hands_tool_failed: [
     "a program of the host did not end in time, or its output cannot be read",
@@ -55,8 +55,8 @@ export const HOST_CODES = {
     "remove it from the host's network configuration",
   ],
   hands_route_failed: [
-    "the routing daemon rejected a command or did not respond",
-    "check that it is running, with the socket that the message names",
+    "the routing daemon rejected a command, did not respond or has no session; or Keepalived's file cannot be written",
+    "check the daemon, and the socket or file that the message names",
   ],
   hands_no_watchdog: [
     "the watchdog device cannot be used",

@@ -4,6 +4,7 @@
 
 import type { HostConfig } from "../../config/host-config.js";
 import type { HookOrder } from "../../core/agent/contract.js";
+import type { HostFault } from "../../core/model/readiness.js";
 import type { StepOutcome } from "../../core/model/state.js";
 import { removeLeftovers } from "./addresses.js";
 import { BirdRoute } from "./bird.js";
@@ -118,6 +119,14 @@ export class LinuxHost implements Host {
       if (trouble !== null) troubles.set(name, trouble);
     }
     return troubles;
+  }
+
+  /** What fails in the gate and the watchdog, both of which are used every second, even at a standby. */
+  faults(): HostFault[] {
+    const gate = this.#gate.failure;
+    return [gate, this.#watchdog?.failure].flatMap((error) =>
+      error ? [{ code: error.code, message: error.message, blocks: error === gate }] : [],
+    );
   }
 
   announce(): void {

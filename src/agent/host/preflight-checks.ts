@@ -5,23 +5,28 @@
 import { constants } from "node:fs";
 import { access } from "node:fs/promises";
 import { isIPv6 } from "node:net";
+import { dirname } from "node:path";
 import {
   type GroupResources,
   ownAddresses,
   type RouteAnnouncement,
   type VirtualAddress,
 } from "../../config/host-config.js";
+import type { AgentGroupReply } from "../../core/model/agent.js";
 import type { HostFault } from "../../core/model/readiness.js";
 import { placesOf } from "../../io/exec/start-fault.js";
 import {
   type AddressFault,
   birdProtocol,
+  birdSessionFault,
   carrierFault,
+  deniedToolFault,
   directoryFault,
   foreignFaults,
   hookFault,
   interfaceFault,
   ipv6Fault,
+  keepalivedFault,
   listedName,
   missingNftFault,
   missingToolFault,
@@ -29,6 +34,7 @@ import {
   socketFault,
   toolsOf,
   unexpectedOwnerFaults,
+  writeFault,
   wrongToolFault,
 } from "./checks.js";
 import { readInterfaces } from "./interface.js";
@@ -42,12 +48,15 @@ export interface Check {
   readonly what: string;
   /** The groups that need it. */
   readonly groups: readonly GroupResources[];
+  /** It writes as a takeover does, so a takeover would hang when it does. */
+  readonly isWrite?: true;
   /** Rejects when inconclusive; its previous result then remains valid. */
   run(): Promise<GroupFault[]>;
 }
 
 /** What the agent last heard of who holds the groups. */
 export interface Holders {
+  entryOf(group: string): AgentGroupReply | undefined;
   /** Whether another site holds the group; null: no site does, or nothing was heard. */
   isElsewhere(group: string): boolean | null;
   /** The hardware addresses of the hosts that hold groups at other sites; null: not known. */
@@ -69,6 +78,21 @@ export function hostChecks(groups: readonly GroupResources[], dataDir: string): 
     programCheck("nft", groups, missingNftFault),
     check(`directory ${dataDir}`, groups, () => directoryFault(dataDir)),
   ];
+}
+
+/** Trial writes beside the files that a takeover writes. */
+export function writeChecks(groups: readonly GroupResources[], epochFile: string): Check[] {
+  if (groups.length === 0) return [];
+  const dataDir = dirname(epochFile);
+  const data = check(`directory ${dataDir}`, groups, async () => {
+    const fault = await writeFault("hands_data_unwritable", epochFile);
+    // `hostChecks` reports the rest, and notices its repair sooner.
+    return fault !== null && (await directoryFault(dataDir)) === null ? fault : null;
+  });
+  const leases = usersOf(groups, ({ keepalived }) => (keepalived === undefined ? [] : [keepalived])).map(
+    ([file, users]) => check("Keepalived's file", users, () => keepalivedFault(file)),
+  );
+  return [data, ...leases].map((one) => ({ ...one, isWrite: true }));
 }
 
 /** Searching PATH costs more than all other quick checks together, so it is done only when the file has gone. */
@@ -115,15 +139,16 @@ export function routeChecks(groups: readonly GroupResources[]): Check[] {
   );
 }
 
-/** Checks the programs that have several implementations under one name. Each check starts a process. */
+/** Runs the programs: each needs a privilege, and two have several implementations under one name. */
 export function toolChecks(groups: readonly GroupResources[]): Check[] {
-  return usersOf(groups, (group) => ownAddresses(group).flatMap(toolsOf))
-    .filter(([tool]) => tool === "ip" || tool === "arping")
-    .map(([tool, users]) =>
-      check(`program ${tool}`, users, async () =>
-        (await missingToolFault(tool)) === null ? wrongToolFault(tool) : null,
-      ),
-    );
+  return usersOf(groups, (group) => ownAddresses(group).flatMap(toolsOf)).map(([tool, users]) =>
+    check(`program ${tool}`, users, async () => {
+      if ((await missingToolFault(tool)) !== null) return null;
+      return (
+        (await deniedToolFault(tool)) ?? (tool === "ip" || tool === "arping" ? wrongToolFault(tool) : null)
+      );
+    }),
+  );
 }
 
 /** Each check starts a few processes for a batch of addresses. */
@@ -201,7 +226,7 @@ function interfaceCheck(device: string, groups: readonly GroupResources[]): Chec
 async function routeFault(route: RouteAnnouncement): Promise<HostFault | null> {
   if (route.kind !== "bird") return socketFault(route);
   const found = await birdProtocol(route.socket, route.protocol).catch(() => socketFault(route));
-  return typeof found === "string" ? null : found;
+  return typeof found === "string" ? birdSessionFault(route.socket) : found;
 }
 
 /** A promote hook runs before the address is added, and may create the interface or start the routing daemon. */

@@ -6,9 +6,10 @@
  * blocks only one queue and one thread. Nothing here shares a queue or a process with lease renewal.
  */
 
-import type { GroupResources } from "../../config/host-config.js";
-import type { AgentReply } from "../../core/model/agent.js";
+import type { HostConfig, ProcessWatch } from "../../config/host-config.js";
+import type { AgentGroupReply, AgentReply } from "../../core/model/agent.js";
 import type { HostFault } from "../../core/model/readiness.js";
+import { describeWatch, type Found } from "./find-process.js";
 import { hardwareAddresses } from "./interface.js";
 import {
   addressChecks,
@@ -19,25 +20,33 @@ import {
   hostChecks,
   routeChecks,
   toolChecks,
+  writeChecks,
 } from "./preflight-checks.js";
+import { rehearsalChecks } from "./rehearsals.js";
 
 /** Interval between rounds of checks that start no process. Unit: ms. */
 const QUICK_MS = 2000;
-/** The same for checks that start a process: normally, and while they find a blocking fault. Unit: ms. */
+/** The same for checks that start a process or write: normally, and while they find a blocking fault. Unit: ms. */
 const SLOW_MS = 20_000;
 const SLOW_BLOCKED_MS = 6000;
 /** A check that takes longer is reported. A batch of addresses may wait a second for each one's ping. Unit: ms. */
 const STUCK_MS = 120_000;
+/** The same for a write: a switch waits this long for an agent to serve. Unit: ms. */
+const WRITE_STUCK_MS = 10_000;
 /** Maximum number of checks per round. */
 const QUICK_CHECKS = 32;
 
-export interface PreflightOptions {
-  readonly groups: readonly GroupResources[];
+export interface PreflightOptions extends Omit<HostConfig, "watchdog"> {
   readonly dataDir: string;
+  readonly epochFile: string;
+  /** What the running host has found itself; it concerns all groups. */
+  readonly hostFaults: () => readonly HostFault[];
   /** The faults of a group have changed; those that block come first. Before the first call it has none. */
   readonly onChecked: (group: string, faults: readonly HostFault[]) => void;
   readonly log: Readonly<Record<"warn" | "info", (fields: Record<string, unknown>, message: string) => void>>;
 }
+
+type Source = Check | ProcessWatch | "host";
 
 interface Queue {
   readonly checks: readonly Check[];
@@ -54,8 +63,10 @@ export class HostPreflight {
   readonly #holders = new ReportedHolders();
   readonly #queues: readonly Queue[];
   readonly #addresses: Queue;
-  /** The faults of each check that found any. */
-  readonly #found = new Map<Check, readonly GroupFault[]>();
+  readonly #rehearsals: Queue;
+  readonly #stopping = new AbortController();
+  /** The faults of each check or watch that found any. */
+  readonly #found = new Map<Source, readonly GroupFault[]>();
   /** The faults last passed to `onChecked`, as JSON, for each group that has any. */
   #reported = new Map<string, string>();
   /** Faults not yet passed to it. */
@@ -72,11 +83,18 @@ export class HostPreflight {
       return { checks, perRound, everyMs, next: 0, dueAt: 0, running: null };
     };
     this.#addresses = queue(addressChecks(groups, this.#holders), 1, SLOW_MS);
+    this.#rehearsals = queue(
+      rehearsalChecks(options, this.#holders, this.#stopping.signal),
+      QUICK_CHECKS,
+      SLOW_MS,
+    );
     this.#queues = [
       queue(hostChecks(groups, dataDir), QUICK_CHECKS, 0),
       queue(hookChecks(groups), QUICK_CHECKS, 0),
       queue(routeChecks(groups), QUICK_CHECKS / 4, 0),
-      queue(toolChecks(groups), 2, SLOW_MS),
+      queue(toolChecks(groups), QUICK_CHECKS, SLOW_MS),
+      queue(writeChecks(groups, options.epochFile), QUICK_CHECKS, SLOW_MS),
+      this.#rehearsals,
       this.#addresses,
     ];
   }
@@ -89,6 +107,7 @@ export class HostPreflight {
   stop(): void {
     if (this.#timer !== null) clearInterval(this.#timer);
     this.#timer = null;
+    this.#stopping.abort();
   }
 
   /** For the agent's reports (`AgentReport.hardware`). */
@@ -103,12 +122,29 @@ export class HostPreflight {
     if (this.#holders.take(reply)) this.#addresses.dueAt = 0;
   }
 
+  /** A watch that cannot tell is a warning: the end of its process would go unnoticed. */
+  onWatched(group: string, watch: ProcessWatch, found: Found): void {
+    if (found.kind !== "unknown") return this.#keep(watch, []);
+    // The first reason stays, because a tool's output may include the time.
+    if (this.#found.has(watch)) return;
+    const remedy =
+      "Correct `watch` in the agent's file, or give the agent's service the access that it lacks";
+    const message = `cannot tell whether ${describeWatch(watch)} runs: ${found.why}. ${remedy}`;
+    this.#keep(watch, [{ group, code: "hands_watch_failed", message, blocks: false }]);
+  }
+
   #tick(): void {
+    const { groups, hostFaults } = this.#options;
+    this.#keep(
+      "host",
+      hostFaults().flatMap((fault) => groups.map(({ group }) => ({ ...fault, group }))),
+    );
+    if (this.#rehearsals.checks.length > 0 && this.#holders.hasMoved()) this.#rehearsals.dueAt = 0;
     const now = performance.now();
     for (const queue of this.#queues) {
       const { running, dueAt, checks } = queue;
       if (running === null && now >= dueAt && checks.length > 0) void this.#round(queue);
-      else if (running !== null && now > running.since + STUCK_MS)
+      else if (running !== null && now > running.since + (running.check.isWrite ? WRITE_STUCK_MS : STUCK_MS))
         this.#keep(running.check, stuck(running.check));
     }
   }
@@ -130,11 +166,11 @@ export class HostPreflight {
       queue.dueAt = Math.min(queue.dueAt, startedAt + SLOW_BLOCKED_MS - QUICK_MS / 2);
   }
 
-  #keep(check: Check, faults: readonly GroupFault[]): void {
-    if (this.#timer === null || JSON.stringify(faults) === JSON.stringify(this.#found.get(check) ?? []))
+  #keep(source: Source, faults: readonly GroupFault[]): void {
+    if (this.#timer === null || JSON.stringify(faults) === JSON.stringify(this.#found.get(source) ?? []))
       return;
-    if (faults.length === 0) this.#found.delete(check);
-    else this.#found.set(check, faults);
+    if (faults.length === 0) this.#found.delete(source);
+    else this.#found.set(source, faults);
     const all = [...this.#found.values()]
       .flat()
       .sort((a, b) => Number(b.blocks) - Number(a.blocks) || (a.message < b.message ? -1 : 1));
@@ -185,15 +221,23 @@ export class HostPreflight {
   }
 }
 
-function stuck({ what, groups }: Check): GroupFault[] {
+function stuck({ what, groups, isWrite }: Check): GroupFault[] {
   const message = `the check of ${what} has not ended. Look for a file system that does not answer`;
-  return groups.map(({ group }) => ({ group, code: "hands_check_stuck", message, blocks: false }));
+  return groups.map(({ group }) => ({ group, code: "hands_check_stuck", message, blocks: isWrite === true }));
 }
 
 class ReportedHolders implements Holders {
   #reply: AgentReply | null = null;
   /** The last list that was heard; the same object until it changes. */
   #known = { text: "", list: [] as readonly string[] };
+  #primaries = "";
+
+  /** Whether any group's primary has changed since the last call. */
+  hasMoved(): boolean {
+    const before = this.#primaries;
+    this.#primaries = this.#reply?.groups.map(({ primary }) => primary).join() ?? "";
+    return this.#primaries !== before;
+  }
 
   /** True: there is a new list of hardware addresses. */
   take(reply: AgentReply): boolean {
@@ -209,8 +253,12 @@ class ReportedHolders implements Holders {
     return this.#reply?.holderHardware === undefined ? null : this.#known.list;
   }
 
+  entryOf(group: string): AgentGroupReply | undefined {
+    return this.#reply?.groups.find((one) => one.group === group);
+  }
+
   isElsewhere(group: string): boolean | null {
-    const entry = this.#reply?.groups.find((one) => one.group === group);
+    const entry = this.entryOf(group);
     return entry === undefined || entry.primary === null ? null : entry.held === null;
   }
 }

@@ -13,6 +13,8 @@ import { HostError } from "./host-error.js";
 const BUSY = { tries: 20, pauseMs: 10 } as const;
 
 export class Watchdog {
+  /** Why it could not be fed the last time; null: it could. */
+  failure: HostError | null = null;
   readonly #device: string;
   #file: number | null = null;
 
@@ -44,7 +46,7 @@ export class Watchdog {
 
   /** Restarts the timer. */
   feed(): void {
-    if (this.#file !== null) write(this.#file, ".");
+    if (this.#file !== null) this.failure = write(this.#file, ".");
   }
 
   /** Disarms the watchdog. Call it only after everything was released. */
@@ -72,10 +74,11 @@ function unusable(error: unknown): HostError {
 }
 
 /** Has no effect when the device is busy or gone: the timer keeps running, as if nobody had written. */
-function write(file: number, text: string): void {
+function write(file: number, text: string): HostError | null {
   try {
     writeSync(file, text);
-  } catch {
-    // The device is busy or gone.
+    return null;
+  } catch (error) {
+    return unusable(error);
   }
 }

@@ -3,6 +3,7 @@ import { isIPv6 } from "node:net";
 import {
   type AddressFault,
   carrierFault,
+  deniedToolFault,
   foreignFaults,
   interfaceFault,
   ipv6Fault,
@@ -40,7 +41,9 @@ async function checkTool(tool: Tool): Promise<HostFinding> {
   const what = `program ${tool}`;
   const isNeeded = tool !== "ping";
   try {
-    return findingOf(what, (await missingToolFault(tool)) ?? (await wrongToolFault(tool)), isNeeded);
+    const fault =
+      (await missingToolFault(tool)) ?? (await deniedToolFault(tool)) ?? (await wrongToolFault(tool));
+    return findingOf(what, fault, isNeeded);
   } catch (thrown) {
     return { what, problem: errorText(thrown), isNeeded };
   }

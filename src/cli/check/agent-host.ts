@@ -2,7 +2,8 @@
 import { constants } from "node:fs";
 import { access, readFile } from "node:fs/promises";
 import { basename, dirname } from "node:path";
-import { directoryFault, hookFault } from "../../agent/host/checks.js";
+import { epochPath } from "../../agent/epoch-file.js";
+import { directoryFault, hookFault, keepalivedFault, writeFault } from "../../agent/host/checks.js";
 import type { AgentConfig } from "../../config/agent-file.js";
 import { ownAddresses } from "../../config/host-config.js";
 import { LEASE_DEFAULTS } from "../../core/model/lease.js";
@@ -29,6 +30,9 @@ export async function checkHost(config: AgentConfig): Promise<HostFinding[]> {
     checkLeftovers(),
     ...hooks.map(async (program) => findingOf(`hook ${program}`, await hookFault(program))),
     ...groups.map(checkRoutes),
+    ...groups
+      .flatMap(({ keepalived }) => keepalived ?? [])
+      .map(async (file) => findingOf(`file ${file}`, await keepalivedFault(file))),
     watchdog === null ? [] : checkWatchdog(watchdog),
   ]);
   return findings.flat();
@@ -75,5 +79,7 @@ async function canWrite(path: string, otherwise: string): Promise<void> {
 /** Checks the directory, or the one in which it will be created. */
 async function checkDirectory(directory: string): Promise<HostFinding> {
   const place = (await pathExists(directory)) ? directory : dirname(directory);
-  return findingOf(`directory ${directory}`, await directoryFault(place));
+  const file = place === directory ? epochPath(directory) : directory;
+  const fault = (await directoryFault(place)) ?? (await writeFault("hands_data_unwritable", file));
+  return findingOf(`directory ${directory}`, fault);
 }

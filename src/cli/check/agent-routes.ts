@@ -1,5 +1,5 @@
 /** Checks that the routing daemons accept commands, and that their routes are withdrawn if the agent dies. */
-import { birdProtocol, socketFault } from "../../agent/host/checks.js";
+import { birdProtocol, birdSessionFault, socketFault } from "../../agent/host/checks.js";
 import type { GroupResources } from "../../config/host-config.js";
 import { errorText, findingOf, type HostFinding, warning } from "./finding.js";
 
@@ -27,7 +27,7 @@ async function checkProtocol(socket: string, protocol: string, hasAddress: boole
       what,
       "its group has no `addresses`, so the route stays when the agent dies: let the agent add the address",
     );
-  if (kind === "Direct") return findingOf(what, null);
+  if (kind === "Direct") return findingOf(what, await birdSessionFault(socket));
   const problem = `it is of kind ${kind}, so its route stays when the agent dies: use a protocol of kind \`direct\` on the address's interface`;
   return warning(what, problem);
 }

@@ -109,7 +109,7 @@ If a webhook answers with a status other than 2xx, the code is \`webhook_\` and 
         "rehearsal_failed",
         "preflight check",
         "the hook's `rehearse` command did not exit with 0 in time",
-        "the message has its last line of output; run it by hand on that witness",
+        "the message has its last line of output; run it by hand on the host of that witness or agent",
       ],
       [
         "hook_not_started",

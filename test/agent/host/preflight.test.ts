@@ -22,8 +22,13 @@ test("more hooks than fit into a round are all checked, and a fault of all group
   const logAs = (level: string) => (fields: Record<string, unknown>) =>
     void logged.push(`${level} ${fields["code"]}`);
   const preflight = new HostPreflight({
+    cluster: "acme",
+    agent: "b",
+    site: "b",
+    hostFaults: () => [],
     groups,
     dataDir,
+    epochFile: join(dataDir, "epochs.json"),
     onChecked: (group, faults) => {
       // Whether this machine has nft does not matter here.
       const own = faults.filter(({ code }) => code !== "hands_no_nft");
