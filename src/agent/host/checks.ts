@@ -175,8 +175,11 @@ export function writeFault(code: HostCode, file: string): Promise<HostFault | nu
 
 /** The agent creates the missing directories of Keepalived's file, so the first of them is tried in its place. */
 export async function keepalivedFault(file: string): Promise<HostFault | null> {
-  const hasDirectory = await exists(dirname(file)).catch(() => true);
-  return hasDirectory ? writeFault("hands_route_failed", file) : keepalivedFault(dirname(file));
+  const hasDirectory = (): Promise<boolean> => exists(dirname(file)).catch(() => true);
+  if (await hasDirectory()) return writeFault("hands_route_failed", file);
+  const fault = await keepalivedFault(dirname(file));
+  // An agent that is starting may have created it meanwhile.
+  return (await hasDirectory()) ? null : fault;
 }
 
 /** Whether the routing daemon listens. */

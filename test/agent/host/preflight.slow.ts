@@ -1,6 +1,6 @@
 /**
  * What a running agent finds only by trying: privileges, sandboxes, disks and daemons that look well from outside. It
- * logs each fault that it reports, so no witness is needed; test/e2e/agent-preflight.slow.ts follows faults to `status`.
+ * logs each fault that it reports, so no witness is needed; test/e2e/agent-preflight.slow.ts follows some to `status`.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { askBird } from "../../../src/agent/host/bird.js";
+import { birdSessionFault } from "../../../src/agent/host/checks.js";
 import type { HostNote } from "../../../src/agent/host/contract.js";
 import type { GroupResources } from "../../../src/config/host-config.js";
 import { skipWithoutNetns } from "../../support/netns.js";
@@ -125,6 +126,7 @@ for (const [host, daemon] of [
     const agent = await begin(t, host);
     await agent.serve({ forMs: LONG_MS });
     await until("the router knows the way", () => sendsTo() === segment.address(host));
+    assert.equal(await birdSessionFault(join(folder, `bird-${ROUTER}.ctl`)), null);
     segment.run(ROUTER, "ping", ["-c", "1", "-W", "5", VIP]);
     assert.equal(await agent.call("close"), null);
     await until("the router has forgotten it", () => sendsTo() === null);

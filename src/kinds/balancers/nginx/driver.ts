@@ -23,7 +23,7 @@ import { atRisk } from "../findings.js";
 import { parseSetting, readText, runBalancerTool, settingLine, tryWrite, writeText } from "../tools.js";
 import { type Dump, parseDump } from "./dump.js";
 import { findErrorLog, lastReloadError } from "./error-log.js";
-import { LoadedFiles } from "./loaded.js";
+import { loadFindings } from "./loaded.js";
 import { generationOf, masterOf, processFindings, signal, workersOf } from "./processes.js";
 import { NOTICE, upstreamFindings } from "./upstreams.js";
 
@@ -43,7 +43,6 @@ export class Nginx implements Balancer {
   readonly isTcp = true;
   readonly skipsDeadServers = true;
   readonly #config: NginxConfig;
-  readonly #loaded = new LoadedFiles();
 
   constructor(config: NginxConfig) {
     this.#config = config;
@@ -74,14 +73,14 @@ export class Nginx implements Balancer {
     if (dump === null)
       return [
         atRisk(
-          "`nginx -T` prints more than the agent reads: check yourself that the upstream has no other servers",
+          "the agent cannot read all that `nginx -T` prints: check yourself that the upstream has no other servers",
         ),
       ];
     const [mainFile = ""] = dump.files.keys();
     return [
       ...(await processFindings(master, pidFile, mainFile)),
       ...upstreamFindings(dump, this.#config, site),
-      ...(running === null ? [] : await this.#loaded.findings(master, running, dump)),
+      ...(running === null ? [] : await loadFindings(master, running, dump)),
     ];
   }
 
@@ -123,13 +122,13 @@ export class Nginx implements Balancer {
     return NOTICE + lines.join("");
   }
 
-  /** Null: the configuration passes, but is too long to read. */
+  /** Null: the configuration passes, but is too long or too odd to read, which must not stop a switch. */
   async #test(): Promise<Dump | null> {
     const { file, config } = this.#config;
     const dump = await runBalancerTool(["nginx", "-T", "-q", ...(config === null ? [] : ["-c", config])]);
     if (dump?.includes(`# configuration file ${file}:`) === false)
       throw new BalancerError(`nginx does not read ${file}: add \`include ${file};\` to the upstream block`);
-    return dump === null ? null : parseDump(dump);
+    return dump === null ? null : parseDump(dump).catch(() => null);
   }
 
   async #reload(dump: Dump | null): Promise<void> {
