@@ -65,7 +65,7 @@ const ROWS: Readonly<Record<string, Row>> = {
 
 test("IPVS", { skip: skipWithoutNetns() || skipWithout("ipvsadm", "qemu-system-x86_64") }, async (t) => {
   const director = prepareDirector(t, {
-    host: HOST,
+    host: "127.0.0.1",
     port: 80,
     servers: { [A]: "a", [B]: "b", [`${HOST}:8104`]: "b" },
   });
@@ -81,7 +81,7 @@ test("IPVS", { skip: skipWithoutNetns() || skipWithout("ipvsadm", "qemu-system-x
   const ipvsadm = (words: string, input = ""): string =>
     segment.run(1, "timeout", ["10", "ipvsadm", words], input);
   const client = async (): Promise<string> =>
-    JSON.parse(segment.run(1, "curl", ["-s", "--noproxy", "*", HOST])).service;
+    JSON.parse(segment.run(1, "curl", ["-s", "--noproxy", "*", "127.0.0.1"])).service;
   await until("the director runs", () => ipvsadm("-S -n").includes(B), { timeoutMs: 180_000, everyMs: 500 });
 
   for (const [
