@@ -28,7 +28,7 @@ interface Row extends Expected {
 
 const SHELL = `edit() { sed -i "$1" nginx.conf; }
 reload() { old=$(pgrep -P $M -xf 'nginx: worker process *'); kill -HUP $M; while [ -e /proc/$old ]; do sleep 0.05; done; }
-refused() { sleep 1.1; kill -HUP $M; until grep -q "$1" error.log; do sleep 0.05; done; }`;
+refused() { kill -HUP $M; until grep -q "$1" error.log; do sleep 0.05; done; }`;
 
 const wrongPort: Row["settings"] = ({ servers }, port) => ({
   servers: servers.map((one) => (one.site === "b" ? { ...one, port } : one)),

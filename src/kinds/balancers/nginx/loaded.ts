@@ -43,7 +43,9 @@ export async function loadFindings(
       : [...digests.keys(), ...loaded.keys()].find((file) => digests.get(file) !== loaded.get(file));
   if (changed === undefined) remembered.set(mainFile, { generation: running.id, digests });
   const error = await lastReloadError(await findErrorLog(dump, master), master);
-  if (error !== null && [running.startMs, ...times].every((ms) => ms < error.atMs)) {
+  // The log has whole seconds, and a reload often follows its edit within the same one.
+  const roundingMs = changed === undefined ? 0 : 1000;
+  if (error !== null && [running.startMs, ...times].every((ms) => ms < error.atMs + roundingMs)) {
     const { message } = error;
     if (changed !== undefined) throw new BalancerError(message);
     // The cause is outside these files, and may be gone.

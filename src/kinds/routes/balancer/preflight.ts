@@ -63,7 +63,8 @@ function faultOf(finding: BalancerFinding, agent: string, site: SiteId, context:
   const mayOpen = code === "balancer_not_ready" && opensStandby(context);
   const note = mayOpen ? ". This is expected if the standby is fenced, or a hook starts it" : "";
   const stops = mayOpen || isWarning(finding) ? "nobody" : "any_witness";
-  return { step: "verify", site, stops, code, message: `agent ${agent}: ${finding.message}${note}` };
+  const step = isWarning(finding) ? "route" : "verify";
+  return { step, site, stops, code, message: `agent ${agent}: ${finding.message}${note}` };
 }
 
 /** Whether the switch, or that of a group that moves with it, may be what makes a standby accept connections. */
