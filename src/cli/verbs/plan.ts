@@ -17,7 +17,7 @@ const NOTHING_TO_MOVE: ReadonlySet<string> = new Set<RefusalCode>(["unknown_site
 export function registerPlan(program: Command, cli: Cli): void {
   const command = program
     .command("plan")
-    .description("show the steps of a switchover and how long they take; changes nothing")
+    .description("show the steps of a switchover and how long they take; moves nothing")
     .addArgument(groupArgument())
     .addOption(
       new Option("--to <site>", "site that would become primary").argParser(parseName).makeOptionMandatory(),

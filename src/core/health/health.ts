@@ -306,8 +306,8 @@ export class Detector {
   }
 
   /**
-   * Whether the target has passed a probe sent at `sinceMs` or later; if not, one is sent soon. Also true if this witness
-   * cannot tell: for a heartbeat, a check without a verdict, and a failure that a majority would have seen by now.
+   * Whether the target has passed a probe sent at `sinceMs` or later; if not, one is sent soon. Also true if this
+   * witness cannot tell: for a heartbeat, a check without a verdict, and a failure that a majority would see by now.
    */
   confirmUp(target: TargetKey, sinceMs: number, nowMs: number): boolean {
     const schedule = this.#schedules.get(target);

@@ -12,8 +12,8 @@ import type { WitnessContext } from "./witness-context.js";
 /** How long a complete set of answers counts as fresh. Unit: ms. */
 const FRESH_MS = 1000;
 /**
- * Maximum wait for the answers, on top of the longest probe timeout or report interval. A check may fail at this witness
- * alone, so the majority gets time to settle it. Unit: ms.
+ * Maximum wait for the answers, on top of the longest probe timeout or report interval. A check may fail at this
+ * witness alone, so the majority gets time to settle it. Unit: ms.
  */
 const PATIENCE_MS = { agents: 5000, checks: 30_000 };
 
