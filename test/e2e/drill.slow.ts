@@ -113,10 +113,7 @@ test("a drill moves there and back, and says where the group stands when it cann
           stdout,
           /a → b +b → a\n +precheck .*\n +promote .*\n +route .*\n +verify .*\n +whole move .*\n +without service /,
         );
-        assert.match(
-          stdout,
-          /good is primary at a again.*\nThe hold-down has started.*\n.*\n.*hold-down .* ends in/,
-        );
+        assert.match(stdout, /good is primary at a again.*\nIf the primary failed now:\n {2}ready: b/);
         const { moves } = await client.moves({ group: "good" });
         assert.deepEqual(
           moves.slice(1).map(({ to, reason }) => `${to}: ${reason}`),

@@ -13,6 +13,7 @@ import type { AskBalancer } from "../balancers/contract.js";
 import type { Pacer } from "./pacer.js";
 import type { RequestBudget } from "./request-budget.js";
 import type { Lifetime, ResultCache } from "./result-cache.js";
+import { routeSpecOf } from "./specs.js";
 import type { NameState } from "./zone/switch.js";
 
 /** A group, and the state for which it is checked. */
@@ -64,7 +65,7 @@ export function standbysOf({ group, primary }: Subject): readonly GroupSite[] {
 /** Whether a fence may have closed the standby's service, or it may open only through a hook or another group. */
 export function mayStandbyBeClosed({ config, group }: Subject): boolean {
   const { id, fence, drain, promote, route, after = [], with: partners = [] } = group;
-  const hasOwnRoute = route.some(({ kind }) => kind === "exec" || kind === "webhook");
+  const hasOwnRoute = route.some((one) => routeSpecOf(one).isCustom);
   const needsOthers =
     after.length + partners.length > 0 || config.groups.some((other) => other.with?.includes(id));
   return fence.kind !== "none" || drain !== null || promote !== null || hasOwnRoute || needsOthers;

@@ -18,6 +18,10 @@ export interface RouteSpec<R> extends Spec<R> {
   agents?(route: R): readonly string[];
   /** Whether a switch can be lost or undone later, because the server keeps it in memory or compares no epochs. */
   readonly canForget: boolean;
+  /** The operator's own code carries it out, so it may do more than move traffic. */
+  readonly isCustom?: true;
+  /** Its zones may have other records beside a CNAME. */
+  readonly allowsRecordsBesideCname?: true;
   /** Groups in one zone share their updates. */
   readonly sharesUpdates?: true;
 }

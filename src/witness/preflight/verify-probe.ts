@@ -22,7 +22,7 @@ export async function checkVerifyProbe(check: PreflightContext): Promise<Fault[]
   const primary = group.sites.find(({ site }) => site === check.primary);
   if (probe === undefined || primary === undefined) return [];
   // Other methods may change something.
-  if (probe.kind === "http" && !["GET", "HEAD"].includes(probe.method)) return [];
+  if ("method" in probe && !["GET", "HEAD"].includes(probe.method)) return [];
   const isOpen = !mayStandbyBeClosed(check) && group.route.every(isZoneRoute);
   const standbys = standbysOf(check).filter(
     (at) => isOpen && !isDeepStrictEqual(atNewAddress(probe, at), atNewAddress(probe, primary)),

@@ -54,7 +54,7 @@ describe("haproxy", { skip: skipHaproxy(), concurrency: 4 }, () => {
       breaks: ({ load, a }) => load(/$/, `  server old ${a.address}\n`),
       stops: /^route_bypassed.* old/,
     },
-    "an unlisted server that is down for now": {
+    "an unlisted server that is down at the moment": {
       breaks: async ({ load, haproxy }) => {
         await load(/$/, `  server old ${CLOSED_ADDRESS} check inter 100ms\n`);
         await until("it is down", async () => (await haproxy.command("show stat")).includes("DOWN"));

@@ -1,12 +1,10 @@
 /** The preflight check of a `balancer` route. */
 import type { SiteId } from "../../../core/base/ids.js";
 import type { Fault } from "../../../core/model/readiness.js";
-import { setOf } from "../../../core/model/together.js";
 import type { BalancerFinding } from "../../balancers/contract.js";
 import { isWarning, parseFindings } from "../../balancers/findings.js";
 import type { PreflightContext } from "../preflight-context.js";
-import { EXCHANGE_MS, standbysOf } from "../preflight-context.js";
-import { routeSpecOf } from "../specs.js";
+import { EXCHANGE_MS, mayStandbyBeClosed, standbysOf } from "../preflight-context.js";
 import type { BalancerRoute } from "./spec.js";
 import { unreachableText } from "./steps.js";
 
@@ -60,17 +58,9 @@ export async function checkAgentBalancers(
 
 function faultOf(finding: BalancerFinding, agent: string, site: SiteId, context: PreflightContext): Fault {
   const { code } = finding;
-  const mayOpen = code === "balancer_not_ready" && opensStandby(context);
+  const mayOpen = code === "balancer_not_ready" && mayStandbyBeClosed(context);
   const note = mayOpen ? ". This is expected if the standby is fenced, or a hook starts it" : "";
   const stops = mayOpen || isWarning(finding) ? "nobody" : "any_witness";
   const step = isWarning(finding) ? "route" : "verify";
   return { step, site, stops, code, message: `agent ${agent}: ${finding.message}${note}` };
-}
-
-/** Whether the switch, or that of a group that moves with it, may be what makes a standby accept connections. */
-function opensStandby({ config, group }: PreflightContext): boolean {
-  return [group, ...setOf(config, group.id)].some(
-    ({ fence, promote, route }) =>
-      fence.kind !== "none" || promote !== null || route.some((one) => routeSpecOf(one).hook !== undefined),
-  );
 }

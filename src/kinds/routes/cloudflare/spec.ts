@@ -27,5 +27,6 @@ export const cloudflare: RouteSpec<CloudflareRoute> = {
   attemptMs: ({ timeoutMs }) => timeoutMs,
   servers: ({ url }) => [originOf(url)],
   secret: ({ secret }) => ({ ref: secret, form: "text", path: ["cloudflare"] }),
+  allowsRecordsBesideCname: true,
   canForget: false,
 };

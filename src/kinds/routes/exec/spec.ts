@@ -16,5 +16,6 @@ export const exec: RouteSpec<ExecRoute> = {
   attemptMs: ({ timeoutMs }) => timeoutMs,
   servers: ({ command }) => [`program ${command[0]}`],
   hook: (route) => route,
+  isCustom: true,
   canForget: false,
 };

@@ -19,5 +19,6 @@ export const webhook: RouteSpec<WebhookRoute> = {
   attemptMs: ({ timeoutMs }) => timeoutMs,
   servers: ({ url }) => [originOf(url)],
   secret: ({ secret }) => secret && { ref: secret, form: "text", path: ["webhook"] },
+  isCustom: true,
   canForget: false,
 };

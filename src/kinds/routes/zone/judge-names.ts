@@ -5,6 +5,7 @@ import type { Fault } from "../../../core/model/readiness.js";
 import type { ExternalZoneRoute } from "../../../core/model/route.js";
 import { TYPE } from "../../../io/dns/rdata.js";
 import { type PreflightContext, standbysOf } from "../preflight-context.js";
+import { routeSpecOf } from "../specs.js";
 import { epochRecordName } from "./epoch.js";
 import { findBypass, findCnameConflict } from "./other-records.js";
 import { knownRecords, recordsOf } from "./records.js";
@@ -47,9 +48,9 @@ export function findNameFaults(
   const others = states.flatMap((state) => (state.sets.has(TYPE.A) ? (state.others ?? []) : []));
   if (others.length === 0) return owned;
   const conflicts = standbysOf(context).flatMap((target): Fault[] => {
-    // Cloudflare allows other records beside a CNAME.
-    const message =
-      route.kind === "cloudflare" ? null : findCnameConflict(nextSwitch(route, context, target), others);
+    const message = routeSpecOf(route).allowsRecordsBesideCname
+      ? null
+      : findCnameConflict(nextSwitch(route, context, target), others);
     return message === null
       ? []
       : [{ step: "route", site: target.site, stops: "any_witness", code: "foreign_change", message }];
