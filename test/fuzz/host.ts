@@ -148,7 +148,7 @@ async function startHelper(): Promise<NonNullable<typeof helper>> {
   return made;
 }
 
-/** An agent has a route announced, says this, and is gone: the route must be withdrawn, whatever it said. */
+/** An agent has a route announced, says this, and is gone: the route must end with its lease, whatever it said. */
 async function speakToHelper(last: string): Promise<void> {
   if (helper === null || helper.process.exitCode !== null) helper = await startHelper();
   const current = helper;
@@ -158,6 +158,14 @@ async function speakToHelper(last: string): Promise<void> {
   agent.write(`${order(PREFIX, hostMs() + 60_000)}\n`);
   const isOver = (): boolean => current.process.exitCode !== null;
   await until("it does not announce", () => isOver() || current.told.includes(`announce route ${PREFIX}`));
+  await new Promise((resolve) => {
+    agent.write(`${order(PREFIX, hostMs() + 50)}\n`);
+    let answers = "";
+    agent.on("close", resolve).on("data", (text) => {
+      answers += text;
+      if (answers === "ok\nok\n") resolve(null);
+    });
+  });
   agent.end(last);
   agent.resume();
   await until("the route stays", () => isOver() || current.told.includes(`withdraw route ${PREFIX}`));
