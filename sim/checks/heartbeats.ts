@@ -39,6 +39,7 @@ export function watchHeartbeats(world: World): void {
   world.watch({
     onStart,
     onInput: (process, input) => listeners.get(process)?.onInput(input),
+    onStep: (process) => listeners.get(process)?.onStep(),
     onEffect: (process, effect) => {
       const listener = listeners.get(process);
       if (effect.kind !== "send" || listener === undefined) return;
@@ -64,6 +65,8 @@ class Listener {
    */
   readonly #ownMs = new Map<string, number>();
   #lastTickOwnMs: ReadonlyMap<string, number> = new Map();
+  /** A busy witness may take several ticks in one step, and what it sends is seen only after the last. */
+  #ticksOfStep: { readonly atMs: number; readonly ownMs: ReadonlyMap<string, number> }[] = [];
   readonly #knownMs = new Map<string, number>();
 
   constructor({ id, clock, tickedAtMs }: Process, stallMs: number) {
@@ -80,6 +83,7 @@ class Listener {
       if (gapMs > this.#stallMs) this.#stall = { endedMs: input.monoMs, gapMs };
       this.#nowMs = input.monoMs;
       this.#lastTickOwnMs = new Map(this.#ownMs);
+      this.#ticksOfStep.push({ atMs: this.#nowMs, ownMs: this.#lastTickOwnMs });
     }
     if (input.kind === "beat") {
       this.#ownMs.set(input.name, this.#nowMs);
@@ -90,12 +94,16 @@ class Listener {
         this.#knownMs.set(name, Math.max(this.#nowMs - ageMs, this.#knownMs.get(name) ?? NEVER));
   }
 
+  onStep(): void {
+    this.#ticksOfStep = [];
+  }
+
   checkAge(name: string, ageMs: number): void {
-    const trueMs = this.#nowMs - (this.#lastTickOwnMs.get(name) ?? NEVER);
-    if (Math.abs(ageMs - trueMs) > 1)
+    const trueMs = this.#ticksOfStep.map(({ atMs, ownMs }) => atMs - (ownMs.get(name) ?? NEVER));
+    if (trueMs.every((one) => Math.abs(ageMs - one) > 1))
       throw new Violation(
         "S4 BeatsAge",
-        `${this.#id} says that ${name} came ${ageMs} ms ago, but it was ${trueMs} ms`,
+        `${this.#id} says that ${name} came ${ageMs} ms ago, but it was ${trueMs.join(" or ")} ms`,
       );
   }
 
