@@ -252,3 +252,18 @@ scenario("a new site may fail its checks from the fence until its promotion", (s
   scene.movesTo("b");
   assert.deepEqual(story(scene), ["switchover b done"]);
 });
+
+for (const [what, sites, to] of [
+  ["fails over", 3, "c"],
+  ["waits for it, if no other site is up", 2, "a"],
+] as const)
+  scenario(`a group whose primary is lost while a move is called off ${what}`, (seed) => {
+    const scene = begin(seed, {}, { sites });
+    scene.world.outside.set("shop/b/web", "refused");
+    scene.switchover("b");
+    scene.until("the move is called off", () => scene.group()?.plan?.status !== "running");
+    scene.host("a-1").kill();
+    scene.world.run(3 * LEASE_MS);
+    if (to === "a") scene.host("a-1").start();
+    scene.movesTo(to, "shop", 3 * LEASE_MS);
+  });

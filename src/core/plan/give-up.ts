@@ -22,6 +22,8 @@ export function giveUp({ group, partners = [] }: PlanInput, plan: Plan, record: 
     );
   }
   if (plan.kind === "rollback") {
+    // No other site was promoted: policy fails over, or finishes the job when the site returns.
+    if (plan.from === null && outcome?.code === "target_down") return failed(null);
     return failed(
       `${how}: ${told} Make sure that ${plan.to} serves and that the names point at it, then resume or switch over`,
     );

@@ -85,10 +85,14 @@ function needsNewSite({ group }: Input, step: StepName): boolean {
   return step === "drain" || step === "promote" || step === "route";
 }
 
-/** Whether the group would get another site without a person if the step failed now. */
+/** Whether policy would take the group elsewhere if the step failed now. */
 function hasAlternative(input: Input, plan: Plan, step: StepName): boolean {
   const follows = failureOf(input.group, plan, step);
-  if (follows === "wait" || attemptsOf(input.group, step) === Number.POSITIVE_INFINITY) return false;
+  if (attemptsOf(input.group, step) === Number.POSITIVE_INFINITY) return false;
+  // The ticket never left that site, so its loss calls for an ordinary failover (give-up.ts).
+  if (plan.kind === "rollback" && plan.from === null)
+    return input.state.mode !== "hold" && isHostLost(input, plan.to);
+  if (follows === "wait") return false;
   return isPlanned(plan) ? canGoBack(input, plan) : input.newSite?.hasOtherCandidate() === true;
 }
 

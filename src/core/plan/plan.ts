@@ -14,6 +14,7 @@
  *   change that.
  * - switchover and failback: closed as `rolled_back`. Policy then decides the rollback under the next epoch. A failed
  *   rollback is never rolled back: hold. A switchover without a previous holder has no site to return to: hold.
+ * - a rollback to a site that never lost the ticket, and is now lost itself: no hold, so that a failover can follow.
  * - a switchover from a site that was already down, once the new site has the ticket: hold. A failed fence also ends in
  *   a hold, unless the move includes a drain or the step has `onFailure: rollback`.
  * - failover and first grant: the next candidate or a hold, according to `onFailure`.
