@@ -77,7 +77,7 @@ export class NewSiteWatch {
     return { missing, isOverdue: monoMs - askedAtMonoMs > patienceMs + slowestMs };
   }
 
-  /** Asks anew after a long drain, a pause, or a time without leadership. */
+  /** Asks again after a long drain, a pause, or a loss of leadership. */
   private questionFor({ group, epoch }: Plan): Question {
     const { monoMs, awakeMs } = this.context;
     const last = this.questions.get(group);
