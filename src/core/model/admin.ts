@@ -8,6 +8,7 @@
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import { shortened } from "../base/shortened.js";
 import type { AccessCommand, AccessReport, TlsReport } from "./access.js";
+import type { ClientStatus } from "./clients.js";
 import type { RefusalCode } from "./code.js";
 import type { ConfigAdopt, ConfigApply } from "./config-change.js";
 import type { FailsafeStatus } from "./failsafe-status.js";
@@ -15,7 +16,7 @@ import type { Maintenance, MaintenanceCommand } from "./maintenance.js";
 import type { Member } from "./members.js";
 import type { Move } from "./move.js";
 import type { ReceiverReport } from "./notify.js";
-import type { SiteVerdict } from "./observation.js";
+import type { OwnProbe, SiteVerdict } from "./observation.js";
 import type { Readiness } from "./readiness.js";
 import type { AuditRecord, GroupState, SessionKey, StepName, WitnessRecord, WriteOutcome } from "./state.js";
 
@@ -376,6 +377,10 @@ export interface GroupReport {
   readonly together?: readonly string[];
   /** Absent: agents do not fence the group, or the witness is of an older release. */
   readonly failsafe?: FailsafeStatus;
+  /** Current even without a leader. Absent: the group has no `client` check. */
+  readonly clients?: ClientStatus;
+  /** One for each site, while the answering witness hears no leader and `sites` is therefore old. Else absent. */
+  readonly ownProbes?: readonly OwnProbe[];
 }
 
 /** Why a group moves or stays, at this moment. */

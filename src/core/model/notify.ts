@@ -33,7 +33,7 @@ export const NOTIFY_EVENTS = [
 ] as const;
 
 /** The events that a receiver can ask for, most severe first. */
-export const ALL_EVENTS = ["no_leader", ...NOTIFY_EVENTS, "leader_back"] as const;
+export const ALL_EVENTS = ["not_served", "no_leader", ...NOTIFY_EVENTS, "served", "leader_back"] as const;
 export type NotifyEvent = (typeof ALL_EVENTS)[number];
 
 export type Channel = Notifiers[keyof Notifiers];
@@ -167,7 +167,12 @@ export interface DeliveryResult extends DeliveryKey {
 
 /** What one witness says about a time in which it has no leader. */
 export interface Alarm {
-  readonly event: "no_leader" | "leader_back";
+  readonly event: "no_leader" | "leader_back" | "not_served" | "served";
+  /**
+   * With `not_served` and `served`: one notice for each group. A group's incident is the same as for these events from
+   * the log, whatever `index` is, because either may end what the other began.
+   */
+  readonly groups?: readonly { readonly group: string; readonly text: string }[];
   /**
    * Names the incident: the last entry that the witness had applied when it raised the alarm. Witnesses that lose their
    * leader together usually agree on it. One that was cut off earlier has a lower index, and a later outage a higher.
@@ -224,6 +229,11 @@ export function wantsAlarm({ events }: ReceiverConfig): boolean {
   return events.some(
     (event) => severityOf(event) === "critical" || event === "witness_lost" || event === "leader_back",
   );
+}
+
+/** Whether the receiver gets `not_served` and `served`. Any critical event implies both, as in `wantsAlarm`. */
+export function wantsClientEvents({ events }: Pick<ReceiverConfig, "events">): boolean {
+  return events.some((event) => severityOf(event) === "critical" || event === "served");
 }
 
 /** How many events it reports. */

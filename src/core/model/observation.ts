@@ -160,5 +160,14 @@ export interface SiteVerdict {
   readonly plannedFault?: string;
 }
 
+/** What one witness's own probes say of a site right now. */
+export interface OwnProbe {
+  readonly site: SiteId;
+  /** Of the site's required checks and agents together. */
+  readonly opinion: Opinion;
+  /** What the check that decides this has answered. */
+  readonly text: string;
+}
+
 /** Maximum number of targets in one request to probe again. */
 export const PROBE_AGAIN_MAX = 64;

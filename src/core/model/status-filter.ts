@@ -5,6 +5,7 @@
  * and the command then applies the same functions to the whole answer.
  */
 import type { GroupReport, StatusFilter, StatusReport } from "./admin.js";
+import type { ClientStatus } from "./clients.js";
 import { lookup } from "./group.js";
 import type { GroupState } from "./state.js";
 
@@ -78,9 +79,10 @@ function isAt({ ticket, plan }: GroupState, site: string): boolean {
 }
 
 /** False only for a group that is at rest on its primary, with every target up and nothing in the way of a failover. */
-export function hasProblem({ group, sites, standing, readiness, failsafe }: GroupReport): boolean {
+export function hasProblem({ group, sites, standing, readiness, failsafe, clients }: GroupReport): boolean {
   const { ticket, plan, proposal, routed } = group;
   return (
+    (clients !== undefined && clients.state !== "served") ||
     ticket.status !== "held" ||
     (routed !== null && routed.site !== ticket.site) ||
     (plan !== null && plan.status !== "done") ||
@@ -98,7 +100,8 @@ export function hasProblem({ group, sites, standing, readiness, failsafe }: Grou
 }
 
 /** Without evidence, steps and the targets that are up: enough to say what is wrong, and how bad it is. */
-function briefReport({ group, sites, fence, standing, readiness, failsafe }: GroupReport): GroupReport {
+function briefReport(report: GroupReport): GroupReport {
+  const { group, sites, fence, standing, readiness, failsafe, clients, ownProbes } = report;
   const { plan, proposal } = group;
   return {
     group: {
@@ -115,6 +118,8 @@ function briefReport({ group, sites, fence, standing, readiness, failsafe }: Gro
     fence,
     standing: { ...standing, evidence: [] },
     ...(failsafe && { failsafe }),
+    ...(clients && { clients: withoutMeasurement(clients) }),
+    ...(ownProbes && { ownProbes }),
     ...(readiness && {
       readiness: {
         ...readiness,
@@ -123,6 +128,10 @@ function briefReport({ group, sites, fence, standing, readiness, failsafe }: Gro
       },
     }),
   };
+}
+
+function withoutMeasurement({ measured: _, ...clients }: ClientStatus): ClientStatus {
+  return clients;
 }
 
 /**

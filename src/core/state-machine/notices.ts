@@ -15,6 +15,7 @@ import {
   type NotifyEvent,
   type Outbox,
   type ReceiverConfig,
+  wantsClientEvents,
 } from "../model/notify.js";
 import { PRIMARY_UNKNOWN, PRIMARY_UNKNOWN_VERSION } from "../model/readiness.js";
 import type { State } from "../model/state.js";
@@ -35,6 +36,8 @@ const CHANGES_SENT_AT_ONCE = 3;
 const CAUSES: Readonly<Partial<Record<NotifyEvent, string>>> = {
   not_ready: "readiness",
   ready: "readiness",
+  not_served: "clients",
+  served: "clients",
   witness_lost: "witness",
   witness_back: "witness",
   proposal: "proposal",
@@ -145,7 +148,8 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
 }
 
 function wants({ events, groups }: ReceiverConfig, { event, group }: Occurrence): boolean {
-  if (!events.includes(event)) return false;
+  const isOfClients = event === "not_served" || event === "served";
+  if (!(isOfClients ? wantsClientEvents({ events }) : events.includes(event))) return false;
   return group === null || groups.length === 0 || groups.some((pattern) => matchesGlob(pattern, group));
 }
 

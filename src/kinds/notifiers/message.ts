@@ -30,6 +30,8 @@ export interface Message extends Digest {
 }
 
 const HEADINGS: Readonly<Record<NotifyEvent, string>> = {
+  not_served: "NOT SERVED",
+  served: "served again",
   no_leader: "NO LEADER heard",
   switch_failed: "switch FAILED",
   switch_blocked: "cannot fail over",

@@ -1,6 +1,7 @@
-/** A group's readiness and failsafe, as messages in proto/pointsman/v1/admin.proto. */
+/** A group's readiness, failsafe and client check, as messages in proto/pointsman/v1/admin.proto. */
 
 import { siteId, witnessId } from "../../core/base/ids.js";
+import type { ClientMeasurement, ClientStatus } from "../../core/model/clients.js";
 import type { FailsafeStatus, PromiseStatus } from "../../core/model/failsafe-status.js";
 import { type Obstacle, type Outage, READINESS_STATES, type Readiness } from "../../core/model/readiness.js";
 import {
@@ -14,6 +15,7 @@ import {
   millis,
   missingIfEmpty,
   nullable,
+  optional,
   string,
 } from "../protobuf/codec.js";
 import { openEnum } from "./open-sets.js";
@@ -28,6 +30,28 @@ export const failsafeStatus: MessageCodec<FailsafeStatus> = message<FailsafeStat
   state: word(),
   promises: list(message<PromiseStatus>({ agent: string, path: word() })),
   message: string,
+});
+
+/** ClientStatus. */
+export const clientStatus: MessageCodec<ClientStatus> = message<ClientStatus>({
+  state: word(),
+  forMs: nullable(millis),
+  check: string,
+  message: string,
+  passing: list(branded(witnessId, string)),
+  failing: list(branded(witnessId, string)),
+  isLocal: flag,
+  expected: optional(word()),
+  measured: optional(
+    message<ClientMeasurement>({
+      intervalMs: millis,
+      fromMs: millis,
+      untilMs: millis,
+      outages: list(
+        message<ClientMeasurement["outages"][number]>({ fromMs: millis, untilMs: nullable(millis) }),
+      ),
+    }),
+  ),
 });
 
 const obstacles = list(

@@ -19,7 +19,7 @@ import type {
 import type { HoldTimes } from "../../core/model/hold.js";
 import type { Maintenance } from "../../core/model/maintenance.js";
 import type { Move, MoveStep } from "../../core/model/move.js";
-import type { Evidence, SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
+import type { Evidence, OwnProbe, SiteVerdict, TargetVerdict } from "../../core/model/observation.js";
 import type { OutdatedRecords } from "../../core/model/records.js";
 import type {
   AuditRecord,
@@ -61,7 +61,7 @@ import { accessReport, tlsReport } from "./wire-access.js";
 import { memberReport, membersReport } from "./wire-members.js";
 import { receiverReports } from "./wire-notify.js";
 import { planPreview } from "./wire-plan.js";
-import { failsafeStatus, readiness } from "./wire-readiness.js";
+import { clientStatus, failsafeStatus, readiness } from "./wire-readiness.js";
 
 const site = branded(siteId, string);
 const witness = branded(witnessId, string);
@@ -252,6 +252,8 @@ const groupReport = message<GroupReport>({
   readiness: optional(readiness),
   together: missingIfEmpty(list(string)),
   failsafe: optional(failsafeStatus),
+  clients: optional(clientStatus),
+  ownProbes: missingIfEmpty(list(message<OwnProbe>({ site, opinion, text: string }))),
 });
 
 const raftReport = message<StatusReport["raft"]>({
