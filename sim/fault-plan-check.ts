@@ -83,6 +83,7 @@ const ENDINGS: Readonly<Record<string, Shape>> = {
   },
   starve: { alive: isList },
   readiness: { rounds: isList },
+  takeover: {},
   none: {},
 };
 

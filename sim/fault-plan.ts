@@ -57,6 +57,8 @@ export type Ending =
   | { readonly kind: "starve"; readonly alive: readonly string[] }
   /** Everything is healed, and readiness is put to the test (readiness-rounds.ts). */
   | { readonly kind: "readiness"; readonly rounds: readonly ReadinessRound[] }
+  /** A majority is lost, an operator takes over, and the lost machines return (takeover-rounds.ts). */
+  | { readonly kind: "takeover" }
   /** It ends with the storm. */
   | { readonly kind: "none" };
 

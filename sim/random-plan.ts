@@ -14,6 +14,7 @@ export function drawPlan(seed: number): Plan {
   const dice = new Dice(seed, "hostile");
   if (dice.chance(1 / 8)) return drawHostilePlan(seed);
   if (new Dice(seed, "readiness").chance(1 / 8)) return drawReadinessPlan(seed);
+  if (new Dice(seed, "takeover").chance(1 / 8)) return drawTakeoverPlan(seed);
   if (new Dice(seed, "together").chance(1 / 10))
     return withReceivers(
       withChanges(withServed(withFailsafe(withOptions(withHolds(drawTogetherPlan(seed)))))),
@@ -182,6 +183,19 @@ const LASTING_KINDS: readonly FaultKind[] = [
   "join",
   "document",
 ];
+
+/** A short storm that leaves the members as they are; then a takeover. */
+export function drawTakeoverPlan(seed: number): Plan {
+  const dice = new Dice(seed, "takeover plan");
+  const plan = withFailsafe(withHolds(drawMixedPlan(seed)));
+  const together =
+    plan.cluster.groups > 1 && dice.chance(0.5) ? { together: dice.pick(["chain", "with"] as const) } : {};
+  // A failback would move the groups while the machines return.
+  const cluster = { ...plan.cluster, ...together, failbackMs: null };
+  const stormMs = Math.min(plan.stormMs, 6000);
+  const faults = plan.faults.filter(({ atMs, kind }) => atMs <= stormMs && !LASTING_KINDS.includes(kind));
+  return withReceivers({ ...plan, cluster, stormMs, faults, ending: { kind: "takeover" } });
+}
 
 /** A short storm, with the faults that preflight checks look for; then rounds that put readiness to the test. */
 function drawReadinessPlan(seed: number): Plan {

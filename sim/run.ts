@@ -42,6 +42,7 @@ import { watchReleases } from "./checks/releases.js";
 import { watchRouteSlots } from "./checks/route-slots.js";
 import { watchStaleViews } from "./checks/stale-views.js";
 import { watchStates } from "./checks/states.js";
+import { TakeoverCheck } from "./checks/takeover.js";
 import { watchTogether } from "./checks/together.js";
 import { watchUnheardLeaders } from "./checks/unheard-leaders.js";
 import { Clients } from "./clients.js";
@@ -56,6 +57,7 @@ import { drawPlan } from "./random-plan.js";
 import { playReadiness } from "./readiness-rounds.js";
 import { FIRST_RELEASE } from "./releases.js";
 import { inSandbox } from "./sandbox.js";
+import { TakeoverRounds } from "./takeover-rounds.js";
 import { Violation } from "./violation.js";
 import { World } from "./world.js";
 
@@ -114,8 +116,8 @@ function run(plan: Plan, options: RunOptions): SimResult {
     const hosts = new Hosts(world);
     hosts.hasDirectPath = plan.cluster.relayedOnly !== true;
     options.attach?.(world, hosts);
-    const failsafe = play(plan, world, hosts);
-    if (failsafe.longestAloneMs > ALONE_MS) seen.marks.add(OUTLIVED);
+    if (plan.ending.kind === "takeover") playTakeover(plan, world, hosts);
+    else if (play(plan, world, hosts).longestAloneMs > ALONE_MS) seen.marks.add(OUTLIVED);
   } catch (thrown) {
     const { checker, what } =
       thrown instanceof Violation
@@ -140,6 +142,19 @@ function worldOf({ cluster, seed, loss, delayMs, diskMs, turnMs = 0, firstReleas
   const parts = cluster.smallParts === true ? { smallView: 1 } : {};
   const config = documentOf(cluster);
   return new World({ seed, config, loss, delayMs, diskMs, turnMs, release, ...limits, ...parts });
+}
+
+/** A takeover breaks the one log that most checkers follow, so it has only those that hold across generations. */
+function playTakeover(plan: Plan, world: World, hosts: Hosts): void {
+  if (hosts.all.length > 0) keepOperatorsHonest(world, hosts.all);
+  watchStates(world);
+  watchEpochs(world);
+  watchNameServer(world);
+  const check = new TakeoverCheck(world, hosts);
+  const clients = new Clients(world);
+  const storm = new FaultPlayer(plan, { world, clients, hosts });
+  storm.storm();
+  new TakeoverRounds({ world, clients, hosts, play: storm }, check).play();
 }
 
 /** Every checker watches from the first event to the last. */

@@ -28,6 +28,7 @@ const VERBS: Record<string, Record<string, () => Promise<Verb["register"]>>> = {
   "Move a group:": {
     plan: async () => (await import("./verbs/plan.js")).registerPlan,
     switchover: async () => (await import("./verbs/switchover.js")).registerSwitchover,
+    takeover: async () => (await import("./verbs/takeover.js")).registerTakeover,
     drill: async () => (await import("./verbs/drill.js")).registerDrill,
     "drain-site": async () => (await import("./verbs/drain-site.js")).registerDrainSite,
     abort: async () => (await import("./verbs/abort.js")).registerAbort,

@@ -5,6 +5,7 @@
  * can answer it. A write is retried while no leader responds, and the cluster applies it once.
  * Every failure is an `AdminError`.
  */
+
 import { randomBytes } from "node:crypto";
 import { isCount } from "../core/base/ids.js";
 import type { AccessReport, Token } from "../core/model/access.js";
@@ -20,6 +21,7 @@ import type {
   WriteRequest,
 } from "../core/model/admin.js";
 import type { NotifyTestReport } from "../core/model/notify.js";
+import type { TakeoverReport } from "../core/model/takeover.js";
 import { CALL_TIMEOUT_MS } from "../io/limits/tcp-ports.js";
 import type { Deadline } from "../io/net/deadline.js";
 import {
@@ -157,6 +159,14 @@ export class AdminClient {
     options: WaitOptions = {},
   ): Promise<SwitchResult> {
     return waitForSwitch(this.#settings, group, accepted, options);
+  }
+
+  /**
+   * One round of a takeover, which carries on without a lost majority. Give the client a single address. Repeat the
+   * call until the stage is `ready`, and then with the report's `confirmation` as `confirmed` until it is `ended`.
+   */
+  async takeover(request: RequestOf<"takeover">): Promise<TakeoverReport> {
+    return (await this.read(checked("takeover", { by: this.#settings.by }, request), "takeover")).report;
   }
 
   /** Stops automatic switches of a group, until `resume` or for `forMs`. */

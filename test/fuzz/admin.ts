@@ -30,6 +30,7 @@ const REQUESTS: readonly RequestMethod[] = [
   "Switchover",
   "Hold",
   "HoldFor",
+  "Takeover",
   "Resume",
   "Plan",
   "Approve",

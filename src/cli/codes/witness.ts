@@ -184,6 +184,10 @@ Acknowledged writes are safe as long as a majority of witnesses keeps its data.`
       ],
       ["agent_twice", "two agents have the same name: give each host its own"],
       [
+        "superseded",
+        "another witness has taken over; this one [rejoins by itself](recovery.md#after-a-takeover)",
+      ],
+      [
         "no_voice",
         "it cannot vote yet: the cluster has not formed, or formed without its disk; see [deploy.md](deploy.md#the-first-start)",
       ],

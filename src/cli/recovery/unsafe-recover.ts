@@ -13,7 +13,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import { nodeId, type Term, term, witnessId } from "../../core/base/ids.js";
 import type { ClusterConfig } from "../../core/model/config.js";
 import { EMPTY_STATE, type State } from "../../core/model/state.js";
-import { indexAfterRestore } from "../../core/state-machine/restore.js";
+import { indexAfterRestore, SKIPPED_NODE_IDS } from "../../core/state-machine/restore.js";
 import { replayLog } from "../../core/witness/replay-log.js";
 import type { StartupState } from "../../format/startup-state.js";
 import { plural } from "../../text/format.js";
@@ -57,9 +57,6 @@ interface Recovered {
   readonly index: number;
   readonly node: number;
 }
-
-/** Number of node ids to skip, as the lost members may have assigned some without this one. */
-const SKIPPED_NODE_IDS = 100;
 
 /** Calls `onFound` with the directory's contents before anything is changed. Throws `CliError` on a refusal. */
 export async function recover(

@@ -19,6 +19,7 @@ import type { ReceiverReport } from "./notify.js";
 import type { OwnProbe, SiteVerdict } from "./observation.js";
 import type { Readiness } from "./readiness.js";
 import type { AuditRecord, GroupState, SessionKey, StepName, WitnessRecord, WriteOutcome } from "./state.js";
+import type { TakeoverReport, TakeoverRequest } from "./takeover.js";
 
 /**
  * The client's idempotency key for a write, so that it is applied once however often it is sent. Without one, a write
@@ -94,6 +95,7 @@ export type AdminRequest =
   /** What a switchover to that site would do now, and why it would be refused. */
   | { readonly kind: "plan"; readonly group: string; readonly to: SiteId }
   | { readonly kind: "access" }
+  | TakeoverRequest
   | AccessWrite
   | ConfigWrite
   | MemberWrite;
@@ -177,15 +179,15 @@ export interface ExerciseRequest {
   readonly data: string;
 }
 
-/** Requests that change the replicated state or the leadership. */
+/** Requests that go to the leader, and change the replicated state or the leadership. */
 export type WriteRequest = Exclude<
   AdminRequest,
-  { kind: "status" | "explain" | "moves" | "members" | "plan" | "access" }
+  { kind: "status" | "explain" | "moves" | "members" | "plan" | "access" | "takeover" }
 >;
 
 /** Whether the request may have been decided when its answer is lost. */
 export function isWrite(request: AdminRequest | ExerciseRequest): request is WriteRequest | ExerciseRequest {
-  return !["status", "explain", "moves", "members", "plan", "access"].includes(request.kind);
+  return !["status", "explain", "moves", "members", "plan", "access", "takeover"].includes(request.kind);
 }
 
 /** Whether the write changes who takes part in the log. */
@@ -229,6 +231,7 @@ export type AdminResponse =
   | { readonly kind: "moves"; readonly report: MovesReport }
   | { readonly kind: "members"; readonly report: MembersReport }
   | { readonly kind: "plan"; readonly preview: PlanPreview }
+  | { readonly kind: "takeover"; readonly report: TakeoverReport }
   /** The write is decided: committed at `index`. */
   | Extract<WriteOutcome, { kind: "accepted" }>
   | Refusal;

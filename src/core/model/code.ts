@@ -26,7 +26,7 @@ export const REFUSAL_CODES = {
   already_primary: ["the site is primary already", "nothing"],
   plan_running: ["a plan of the group is running; wait for it to end", "`pointsman watch GROUP`"],
   not_eligible: [
-    "the site is not up and stable in the majority's view, fails a check for promotion, or the leader cannot run a hook or read a key of the switch",
+    "the site is not up and stable in the majority's view, fails a check for promotion, or the leader cannot run a hook or read a key of the switch; or a takeover is not needed, or not possible at this witness",
     "the message says what is missing; `pointsman explain GROUP` has details",
   ],
   not_held: ["the group is not on hold", "nothing"],

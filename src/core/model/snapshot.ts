@@ -145,6 +145,7 @@ function isHead(value: unknown): value is State {
       (isObject(head.notifications) &&
         isListOfObjects(head.notifications.outboxes) &&
         Array.isArray(head.notifications.warned))) &&
+    (head.takeover === undefined || (isObject(head.takeover) && isListOfObjects(head.takeover.voters))) &&
     [head.members, head.sessions, head.maintenance ?? []].every(isListOfObjects)
   );
 }

@@ -20,6 +20,7 @@ import type { Evidence, Opinion } from "./observation.js";
 import type { RecordedPreflight } from "./readiness.js";
 import type { OutdatedRecords } from "./records.js";
 import type { StepName } from "./step.js";
+import type { GroupTakeover, Takeover } from "./takeover.js";
 
 export type { StepName } from "./step.js";
 
@@ -62,6 +63,8 @@ export interface State {
   readonly notifications?: Notifications;
   /** The sites under maintenance. Absent: none. */
   readonly maintenance?: readonly Maintenance[];
+  /** Absent: there has been none since the cluster began or was restored. */
+  readonly takeover?: Takeover;
 }
 
 /** How many audit records the state keeps. */
@@ -184,6 +187,8 @@ export interface GroupState {
   readonly moves?: readonly string[];
   /** Absent: the group has never had a panel. */
   readonly failsafe?: Failsafe;
+  /** Absent: it is not waiting for a takeover to give it a primary. */
+  readonly takeover?: GroupTakeover;
 }
 
 /** A switch that policy wants and a person has to approve. It has no epoch yet: that is the plan's. */

@@ -1,8 +1,10 @@
 /** The part that agents play in a step, and how it affects the outcome. */
+
 import { targetKey } from "../model/config.js";
 import { isLeased } from "../model/group.js";
 import { agentHookMs, agentTarget, holdersOf } from "../model/lease.js";
 import type { StepKey, StepName, StepOutcome, StepRecord } from "../model/state.js";
+import { isTakeoverPlan } from "../model/takeover.js";
 import { deadlineMs, leaderRuns } from "./steps.js";
 import type { PlanInput } from "./types.js";
 
@@ -25,9 +27,10 @@ export function outcomeWithAgents(
   ended: { readonly key: StepKey; readonly outcome: StepOutcome },
 ): StepOutcome | null {
   const { group, agents, nowMs } = input;
-  const { key, outcome } = ended;
+  const { key } = ended;
   // The configuration may change to a fence command while agents' leases still run: then both are needed.
   const isFence = key.step === "fence";
+  const outcome = isFence ? unlessVouchedOff(input, ended.outcome) : ended.outcome;
   const isShared = isFence
     ? isLeased(input.state.ticket)
     : key.step === "route"
@@ -40,6 +43,14 @@ export function outcomeWithAgents(
     return theirs.kind === "done" ? { ...outcome, message: `${outcome.message}; ${theirs.message}` } : theirs;
   const allowedMs = deadlineMs(group, key.step);
   return nowMs < (record.begunAtMs ?? 0) + allowedMs ? null : overdue(key.step, allowedMs);
+}
+
+/** A fence command often cannot reach a lost site. In a takeover, the operator's word replaces its success. */
+function unlessVouchedOff({ state }: AgentsInput, outcome: StepOutcome): StepOutcome {
+  const { plan } = state;
+  if (outcome.kind === "done" || plan === null || !isTakeoverPlan(state, plan.kind)) return outcome;
+  const message = `${plan.by} confirms that site ${plan.from} is off; the hook did not succeed: ${outcome.message}`;
+  return { ...outcome, kind: "done", code: "ok", message };
 }
 
 /** Waiting for the agents of a lost site to drain it would only delay the switch away from it. */

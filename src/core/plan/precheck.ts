@@ -1,5 +1,7 @@
 /** The precheck step: whether the new site can take over, and whether the leader has to run a preflight check first. */
+
 import type { Plan, StepKey, StepOutcome, StepRecord } from "../model/state.js";
+import { isTakeoverPlan } from "../model/takeover.js";
 import { describeDown } from "./new-site.js";
 import type { PlanInput } from "./types.js";
 
@@ -48,6 +50,7 @@ export function precheck(input: PlanInput, plan: Plan): StepOutcome | null {
 
 /** Whether the checks for promotion apply. An operator was warned of them, and the holder already has the data. */
 function needsPromotionChecks({ state }: PlanInput, { kind, to, by }: Plan): boolean {
+  if (isTakeoverPlan(state, kind)) return false;
   return (kind !== "switchover" || by === "policy") && kind !== "rollback" && state.ticket.site !== to;
 }
 

@@ -23,6 +23,7 @@
  *   (planned-moves.ts).
  * - Every finished plan except the first grant starts a hold-down, but a failover waits only for that of a failover.
  */
+
 import { whyUnfit } from "./candidates.js";
 import { POLICY_CODES } from "./codes.js";
 import { decide, isAtRest, standing } from "./decide.js";
@@ -30,6 +31,7 @@ import { siteBecause } from "./evidence-text.js";
 import { explainMissing, whenHoldEnds } from "./explain.js";
 import { whyPanelsRun } from "./failsafe.js";
 import { judgeApproval, judgeOwnSwitchover, judgeSwitchover } from "./requests.js";
+import { isUpForAll, judgeTakeover } from "./takeover.js";
 import { hasOtherCandidate, ifPrimaryFailed } from "./what-if.js";
 
 export type { Decision, Move } from "./approval.js";
@@ -41,9 +43,11 @@ export {
   hasOtherCandidate,
   ifPrimaryFailed,
   isAtRest,
+  isUpForAll,
   judgeApproval,
   judgeOwnSwitchover,
   judgeSwitchover,
+  judgeTakeover,
   POLICY_CODES,
   siteBecause,
   standing,

@@ -63,6 +63,14 @@ export function panelEnd(
  * entry: an agent that starts later needs a grant, and gets a newer panel that this statement does not cover.
  */
 export function hostsOff(state: State, stamp: Stamp, { agents, by }: Omit<Of<"hosts_off">, "kind">): Change {
+  const event = note(
+    null,
+    `${by} confirms that the hosts of these agents are powered off: ${agents.join(", ")}`,
+  );
+  return { kind: "changed", state: withHostsOff(state, stamp, agents), events: [event] };
+}
+
+export function withHostsOff(state: State, stamp: Position, agents: readonly string[]): State {
   const struck = (before: GroupState): GroupState => {
     const isHolder = before.ticket.lease?.agents.some((agent) => agents.includes(agent)) === true;
     if (before.failsafe === undefined || !(isHolder || hasUnknownPanels(before))) return before;
@@ -73,16 +81,8 @@ export function hostsOff(state: State, stamp: Stamp, { agents, by }: Omit<Of<"ho
     }));
     return { ...before, failsafe: { ...failsafe, former } };
   };
-  const event = note(
-    null,
-    `${by} confirms that the hosts of these agents are powered off: ${agents.join(", ")}`,
-  );
   const retired = state.retired === undefined ? {} : { retired: mapGroups(state.retired, struck) };
-  return {
-    kind: "changed",
-    state: { ...state, groups: mapGroups(state.groups, struck), ...retired },
-    events: [event],
-  };
+  return { ...state, groups: mapGroups(state.groups, struck), ...retired };
 }
 
 /** Withdraws the current panel, if there is one: the ticket is revoked, or the group removed. */

@@ -28,7 +28,7 @@ export function resume(state: State, command: Of<"resume">): Change {
   const forgiven = group.failedSites.length === 0 ? "" : `; forgiven: ${group.failedSites.join(", ")}`;
   const mode = workingMode(config);
   const does = mode === "approve" ? "proposes switches" : "decides by itself";
-  const { automaticAtMs: _, hold: _hold, ...rest } = group;
+  const { automaticAtMs: _, hold: _hold, takeover: _takeover, ...rest } = group;
   return withGroup(
     state,
     { ...rest, ticket, lastEpoch, mode, holdReason: null, proposal: null, failedSites: [] },

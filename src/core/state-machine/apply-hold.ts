@@ -41,7 +41,7 @@ export function hold(state: State, { nowMs }: Stamp, command: Of<"hold">): Chang
       : `; the ${plan.kind} to ${plan.to} goes on all the same: \`pointsman abort ${group.id}\` stops it`;
   return withGroup(
     state,
-    { ...held, proposal: null },
+    { ...held, proposal: null, ...(group.takeover && { takeover: { ...group.takeover, endsHold: false } }) },
     groupEvent(group, "hold", `${group.id} is on hold (${holdReason})${howLong}${withdrawn}${goesOn}`),
   );
 }

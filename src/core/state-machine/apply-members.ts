@@ -6,6 +6,7 @@
  * cannot diverge. Changing the voters also changes the replicated configuration, because majorities of opinions are
  * counted over its witnesses; the operators' files catch up with a higher version.
  */
+
 import { type NodeId, nodeId } from "../base/ids.js";
 import type { Command } from "../model/command.js";
 import { type ClusterConfig, WITNESSES_MAX, type WitnessConfig } from "../model/config.js";
@@ -22,7 +23,9 @@ import {
   witnessConfigOf,
 } from "../model/members.js";
 import type { State, WitnessRecord } from "../model/state.js";
+import { formerVoters } from "../model/takeover.js";
 import { type AuditEvent, type Change, refused, type Stamp } from "./change.js";
+import { withVoterBack } from "./takeover.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
@@ -132,7 +135,7 @@ export function memberPromote(state: State, stamp: Stamp, command: Of<"member_pr
     .map((other) => (other === member ? promoted : other));
   const place = former === null ? "" : `, in the place of ${memberLabel(former)}`;
   return changed(
-    withVoters({ ...state, members }, stamp, former, promoted),
+    withVoterBack(state, withVoters({ ...state, members }, stamp, former, promoted), member.node),
     `${memberLabel(promoted)} votes from now on${place}, by ${command.by}`,
   );
 }
@@ -148,7 +151,9 @@ export function memberRemove(state: State, stamp: Stamp, command: Of<"member_rem
       member.replaces === null
         ? `${memberLabel(member)}, a learner, is removed`
         : `${memberLabel(member)} is removed: the replacement of node ${member.replaces} is called off`;
-    return changed(after, `${what}, by ${command.by}`);
+    // The files still list a voter that a takeover was waiting for.
+    const configHash = formerVoters(state).includes(member) ? `members-${stamp.index}` : state.configHash;
+    return changed({ ...after, configHash }, `${what}, by ${command.by}`);
   }
   if (votersOf(after).length === 0) return refused(`${memberLabel(member)} is the last voter`);
   const replacement = replacementOf(state, member.node);

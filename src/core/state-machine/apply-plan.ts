@@ -43,11 +43,13 @@ import type {
   Ticket,
 } from "../model/state.js";
 import { isSkippable, needsTicket, STEP_ORDER } from "../model/step.js";
+import { isTakeoverPlan } from "../model/takeover.js";
 import { hostsOff, withoutPanel, withPanelsEnded } from "./apply-failsafe.js";
 import { heldUntilResumed } from "./apply-hold.js";
 import { withRecordsWritten } from "./apply-records.js";
 import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 import { withMove } from "./moves.js";
+import { withTakeoverEnded } from "./takeover.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
@@ -65,7 +67,7 @@ function startPlan(state: State, stamp: Stamp, command: Of<"decide">): Change {
   const config = state.config === null ? undefined : findGroup(state.config, command.group);
   if (group === undefined || config === undefined) return refused(`no group ${command.group} is configured`);
   const isAutomatic =
-    AUTOMATIC.has(command.plan) ||
+    (AUTOMATIC.has(command.plan) && !isTakeoverPlan(group, command.plan)) ||
     command.approves !== undefined ||
     isPolicySwitchover(state, command.plan, command.by);
   const refusal =
@@ -344,9 +346,12 @@ export function close(state: State, stamp: Stamp, command: Of<"close">): Change 
   };
   const tail: AuditEvent[] =
     command.hold === null ? [] : [planEvent(plan, "hold", `${group.id} is on hold: ${command.hold}`)];
+  const settled = status === "done" && plan.kind !== "rollback" ? withTakeoverEnded(state, after) : after;
+  if (settled.mode !== after.mode)
+    tail.push(planEvent(plan, "resume", `the hold of ${group.id} ends with the takeover`));
   return withGroup(
     state,
-    withMove(state, after, stamp.wallMs),
+    withMove(state, settled, stamp.wallMs),
     planEvent(plan, `plan_${status}`, `${title(plan)} ${endWords(plan, status)}: ${command.reason}`),
     ...tail,
   );

@@ -5,6 +5,7 @@
  * leader can know: who is alive, who has caught up, and whether an earlier change has finished. A change must not leave
  * the cluster unable to decide, and a refusal tells the operator which command to run next.
  */
+
 import type { LogIndex, NodeId, WitnessId } from "../base/ids.js";
 import {
   type MemberProgress,
@@ -26,6 +27,7 @@ import {
   witnessConfigOf,
 } from "../model/members.js";
 import type { State } from "../model/state.js";
+import { formerVoters } from "../model/takeover.js";
 import { addressHolder, memberLabel } from "./apply-members.js";
 
 /** What the leader knows beyond the replicated state. */
@@ -68,6 +70,19 @@ export function promotionDue(state: State, view: LeaderView, by: string): Member
       replaces !== null && disk !== null && isCaughtUp(progressOf(view, node), view.lastIndex),
   );
   return ready === undefined ? null : { kind: "member_promote", node: ready.node, by };
+}
+
+/**
+ * A witness that has returned after a takeover and may vote again, or null. They are promoted in pairs, because two
+ * voters stop when either is lost, and so are less available than one.
+ */
+export function returnedVoter(state: State, view: LeaderView): Member | null {
+  const back = formerVoters(state).filter(
+    ({ disk, node }) => disk !== null && isCaughtUp(progressOf(view, node), view.lastIndex),
+  );
+  const voters = votersOf(state).length;
+  const isDue = back.length > 1 || voters % 2 === 0 || voters + 1 === state.takeover?.voters.length;
+  return isDue ? (back[0] ?? null) : null;
 }
 
 /** The command for a write, or the refusal. */

@@ -46,6 +46,9 @@ import { withMove } from "./moves.js";
 /** The default number of epochs that every group skips. */
 export const SKIPPED_EPOCHS = 1000;
 
+/** The number of node ids to skip, as the lost members may have assigned some. */
+export const SKIPPED_NODE_IDS = 100;
+
 /** What the new cluster begins with. */
 export interface RestoreOptions {
   readonly config: ClusterConfig;
@@ -131,7 +134,7 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
     }),
   );
   // The new cluster begins with a file, so that is where its configuration comes from.
-  const { configSource: _, ...inFiles } = state;
+  const { configSource: _, takeover: _takeover, ...inFiles } = state;
   const hasAgents = [...Object.values(groups), ...retired.map(([, group]) => group)].some(
     ({ failsafe }) => failsafe !== undefined,
   );
@@ -155,7 +158,7 @@ export function restoredState(state: State, restoring: RestoreOptions): State {
 
 function groupAfter(
   state: State,
-  group: GroupState,
+  { takeover: _, ...group }: GroupState,
   { what, skippedEpochs, wallMs, config, index }: RestoreOptions,
 ): { readonly group: GroupState; readonly told: readonly AuditEvent[] } {
   const lastEpoch = epoch(group.lastEpoch + skippedEpochs);

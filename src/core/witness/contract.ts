@@ -5,6 +5,7 @@
  * that must wait until a write is durable goes in the `release` of its `persist`, so that no driver can send it early
  * by mistake.
  */
+
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import type { AdminRequest, AdminResponse, ExerciseRequest, WriteRequest } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
@@ -25,6 +26,7 @@ import type { Look, ProbeResult, View, ViewPart, ViewRequest } from "../model/ob
 import type { PreflightResult } from "../model/readiness.js";
 import type { FormerRecords } from "../model/records.js";
 import type { AuditRecord, Plan, Routed, State, StepKey, StepOutcome } from "../model/state.js";
+import type { TakeoverMessage } from "../model/takeover.js";
 import type { Entry, HardState, Message, Snapshot } from "../raft/types.js";
 import type { BootstrapMessage } from "./bootstrap.js";
 
@@ -89,6 +91,7 @@ export type PeerMessage =
   /** Asks the leader to write the command; repeated until the state shows it. */
   | { readonly kind: "notify"; readonly command: NotifyCommand }
   | ConfigMessage
+  | TakeoverMessage
   /** An agent's report, relayed to the leader. */
   | { readonly kind: "agent_report"; readonly report: AgentReport }
   /** The leader's reply to an agent, for the witness to relay. */

@@ -2,12 +2,14 @@
  * One witness's view of the members: whose Raft messages it accepts, which disk is whose, and which peers are slow. The
  * leader also binds each member to the first disk it was heard from, and promotes replacements that have caught up.
  */
+
 import type { NodeId, WitnessId } from "../base/ids.js";
 import { logVersionOf } from "../model/log-version.js";
 import { diskHolder } from "../model/members.js";
 import type { State } from "../model/state.js";
+import { formerVoters, TAKEOVER_VERSION } from "../model/takeover.js";
 import type { Message } from "../raft/types.js";
-import { type LeaderView, promotionDue } from "../state-machine/judge-members.js";
+import { type LeaderView, promotionDue, returnedVoter } from "../state-machine/judge-members.js";
 import type { StateSnapshot } from "./contract.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
 import { type PeerPace, PeerPaces } from "./peer-pace.js";
@@ -19,6 +21,8 @@ import type { WitnessContext } from "./witness-context.js";
 const REFUSAL_REPEAT_MS = 2_000;
 /** Interval between warnings that this witness's own messages are refused. */
 const REFUSED_REPEAT_MS = 10_000;
+/** How long witnesses must have been back after a takeover before the cluster relies on them again. */
+const BACK_FOR_MS = 10_000;
 
 type RefusalCode = "other_disk" | "no_member";
 
@@ -46,6 +50,8 @@ export class Membership {
   private readonly disks = new Map<NodeId, string>();
   /** Why a peer refuses this witness's own messages, as last reported. */
   private refusal: { readonly message: string; readonly warnedAtMonoMs: number } | null = null;
+  /** Since when a witness that has returned after a takeover could be promoted; null: none can. */
+  private backSinceMonoMs: number | null = null;
   /** The peers last given to the transport, serialised. */
   private publishedPeers = "";
   /** What the peers and the preferred leaders were last computed from. */
@@ -75,6 +81,8 @@ export class Membership {
     };
     const admission = raft.roster.admit(state, sender, raft.voters);
     if (admission.kind === "refuse") this.refuse(from, node, admission.code, admission.message);
+    if (admission.kind === "supersede" && logVersion >= TAKEOVER_VERSION)
+      this.context.send(from, { kind: "superseded", node: admission.node });
     if (admission.kind !== "take") return false;
     const snapshot = message.snapshot as StateSnapshot | null;
     // The transport of an older release refuses such a state; a witness that emulates one has no transport.
@@ -146,12 +154,27 @@ export class Membership {
       if (diskHolder(state, member, heard) !== null) continue;
       this.context.propose(key, { kind: "member_bind", node, disk: heard });
     }
+    if (state.takeover !== undefined && formerVoters(state).length > 0) this.restoreVoter();
     // Replacements are rare, and building the leader's view of all members is not free.
     if (this.context.isProposed("members") || !state.members.some(({ replaces }) => replaces !== null))
       return;
     const command = promotionDue(state, this.view(), self);
     if (command !== null && !this.leadershipTransfer.handsOverBefore(command))
       this.context.propose("members", command);
+  }
+
+  /** A takeover is still moving groups, which it does only while this witness is the only voter. */
+  deferVoters(): void {
+    this.backSinceMonoMs = null;
+  }
+
+  private restoreVoter(): void {
+    const { state, raft, self, monoMs } = this.context;
+    const member = returnedVoter(state, this.view());
+    this.backSinceMonoMs = member === null ? null : (this.backSinceMonoMs ?? monoMs);
+    if (member === null || monoMs - (this.backSinceMonoMs ?? monoMs) < BACK_FOR_MS) return;
+    if (!raft.changeRunning && !this.context.isProposed("members"))
+      this.context.propose("members", { kind: "member_promote", node: member.node, by: self });
   }
 
   /** Updates the transport's peers when they change, and tells Raft whether this witness is a preferred leader. */

@@ -38,6 +38,7 @@ import {
   type ProposeResult,
   type RaftStorageState,
   RawNode,
+  message as raftMessage,
   type Status,
 } from "../raft/raft.js";
 import {
@@ -298,7 +299,11 @@ export class Replica {
    */
   renames({ type, to }: Message): boolean {
     const leads = type === "MsgApp" || type === "MsgHeartbeat" || type === "MsgSnap";
-    if (!leads || to <= this.adopted.node || this.installing !== null) return false;
+    return leads && this.canBecome(to);
+  }
+
+  canBecome(node: NodeId): boolean {
+    if (node <= this.adopted.node || this.installing !== null) return false;
     return this.node.status().lastIndex === 0 || this.state.members.length > 0;
   }
 
@@ -313,7 +318,7 @@ export class Replica {
    * Makes this disk a different member. Its data stays: the log belongs to the cluster, and a vote once cast stays
    * cast. A disk without a log knows no voters yet and learns them from the log.
    */
-  private rename(node: NodeId): Adopted {
+  rename(node: NodeId): Adopted {
     assert(!this.node.hasReady(), "the former member's writes must be drained first");
     const { commit, firstIndex, lastIndex } = this.node.status();
     const { hardState } = this.node;
@@ -335,6 +340,34 @@ export class Replica {
     this.node.setPreferred(this.preferred);
     this.waiting = new Map();
     return this.adopted;
+  }
+
+  get isInstalling(): boolean {
+    return this.installing !== null;
+  }
+
+  /**
+   * Replaces the log by the first state after a takeover, just as a leader's snapshot would, so a crash leaves one or
+   * the other. Raft must be drained first. Returns the adoption, as `onMessage` does.
+   */
+  found(data: State): Adopted {
+    const nodes = (role: string): NodeId[] =>
+      data.members.flatMap((one) => (one.role === role ? [one.node] : []));
+    const voters = nodes("voter");
+    const confState = {
+      voters,
+      learners: nodes("learner"),
+      votersOutgoing: [],
+      learnersNext: [],
+      autoLeave: false,
+    };
+    const snapshot = { index: data.appliedIndex, term: data.appliedTerm, confState, data };
+    const adopted = this.rename(voters[0] ?? NO_NODE);
+    // No witness has the sender's id, so the acknowledgement goes nowhere.
+    this.node.step(
+      raftMessage({ type: "MsgSnap", from: data.nextNode, to: adopted.node, term: snapshot.term, snapshot }),
+    );
+    return adopted;
   }
 
   /**

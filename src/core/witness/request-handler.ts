@@ -2,6 +2,7 @@
  * Handles client requests. Reads are answered from what this witness knows. Writes are validated by the leader alone,
  * against the state and its additional knowledge. Pending requests are tracked in pending-requests.ts.
  */
+
 import { type LogIndex, NO_NODE, type Term, type WitnessId } from "../base/ids.js";
 import { NO_ACCESS } from "../model/access.js";
 import {
@@ -21,6 +22,7 @@ import type { Hearing } from "../model/failsafe-status.js";
 import { logVersionOf } from "../model/log-version.js";
 import { votersOf } from "../model/members.js";
 import type { State } from "../model/state.js";
+import type { TakeoverRequest } from "../model/takeover.js";
 import type { HeardView } from "../policy/policy.js";
 import { accessRefusal } from "../state-machine/apply-access.js";
 import { maintenanceRefusal } from "../state-machine/apply-maintenance.js";
@@ -50,6 +52,7 @@ export interface LeaderKnowledge {
   /** The newest view received from each witness. */
   readonly heard: () => readonly HeardView[];
   readonly hearing: () => Hearing;
+  readonly takeover: (request: TakeoverRequest) => AdminResponse;
   /** Why this witness's newer configuration is not used, or null. */
   readonly configRefusal: () => string | null;
 }
@@ -139,6 +142,9 @@ export class RequestHandler {
       }
       case "exercise":
         return this.onExercise(id, request);
+      case "takeover":
+        if (request.confirmed !== undefined) this.membership.deferVoters();
+        return this.context.reply(id, this.knowledge.takeover(request));
       case "members":
         return this.context.reply(id, this.members());
       case "access": {

@@ -28,6 +28,7 @@ import { Conductor } from "./conductor.js";
 import type { Effect, Input } from "./contract.js";
 import { PrimaryDiscovery } from "./first-look.js";
 import { FirstRefusals } from "./first-refusals.js";
+import { Generations } from "./generations.js";
 import { HoldTimers } from "./hold-timers.js";
 import { LeaderAlarm } from "./leader-alarm.js";
 import { LeadershipTransfer } from "./leadership-transfer.js";
@@ -44,7 +45,9 @@ import { RecordUpdates } from "./record-updates.js";
 import { type AppliedEntry, type Installed, Replica } from "./replica.js";
 import { ROLES, statusReport } from "./report.js";
 import { RequestHandler } from "./request-handler.js";
+import { RollCall } from "./roll-call.js";
 import { StorageWatch } from "./storage-watch.js";
+import { TakeoverHandler } from "./takeover.js";
 import { Tickets } from "./tickets.js";
 import { ViewExchange } from "./view-exchange.js";
 import { Views } from "./views.js";
@@ -78,6 +81,8 @@ export class Witness {
   private readonly notifier: Notifier;
   private readonly leaderAlarm: LeaderAlarm;
   private readonly storageWatch: StorageWatch;
+  private readonly rollCall: RollCall;
+  private readonly generations: Generations;
   private readonly requestHandler: RequestHandler;
   private tickedAtMonoMs: number | null = null;
   private tickDebtMs = 0;
@@ -149,6 +154,10 @@ export class Witness {
     this.notifier = new Notifier(context);
     this.leaderAlarm = new LeaderAlarm(context);
     this.storageWatch = new StorageWatch(context, (fault) => this.preflights.onDiskFault(fault));
+    this.rollCall = new RollCall(context);
+    this.generations = new Generations(context, this.bootstrap, () => this.settle(context.raft));
+    const { rollCall, generations, detector, tickets, panels } = this;
+    const takeover = new TakeoverHandler(context, { rollCall, generations, detector, tickets, panels });
     this.requestHandler = new RequestHandler(context, {
       requests: this.requests,
       leadershipTransfer: this.leadershipTransfer,
@@ -157,6 +166,7 @@ export class Witness {
         currentRecords: () => this.conductor.currentRecords().witnesses,
         heard: () => this.viewExchange.heard(),
         hearing: () => this.hearing(),
+        takeover: (request) => takeover.answer(request),
         configRefusal: () => this.conductor.configRefusal(),
         status: (filter) => this.status(filter),
         panels: this.panels,
@@ -326,6 +336,7 @@ export class Witness {
     const { clock, proposals, monoMs } = this.context;
     clock.onEntry(after.clusterTimeMs, monoMs, false);
     proposals.onApplied(after.appliedIndex);
+    this.generations.onInstalled(before, after);
     this.conductDue = true;
     if (after.config !== null) {
       if (after.configHash !== before.configHash) this.onConfigured(after.config, after.configHash);
@@ -360,6 +371,7 @@ export class Witness {
     this.tickRaft(gapMs, stalled);
     this.storageWatch.onTick();
     this.membership.onTick(stalled);
+    this.rollCall.onTick(stalled);
     if (stalled) this.onStalled(gapMs);
     this.bootstrap.onTick();
     this.requests.onTick();
@@ -393,6 +405,10 @@ export class Witness {
   private onMessage({ from, disk, logVersion = 0, message }: Extract<Input, { kind: "message" }>): void {
     const { context } = this;
     this.membership.upgrade.onHeard(from, disk, logVersion);
+    this.rollCall.onAnyMessage(from, disk);
+    if (message.kind === "roll_call") return this.rollCall.onCalled(from);
+    if (message.kind === "roll_call_answer") return this.rollCall.onAnswer(from, message);
+    if (message.kind === "superseded") return this.generations.onSuperseded(from, message.node);
     if (message.kind === "raft") return this.onRaft({ from, disk, logVersion }, message.message);
     if (message.kind === "refused" && message.code === "no_member") this.leaderAlarm.onRemoved();
     if (message.kind === "refused") return this.membership.onRefused(from, message.code, message.message);
@@ -608,6 +624,7 @@ export class Witness {
     const { role, isLeader, monoMs } = this.context;
     if (from === null) this.detector.onAgentReport(report, monoMs);
     this.leaderAlarm.onAgentReport(report);
+    this.rollCall.onAgentReport(report);
     if (isLeader) {
       this.conductDue = true;
       this.conductor.onAgentReport();

@@ -19,6 +19,7 @@ export type AdminMethodName =
   | "Watch"
   | "Backup"
   | "Switchover"
+  | "Takeover"
   | "Hold"
   | "HoldFor"
   | "Resume"

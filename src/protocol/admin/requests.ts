@@ -35,6 +35,7 @@ import {
 } from "../protobuf/codec.js";
 import { type WriteTables, writeTables } from "../protobuf/writes.js";
 import type { AdminMethodName } from "./proto.js";
+import { takeoverConfirmation } from "./wire-takeover.js";
 
 /** Maximum length of a group, site or witness name. */
 export const NAME_MAX = 63;
@@ -199,6 +200,15 @@ const requests: { readonly [K in Kind]: readonly [RequestMethod, MessageCodec<Fi
   members: ["Members", message<Fields<"members">>({})],
   plan: ["Plan", message<Fields<"plan">>({ group: name, to: branded(siteId, name) })],
   switchover: ["Switchover", write("switchover")],
+  takeover: [
+    "Takeover",
+    message<Fields<"takeover">>({
+      to: branded(siteId, name),
+      despiteChecks: tables.switchover.despiteChecks,
+      confirmed: optional(takeoverConfirmation),
+      by: tables.switchover.by,
+    }),
+  ],
   hold: ["Hold", write("hold")],
   resume: ["Resume", write("resume")],
   approve: ["Approve", write("approve")],

@@ -62,6 +62,7 @@ import { memberReport, membersReport } from "./wire-members.js";
 import { receiverReports } from "./wire-notify.js";
 import { planPreview } from "./wire-plan.js";
 import { clientStatus, failsafeStatus, readiness } from "./wire-readiness.js";
+import { takeoverReport } from "./wire-takeover.js";
 
 const site = branded(siteId, string);
 const witness = branded(witnessId, string);
@@ -195,7 +196,7 @@ const outdatedRecords = message<Omit<OutdatedRecords, "former">>({
 });
 
 const groupState = message<
-  Omit<GroupState, "automaticAtMs" | "newChecks" | "moves" | "notReady" | "failsafe">
+  Omit<GroupState, "automaticAtMs" | "newChecks" | "moves" | "notReady" | "takeover" | "failsafe">
 >({
   id: string,
   ticket,
@@ -389,6 +390,7 @@ const answers: {
   moves: only("report", message<MovesReport>({ group: string, moves: list(move), kept: flag })),
   members: only("report", membersReport),
   access: only("report", accessReport),
+  takeover: only("report", takeoverReport),
   plan: only("preview", planPreview),
   accepted,
 };

@@ -134,6 +134,7 @@ export class AdminCalls {
       Watch: (call) => this.watch(call),
       Backup: (call) => this.backup(call),
       Switchover: this.request("Switchover"),
+      Takeover: this.request("Takeover"),
       Hold: this.request("Hold"),
       HoldFor: this.request("HoldFor"),
       Resume: this.request("Resume"),

@@ -29,6 +29,7 @@ const NEEDED: Readonly<Record<AdminMethodName, CallerRole>> = {
   // It pages people.
   TestNotify: "operator",
   Beat: "heartbeat",
+  Takeover: "admin",
   AddMember: "admin",
   PromoteMember: "admin",
   RemoveMember: "admin",

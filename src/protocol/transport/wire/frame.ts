@@ -5,6 +5,7 @@
  * reason for refusing it. A frame with too many fields is refused before protobuf unpacks it, because two bytes on the
  * wire can cost two hundred in memory.
  */
+import { nodeId } from "../../../core/base/ids.js";
 import { memoize } from "../../../core/base/memoize.js";
 import { WITNESSES_MAX } from "../../../core/model/config.js";
 import { BEAT_AGES_MAX, type BeatAge } from "../../../core/model/heartbeat.js";
@@ -14,16 +15,20 @@ import {
   type Codec,
   checked,
   count,
+  counted,
   decodeAt,
   FieldError,
   flag,
+  indexCount,
   inline,
   list,
   type MessageCodec,
   message,
+  nullable,
   oneOf,
   only,
   real,
+  termCount,
   union,
   wireObject,
   zeroIfMissing,
@@ -129,6 +134,14 @@ const peerMessage = union<PeerMessage>(
     view_request: only("request", viewRequest),
     probe_again: message<Of<"probe_again">>({ targets: list(name, PROBE_AGAIN_MAX) }),
     beats: message<Of<"beats">>({ ages: list(message<BeatAge>({ name, ageMs: count }), BEAT_AGES_MAX) }),
+    roll_call: message<object>({}),
+    roll_call_answer: message<Of<"roll_call_answer">>({
+      leader: nullable(witness),
+      canVote: flag,
+      lastTerm: termCount,
+      lastIndex: indexCount,
+    }),
+    superseded: message<Of<"superseded">>({ node: counted(nodeId) }),
     forward,
     forwarded,
     config_version: message<Of<"config_version">>({ version: count, isQuestion: flag }),

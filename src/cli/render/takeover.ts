@@ -1,0 +1,69 @@
+/** What `takeover` says before it asks, and when it has ended. */
+import type { TakeoverReport } from "../../core/model/takeover.js";
+import { instant, listed, span } from "../../text/format.js";
+import { columns, indent } from "../../text/table.js";
+import type { Cli } from "../../text/terminal.js";
+
+type Screen = Pick<Cli, "paint">;
+
+export function beforeTakeover(report: TakeoverReport, nowMs: number, { paint }: Screen): string[] {
+  const { witness, hasTakenOver, answering, silent, knownUntilWallMs } = report;
+  const off = whatMustBeOff(report);
+  const groups = groupLines(report.groups.filter(({ stage }) => stage !== "done"));
+  const known =
+    knownUntilWallMs === null
+      ? ""
+      : `${instant(knownUntilWallMs)}, ${span(Math.max(0, nowMs - knownUntilWallMs))} ago`;
+  const situation = hasTakenOver
+    ? [`${witness} has taken over already. These groups are left:`]
+    : [
+        `${witness} cannot form a majority. Silent: ${listed(silent) || "none"}. Answering: ${listed(answering) || "none"}.`,
+        `${witness} would become the only voting witness, and then:`,
+      ];
+  const risks = [
+    ...(off === "" ? [] : [`SPLIT BRAIN, unless these are powered off: ${off}.`]),
+    `A dead site and a cut link look the same from here. Machines that run without reaching ${witness} can serve beside the new primary.`,
+    "Writes that had not reached the new primary are lost.",
+    ...(hasTakenOver || known === ""
+      ? []
+      : [`The history at ${witness} ends at ${known}. Whatever the others decided later is discarded.`]),
+  ];
+  return [
+    ...situation,
+    ...groups,
+    "",
+    paint.bold("What can go wrong:"),
+    ...risks.map((risk) => `  - ${risk}`),
+    "",
+  ];
+}
+
+export function takeoverQuestion(report: TakeoverReport): string {
+  const off = whatMustBeOff(report);
+  return off === "" ? "Take over? [y/N] " : `Powered off until this command ends: ${off}. Is that so? [y/N] `;
+}
+
+export function afterTakeover({ witness, groups }: TakeoverReport, { paint }: Screen): string[] {
+  return [
+    paint.bold(`${witness} has taken over.`),
+    ...groupLines(groups),
+    "",
+    `Do not restart ${witness} now: it is the only voting witness.`,
+    `Start the lost machines only once they can reach ${witness}. They then rejoin by themselves (docs/recovery.md#after-a-takeover).`,
+  ];
+}
+
+function whatMustBeOff({ confirmation: { sites, agents } }: TakeoverReport): string {
+  return listed([
+    ...sites.map((site) => `site ${site}`),
+    ...agents.map((agent) => `the host of agent ${agent}`),
+  ]);
+}
+
+function groupLines(groups: TakeoverReport["groups"]): string[] {
+  const rows = groups.map(({ group, stage, message }) => [
+    group,
+    stage === "blocked" ? `NOT MOVED: ${message}` : message,
+  ]);
+  return indent(columns(rows), 2);
+}

@@ -1,0 +1,139 @@
+/** The first state after a takeover (model/takeover.ts), and how groups and witnesses return to normal from it. */
+import { logIndex, type NodeId, nodeId, type SiteId, type Term, term, type WitnessId } from "../base/ids.js";
+import { type ClusterConfig, findGroup, type WitnessConfig } from "../model/config.js";
+import { lookup, workingMode } from "../model/group.js";
+import { logVersionOf } from "../model/log-version.js";
+import { type Member, memberOf, witnessConfigOf } from "../model/members.js";
+import type { GroupState, State } from "../model/state.js";
+import { formerVoters, TAKEOVER_VERSION } from "../model/takeover.js";
+import { withHostsOff } from "./apply-failsafe.js";
+import { restoredState, SKIPPED_EPOCHS, SKIPPED_INDICES, SKIPPED_NODE_IDS } from "./restore.js";
+
+/** More elections than the old generation is likely to hold. If it holds more, the new leader is elected once more. */
+const SKIPPED_TERMS = 1000;
+/** Bounds what a wrong epoch in an agent's report can cost. */
+const GENERATIONS_MAX = 1000;
+
+export interface TakeoverOptions {
+  /** The surviving witness, which must be a member, with its node id, disk and term. */
+  readonly self: WitnessId;
+  readonly node: NodeId;
+  readonly disk: string;
+  readonly term: Term;
+  /** How far the epochs that agents have seen are ahead of the state's. */
+  readonly epochsAhead: number;
+  /** By group: the site that is up and serving. */
+  readonly staysAt: ReadonlyMap<string, SiteId>;
+  /** The agents whose hosts the operator has powered off. */
+  readonly hostsOff: readonly string[];
+  readonly by: string;
+  readonly wallMs: number;
+}
+
+/** As `restoredState`, with the survivor as the only voter and all other members as learners under new node ids. */
+export function takenOver(state: State, config: ClusterConfig, options: TakeoverOptions): State {
+  const { self, by, wallMs } = options;
+  const names = [...new Set(state.members.map(({ witness }) => witness))].sort();
+  const last = state.takeover?.generation ?? 0;
+  const skipped = generationsToSkip(state, names, options);
+  const firstNode = nodeId(state.nextNode + skipped * SKIPPED_NODE_IDS);
+  const nodeOf = (witness: WitnessId): NodeId => nodeId(firstNode + names.indexOf(witness));
+  const members = names
+    .flatMap((witness) => memberOf(state, witness) ?? [])
+    .map(
+      (member): Member => ({
+        ...member,
+        node: nodeOf(member.witness),
+        role: member.witness === self ? "voter" : "learner",
+        // A lost witness may return with its old disk or with an empty one.
+        disk: member.witness === self ? options.disk : null,
+        replaces: null,
+        sinceMs: state.clusterTimeMs,
+      }),
+    );
+  const voters = votersToRestore(state, config);
+  const own = members.filter(({ witness }) => witness === self).map(witnessConfigOf);
+  const index = logIndex(state.appliedIndex + skipped * SKIPPED_INDICES);
+  const restored = restoredState(state, {
+    config: { ...config, witnesses: own.map((one) => ({ ...voters.find(({ id }) => id === self), ...one })) },
+    nodes: [nodeOf(self)],
+    nextNode: nodeId(firstNode + names.length),
+    index,
+    term: term(options.term + skipped * SKIPPED_TERMS),
+    by: self,
+    wallMs,
+    skippedEpochs: skipped * SKIPPED_EPOCHS,
+    what: `${self} has taken over without a majority, by ${by}`,
+  });
+  const groups = Object.entries(restored.groups).map(([id, group]): [string, GroupState] => {
+    const before = lookup(state.groups, id);
+    const endsHold = before?.takeover?.endsHold ?? before?.mode !== "hold";
+    const holdReason = endsHold ? group.holdReason : (before?.holdReason ?? null);
+    return [id, { ...group, holdReason, takeover: { staysAt: options.staysAt.get(id) ?? null, endsHold } }];
+  });
+  const taken: State = {
+    ...restored,
+    logVersion: Math.max(TAKEOVER_VERSION, logVersionOf(state)),
+    // The witnesses that the configuration lists are expected back, so nobody has to edit it.
+    configHash: state.configHash,
+    ...(state.configSource === undefined ? {} : { configSource: state.configSource }),
+    members,
+    groups: Object.fromEntries(groups),
+    takeover: {
+      generation: last + skipped,
+      firstNode,
+      voters: voters.map((witness) => ({ node: nodeOf(witness.id), witness })),
+      configVersion: config.version,
+    },
+  };
+  return withHostsOff(taken, { index }, options.hostsOff);
+}
+
+/**
+ * Witnesses take turns at the generations, as at Paxos ballots, so of two takeovers that know nothing of each other,
+ * one supersedes the other. A higher node id or epoch is the trace of another takeover, which this one must exceed.
+ */
+function generationsToSkip(state: State, names: readonly WitnessId[], options: TakeoverOptions): number {
+  const last = state.takeover?.generation ?? 0;
+  const byNode = Math.round((options.node - state.nextNode) / SKIPPED_NODE_IDS);
+  const byEpoch = Math.min(GENERATIONS_MAX, Math.round(options.epochsAhead / SKIPPED_EPOCHS));
+  let known = Math.max(0, byNode, byEpoch);
+  while (names[(last + known) % names.length] !== options.self) known++;
+  return known + 1;
+}
+
+/** The voters, and those that an earlier takeover is still waiting for. */
+function votersToRestore(state: State, config: ClusterConfig): readonly WitnessConfig[] {
+  const awaited = formerVoters(state).map(({ node }) => node);
+  const former = state.takeover?.voters.filter(({ node }) => awaited.includes(node)) ?? [];
+  return inFormerOrder(state, [...config.witnesses, ...former.map(({ witness }) => witness)]);
+}
+
+function inFormerOrder({ takeover }: State, witnesses: readonly WitnessConfig[]): readonly WitnessConfig[] {
+  const order = [...(takeover?.voters.map(({ witness }) => witness) ?? []), ...witnesses].map(({ id }) => id);
+  return witnesses.toSorted((one, other) => order.indexOf(one.id) - order.indexOf(other.id));
+}
+
+/** `node` has been promoted. If it voted before the takeover, the configuration lists it as it did then. */
+export function withVoterBack(before: State, after: State, node: NodeId): State {
+  const { takeover } = before;
+  const { config } = after;
+  const former = takeover?.voters.find((one) => one.node === node)?.witness;
+  if (former === undefined || config === null) return after;
+  const witnesses = config.witnesses.map((one) => (one.id === former.id ? { ...former, ...one } : one));
+  return {
+    ...after,
+    config: { ...config, witnesses: inFormerOrder(before, witnesses) },
+    configHash: config.version === takeover?.configVersion ? before.configHash : after.configHash,
+  };
+}
+
+/** A switch has given the group a primary, which ends the hold that a takeover put on it. */
+export function withTakeoverEnded(state: State, group: GroupState): GroupState {
+  const { takeover, ...ended } = group;
+  if (takeover === undefined) return group;
+  const config = state.config === null ? undefined : findGroup(state.config, group.id);
+  if (!takeover.endsHold || config === undefined) return ended;
+  const { hold: _, ...resumed } = ended;
+  return { ...resumed, mode: workingMode(config), holdReason: null };
+}

@@ -1,0 +1,55 @@
+/**
+ * How a witness passes from one generation of its cluster to the next (model/takeover.ts).
+ *
+ * It takes a new node id, durably and before anything else. From then on it neither leads nor votes nor acknowledges
+ * under the old one, so it has no part in any further lease of the old generation. The new leader's first message has
+ * the same effect (`Replica.renames`), and its snapshot then replaces the log.
+ */
+import type { NodeId, WitnessId } from "../base/ids.js";
+import { lookup } from "../model/group.js";
+import type { State } from "../model/state.js";
+import type { BootstrapDriver } from "./bootstrap-driver.js";
+import type { WitnessContext } from "./witness-context.js";
+
+export class Generations {
+  private readonly context: WitnessContext;
+  private readonly bootstrap: Pick<BootstrapDriver, "adopt">;
+  /** Drains Raft, and acts on a change of role. */
+  readonly settle: () => void;
+
+  constructor(context: WitnessContext, bootstrap: Pick<BootstrapDriver, "adopt">, settle: () => void) {
+    this.context = context;
+    this.bootstrap = bootstrap;
+    this.settle = settle;
+  }
+
+  /** Makes this witness the only voter of that state. Call `settle` before computing it. */
+  found(state: State): void {
+    this.bootstrap.adopt(this.context.raft.found(state));
+    this.settle();
+  }
+
+  /** A witness of a newer generation says that this one is `node` there. */
+  onSuperseded(from: WitnessId, node: NodeId): void {
+    const { raft } = this.context;
+    this.settle();
+    if (!raft.canBecome(node)) return;
+    this.bootstrap.adopt(raft.rename(node));
+    this.settle();
+    const message = `${from} reports a takeover: this witness no longer leads or votes, and waits for the new leader`;
+    this.context.warn("superseded", message);
+  }
+
+  /** A snapshot has replaced the state. What a superseded generation decided survives only in these warnings. */
+  onInstalled(before: State, after: State): void {
+    const { raft } = this.context;
+    if (before.config === null || before.takeover?.generation === after.takeover?.generation) return;
+    if (raft.voters.includes(raft.adopted.node)) return raft.node.campaign();
+    this.context.warn("superseded", "another witness has taken over: this one has rejoined it as a learner");
+    for (const { id, ticket } of Object.values(before.groups)) {
+      if (ticket.site === null || ticket.site === lookup(after.groups, id)?.ticket.site) continue;
+      const message = `for this witness, site ${ticket.site} was primary of ${id} until now (epoch ${ticket.epoch}): check that site for writes that the new primary lacks`;
+      this.context.warn("superseded", message);
+    }
+  }
+}

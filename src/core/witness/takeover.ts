@@ -1,0 +1,285 @@
+/**
+ * Answers the requests of a takeover (model/takeover.ts): first with what it would do, then by doing it.
+ *
+ * A switch starts only in answer to a confirmed request, because the operator's word holds only while the command runs.
+ * So an interrupted takeover moves nothing later on, and repeating the command completes it.
+ */
+
+import type { SiteId } from "../base/ids.js";
+import { shortened } from "../base/shortened.js";
+import type { Detector } from "../health/health.js";
+import { type AdminResponse, type Refusal, refuse } from "../model/admin.js";
+import type { ClusterConfig } from "../model/config.js";
+import { hasUnknownPanels } from "../model/failsafe.js";
+import { currentStep, lookup, runningPlan } from "../model/group.js";
+import { agentsAt, grantorWaitMs } from "../model/lease.js";
+import { memberOf, votersOf } from "../model/members.js";
+import type { State, WitnessRecord } from "../model/state.js";
+import type {
+  TakeoverConfirmation,
+  TakeoverGroupReport,
+  TakeoverReport,
+  TakeoverRequest,
+} from "../model/takeover.js";
+import { isUpForAll, judgeTakeover, type Move, type PolicyInput, whyPanelsRun } from "../policy/policy.js";
+import { takenOver } from "../state-machine/takeover.js";
+import type { Generations } from "./generations.js";
+import type { Panels } from "./panels.js";
+import { decideCommand, policyInputOf } from "./policy-input.js";
+import { replayLog } from "./replay-log.js";
+import type { RollCall } from "./roll-call.js";
+import type { Tickets } from "./tickets.js";
+import type { WitnessContext } from "./witness-context.js";
+
+interface Parts {
+  readonly rollCall: RollCall;
+  readonly detector: Pick<Detector, "viewOf">;
+  readonly tickets: Pick<Tickets, "leadingSinceMonoMs" | "terms">;
+  readonly panels: Pick<Panels, "isSilent">;
+  readonly generations: Generations;
+}
+
+type Outcome = Omit<TakeoverGroupReport, "group">;
+
+/** The most groups that a refusal names. */
+const GROUPS_MAX = 3;
+
+export class TakeoverHandler {
+  private readonly context: WitnessContext;
+  private readonly parts: Parts;
+
+  constructor(context: WitnessContext, parts: Parts) {
+    this.context = context;
+    this.parts = parts;
+  }
+
+  answer(request: TakeoverRequest): AdminResponse {
+    // A message in this very step may have brought a leader.
+    this.parts.generations.settle();
+    const { state, self, role, raft, isStopping } = this.context;
+    const { config } = state;
+    if (isStopping) return refuse("stopping", "this witness is stopping; ask another one");
+    if (config === null || memberOf(state, self) === null)
+      return refusal(`${self} is not a member of a cluster: run the command at another witness`);
+    const sites = config.sites.map(({ id }) => id);
+    if (!sites.includes(request.to))
+      return refuse("unknown_site", `no site ${request.to} is configured; there are: ${sites.join(", ")}`);
+    if (raft.isInstalling) return this.waiting(request);
+    const isAlone = votersOf(state).every(({ node }) => node === raft.adopted.node);
+    const isUnfinished = Object.values(state.groups).some(({ takeover }) => takeover !== undefined);
+    const isWanted = isUnfinished || request.confirmed !== undefined;
+    if (state.takeover !== undefined && isAlone && isWanted && !raft.status().recovering)
+      return this.moveGroups(request);
+    if (role.leader !== null)
+      return refusal(`the cluster has a leader, ${role.leader}: move groups with \`pointsman switchover\``);
+    if (!this.parts.rollCall.keepCalling()) return this.waiting(request);
+    const objection = this.parts.rollCall.objection();
+    return objection === null ? this.begin(request, config) : refusal(objection);
+  }
+
+  /** Reports what a takeover would do and, once that is confirmed, makes this witness the only voter. */
+  private begin(request: TakeoverRequest, applied: ClusterConfig): AdminResponse {
+    const { raft, self, wallMs } = this.context;
+    // Entries that are not known to be committed may have been, and may have taken effect.
+    const known = replayLog(raft.state, raft.node.entriesFrom(raft.status().firstIndex));
+    if ("error" in known) return refusal(`${known.error}: upgrade ${self}`);
+    if (memberOf(known, self) === null)
+      return refusal(`${self} was removed: run the command at another witness`);
+    const { reports } = this.parts.rollCall;
+    const claims = [...reports.values()].flatMap(({ groups }) => groups);
+    const ahead = claims.map(({ group, seen }) => seen - (lookup(known.groups, group)?.lastEpoch ?? seen));
+    const firstState = (staysAt: ReadonlyMap<string, SiteId>, hostsOff: readonly string[]): State =>
+      takenOver(known, known.config ?? applied, {
+        self,
+        node: raft.adopted.node,
+        disk: raft.disk,
+        term: raft.status().term,
+        epochsAhead: ahead.reduce((most, one) => Math.max(most, one), 0),
+        staysAt,
+        hostsOff,
+        by: request.by,
+        wallMs,
+      });
+    const witnesses = { [self]: this.ownRecord(applied) };
+    const staysAt = this.servingSites(this.inputsOf({ ...firstState(new Map(), []), witnesses }));
+    const inputs = this.inputsOf({ ...firstState(staysAt, []), witnesses });
+    const groups = inputs.map((input) => ({ group: input.group.id, ...preview(input, request) }));
+    // The lost majority may be alive, and would be superseded for nothing.
+    if (groups.length > 0 && groups.every(({ stage }) => stage === "blocked"))
+      return refusal(
+        shortened(
+          groups.map(({ group, message }) => `${group}: ${message}`),
+          GROUPS_MAX,
+        ),
+      );
+    const confirmation = this.confirmationOf(inputs, request, (agent) => !reports.has(agent));
+    if (request.confirmed === undefined) return this.report("ready", groups, confirmation);
+    const unvouched = notVouchedFor(confirmation, request.confirmed);
+    if (unvouched !== null) return refuse("outdated", `${unvouched}; nothing was done`);
+    this.parts.generations.found(firstState(staysAt, confirmation.agents));
+    return this.waiting(request);
+  }
+
+  /** This witness's opinions, as the log would have them. */
+  private ownRecord({ groups }: ClusterConfig): WitnessRecord {
+    const { self, state, wallMs } = this.context;
+    const since = { sinceMs: 0, sinceWallMs: wallMs, index: state.appliedIndex };
+    const observations = groups
+      .flatMap(({ id }) => this.parts.detector.viewOf(id, []).observations)
+      .map(({ target, opinion, evidence }) => [target, { opinion, evidence, ...since }]);
+    return {
+      witness: self,
+      stale: false,
+      abstaining: false,
+      sinceMs: 0,
+      observations: Object.fromEntries(observations),
+    };
+  }
+
+  /** By group: the site that is up, and whose agents serve the group or a partner on the failsafe. */
+  private servingSites(inputs: readonly PolicyInput[]): ReadonlyMap<string, SiteId> {
+    const { reports } = this.parts.rollCall;
+    const isServing = ({ group }: PolicyInput, site: SiteId): boolean =>
+      agentsAt(group, site).some((agent) =>
+        reports.get(agent)?.groups.some((claim) => claim.group === group.id && claim.serving !== null),
+      );
+    const sites = new Map<string, SiteId>();
+    for (const input of inputs)
+      for (const { site } of input.group.sites)
+        if (isUpForAll(input, site) && [input, ...(input.partners ?? [])].some((one) => isServing(one, site)))
+          sites.set(input.group.id, site);
+    return sites;
+  }
+
+  /** As the only voter: starts the switches that are due, and reports on all groups. */
+  private moveGroups(request: TakeoverRequest): AdminResponse {
+    const { state, isReady, awakeMs, self } = this.context;
+    const { tickets, panels } = this.parts;
+    const leadingMs = awakeMs - (tickets.leadingSinceMonoMs ?? awakeMs);
+    // By then every agent within reach has shut its gate, and the others count as silent.
+    const hasListened = leadingMs > grantorWaitMs(tickets.terms) + tickets.terms.renewEveryMs;
+    const own = lookup(state.witnesses, self);
+    if (!isReady || !hasListened || own?.stale !== false || own.abstaining) return this.waiting(request);
+    const inputs = this.inputsOf(state);
+    const groups = inputs.map((input) => ({ group: input.group.id, ...this.move(input, request) }));
+    const isRunning = groups.some(({ stage }) => stage === "running");
+    const stage = request.confirmed === undefined ? "ready" : isRunning ? "running" : "ended";
+    return this.report(stage, groups, this.confirmationOf(inputs, request, panels.isSilent));
+  }
+
+  private move(input: PolicyInput, request: TakeoverRequest): Outcome {
+    const { state } = input;
+    const { confirmed, by } = request;
+    const { isSilent } = this.parts.panels;
+    if (state.takeover === undefined) {
+      const hold = state.mode === "hold" ? `, and the group stays on hold (${state.holdReason})` : "";
+      return { stage: "done", message: `site ${state.ticket.site ?? "none"} is primary${hold}` };
+    }
+    const plan = runningPlan(state);
+    if (plan !== null) return { stage: "running", message: `${currentStep(plan)?.step ?? "finishing"}` };
+    if (confirmed === undefined) return preview(input, request);
+    if (state.plan !== null && state.plan.index > confirmed.index && state.plan.epoch === state.lastEpoch)
+      return {
+        stage: "blocked",
+        message: `${state.plan.endReason}. Remove the cause, and repeat the command`,
+      };
+    const move = judgeTakeover(input, request);
+    if (typeof move === "string") return { stage: "blocked", message: move };
+    const members = [input, ...(input.partners ?? [])];
+    const needed = this.confirmationOf(members, request, isSilent);
+    const unvouched = notVouchedFor(needed, confirmed);
+    if (unvouched !== null) return { stage: "blocked", message: unvouched };
+    const waiting = members.find((one) => hasUnknownPanels(one.state));
+    if (waiting !== undefined) {
+      const { former = [] } = waiting.state.failsafe ?? {};
+      const agents = needed.agents.filter((agent) => former.some(({ off }) => !off?.includes(agent)));
+      if (agents.length > 0 && !this.context.isProposed("hosts_off"))
+        this.context.propose("hosts_off", { kind: "hosts_off", agents, by });
+      return { stage: "running", message: whyPanelsRun(waiting, move.to) ?? "waiting" };
+    }
+    if (!members.some(({ group }) => this.context.isProposed(`group ${group.id}`)))
+      this.context.propose(`group ${state.id}`, decideCommand(input, move, by));
+    return { stage: "running", message: "starting" };
+  }
+
+  private inputsOf(state: State): readonly PolicyInput[] {
+    const { nowMs } = this.context.moment;
+    return Object.keys(state.groups).flatMap((id) => policyInputOf(state, id, { nowMs }) ?? []);
+  }
+
+  /** The lost majority may have made any site primary, so every one that cannot speak for itself must be off. */
+  private confirmationOf(
+    inputs: readonly PolicyInput[],
+    { to }: TakeoverRequest,
+    isSilent: (agent: string) => boolean,
+  ): TakeoverConfirmation {
+    const sites = new Set<SiteId>();
+    const agents = new Set<string>();
+    for (const input of inputs) {
+      const { group, state } = input;
+      if (state.takeover === undefined) continue;
+      const listed = group.sites.flatMap(({ site }) => agentsAt(group, site));
+      for (const agent of [...listed, ...(state.ticket.lease?.agents ?? [])])
+        if (isSilent(agent)) agents.add(agent);
+      if (group.fence.kind === "agent") continue;
+      for (const { site } of group.sites) if (site !== to && !isUpForAll(input, site)) sites.add(site);
+    }
+    return { sites: [...sites], agents: [...agents], index: this.context.state.appliedIndex };
+  }
+
+  private waiting({ confirmed }: TakeoverRequest): AdminResponse {
+    const nothing = { sites: [], agents: [], index: this.context.state.appliedIndex };
+    return this.report(confirmed === undefined ? "calling" : "running", [], nothing);
+  }
+
+  private report(
+    stage: TakeoverReport["stage"],
+    groups: TakeoverReport["groups"],
+    confirmation: TakeoverConfirmation,
+  ): AdminResponse {
+    const { self, state, isLeader } = this.context;
+    const { rollCall } = this.parts;
+    const isCalled = stage === "ready" && !isLeader;
+    const answering = isCalled ? rollCall.answering : [];
+    const report: TakeoverReport = {
+      witness: self,
+      stage,
+      hasTakenOver: isLeader,
+      knownUntilWallMs: state.history.at(-1)?.wallMs ?? null,
+      answering,
+      silent: isCalled ? rollCall.others.filter((witness) => !answering.includes(witness)) : [],
+      confirmation,
+      groups,
+    };
+    return { kind: "takeover", report };
+  }
+}
+
+function refusal(why: string): Refusal {
+  return refuse("not_eligible", `no takeover: ${why}`);
+}
+
+/** What has fallen silent since the operator confirmed, with the remedy; null: nothing. */
+function notVouchedFor(needed: TakeoverConfirmation, confirmed: TakeoverConfirmation): string | null {
+  const missing = [
+    ...needed.sites.filter((site) => !confirmed.sites.includes(site)).map((site) => `site ${site}`),
+    ...needed.agents.filter((agent) => !confirmed.agents.includes(agent)).map((agent) => `agent ${agent}`),
+  ];
+  return missing.length === 0
+    ? null
+    : `${missing.join(", ")} fell silent after you confirmed: repeat the command`;
+}
+
+function preview(input: PolicyInput, request: TakeoverRequest): Outcome {
+  const move = judgeTakeover(input, request);
+  if (typeof move === "string") return { stage: "blocked", message: move };
+  const { takeover, holdReason } = input.state;
+  const hold = takeover?.endsHold === false ? `, although it is on hold (${holdReason})` : "";
+  return { stage: "ready", message: `${describeMove(input, move)}${hold}` };
+}
+
+function describeMove({ state }: PolicyInput, { from, to }: Move): string {
+  if (state.takeover?.staysAt === to)
+    return `stays at ${to}, which is serving; clients lose the service for a few seconds`;
+  return from === null ? `site ${to} becomes primary` : `fails over from ${from} to ${to}`;
+}
