@@ -4,6 +4,7 @@ import type {
   ClusterConfig,
   GroupConfig,
   ProbeSpec,
+  SingleProbe,
   TargetConfig,
   Timings,
 } from "../src/core/model/config.js";
@@ -55,6 +56,8 @@ export interface ClusterShape {
   readonly heartbeats?: boolean;
   /** The target that is not required has a weight, which grows from site to site. */
   readonly weights?: boolean;
+  /** The groups have a client check. */
+  readonly client?: boolean;
 }
 
 export const SMALL_CLUSTER: ClusterShape = {
@@ -102,7 +105,7 @@ export function isWrongPort(probe: ProbeSpec): boolean {
   return probe.kind === WRONG_PORT.kind && probe.host === WRONG_PORT.host && probe.port === WRONG_PORT.port;
 }
 
-const PAGE: ProbeSpec = {
+const PAGE: SingleProbe = {
   kind: "http",
   url: "http://192.0.2.1/",
   method: "GET",
@@ -232,6 +235,7 @@ function groupOf(at: number, sites: readonly SiteId[], shape: ClusterShape): Gro
       },
     ],
     verify: { servers: [], resolvers: [], timeoutMs: 1000 },
+    ...(shape.client === true ? { client: { probe: PAGE, intervalMs: 1000, timeoutMs: 500 } } : {}),
     announce: [],
     retry: { limit: 5, backoffMs: 100, backoffMaxMs: 1000 },
     onFailure: shape.onFailure,

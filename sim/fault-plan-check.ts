@@ -68,6 +68,7 @@ const CLUSTER: Shape = {
   confirmMs: optional(isTime),
   heartbeats: optional(isFlag),
   weights: optional(isFlag),
+  client: optional(isFlag),
   concurrency: optional(whole(1, 1000)),
 };
 

@@ -264,7 +264,8 @@ function drawBreak(dice: Dice, targets: FaultTargets, standing: readonly FaultKi
 /** Some clusters notify receivers. The first release could not. */
 function withReceivers(plan: Plan): Plan {
   if (plan.firstRelease === true || !new Dice(plan.seed, "notify").chance(0.25)) return plan;
-  return { ...plan, cluster: { ...plan.cluster, notify: true } };
+  const client = plan.cluster.groups <= 3 && new Dice(plan.seed, "client check").chance(0.4);
+  return { ...plan, cluster: { ...plan.cluster, notify: true, ...(client && { client }) } };
 }
 
 /** One seed in `oneOf` gets that many groups; the cost of a run is proportional to its number of groups. */

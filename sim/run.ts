@@ -10,6 +10,7 @@ import { checkAnswers } from "./checks/answers.js";
 import { Audit } from "./checks/audit.js";
 import { watchBounds } from "./checks/bounds.js";
 import { checkBudget } from "./checks/budget.js";
+import { ClientChecks } from "./checks/client-check.js";
 import { watchClusterTime } from "./checks/cluster-time.js";
 import { watchConfig } from "./checks/config.js";
 import { watchConfirmation } from "./checks/confirmation.js";
@@ -190,6 +191,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   const audit = new Audit(world);
   const notifications = plan.cluster.notify === true ? new Notifications(world, plan.stormMs) : null;
   const leaderAlarms = plan.cluster.notify === true ? new LeaderAlarms(world) : null;
+  const clientChecks = plan.cluster.client === true ? new ClientChecks(world) : null;
   const clients = new Clients(world);
   const checkReads = watchReads(world, clients);
   const checkAccess = watchAccess(world, clients);
@@ -213,6 +215,7 @@ function play(plan: Plan, world: World, hosts: Hosts): FailsafeCheck {
   );
   if (isOver) checkAnswers(clients, audit.all());
   checkBudget(world.options.config, audit.all());
+  if (isOver) clientChecks?.finish();
   if (isOver) leaderAlarms?.finish();
   return failsafe;
 }

@@ -8,6 +8,7 @@
 
 import type { WitnessId } from "../src/core/base/ids.js";
 import type { AdminRequest, AdminResponse, ExerciseRequest } from "../src/core/model/admin.js";
+import { isClientKey } from "../src/core/model/clients.js";
 import type { ClusterConfig } from "../src/core/model/config.js";
 import { isSingleProbe } from "../src/core/model/config.js";
 import { type Release, THIS_RELEASE } from "../src/core/model/log-version.js";
@@ -23,6 +24,7 @@ import { isWrongPort, WINDOW } from "./document.js";
 import { witnessOf } from "./releases.js";
 import { Agenda } from "./world/agenda.js";
 import { BeatSenders } from "./world/beat-senders.js";
+import { ClientPath } from "./world/client-path.js";
 import { MachineClock } from "./world/clock.js";
 import { Disk } from "./world/disk.js";
 import { DiskWriter } from "./world/disk-writer.js";
@@ -141,6 +143,7 @@ const UPTIME_MS_MAX = 1_000_000;
 export class World {
   readonly agenda = new Agenda();
   readonly outside = new Outside();
+  readonly clientPath: ClientPath = new ClientPath(this);
   readonly network: Network;
   readonly receivers: Receivers;
   readonly beats: BeatSenders;
@@ -527,7 +530,7 @@ export class World {
         );
       case "alarm":
         return this.receivers.alarm(effect, leads(process), (result) =>
-          this.input(process, incarnation, { kind: "alarmed", result }),
+          this.input(process, incarnation, { kind: "alarmed", alarm: effect.alarm, result }),
         );
       case "reply": {
         const answer = this.#answers.get(effect.id);
@@ -546,6 +549,12 @@ export class World {
 
   #probe(process: Process, incarnation: number, effect: Extract<Effect, { kind: "probe" }>): void {
     const { target, probe, timeoutMs } = effect;
+    if (isClientKey(target)) {
+      const result = this.clientPath.probe(process, target);
+      return this.agenda.in("rttMs" in result ? result.rttMs : timeoutMs, () =>
+        this.input(process, incarnation, { kind: "probed", target, probe, result }),
+      );
+    }
     const site = `site ${target.split("/")[1]}`;
     const there = this.network.travelMs(process.id, site);
     const back = this.network.travelMs(site, process.id);

@@ -30,4 +30,5 @@ groups:
         targets:
           web: { http: "http://10.2.0.10:8080/health" }
           db: { tcp: 10.2.0.10:5432 }
+    client: { http: "http://10.50.0.10:8080/health" }   # the virtual address, as clients use it
     fence: { agent: { drain: 20s, promote: 30s } }    # the agents have these hooks, and the plan waits for them

@@ -12,6 +12,14 @@ groups:
           summary: No witness leads, so nothing fails over
           action: pointsman status at each witness; do a majority of them live and reach each other?
 
+      - alert: PointsmanNotServed
+        expr: max by (group) (pointsman_group_clients{state="not_served"}) == 1 unless max by (group) (pointsman_group_clients{state="served"}) == 1
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: Clients of group {{ $labels.group }} are not served
+          action: pointsman status {{ $labels.group }}
+
       - alert: PointsmanGroupNeedsAttention
         expr: max by (group) (pointsman_group_needs_attention) == 1
         for: 1m

@@ -54,6 +54,7 @@ groups:
     budget: { switches: 5, within: 1h }   # a site that comes and goes: five moves, then it waits for you
     fence: none             # nothing keeps the old site from serving on; `config check` says so
     promote: { exec: [/usr/local/bin/promote-database], timeout: 30s }
+    client: { http: "http://www.example.com/health" }   # what clients see; it pages, and moves nothing
     route:
       - rfc2136:
           zone: example.com

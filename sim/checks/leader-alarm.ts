@@ -50,7 +50,7 @@ export class LeaderAlarms {
     world.watch({
       onInput: (process, input) => this.#onInput(process, input),
       onEffect: (process, effect) => {
-        if (effect.kind === "alarm") this.#onAttempt(process, effect);
+        if (effect.kind === "alarm" && effect.alarm.groups === undefined) this.#onAttempt(process, effect);
       },
     });
   }
@@ -86,7 +86,7 @@ export class LeaderAlarms {
   #onInput(process: Process, input: Input): void {
     if (input.kind === "tick") this.#onTick(process, input.monoMs);
     if (input.kind === "message" && input.message.kind === "refused") this.#listenerOf(process).blamedMs = 0;
-    if (input.kind !== "alarmed") return;
+    if (input.kind !== "alarmed" || input.alarm.groups !== undefined) return;
     const line = this.#listenerOf(process).lines.get(input.result.receiver);
     if (line === undefined) return;
     line.isAccepted = input.result.isAccepted;

@@ -64,6 +64,7 @@ export class Hosts {
         }),
     );
     if (this.all.length > 0) runPowerOffHooks(world, this.all);
+    world.clientPath.openSites = (group) => (this.guards(group) ? this.open(group) : null);
     world.watch({
       onEffect: (process, effect) => {
         if (effect.kind !== "agent_reply") return;

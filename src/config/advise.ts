@@ -23,7 +23,7 @@ import { commandsOfGroup, commandsOfReceivers } from "./commands.js";
 import { CORES_ADVISED_MAX, MEMORY_ADVISED_MAX, witnessCost } from "./cost.js";
 import { adviseRecords } from "./record-advise.js";
 import { adviseRoutes } from "./route-advise.js";
-import { singleProbes } from "./single-probes.js";
+import { probesOfGroup, singleProbes } from "./single-probes.js";
 
 /** A measured round trip between two witnesses. */
 export interface MeasuredRtt {
@@ -237,6 +237,7 @@ function adviseGroup(config: ClusterConfig, group: GroupConfig, warn: Warn): voi
     for (const target of at.targets)
       adviseTarget(target, [...path, "sites", at.site, "targets", target.id], warn);
   }
+  for (const one of probesOfGroup({ ...group, sites: [] }, path)) adviseProbe(one.probe, one.path, warn);
   adviseDuplicates(group, path, warn);
   for (const { command, path: place } of commandsOfGroup(group)) adviseCommand(command, place, warn);
   group.announce.forEach((one, at) => {
@@ -304,10 +305,7 @@ function advisePatterns({ groups }: ClusterConfig, warn: Warn): void {
   };
   for (const group of groups) {
     const path = ["groups", group.id];
-    for (const { site, targets } of group.sites)
-      for (const { id, probe } of targets)
-        for (const one of singleProbes(probe, [...path, "sites", site, "targets", id]))
-          advise(one.probe, one.path);
+    for (const one of probesOfGroup(group, path)) advise(one.probe, one.path);
     advise(group.verify?.probe, [...path, "verify", "probe"]);
   }
 }
@@ -330,6 +328,14 @@ function adviseDuplicates(group: GroupConfig, path: Path, warn: Warn): void {
       warn("duplicate_probe", place, message, "Correct the address, or drop one of the two.");
     }
   }
+  const copied = group.client && seen.get(JSON.stringify(group.client.probe));
+  if (
+    copied === undefined ||
+    singleProbes(copied.target.probe).some(({ probe }) => checkConfigOf(probe).isRelative?.(probe))
+  )
+    return;
+  const message = `is probed exactly like ${copied.at.site}/${copied.target.id}, so it would not follow a move`;
+  warn("duplicate_probe", [...path, "client"], message, "Probe the name or address that clients use.");
 }
 
 function adviseCommand(command: readonly string[], path: Path, warn: Warn): void {

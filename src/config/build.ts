@@ -6,6 +6,7 @@
  */
 import { isIPv4, isIPv6 } from "node:net";
 import { type SiteId, siteId, witnessId } from "../core/base/ids.js";
+import type { ClientCheck } from "../core/model/clients.js";
 import type {
   AnnounceConfig,
   DnsRecordSet,
@@ -25,7 +26,7 @@ import { DEFAULTS, PROFILES, type Profile } from "../schema/defaults.js";
 import { type Finding, type Path, showValue } from "../schema/problem.js";
 import { dnsName } from "../schema/values.js";
 import type { GroupSection, RecordsSection, RetrySection } from "./group-schema.js";
-import { buildProbe, buildVerifyProbe } from "./probe-build.js";
+import { buildProbe, buildSentProbe, buildVerifyProbe } from "./probe-build.js";
 import { buildRoute } from "./route-schema.js";
 import type { DnsSection, TimingsSection, WitnessesSection } from "./schema.js";
 import type { AnnounceSection, HookSection } from "./step-schema.js";
@@ -114,6 +115,7 @@ export function buildGroup(
       timeoutMs: verify?.timeout ?? DEFAULTS.verifyTimeoutMs,
       ...(verify?.probe === undefined ? {} : { probe: buildVerifyProbe(verify.probe) }),
     },
+    ...(section.client === undefined ? {} : { client: buildClient(section.client) }),
     announce: (section.announce ?? []).flatMap(buildAnnounce),
     retry: own,
     ...(section.steps === undefined ? {} : { steps: buildSteps(section.steps, own) }),
@@ -228,6 +230,11 @@ function buildTarget(id: string, target: TargetSection, { profile, probes }: Gro
     rise: target.rise ?? probes.rise ?? profile.probe.rise,
     falseAlarm: target.falseAlarm ?? probes.falseAlarm ?? profile.probe.falseAlarm,
   };
+}
+
+function buildClient(client: NonNullable<GroupSection["client"]>): ClientCheck {
+  const { interval = DEFAULTS.client.intervalMs, timeout = DEFAULTS.client.timeoutMs } = client;
+  return { probe: buildSentProbe(client), intervalMs: interval, timeoutMs: timeout };
 }
 
 function buildAnnounce({

@@ -24,7 +24,7 @@ import { type Finding, listNames, nearest, type Path, repeated, showValue } from
 import { formatDuration, plainHost } from "../schema/values.js";
 import { checkCommand, commandsOfGroup } from "./commands.js";
 import { checkLongNames, checkRouteKinds, checkRoutes } from "./route-check.js";
-import { singleProbes } from "./single-probes.js";
+import { probesOfGroup } from "./single-probes.js";
 import { checkSteps } from "./step-check.js";
 import { checkTogether } from "./together-check.js";
 
@@ -311,18 +311,15 @@ function checkRecordsAgree(group: GroupConfig, path: Path, find: Find): void {
 }
 
 /** Spaces around a URL and line breaks in it are dropped on use, so the URL called would not be the one shown. */
-function checkUrls({ id, sites, verify, announce, route }: GroupConfig, findNew: Find): void {
+function checkUrls(config: GroupConfig, findNew: Find): void {
+  const { id, verify, announce, route } = config;
   const group = ["groups", id];
   const urlOf = (one: SingleProbe | RouteConfig, path: Path): [Path, string | null] => [
     [...path, one.kind, "url"],
     "url" in one ? one.url : null,
   ];
   const urls: (readonly [Path, string | null])[] = [
-    ...sites.flatMap(({ site, targets }) =>
-      targets
-        .flatMap((target) => singleProbes(target.probe, [...group, "sites", site, "targets", target.id]))
-        .map(({ probe, path }) => urlOf(probe, path)),
-    ),
+    ...probesOfGroup(config, group).map(({ probe, path }) => urlOf(probe, path)),
     ...(verify.probe === undefined ? [] : [urlOf(verify.probe, [...group, "verify", "probe"])]),
     ...announce.map((one, at): [Path, string | null] => [
       [...group, "announce", at, "webhook"],

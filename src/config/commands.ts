@@ -14,7 +14,7 @@ import { routeSpecOf } from "../kinds/routes/specs.js";
 import type { Advice } from "../schema/advice-codes.js";
 import type { Finding, Path } from "../schema/problem.js";
 import type { GroupResources } from "./host-config.js";
-import { singleProbes } from "./single-probes.js";
+import { probesOfGroup } from "./single-probes.js";
 
 /** A program of the user's with its arguments. */
 export interface ConfiguredCommand {
@@ -44,7 +44,7 @@ export function commandsOfReceivers(
 
 /** Those of one group. */
 export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
-  const { id, announce, sites } = group;
+  const { id, announce } = group;
   return [
     ...commandsOfSwitch(group),
     ...hooksOf(group).flatMap(({ step, at, hook: { rehearse } }) =>
@@ -61,14 +61,10 @@ export function commandsOfGroup(group: GroupConfig): ConfiguredCommand[] {
     ...announce.flatMap((one, at) =>
       "hook" in one ? [commandAt(id, "announce", ["announce", at], one.hook.command)] : [],
     ),
-    ...sites.flatMap(({ site, targets }) =>
-      targets
-        .flatMap((target) => singleProbes(target.probe, ["sites", site, "targets", target.id]))
-        .flatMap(({ probe, path }) => {
-          const command = checkSpecOf(probe).command?.(probe);
-          return command === undefined ? [] : [commandAt(id, null, path, command)];
-        }),
-    ),
+    ...probesOfGroup(group).flatMap(({ probe, path }) => {
+      const command = checkSpecOf(probe).command?.(probe);
+      return command === undefined ? [] : [commandAt(id, null, path, command)];
+    }),
   ];
 }
 

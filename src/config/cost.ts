@@ -39,7 +39,7 @@ export interface WitnessCost {
 export function witnessCost({ groups }: Pick<ClusterConfig, "groups">): WitnessCost {
   const targets = groups.flatMap(({ sites }) => sites.flatMap((at) => at.targets));
   let [probesPerSecond, cpuCores]: [number, number] = [0, COSTS.idleCores];
-  for (const { probe: spec, intervalMs } of targets)
+  for (const { probe: spec, intervalMs } of [...targets, ...groups.flatMap(({ client }) => client ?? [])])
     for (const { probe } of singleProbes(spec)) {
       probesPerSecond += 1000 / intervalMs;
       cpuCores += (startsProgram(probe) ? COSTS.execProbeMs : COSTS.probeMs) / intervalMs;

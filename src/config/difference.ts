@@ -5,15 +5,15 @@
  */
 
 import { memoize } from "../core/base/memoize.js";
-import type {
-  ClusterConfig,
-  DnsRecordSet,
-  GroupConfig,
-  GroupSite,
-  TargetConfig,
+import {
+  type ClusterConfig,
+  type DnsRecordSet,
+  type GroupConfig,
+  type GroupSite,
+  probeText,
+  type TargetConfig,
 } from "../core/model/config.js";
 import { isObject } from "../core/model/shape.js";
-import { CHECK_SPECS, checkSpecOf } from "../kinds/checks/specs.js";
 
 export interface Difference {
   /** Null: it concerns no single group. */
@@ -64,9 +64,14 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
   const names = ({ sites }: GroupConfig): Set<string> =>
     new Set(sites.flatMap(({ records }) => records.map(({ name }) => name)));
   const kept = names(after);
+  const [probed, probes] = [before, after].map(({ client }) =>
+    client === undefined ? "none" : probeText(client),
+  );
   const rest = (group: GroupConfig): object => ({
     ...group,
     sites: null,
+    client:
+      probed === probes ? group.client : before.client && after.client && { ...group.client, probe: null },
     failsafe: group.failsafe ?? "standbys",
   });
   return [
@@ -77,6 +82,7 @@ function ofGroup(before: GroupConfig | undefined, after: GroupConfig | undefined
     ...[...names(before)]
       .filter((name) => !kept.has(name))
       .map((name) => `${name} is no longer a name of the group`),
+    ...(probed === probes ? [] : [`client check ${probed} → ${probes}`]),
     ...ofValues("", rest(before), rest(after)),
   ];
 }
@@ -107,14 +113,6 @@ function ofRecords(before: readonly DnsRecordSet[], after: readonly DnsRecordSet
   return paired(before, after, ({ name, type }) => `${name} ${type}`).flatMap(([name, old, next]) =>
     isSame(old, next) ? [] : [`${name} ${values(old)} → ${values(next)}`],
   );
-}
-
-function probeText({ probe }: Pick<TargetConfig, "probe">): string {
-  if (probe.kind === "heartbeat") return `heartbeat ${probe.name}`;
-  // A newer release may have kinds that this one lacks.
-  if (probe.kind !== "combined")
-    return probe.kind in CHECK_SPECS ? checkSpecOf(probe).describe(probe) : probe.kind;
-  return `${probe.listedAs === "of" ? `at least ${probe.atLeast}` : probe.listedAs} of ${probe.parts.map(probeText).join(", ")}`;
 }
 
 /** Any two values under that label. */

@@ -29,7 +29,7 @@ import {
   retryShape,
   stepSchema,
 } from "./step-schema.js";
-import { targetSchema } from "./target-schema.js";
+import { clientSchema, targetSchema } from "./target-schema.js";
 import { readWindow } from "./window.js";
 
 const recordValues = oneOrMore(text("a value"));
@@ -108,6 +108,10 @@ export const groupSchema = z.strictObject({
       siteName,
     ),
     "The sites that can serve, in order of priority.",
+  ),
+  client: describe(
+    clientSchema.optional(),
+    "A check of [the name or address that clients use](configuration.md#what-clients-see), of exactly one kind. If it keeps failing, the group is reported as NOT SERVED. It never causes a failover.",
   ),
   stability: describe(
     duration({ minMs: 0 }).optional(),

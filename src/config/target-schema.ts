@@ -1,8 +1,9 @@
 /** The keys of a health check, and the defaults for all checks in `probes`. */
 import { z } from "zod";
 import { always, exactlyOne, report } from "../schema/combine.js";
-import { describe, profileDefault } from "../schema/describe.js";
-import { duration, integer, needed, probability, Refused, word } from "../schema/values.js";
+import { DEFAULTS } from "../schema/defaults.js";
+import { describe, durationDefault, profileDefault } from "../schema/describe.js";
+import { duration, integer, leaf, needed, probability, Refused, TEXT, word } from "../schema/values.js";
 import { atLeastSchema, checkAtLeast, probeKinds } from "./probe-schema.js";
 
 const probeShape = {
@@ -99,6 +100,40 @@ export const targetSchema = z
       ["required"],
     );
   });
+
+const { heartbeat: _, ...clientKinds } = probeKinds;
+
+/** A group's `client`. It takes nothing from `probes`, whose short timeouts suit a health page and a known address. */
+export const clientSchema = z
+  .strictObject({
+    ...clientKinds,
+    heartbeat: describe(
+      leaf<never>(
+        "nothing",
+        () =>
+          new Refused(
+            "cannot show what clients see",
+            "Probe the name or address that clients use, such as with `http` or `tcp`.",
+            { hide: true },
+          ),
+        TEXT,
+      ).optional(),
+      "Refused here: a beat does not show that clients can reach the service.",
+    ),
+    atLeast: atLeastSchema.optional(),
+    interval: describe(
+      duration({ minMs: 20, maxMs: 3_600_000 }).optional(),
+      "The time between probes.",
+      durationDefault(DEFAULTS.client.intervalMs),
+    ),
+    timeout: describe(
+      duration({ minMs: 10, maxMs: 600_000 }).optional(),
+      "The time limit for the whole probe, including the lookup of the name.",
+      durationDefault(DEFAULTS.client.timeoutMs),
+    ),
+  })
+  .superRefine(exactlyOne(Object.keys(clientKinds)), always)
+  .superRefine(checkAtLeast);
 
 export type ProbesSection = z.output<typeof probesSchema>;
 export type TargetSection = z.output<typeof targetSchema>;

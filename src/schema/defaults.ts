@@ -70,6 +70,7 @@ export const DEFAULTS = {
   /** Route 53 takes up to a minute to bring a change to all its servers. */
   route53TimeoutMs: 120_000,
   notify: { timeoutMs: 10_000, gatherMs: 2000, flapWindowMs: 600_000 },
+  client: { intervalMs: 1000, timeoutMs: 3000 },
   verifyTimeoutMs: 30_000,
   retry: { limit: 5, backoffMs: 500, backoffMaxMs: 10_000 },
   dns: { maxStalenessMs: 30_000, ttlSeconds: 5, negativeTtlSeconds: 5 },

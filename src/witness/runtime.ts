@@ -300,7 +300,9 @@ export class Runtime {
         void this.world.notify(effect).then((result) => this.post({ kind: "notified", result }));
         return;
       case "alarm":
-        void this.world.alarm(effect).then((result) => this.post({ kind: "alarmed", result }));
+        void this.world
+          .alarm(effect)
+          .then((result) => this.post({ kind: "alarmed", alarm: effect.alarm, result }));
         return;
       case "reply": {
         const client = this.clients.get(effect.id);

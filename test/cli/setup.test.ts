@@ -75,3 +75,21 @@ test("`config check` judges the mode and, with --witness, the files", async (t) 
   chmodSync(at("pointsman-tls/w-a/witness.key"), 0o644);
   assert.deepEqual(await codes(own, "w-a"), ["tls_files"]);
 });
+
+test("the client check is aimed at what moves", async (t) => {
+  for (const [services, move, client] of [
+    [
+      "https://10.1.0.10:8443/up,https://10.2.0.10:8443/up",
+      "www.example.com",
+      "http: https://www.example.com:8443/up",
+    ],
+    ["http://10.1.0.10/up,http://10.2.0.10/up", "2001:db8::10/64", 'http: "http://[2001:db8::10]/up"'],
+    ["https://10.1.0.10/up,https://10.2.0.10/up", "10.50.0.10/24", "tcp: 10.50.0.10:443"],
+    ["10.1.0.10:5432,10.2.0.10:5432", "db.example.com", "tcp: db.example.com:5432"],
+  ])
+    await t.test(client, async (t) => {
+      const { run, read } = folder(t);
+      await run(`${INIT} --services ${services} --move ${move}`);
+      assert.equal(/client: \{ (.*) \}/.exec(read("pointsman.yaml"))?.[1], client);
+    });
+});

@@ -64,6 +64,7 @@ function sampleFigures(): Figures {
 function sampleStatus(): StatusReport {
   const group: GroupReport = {
     ...GROUP,
+    clients: { state: "served", forMs: 0, check: "", message: "", passing: [], failing: [], isLocal: false },
     failsafe: { state: "available", promises: [], message: "" },
     group: { ...GROUP.group, plan: { ...PLAN, status: "running", cursor: 0 } },
     readiness: {

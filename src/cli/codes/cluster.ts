@@ -48,6 +48,11 @@ Other statuses come without a code: \`INTERNAL\` (a bug; the witness's log has t
       ],
       ["plan_failed", String(EXIT.unfinished), "the switch failed or was rolled back"],
       [
+        "drill_not_served",
+        `${EXIT.unfinished}`,
+        "`drill`: both moves succeeded, but the `client` check kept failing after one of them",
+      ],
+      [
         "drill_no_way_back",
         `${EXIT.refused} or ${EXIT.unfinished}`,
         "`drill`: the original site cannot take the group back. With exit code 1 the group was not moved; with 5 it is still at the other site",

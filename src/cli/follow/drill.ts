@@ -1,5 +1,5 @@
 /**
- * Runs a drill: two ordinary switchovers, the second as soon as the cluster allows it.
+ * Runs a drill: two ordinary switchovers, the second once DNS caches have expired and the cluster allows it.
  *
  * The cluster sees only the reason given for the moves. A drill that ends early therefore leaves the group where it is,
  * and reports where that is. It never moves a group that somebody else has moved or put on hold meanwhile.
@@ -16,8 +16,15 @@ import type { AcceptedResponse } from "../../protocol/admin/wire.js";
 import { span } from "../../text/format.js";
 import { type Cli, printable } from "../../text/terminal.js";
 import { CliError, cliErrorOf, EXIT, exitOfRefusal } from "../exit-codes.js";
-import { type DrillMove, type DrillResult, formatGroupState, movingTo } from "../render/drill.js";
+import {
+  type DrillMove,
+  type DrillResult,
+  formatGroupState,
+  formatOutage,
+  movingTo,
+} from "../render/drill.js";
 import type { WriteOptions } from "../request/options.js";
+import { outageSince } from "./client-outage.js";
 
 export interface DrillOptions extends WriteOptions {
   readonly to: string;
@@ -30,6 +37,19 @@ export interface DrillOptions extends WriteOptions {
 }
 
 const POLL_MS = 500;
+/** How long the last clients get at the other site, after their caches have expired. Unit: ms. */
+const BEYOND_TTL_MS = 2000;
+/** How long the client check may take to pass after that, on top of its interval. Unit: ms. */
+const PASS_WITHIN_MS = 15_000;
+
+interface Start {
+  readonly home: string;
+  readonly before: GroupState;
+  /** The longest TTL among the groups that move. Unit: ms. */
+  readonly cacheMs: number;
+  /** Undefined: the group has no client check. */
+  readonly clients: GroupReport["clients"];
+}
 /** Except during a plain wait, each preview tests write access, which counts against a provider's rate limit. */
 const FRESH_CHECK_EVERY_MS = 5000;
 
@@ -46,24 +66,22 @@ export async function runDrill(
       if (error instanceof AdminError && error.kind === "unreachable" && patience.leftMs > 0) return null;
       throw error;
     });
-    if (start !== null) return new Drill(client, start.before, start.home, options, cli).run();
+    if (start !== null) return new Drill(client, start, options, cli).run();
     await sleep(POLL_MS);
   }
 }
 
 /** Refuses a drill that could not begin, or could not come back. */
-async function checkStart(
-  client: AdminClient,
-  group: string,
-  to: string,
-): Promise<{ readonly home: string; readonly before: GroupState }> {
+async function checkStart(client: AdminClient, group: string, to: string): Promise<Start> {
   const { refusal } = await client.plan({ group, to });
   if (refusal !== null) throw notBegun(exitOfRefusal(refusal.code), refusal.code, refusal.message);
   if (!(await client.moves({ group })).kept) {
     const message = "moves are measured once every witness runs this release: see `pointsman members`";
     throw notBegun(exitOfRefusal("older_release"), "older_release", message);
   }
-  const { group: before, sites, together = [] } = await reportOf(client, group);
+  const report = await reportOf(client, group);
+  const { group: before, sites, together = [], clients } = report;
+  let cacheMs = report.cacheMs ?? report.readiness?.outage?.cacheMs ?? 0;
   const { status, site: home } = before.ticket;
   const noWayBack = (why: string): CliError =>
     notBegun(EXIT.refused, "drill_no_way_back", `${why}; see \`pointsman explain ${group}\``);
@@ -75,13 +93,14 @@ async function checkStart(
     throw noWayBack(`${group} could not come back, because site ${home} fails a preflight check (${fault})`);
   for (const id of together) {
     const other = await reportOf(client, id);
+    cacheMs = Math.max(cacheMs, other.cacheMs ?? 0);
     const there = other.sites.find(({ site }) => site === home);
     if (other.group.ticket.site !== home || there?.verdict !== "up" || there.fault !== undefined)
       throw noWayBack(
         `${id}, which moves together with ${group}, is not at ${home} or could not come back there`,
       );
   }
-  return { home, before };
+  return { home, before, cacheMs, clients };
 }
 
 function notBegun(exit: number, code: string, why: string): CliError {
@@ -98,7 +117,7 @@ async function reportOf(client: AdminClient, group: string): Promise<GroupReport
 
 class Drill {
   readonly #client: AdminClient;
-  readonly #before: GroupState;
+  readonly #start: Start;
   readonly #group: string;
   readonly #home: string;
   readonly #options: DrillOptions;
@@ -106,12 +125,14 @@ class Drill {
   readonly #interrupted: AbortSignal;
   /** The moves that have ended, successfully or not. */
   readonly #moves: DrillMove[] = [];
+  /** The first site at which the client check did not recover, as a sentence. */
+  #unserved: string | null = null;
 
-  constructor(client: AdminClient, before: GroupState, home: string, options: DrillOptions, cli: Cli) {
+  constructor(client: AdminClient, start: Start, options: DrillOptions, cli: Cli) {
     this.#client = client;
-    this.#before = before;
-    this.#group = before.id;
-    this.#home = home;
+    this.#start = start;
+    this.#group = start.before.id;
+    this.#home = start.home;
     this.#options = options;
     this.#cli = cli;
     this.#interrupted = cli.interrupted;
@@ -127,7 +148,11 @@ class Drill {
       const there = await this.#follow(first, this.#home, to);
       if (there.from !== this.#home)
         throw overtaken(`somebody else moved ${this.#group} to ${there.from} first`);
+      await this.#stay(there, this.#options.stay, () => this.#checkUntouched(there));
       const back = await this.#follow(await this.#beginWayBack(there), to, this.#home);
+      if (this.#start.clients !== undefined)
+        await this.#stay(back, 0, () => reportOf(this.#client, this.#group));
+      if (this.#unserved !== null) throw new CliError(EXIT.unfinished, "drill_not_served", this.#unserved);
       const { readiness = null } = (await reportOf(this.#client, this.#group).catch(() => null)) ?? {};
       const stayedMs = back.startedAtMs - there.endedAtMs;
       return { group: this.#group, from: this.#home, to, there, back, stayedMs, readiness };
@@ -166,19 +191,43 @@ class Drill {
     this.#moves.push(measured);
     if (!reached)
       throw new CliError(EXIT.unfinished, "plan_failed", `the move to ${to} did not succeed: ${message}`);
-    const outage = `clients were without service for ${span(measured.outageMs ?? 0)}`;
-    this.#say(`${to} is primary after ${span(measured.tookMs)}; ${outage}`);
+    this.#say(`${to} is primary after ${span(measured.tookMs)}`);
     return measured;
+  }
+
+  /** Waits until clients that cache the name have followed the move, and adds what the client check measured to it. */
+  async #stay(move: DrillMove, leastMs: number, look: () => Promise<GroupReport>): Promise<void> {
+    const { cacheMs, clients: before } = this.#start;
+    const stayMs = Math.max(leastMs, cacheMs === 0 ? 0 : cacheMs + BEYOND_TTL_MS);
+    const why = stayMs > leastMs ? `, beyond the TTL of ${span(cacheMs)}` : "";
+    if (stayMs > 0) this.#say(`staying at ${move.to} for ${span(stayMs)}${why}`);
+    let clients: GroupReport["clients"];
+    // A drill must not prolong an outage that it has caused.
+    const isLost = async (): Promise<boolean> => {
+      ({ clients } = await look());
+      return clients?.state === "not_served" && before?.state !== "not_served" && this.#moves.length === 1;
+    };
+    await this.#until(Deadline.in(stayMs), async () => (await isLost()) || null);
+    if (before === undefined) return;
+    await this.#until(Deadline.in(PASS_WITHIN_MS + (before.measured?.intervalMs ?? 0)), async () => {
+      if (await isLost()) return true;
+      const { untilMs = 0, outages = [] } = clients?.measured ?? {};
+      return (untilMs > move.endedAtMs + cacheMs && outages.at(-1)?.untilMs !== null) || null;
+    });
+    const outage = outageSince(clients?.measured, move.startedAtMs);
+    const isFailing = clients?.state === "not_served" || outage?.isOver === false;
+    // If the others see it pass, the answering witness has only measured its own trouble.
+    move.clients = isFailing && clients?.state === "served" ? null : outage;
+    this.#say(`outage for clients: ${formatOutage(move.clients)}`);
+    const hasRecovered = this.#moves.length === 2 && outage?.isOver === true;
+    if (isFailing && clients?.state !== "served" && !hasRecovered)
+      this.#unserved ??= `clients were not served at ${move.to}: ${clients?.message}`;
   }
 
   /** The old site may be down for a while after it was drained or fenced, so every refusal is waited out. */
   async #beginWayBack(there: DrillMove): Promise<AcceptedResponse> {
-    const { stay, waitTimeout, to } = this.#options;
+    const { waitTimeout } = this.#options;
     const home = this.#home;
-    if (stay > 0) {
-      this.#say(`staying at ${to} for ${span(stay)}`);
-      await this.#until(Deadline.in(stay), () => this.#checkUntouched(there).then(() => null));
-    }
     let obstacle: string | null = null;
     const waitFor = (why: string): null => {
       if (obstacle === null) this.#say(`waiting for up to ${span(waitTimeout)} to move back: ${why}`);
@@ -213,12 +262,14 @@ class Drill {
     throw new CliError(EXIT.unfinished, "drill_no_way_back", message);
   }
 
-  async #checkUntouched(there: DrillMove): Promise<void> {
-    const { plan, lastEpoch, mode, holdReason } = (await reportOf(this.#client, this.#group)).group;
+  async #checkUntouched(there: DrillMove): Promise<GroupReport> {
+    const report = await reportOf(this.#client, this.#group);
+    const { plan, lastEpoch, mode, holdReason } = report.group;
     if (lastEpoch !== there.epoch)
       throw overtaken(`a ${plan?.kind} to ${plan?.to} began meanwhile, because ${plan?.reason}`);
-    if (mode === "hold" && this.#before.mode !== "hold")
+    if (mode === "hold" && this.#start.before.mode !== "hold")
       throw overtaken(`${this.#group} was put on hold meanwhile (${holdReason})`);
+    return report;
   }
 
   /** Polls until there is a result, even while no leader answers; null on timeout. */
@@ -259,7 +310,10 @@ class Drill {
       : null;
     const state = rested ?? (await look().catch(() => null));
     const isAtRest = state !== null && movingTo(state) === null;
-    const lines = [`the drill ended early: ${error.message}`, ...formatGroupState(group, this.#home, state)];
+    const lines = [
+      `the drill ${error.code === "drill_not_served" ? "failed" : "ended early"}: ${error.message}`,
+      ...formatGroupState(group, this.#home, state),
+    ];
     const [there = null, back = null] = this.#moves;
     const primary = isAtRest && state.ticket.status === "held" ? state.ticket.site : null;
     const facts = { group, from: this.#home, to: this.#options.to, there, back, primary };

@@ -8,13 +8,16 @@ import { span } from "../../text/format.js";
 import { renderReadiness } from "../../text/readiness.js";
 import { columns, indent } from "../../text/table.js";
 import { type Paint, printable } from "../../text/terminal.js";
+import type { MeasuredOutage } from "../follow/client-outage.js";
 
 /** One of the two moves. */
 export interface DrillMove extends Move {
   /** From the decision to the end of the move. Unit: ms. */
   readonly tookMs: number;
-  /** How long clients were without service, not counting DNS caches; null if the move failed. Unit: ms. */
+  /** From the end of the drain until the traffic was moved, by the steps' times; null if the move failed. Unit: ms. */
   readonly outageMs: number | null;
+  /** Set once the TTL has passed. Null: the witness missed part of the time. Absent: there is no client check. */
+  clients?: MeasuredOutage | null;
 }
 
 /** A completed drill; also its JSON form. */
@@ -41,19 +44,36 @@ export function renderDrill(result: DrillResult, paint: Paint): string {
     ["", `${from} → ${to}`, `${to} → ${from}`],
     ...steps.map((step) => [step, ...moves.map((move) => formatStep(move, step))]),
     ["whole move", ...moves.map(({ tookMs }) => span(tookMs))],
-    ["without service", ...moves.map(({ outageMs }) => ({ text: span(outageMs ?? 0), paint: paint.bold }))],
+    ...(there.clients === undefined
+      ? []
+      : [
+          [
+            "outage for clients",
+            ...moves.map(({ clients = null }) => ({ text: formatOutage(clients), paint: paint.bold })),
+          ],
+        ]),
   ]);
-  const cacheMs = readiness?.outage?.cacheMs ?? 0;
   return [
     "",
     ...indent(table, 2),
     "",
-    ...(cacheMs === 0 ? [] : [`DNS caches may have kept the old answer for up to ${span(cacheMs)} longer.`]),
+    ...(there.clients === undefined
+      ? [`What clients saw was not measured: ${group} has no \`client\` check.`]
+      : []),
     `${paint.green("The drill succeeded")}: ${group} is primary at ${from} again, after ${span(stayedMs)} at ${to}.`,
     ...(readiness === null
       ? []
       : ["If the primary failed now:", ...indent(renderReadiness(readiness, paint), 2)]),
   ].join("\n");
+}
+
+export function formatOutage(outage: MeasuredOutage | null): string {
+  if (outage === null) return "not measured";
+  const { outageMs, resolutionMs, isOver } = outage;
+  if (!isOver) return `${span(outageMs)} so far`;
+  return outageMs === 0
+    ? `none seen (probed every ${span(resolutionMs)})`
+    : `${span(outageMs)} ± ${span(resolutionMs)}`;
 }
 
 /** From the end of the step before, so that earlier attempts count too. */

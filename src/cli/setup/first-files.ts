@@ -2,7 +2,7 @@
 import { isIP, isIPv6 } from "node:net";
 import { Document, isScalar, visit } from "yaml";
 import { AGENT_PORT } from "../../config/agent-listen.js";
-import { formatHostPort } from "../../io/net/host-port.js";
+import { formatHostPort, hostPortOf } from "../../io/net/host-port.js";
 import { type Answers, EMBEDDED, movesAddress } from "./questions.js";
 
 export const TSIG_FILE = "/etc/pointsman/tsig.key";
@@ -89,9 +89,27 @@ function groupOf(answers: Answers): object {
       return [answers.sites[at], { targets, records: address && { [move]: { [typeOf(address)]: address } } }];
     }),
   );
-  if (movesAddress(answers)) return { sites, fence: "agent" };
+  const client = clientOf(answers);
+  if (movesAddress(answers)) return { sites, client, fence: "agent" };
   const key = { name: "pointsman", algorithm: "hmac-sha256", secretFile: TSIG_FILE };
-  return { sites, route: [server === EMBEDDED ? { embedded: move } : { rfc2136: { zone, server, key } }] };
+  return {
+    sites,
+    client,
+    route: [server === EMBEDDED ? { embedded: move } : { rfc2136: { zone, server, key } }],
+  };
+}
+
+/** The first site's check, sent to the name or address that moves. */
+function clientOf({ services: [{ target }], move }: Answers): object {
+  const [host = move] = move.split("/");
+  if (!target.includes("://"))
+    return { tcp: formatHostPort({ host, port: Number(target.split(":").at(-1)) }) };
+  const url = new URL(target);
+  url.hostname = isIPv6(host) ? `[${host}]` : host;
+  // Certificates seldom name a virtual address, and only the operator knows which name they all share.
+  return url.protocol === "https:" && isIP(host) !== 0
+    ? { tcp: formatHostPort(hostPortOf(url)) }
+    : { http: url.href };
 }
 
 function typeOf(address: string): string {

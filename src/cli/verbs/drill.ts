@@ -26,7 +26,7 @@ export function registerDrill(program: Command, cli: Cli, user: string): void {
     .addOption(
       new Option("--stay <duration>", "stay at that site for at least this long")
         .argParser(parseDuration)
-        .default(0, "none"),
+        .default(0, "until the TTL has passed"),
     )
     .addOption(
       new Option(

@@ -31,9 +31,20 @@ import {
 import type { Hearing } from "../model/failsafe-status.js";
 import { type BeatAge, beatLimitMs } from "../model/heartbeat.js";
 import { agentTarget, watchedOf } from "../model/lease.js";
-import type { GroupView, Look, ProbeResult, UnheardSite, View, ViewHeader } from "../model/observation.js";
+import type {
+  GroupView,
+  Look,
+  Observation,
+  OwnProbe,
+  ProbeResult,
+  UnheardSite,
+  View,
+  ViewHeader,
+} from "../model/observation.js";
 import type { HostFault } from "../model/readiness.js";
+import type { State } from "../model/state.js";
 import { AgentWatch } from "./agent-watch.js";
+import { ClientWatch } from "./client-watch.js";
 import { HeartbeatWatch } from "./heartbeat-watch.js";
 import { HostSilence } from "./host-silence.js";
 import { ProbePace } from "./probe-pace.js";
@@ -43,6 +54,8 @@ import { PathLoss } from "./silence.js";
 import { type Path, TargetWatch } from "./target-watch.js";
 import { unheardSites } from "./unheard.js";
 import * as verdict from "./verdict.js";
+
+export { ClientWatch, ProbePace };
 
 /** The majority's verdict on one target (verdict.ts). */
 export const judgeTarget = verdict.judgeTarget;
@@ -381,14 +394,31 @@ export class Detector {
     const awaited = unheard.length === 0 ? 0 : this.#unheardSince(group, "down").length;
     if (awaited > 0) this.#awaited.set(id, awaited);
     else this.#awaited.delete(id);
-    const observations = watchedOf(group).flatMap(({ key }) => {
+    const observations = this.#observationsOf(group);
+    return { group: id, observations, unheard, looks };
+  }
+
+  /** What this witness alone sees of the group's sites. */
+  ownProbes({ groups }: Pick<State, "groups">, group: GroupConfig): readonly OwnProbe[] {
+    return verdict.judgeAlone(this.#config, group, this.#observationsOf(group), groups[group.id]);
+  }
+
+  /** Whether any target of the group is up for this witness. A heartbeat may be hours old, so it does not count. */
+  reaches(group: GroupConfig): boolean {
+    return watchedOf(group).some(({ key }) => {
+      const watch = this.#schedules.get(key)?.watch;
+      return (watch ?? this.#agents.observationOf(key))?.opinion === "up" && watch?.silent !== true;
+    });
+  }
+
+  #observationsOf(group: GroupConfig): readonly Observation[] {
+    return watchedOf(group).flatMap(({ key }) => {
       const watch = this.#schedules.get(key)?.watch;
       if (watch === undefined)
         return this.#heartbeats.observationOf(key) ?? this.#agents.observationOf(key) ?? [];
       if (this.#unprobed.size > 0) return watch.abstention();
       return watch.observation(this.#ownNetworkHint());
     });
-    return { group: id, observations, unheard, looks };
   }
 
   #unheardSince(group: GroupConfig, since: "any failure" | "down"): readonly UnheardSite[] {

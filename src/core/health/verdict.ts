@@ -12,7 +12,7 @@
  *           A new check is not required of the site that holds the ticket: if it fails, the check is more likely at
  *           fault than the site.
  */
-import type { SiteId, WitnessId } from "../base/ids.js";
+import { logIndex, type SiteId, type WitnessId } from "../base/ids.js";
 import {
   type ClusterConfig,
   type GroupConfig,
@@ -23,7 +23,7 @@ import {
 } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { agentsAt, agentTarget, needsOneAgent } from "../model/lease.js";
-import type { Opinion, SiteVerdict, TargetVerdict } from "../model/observation.js";
+import type { Observation, Opinion, OwnProbe, SiteVerdict, TargetVerdict } from "../model/observation.js";
 import { type Fault, stopsFailover, stopsPlanned } from "../model/readiness.js";
 import type { GroupState, State } from "../model/state.js";
 
@@ -103,6 +103,30 @@ export function judgeSite(
     return { site, verdict: "up", sinceMs: Math.max(...sinceOf(required)), targets };
   }
   return { site, verdict: "unknown", sinceMs: null, targets };
+}
+
+/** The verdicts on a group's sites if this witness, with these observations, were the only one. */
+export function judgeAlone(
+  config: ClusterConfig,
+  group: GroupConfig,
+  seen: readonly Observation[],
+  current?: GroupState,
+): readonly OwnProbe[] {
+  const alone = { ...config, witnesses: config.witnesses.slice(0, 1) };
+  const observations = Object.fromEntries(
+    seen.map((one) => [one.target, { ...one, sinceMs: 0, sinceWallMs: 0, index: logIndex(0) }]),
+  );
+  const records = Object.fromEntries(
+    alone.witnesses.map(({ id }) => [
+      id,
+      { witness: id, stale: false, abstaining: false, sinceMs: 0, observations },
+    ]),
+  );
+  return group.sites.map(({ site }) => {
+    const { verdict: opinion, targets } = judgeSite(alone, group, site, records, current);
+    const decisive = targets.find((one) => one.required && one.verdict === opinion)?.target ?? "";
+    return { site, opinion, text: observations[decisive]?.evidence.text ?? "no result yet" };
+  });
 }
 
 /** Where one agent is enough, only the best one is required: the one that has been up longest, or went down last. */

@@ -384,6 +384,8 @@ export interface GroupReport {
   readonly clients?: ClientStatus;
   /** One for each site, while the answering witness hears no leader and `sites` is therefore old. Else absent. */
   readonly ownProbes?: readonly OwnProbe[];
+  /** The longest TTL of its records. Absent in a brief report, and from an older release. Unit: ms. */
+  readonly cacheMs?: number;
 }
 
 /** Why a group moves or stays, at this moment. */

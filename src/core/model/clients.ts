@@ -1,5 +1,44 @@
 /** What clients see of a group, by its `client` check. It is reported to people, and no decision depends on it. */
 import type { WitnessId } from "../base/ids.js";
+import type { CombinedProbe, SingleProbe, TargetKey } from "./config.js";
+
+/** A check of the name or address that clients use. */
+export interface ClientCheck {
+  readonly probe: SingleProbe | CombinedProbe;
+  readonly intervalMs: number;
+  readonly timeoutMs: number;
+}
+
+/** It has two parts, where the key of a site's target has three. */
+export function clientKey(group: string): TargetKey {
+  return `${group}/client`;
+}
+
+export function isClientKey(key: TargetKey): boolean {
+  return /^[^/]+\/client$/.test(key);
+}
+
+/** A majority has come to see the check fail, or pass again. */
+export interface ClientsCommand extends Omit<NotServed, "sinceMs"> {
+  readonly kind: "clients";
+  readonly group: string;
+  readonly isServed: boolean;
+  /** How long ago the change began. Unit: ms. */
+  readonly forMs: number;
+}
+
+export interface NotServed {
+  /** Cluster time. */
+  readonly sinceMs: number;
+  readonly witnesses: readonly WitnessId[];
+  /** The answer that one of them got. */
+  readonly text: string;
+}
+
+/** Also stored in the history, so its wording is state. */
+export function failureText(witnesses: readonly WitnessId[], answer: string): string {
+  return `the client check fails at ${witnesses.join(", ")} (${answer})`;
+}
 
 /**
  * Why a failure raises no alarm yet. `move`: a planned move is running. `ttl`: a move has just ended, and caches may
@@ -33,6 +72,15 @@ export interface ClientMeasurement {
   /** It has every result of the probes sent in this period. */
   readonly fromMs: number;
   readonly untilMs: number;
-  /** Oldest first: from a probe that failed to the next that passed; null: none has passed yet. */
-  readonly outages: readonly { readonly fromMs: number; readonly untilMs: number | null }[];
+  /** Oldest first. */
+  readonly outages: readonly ClientOutage[];
+}
+
+/** From a probe that failed to the next that passed. */
+export interface ClientOutage {
+  readonly fromMs: number;
+  /** Null: none has passed yet. */
+  readonly untilMs: number | null;
+  /** The longer of the gaps between probes at its two ends; its true length may differ by this much. */
+  readonly resolutionMs: number;
 }

@@ -37,6 +37,7 @@ const KINDS: { readonly [K in Command["kind"]]: true } = {
   close: true,
   hold: true,
   hold_timer: true,
+  clients: true,
   resume: true,
   note: true,
   readiness: true,

@@ -158,6 +158,7 @@ const command = union<Command>(
     resume: { group: text, by: text },
     note: { group: text, code: orNull(text), message: text, evidence: list(text) },
     readiness: { group: text, code: orNull(text), message: text },
+    clients: { group: text, isServed: flag, witnesses: list(text), text, forMs: count },
     noop: { data: text },
     member_add: { witness, replaces: orNull(count), node: count, by: text },
     member_promote: { node: count, by: text },
@@ -194,6 +195,7 @@ const command = union<Command>(
     panel_end: 10,
     hosts_off: 10,
     hold_timer: 11,
+    clients: 11,
   },
 );
 

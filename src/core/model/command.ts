@@ -6,6 +6,7 @@
  */
 import type { Epoch, LogIndex, NodeId, SiteId, WitnessId } from "../base/ids.js";
 import type { AccessCommand } from "./access.js";
+import type { ClientsCommand } from "./clients.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig } from "./config.js";
 import type { ConfigAdopt, ConfigChange } from "./config-change.js";
@@ -171,6 +172,7 @@ export type Command =
       readonly code: string | null;
       readonly message: string;
     }
+  | ClientsCommand
   /** Replicated like any other and without effect: exercises the log (model/admin.ts, `ExerciseRequest`). */
   | { readonly kind: "noop"; readonly data: string }
   /** All these members can read that log version: the log has it from now on (state-machine/apply-upgrade.ts). */
@@ -213,6 +215,7 @@ const NAMES_GROUP: ReadonlySet<string> = new Set<Extract<Command, { readonly gro
   "resume",
   "note",
   "readiness",
+  "clients",
   "records_begin",
   "records_finish",
 ]);

@@ -5,6 +5,7 @@ import type { ExecHook } from "../../kinds/routes/spec.js";
 import { ROUTE_SPECS } from "../../kinds/routes/specs.js";
 import type { Spec } from "../../kinds/spec.js";
 import type { TlsConfig } from "./access.js";
+import type { ClientCheck } from "./clients.js";
 import type {
   AnnounceConfig,
   ClusterConfig,
@@ -133,6 +134,16 @@ const group = shape<GroupConfig>({
     timeoutMs: amount,
     probe: optional(unionOfSpecs(VERIFY_SPECS)),
   }),
+  client: since(
+    11,
+    optional(
+      shape<ClientCheck>({
+        probe: unionOfSpecs({ ...CHECK_SPECS, combined }),
+        intervalMs: positive,
+        timeoutMs: positive,
+      }),
+    ),
+  ),
   announce: list(
     union<AnnounceConfig>({
       webhook: {

@@ -7,12 +7,13 @@
  * the secret, so this configuration may appear in the replicated log and in any answer.
  */
 
-import type { Checks, VERIFY_SPECS } from "../../kinds/checks/specs.js";
+import { CHECK_SPECS, type Checks, checkSpecOf, type VERIFY_SPECS } from "../../kinds/checks/specs.js";
 import { isEmbedded } from "../../kinds/routes/embedded/spec.js";
 import type { ExecHook } from "../../kinds/routes/spec.js";
 import type { SiteId, WitnessId } from "../base/ids.js";
 import { memoize } from "../base/memoize.js";
 import type { TlsConfig } from "./access.js";
+import type { ClientCheck } from "./clients.js";
 import type { ReceiverConfig } from "./notify.js";
 import { isZoneRoute, type RouteConfig } from "./route.js";
 import type { RetryConfig, StepsConfig } from "./step.js";
@@ -164,6 +165,8 @@ export interface GroupConfig {
    */
   readonly adoptRecords?: true;
   readonly verify: VerifyConfig;
+  /** Tells people whether clients are served; it decides nothing. */
+  readonly client?: ClientCheck;
   readonly announce: readonly AnnounceConfig[];
   readonly retry: RetryConfig;
   /** Absent: all steps as `retry` and `onFailure` say. */
@@ -250,6 +253,15 @@ export type SingleProbe = Checks[keyof Checks];
 /** False for heartbeats and combined checks, which have no spec and no driver. */
 export function isSingleProbe(probe: ProbeSpec): probe is SingleProbe {
   return probe.kind !== "heartbeat" && probe.kind !== "combined";
+}
+
+/** A short description, such as `tcp 10.1.0.10:80`. */
+export function probeText({ probe }: Pick<TargetConfig, "probe">): string {
+  if (probe.kind === "heartbeat") return `heartbeat ${probe.name}`;
+  // A newer release may have kinds that this one lacks.
+  if (probe.kind !== "combined")
+    return probe.kind in CHECK_SPECS ? checkSpecOf(probe).describe(probe) : probe.kind;
+  return `${probe.listedAs === "of" ? `at least ${probe.atLeast}` : probe.listedAs} of ${probe.parts.map(probeText).join(", ")}`;
 }
 
 export interface VerifyConfig {

@@ -8,6 +8,7 @@
 
 import type { Epoch, LogIndex, NodeId, SiteId, Term, WitnessId } from "../base/ids.js";
 import type { Access } from "./access.js";
+import type { NotServed } from "./clients.js";
 import type { RefusalCode } from "./code.js";
 import type { ClusterConfig, DnsRecordSet, TargetKey } from "./config.js";
 import type { ConfigVersion } from "./config-change.js";
@@ -183,6 +184,8 @@ export interface GroupState {
   readonly notedCode: string | null;
   /** The code of what keeps it from being ready for a failover, as last written to the log; absent: nothing. */
   readonly notReady?: string;
+  /** A majority has seen its client check fail, and none has seen it pass since. */
+  readonly notServed?: NotServed;
   /** Its last plans that have ended, oldest first, each as one string (move.ts); absent: none. */
   readonly moves?: readonly string[];
   /** Absent: the group has never had a panel. */

@@ -1,10 +1,11 @@
-/** `resume`, `note` and `readiness`: an operator's all-clear for a group, and what the leader notes without acting. */
+/** An operator's all-clear for a group, and what the leader notes without acting. */
 import { epoch } from "../base/ids.js";
+import { failureText } from "../model/clients.js";
 import type { Command } from "../model/command.js";
 import { findGroup, type GroupConfig } from "../model/config.js";
 import { grantEpoch, isLeased, lookup, runningPlan, workingMode } from "../model/group.js";
 import type { GroupState, State } from "../model/state.js";
-import { type AuditEvent, type Change, refused, withGroup } from "./change.js";
+import { type AuditEvent, type Change, refused, type Stamp, withGroup } from "./change.js";
 
 type Of<K extends Command["kind"]> = Extract<Command, { kind: K }>;
 
@@ -74,6 +75,29 @@ export function readiness(state: State, { group: id, code, message }: Of<"readin
         { ...rest, notReady: code },
         groupEvent(group, "note", `${id} is not ready for a failover: ${message} [${code}]`),
       );
+}
+
+/** Records, once, that clients are not served, or are served again. */
+export function clients(state: State, { nowMs }: Stamp, command: Of<"clients">): Change {
+  const { group: id, isServed, witnesses, text, forMs } = command;
+  const group = lookup(state.groups, id);
+  if (group === undefined || state.config === null) return refused(`no group ${id} is configured`);
+  const { notServed, ...rest } = group;
+  if (isServed === (notServed === undefined)) return refused("that is noted already");
+  const sinceMs = Math.max(0, nowMs - forMs);
+  if (notServed === undefined) {
+    const message = `${id} is NOT SERVED: ${failureText(witnesses, text)}`;
+    return withGroup(
+      state,
+      { ...rest, notServed: { sinceMs, witnesses, text } },
+      groupEvent(group, "note", message),
+    );
+  }
+  const message =
+    findGroup(state.config, id)?.client === undefined
+      ? `${id} no longer has a client check`
+      : `${id} is served again: the client check passes at ${witnesses.join(", ")} (${text})`;
+  return withGroup(state, rest, groupEvent(group, "note", message));
 }
 
 /** An audit event about the group that belongs to no plan. */

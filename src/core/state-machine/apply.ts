@@ -17,7 +17,7 @@ import { abort } from "./abort.js";
 import { changeAccess } from "./apply-access.js";
 import { configure } from "./apply-config.js";
 import { hostsOff, panel, panelEnd } from "./apply-failsafe.js";
-import { note, readiness, resume } from "./apply-group.js";
+import { clients, note, readiness, resume } from "./apply-group.js";
 import { hold, holdTimer } from "./apply-hold.js";
 import { lease } from "./apply-lease.js";
 import { changeMaintenance } from "./apply-maintenance.js";
@@ -174,6 +174,8 @@ function changeOf(state: State, stamp: Stamp, command: Command): Change {
       return note(state, command);
     case "readiness":
       return readiness(state, command);
+    case "clients":
+      return clients(state, stamp, command);
     case "noop":
       return { kind: "changed", state, events: [] };
     case "member_add":

@@ -128,6 +128,7 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
     const { plan, from, to } = command;
     return [{ event: "proposal", ...told, switch: { kind: plan, from, to, epoch: null } }];
   }
+  if (command.kind === "clients") return [{ event: command.isServed ? "served" : "not_served", ...told }];
   if (command.kind === "readiness") {
     const change: Occurrence = { event: command.code === null ? "ready" : "not_ready", ...told };
     const mayBeDown = command.code === PRIMARY_UNKNOWN && logVersionOf(state) >= PRIMARY_UNKNOWN_VERSION;

@@ -161,7 +161,7 @@ export type Input =
   | { readonly kind: "actuated"; readonly key: StepKey; readonly outcome: StepOutcome }
   | { readonly kind: "powered_off"; readonly group: string; readonly outcome: StepOutcome }
   | { readonly kind: "notified"; readonly result: DeliveryResult }
-  | { readonly kind: "alarmed"; readonly result: AlarmResult }
+  | { readonly kind: "alarmed"; readonly alarm: Alarm; readonly result: AlarmResult }
   /** All known problems with certificates, keys and tokens. */
   | { readonly kind: "credentials"; readonly warnings: readonly CredentialWarning[] }
   | { readonly kind: "request"; readonly id: string; readonly request: AdminRequest | ExerciseRequest }

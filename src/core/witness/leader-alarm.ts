@@ -47,7 +47,7 @@ interface Told {
 export class LeaderAlarm {
   private readonly context: WitnessContext;
   /** How long this process has listened without hearing a leader. Unit: ms. */
-  private silentMs = 0;
+  silentMs = 0;
   private outage: Outage | null = null;
   /** By receiver. */
   private readonly told = new Map<string, Told>();
@@ -97,7 +97,7 @@ export class LeaderAlarm {
     if (told.unresolved.length === 0) this.told.delete(receiver);
   }
 
-  private get isMember(): boolean {
+  get isMember(): boolean {
     const { voters, configuration, adopted } = this.context.raft;
     return voters.includes(adopted.node) || configuration.learners.includes(adopted.node);
   }

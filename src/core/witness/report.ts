@@ -4,7 +4,7 @@
 import { assert } from "../base/assert.js";
 import type { NodeId, WitnessId } from "../base/ids.js";
 import type { Explanation, GroupReport, MovesReport, StatusFilter, StatusReport } from "../model/admin.js";
-import type { ClusterConfig } from "../model/config.js";
+import { type ClusterConfig, cacheSeconds } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
 import { lookup } from "../model/group.js";
 import { keepsMoves, movesOf } from "../model/move.js";
@@ -33,7 +33,9 @@ function groupReport(state: State, input: PolicyInput, { hearing }: Present): Gr
     sites: verdicts.map(({ plannedFault: _, ...verdict }) => verdict),
     fence: group.fence.kind,
     standing: standing(input),
+    cacheMs: 1000 * cacheSeconds(config, group),
     readiness: readinessOf(state, input, hearing),
+    ...lookup(hearing?.live ?? {}, group.id),
     ...(failsafe === undefined ? {} : { failsafe }),
     ...(input.partners === undefined ? {} : { together: setOf(config, group.id).map(({ id }) => id) }),
   };

@@ -12,9 +12,10 @@ import { type ClusterConfig, findGroup } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { allWatched, watchedOf } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
-import type { ViewContent, ViewRequest } from "../model/observation.js";
+import type { Observation, ViewContent, ViewRequest } from "../model/observation.js";
 import type { Preflight } from "../model/readiness.js";
 import type { HeardView } from "../policy/policy.js";
+import type { ClientProbes } from "./client-probes.js";
 import type { PeerMessage } from "./contract.js";
 import type { PrimaryDiscovery } from "./first-look.js";
 import type { LeadershipTransfer } from "./leadership-transfer.js";
@@ -56,6 +57,7 @@ export class ViewExchange {
   private readonly discovery: Pick<PrimaryDiscovery, "looksAt">;
   private readonly preflights: Pick<PreflightSchedule, "reportsOf">;
   private readonly leadershipTransfer: Pick<LeadershipTransfer, "onOutdatedView">;
+  private readonly clients: Pick<ClientProbes, "observationsOf">;
   private readonly smallView: number;
   private sentAtMonoMs = Number.NEGATIVE_INFINITY;
   /** When a change was last sent. The clock moves only with a tick. */
@@ -79,10 +81,12 @@ export class ViewExchange {
     discovery: Pick<PrimaryDiscovery, "looksAt">,
     preflights: Pick<PreflightSchedule, "reportsOf">,
     leadershipTransfer: Pick<LeadershipTransfer, "onOutdatedView">,
+    clients: Pick<ClientProbes, "observationsOf">,
   ) {
     this.context = context;
     this.detector = detector;
     this.views = views;
+    this.clients = clients;
     this.discovery = discovery;
     this.preflights = preflights;
     this.leadershipTransfer = leadershipTransfer;
@@ -178,7 +182,8 @@ export class ViewExchange {
     this.splitting = null;
     const looks = detector.config.groups.flatMap(({ id }) => discovery.looksAt(id));
     const preflights = detector.config.groups.flatMap(({ id }) => this.preflights.reportsOf(id));
-    return { kind: "view", view: withPreflights(detector.view(looks), preflights) };
+    const clients = detector.config.groups.flatMap(({ id }) => this.clients.observationsOf(id));
+    return { kind: "view", view: withClients(withPreflights(detector.view(looks), preflights), clients) };
   }
 
   private parts(splitter: ViewSplitter, afterSeq: number | null, isDue: boolean): readonly ViewMessage[] {
@@ -222,7 +227,10 @@ export class ViewExchange {
       this.ticksToWait = Math.min(PAUSE_TICKS, Math.floor((PAUSE_SHARE_MAX * viewTimeoutMs) / tickMs));
     }
     return new ViewSplitter(groups, (group) =>
-      withPreflights(detector.viewOf(group, discovery.looksAt(group)), preflights.reportsOf(group)),
+      withClients(
+        withPreflights(detector.viewOf(group, discovery.looksAt(group)), preflights.reportsOf(group)),
+        this.clients.observationsOf(group),
+      ),
     );
   }
 
@@ -279,6 +287,10 @@ export class ViewExchange {
 function observationsInPart(message: ViewMessage): number {
   const groups = message.kind === "view" ? [] : message.part.groups;
   return groups.reduce((sum, { observations }) => sum + observations.length, 0);
+}
+
+function withClients<T extends ViewContent>(view: T, clients: readonly Observation[]): T {
+  return clients.length === 0 ? view : { ...view, observations: [...view.observations, ...clients] };
 }
 
 function withPreflights<T extends ViewContent>(view: T, preflights: readonly Preflight[]): T {

@@ -8,7 +8,7 @@
  */
 import type { WitnessId } from "../base/ids.js";
 import type { Command } from "../model/command.js";
-import { type GroupConfig, groupOfTarget, type TargetKey } from "../model/config.js";
+import { type ClusterConfig, type GroupConfig, groupOfTarget, type TargetKey } from "../model/config.js";
 import { lookup } from "../model/group.js";
 import { watchedOf } from "../model/lease.js";
 import { logVersionOf } from "../model/log-version.js";
@@ -201,6 +201,19 @@ export class Views {
       }
     }
     return { witnesses, isComplete };
+  }
+
+  /** What the witness says of a target, unless its view is stale or follows an older configuration. */
+  observationOf(
+    witness: WitnessId,
+    target: TargetKey,
+    { version, timings }: ClusterConfig,
+    monoMs: number,
+  ): Observation | undefined {
+    const view = this.heard.get(witness);
+    if (view === undefined || monoMs - view.atMonoMs > timings.viewTimeoutMs) return undefined;
+    if ((view.header.configVersion ?? 0) < version) return undefined;
+    return view.groups.get(groupOfTarget(target))?.observations.find((one) => one.target === target);
   }
 
   /** The newest view of each witness: of one group, or of all. */

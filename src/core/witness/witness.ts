@@ -14,6 +14,7 @@ import { decodeUtf8 } from "../base/utf8.js";
 import { Detector } from "../health/health.js";
 import { type AdminResponse, refuse, type StatusFilter } from "../model/admin.js";
 import type { AgentReply, AgentReport } from "../model/agent.js";
+import { isClientKey } from "../model/clients.js";
 import type { ClusterConfig } from "../model/config.js";
 import { configSourceOf } from "../model/config-change.js";
 import { FAILSAFE_VERSION } from "../model/failsafe.js";
@@ -24,6 +25,9 @@ import { NO_GROUPS } from "../model/status-filter.js";
 import type { Message, ReadState } from "../raft/types.js";
 import { BeatRelay } from "./beat-relay.js";
 import { BootstrapDriver } from "./bootstrap-driver.js";
+import { ClientAlarm } from "./client-alarm.js";
+import { ClientProbes } from "./client-probes.js";
+import { ClientStatuses } from "./client-status.js";
 import { Conductor } from "./conductor.js";
 import type { Effect, Input } from "./contract.js";
 import { PrimaryDiscovery } from "./first-look.js";
@@ -80,6 +84,9 @@ export class Witness {
   private readonly membership: Membership;
   private readonly notifier: Notifier;
   private readonly leaderAlarm: LeaderAlarm;
+  private readonly clientProbes: ClientProbes;
+  private readonly clientStatuses: ClientStatuses;
+  private readonly clientAlarm: ClientAlarm;
   private readonly storageWatch: StorageWatch;
   private readonly rollCall: RollCall;
   private readonly generations: Generations;
@@ -143,6 +150,9 @@ export class Witness {
     this.discovery = new PrimaryDiscovery(context, this.detector);
     this.preflights = new PreflightSchedule(context, this.detector);
     this.readinessNotes = new ReadinessNotes(context);
+    this.clientProbes = new ClientProbes(context, this.detector);
+    this.clientStatuses = new ClientStatuses(context, this.clientProbes, views, this.detector);
+    this.clientAlarm = new ClientAlarm(context, this.clientStatuses);
     this.viewExchange = new ViewExchange(
       context,
       this.detector,
@@ -150,6 +160,7 @@ export class Witness {
       this.discovery,
       this.preflights,
       this.leadershipTransfer,
+      this.clientProbes,
     );
     this.notifier = new Notifier(context);
     this.leaderAlarm = new LeaderAlarm(context);
@@ -201,7 +212,11 @@ export class Witness {
 
   private hearing(): Hearing {
     const agents = this.detector.failsafesHeard(this.context.monoMs);
-    return { agents, olderWitnesses: this.membership.upgrade.olderThan(FAILSAFE_VERSION) };
+    return {
+      agents,
+      olderWitnesses: this.membership.upgrade.olderThan(FAILSAFE_VERSION),
+      live: this.clientStatuses.live(),
+    };
   }
 
   /**
@@ -257,6 +272,8 @@ export class Witness {
         return;
       }
       case "probed":
+        if (isClientKey(input.target))
+          return this.clientProbes.onProbed(input.target, input.probe, input.result);
         this.detector.onProbed(input.target, input.probe, input.result, context.monoMs);
         if (input.result.kind === "definite") this.firstRefusals.send();
         return;
@@ -277,7 +294,9 @@ export class Witness {
       case "notified":
         return this.notifier.onNotified(input.result);
       case "alarmed":
-        return this.leaderAlarm.onResult(input.result);
+        return (input.alarm.groups === undefined ? this.leaderAlarm : this.clientAlarm).onResult(
+          input.result,
+        );
       case "credentials":
         return this.notifier.onWarnings(input.warnings);
       case "request":
@@ -364,6 +383,7 @@ export class Witness {
     const { probes, stalled } = this.detector.tick(monoMs, busy);
     for (const probe of probes) context.emit({ kind: "probe", ...probe });
     this.firstRefusals.send();
+    this.clientProbes.onTick(stalled, busy);
     this.beatRelay.onTick();
     this.discovery.onTick();
     this.preflights.onTick();
@@ -378,6 +398,8 @@ export class Witness {
     this.leadershipTransfer.onTick();
     this.notifier.onTick();
     this.leaderAlarm.onTick(gapMs, this.leaderContactAgeMs(monoMs));
+    this.clientStatuses.onTick(this.leaderAlarm.silentMs);
+    this.clientAlarm.onTick(this.leaderAlarm);
     if (context.isStopping && (!context.isLeader || monoMs >= this.stopByMonoMs)) this.halt("stopped");
   }
 
@@ -523,6 +545,7 @@ export class Witness {
         this.holdTimers.update();
         this.recordUpdates.update();
         this.readinessNotes.update(judged);
+        this.clientStatuses.propose();
         this.notifier.propose();
         this.membership.upgrade.update();
         this.membership.update();

@@ -12,18 +12,24 @@
  */
 
 import { setMaxListeners } from "node:events";
+import type { LookupFunction } from "node:net";
+import { isClientKey } from "../../core/model/clients.js";
 import type { CombinedProbe, ProbeSpec, TargetKey } from "../../core/model/config.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import { oneLine } from "../../io/log/printable.js";
 import { CachedLookup, TARGET_NAMES } from "../../io/net/cached-lookup.js";
 import { type KeepOpen, KeptConnections } from "../../io/net/kept-connections.js";
+import { ClientNames } from "./client-names.js";
 import { CombinedProber } from "./combined.js";
 import { checkDriverOf } from "./drivers.js";
 import { withNames } from "./names.js";
+import { checkSpecOf } from "./specs.js";
 
 export interface ProberOptions {
   /** Added to the environment of exec probes. Default: nothing. */
   readonly env?: Readonly<Record<string, string>>;
+  /** For `client` checks, as `host:port`. Default: the system's. */
+  readonly nameServers?: readonly string[];
 }
 
 export interface Prober {
@@ -45,6 +51,7 @@ export function createProber(options: ProberOptions = {}): Prober {
   // Each probe under way listens; that is no leak.
   setMaxListeners(0, closing.signal);
   const names = new CachedLookup(TARGET_NAMES);
+  const clientNames = new ClientNames(options.nameServers);
   const combined = new CombinedProber();
   const kept = new KeptConnections();
 
@@ -58,9 +65,11 @@ export function createProber(options: ProberOptions = {}): Prober {
       return Promise.resolve({ kind: "failed", text: "a heartbeat cannot be probed" });
     const { env = {} } = options;
     const { signal } = closing;
-    return withNames(names, (lookup) =>
-      checkDriverOf(spec).run(spec, { timeoutMs, signal, lookup, target, env, kept, keepOpen }),
-    );
+    const probe = (lookup: LookupFunction): Promise<ProbeResult> =>
+      checkDriverOf(spec).run(spec, { timeoutMs, signal, lookup, target, env, kept, keepOpen });
+    // Clients do not depend on the name of a monitoring server.
+    const isAsClient = isClientKey(target) && checkSpecOf(spec).monitor === undefined;
+    return isAsClient ? clientNames.run(probe) : withNames(names, probe);
   };
 
   const prober: Prober = {

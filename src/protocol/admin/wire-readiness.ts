@@ -1,7 +1,7 @@
 /** A group's readiness, failsafe and client check, as messages in proto/pointsman/v1/admin.proto. */
 
 import { siteId, witnessId } from "../../core/base/ids.js";
-import type { ClientMeasurement, ClientStatus } from "../../core/model/clients.js";
+import type { ClientMeasurement, ClientOutage, ClientStatus } from "../../core/model/clients.js";
 import type { FailsafeStatus, PromiseStatus } from "../../core/model/failsafe-status.js";
 import { type Obstacle, type Outage, READINESS_STATES, type Readiness } from "../../core/model/readiness.js";
 import {
@@ -48,7 +48,7 @@ export const clientStatus: MessageCodec<ClientStatus> = message<ClientStatus>({
       fromMs: millis,
       untilMs: millis,
       outages: list(
-        message<ClientMeasurement["outages"][number]>({ fromMs: millis, untilMs: nullable(millis) }),
+        message<ClientOutage>({ fromMs: millis, untilMs: nullable(millis), resolutionMs: millis }),
       ),
     }),
   ),

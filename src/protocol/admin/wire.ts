@@ -196,7 +196,10 @@ const outdatedRecords = message<Omit<OutdatedRecords, "former">>({
 });
 
 const groupState = message<
-  Omit<GroupState, "automaticAtMs" | "newChecks" | "moves" | "notReady" | "takeover" | "failsafe">
+  Omit<
+    GroupState,
+    "automaticAtMs" | "newChecks" | "moves" | "notReady" | "notServed" | "takeover" | "failsafe"
+  >
 >({
   id: string,
   ticket,
@@ -254,6 +257,7 @@ const groupReport = message<GroupReport>({
   together: missingIfEmpty(list(string)),
   failsafe: optional(failsafeStatus),
   clients: optional(clientStatus),
+  cacheMs: optional(millis),
   ownProbes: missingIfEmpty(list(message<OwnProbe>({ site, opinion, text: string }))),
 });
 

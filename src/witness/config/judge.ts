@@ -1,6 +1,7 @@
 /** Reasons to refuse a new configuration, beyond the core's own: trial findings, interruptions, needed restarts. */
 
 import { type Difference, isSame, summarize } from "../../config/difference.js";
+import { clientKey } from "../../core/model/clients.js";
 import { allTargets, type ClusterConfig, majority } from "../../core/model/config.js";
 import { lookup } from "../../core/model/group.js";
 import type { State } from "../../core/model/state.js";
@@ -32,12 +33,15 @@ export function itemsOf(state: State, config: ClusterConfig, results: TrialResul
     for (const { subject, outcome, text } of findings ?? [])
       bySubject.set(subject, [...(bySubject.get(subject) ?? []), { witness, outcome, text }]);
   const checks = new Map(allTargets(config).map((check) => [checkSubject(check.key), check]));
+  const clients = new Set(config.groups.map(({ id }) => checkSubject(clientKey(id))));
   // A witness that reports nothing about a check has seen it pass, unless it ran no trial at all.
   const tried = [...results.values()].filter((all) =>
     all?.every(({ outcome }) => outcome !== "forbidden"),
   ).length;
   const items = [...bySubject].map(([subject, found]) => {
     const failed = found.filter(({ outcome }) => outcome !== "passed").length;
+    if (clients.has(subject) && failed > 0)
+      return { subject, blocks: tried - failed < majority(config), results: found };
     const check = checks.get(subject);
     if (check === undefined || failed === 0) return { subject, blocks: failed > 0, results: found };
     const isPrimary = lookup(state.groups, check.group.id)?.ticket.site === check.site;

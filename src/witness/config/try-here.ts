@@ -6,6 +6,7 @@
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { isSame, isSameGroup } from "../../config/difference.js";
 import { singleProbes } from "../../config/single-probes.js";
+import { clientKey } from "../../core/model/clients.js";
 import {
   allTargets,
   type ClusterConfig,
@@ -80,6 +81,7 @@ export async function tryHere(
       return finding(subject, outcome, text);
     }),
     ...checkJobs(before, { ...config, groups: changed }, tools),
+    ...clientJobs(before, changed, state(), tools),
     ...groupJobs(before, config, changed, state, preflights),
     ...programJobs(before, config),
     ...receiverJobs(before, config),
@@ -127,12 +129,6 @@ function checkJobs(before: ClusterConfig, config: ClusterConfig, { prober }: Tri
   const known = new Map(allTargets(before).map(({ key, target }) => [key, target]));
   // Groups often share a probe. A program is told which check it runs for, so its result cannot be shared.
   const results = new Map<string, Promise<ProbeResult>>();
-  const ask = async ({ probe, timeoutMs }: TargetConfig, key: string): Promise<ProbeResult> => {
-    for (let tries = 1; ; tries++) {
-      const result = await prober.run(probe, timeoutMs, key);
-      if (result.kind === "ok" || result.kind === "definite" || tries === PROBE_TRIES) return result;
-    }
-  };
   return allTargets(config).flatMap(({ key, target }) => {
     // Heartbeats are accepted only once the configuration is in force. Until one arrives, the check counts as new.
     if (target.probe.kind === "heartbeat") return [];
@@ -144,10 +140,41 @@ function checkJobs(before: ClusterConfig, config: ClusterConfig, { prober }: Tri
         ({ probe }) => checkSpecOf(probe).command !== undefined,
       );
       const question = runsProgram ? key : JSON.stringify([target.probe, target.timeoutMs]);
-      const asked = results.get(question) ?? ask(target, key);
+      const asked = results.get(question) ?? ask(prober, target, key);
       results.set(question, asked);
       const { kind, text } = await asked;
       return finding(checkSubject(key), kind === "ok" ? "passed" : "failed", text);
+    };
+  });
+}
+
+async function ask(
+  prober: TrialTools["prober"],
+  { probe, timeoutMs }: Pick<TargetConfig, "probe" | "timeoutMs">,
+  key: string,
+): Promise<ProbeResult> {
+  for (let tries = 1; ; tries++) {
+    const result = await prober.run(probe, timeoutMs, key);
+    if (result.kind === "ok" || result.kind === "definite" || tries === PROBE_TRIES) return result;
+  }
+}
+
+/** Jobs for changed client checks. None can be expected to pass without a primary, or before new records exist. */
+function clientJobs(
+  before: ClusterConfig,
+  changed: readonly GroupConfig[],
+  state: State,
+  { prober }: TrialTools,
+): Job[] {
+  const records = (group?: GroupConfig): unknown => group?.sites.map((at) => at.records);
+  return changed.flatMap((group) => {
+    const [{ id, client }, old] = [group, findGroup(before, group.id)];
+    if (client === undefined || isSame(old?.client, client)) return [];
+    if (lookup(state.groups, id)?.ticket.status !== "held" || !isSame(records(old), records(group)))
+      return [];
+    return async () => {
+      const { kind, text } = await ask(prober, client, clientKey(id));
+      return finding(checkSubject(clientKey(id)), kind === "ok" ? "passed" : "failed", text);
     };
   });
 }
@@ -162,6 +189,7 @@ function switchProcedureOf(group: GroupConfig): object {
     holdDownMs: 0,
     budget: 0,
     failback: 0,
+    client: 0,
   };
   const settings = Object.entries(group).filter(([key]) => !Object.hasOwn(when, key) && key !== "sites");
   return [settings, group.sites.map((at) => ({ ...at, targets: [] }))];

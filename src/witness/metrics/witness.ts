@@ -283,6 +283,15 @@ function groupFamilies({ groups, agents }: StatusReport): Family[] {
       "1 for the state of the failsafe of a group with agents: available, in_use, pending, unavailable, waiting or off.",
       failsafes,
     ),
+    gauge(
+      "group_clients",
+      "1 for what the group's `client` check says: served, not_served or unknown. Current even without a leader.",
+      groups.flatMap(({ group: { id }, clients }) =>
+        clients === undefined
+          ? []
+          : oneOf(["served", "not_served", "unknown"], clients.state, "state", { group: id }),
+      ),
+    ),
     gauge("group_plan_step", "Current step of the running plan; absent if none is running.", steps),
     gauge("agent_report_age_seconds", "Time since the agent's latest report.", heard),
   ];
