@@ -69,6 +69,10 @@ function watchEvaluations(world: World): void {
       // A probe that failed may change a view, and leave the state as it is.
       if (input.kind === "probed" && input.result.kind !== "ok")
         evaluated.delete(groupOfTarget(input.target));
+      // So may a late beat, which shows as a site that is not heard.
+      if (input.kind === "message" && input.message.kind === "view_part")
+        for (const { group, unheard } of input.message.part.groups)
+          if (unheard.length > 0) evaluated.delete(group);
     },
   });
 }

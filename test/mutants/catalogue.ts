@@ -19,6 +19,7 @@ import { READS } from "./catalogue/reads.js";
 import { REPLICATION } from "./catalogue/replication.js";
 import { SNAPSHOTS } from "./catalogue/snapshots.js";
 import { STORAGE } from "./catalogue/storage.js";
+import { TAKEOVER } from "./catalogue/takeover.js";
 import { TICKETS } from "./catalogue/tickets.js";
 import { TOGETHER } from "./catalogue/together.js";
 import { UPGRADES } from "./catalogue/upgrades.js";
@@ -39,6 +40,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...READINESS,
   ...TICKETS,
   ...FAILSAFE,
+  ...TAKEOVER,
   ...OUTSIDERS,
   ...UPGRADES,
   ...MANY_GROUPS,

@@ -25,7 +25,14 @@ export interface Mutant {
   readonly breaks: string;
   readonly edits: readonly Edit[];
   /** It can show only in simulated runs that have this key or fault, so other seeds are skipped. */
-  readonly needs?: "together" | "window" | "confirmMs" | "heartbeats" | "weights" | "process_ends";
+  readonly needs?:
+    | "together"
+    | "takeover"
+    | "window"
+    | "confirmMs"
+    | "heartbeats"
+    | "weights"
+    | "process_ends";
   /** The written test to try first: its file below `test`, without its ending, and words of its name. */
   readonly scenario?: { readonly file: string; readonly name: string };
 }
@@ -43,6 +50,7 @@ export const FAMILIES: Readonly<Record<string, string>> = {
   Y: "Readiness",
   T: "Tickets and agents",
   S: "The failsafe",
+  O: "Takeovers",
   H: "Hostile services, name servers, strangers and clients",
   U: "Upgrades, and members of two releases",
   G: "Many groups: what an event costs, views in parts, switches that wait for their server",

@@ -1,0 +1,111 @@
+/** Family O: takeovers, and the return of the lost machines. Those without a scenario are found by random seeds. */
+import { agent, type Edit, type Mutant, plan, policy, stateMachine, witness } from "../mutant.js";
+
+const NEEDLESS = "S1 NoNeedlessTakeover";
+const STOPS = "S1 SupersededStops";
+const ENDS = "S4 TakeoverEnds";
+const REJOIN = "S4 WitnessesRejoin";
+const DATA = "S5 NoUnfitPrimary";
+
+const BUGS: readonly (readonly [what: string, breaks: string, scenario: string | null, edit: Edit])[] = [
+  [
+    "the roll call's result is ignored",
+    NEEDLESS,
+    null,
+    witness("takeover", "this.parts.rollCall.objection()", "null"),
+  ],
+  [
+    "the new generation reuses the old one's epochs",
+    "S1 OneSiteAnEpoch",
+    null,
+    stateMachine("takeover", "skipped * SKIPPED_EPOCHS", "0"),
+  ],
+  [
+    "the new generation reuses the old one's log indexes",
+    "I7 StateMachineSafety",
+    null,
+    stateMachine("takeover", "skipped * SKIPPED_INDICES", "1"),
+  ],
+  [
+    "two witnesses choose the same generation",
+    REJOIN,
+    null,
+    stateMachine("takeover", "names[(last + known) % names.length] !== options.self", "false"),
+  ],
+  [
+    "a lost witness may return only on its old disk",
+    REJOIN,
+    null,
+    stateMachine("takeover", "options.disk : null", "options.disk : member.disk"),
+  ],
+  [
+    "an agent obeys the old leader after it has heard the new one",
+    "S4 RejoinIsHarmless",
+    null,
+    agent("agent", " || reply.index < this.heardIndex", ""),
+  ],
+  [
+    "a restarted agent takes a lease of the old generation",
+    STOPS,
+    null,
+    agent("agent", "reply.over === NONE ? NONE : reply.over + 1", "NONE"),
+  ],
+  [
+    "only the new leader tells the old one",
+    STOPS,
+    "second survivor",
+    witness("membership", 'admission.kind === "supersede" &&', "false &&"),
+  ],
+  [
+    "a superseded witness does not store its new node id",
+    STOPS,
+    "second survivor",
+    witness("generations", "this.bootstrap.adopt(raft.rename(node))", "raft.rename(node)"),
+  ],
+  [
+    "a survivor with an older log takes over",
+    DATA,
+    "later log",
+    witness("roll-call", "own.lastIndex) > 0", "own.lastIndex) > Infinity"),
+  ],
+  [
+    "a primary that is up is left",
+    DATA,
+    "on a guess",
+    policy("takeover", " && isUpForAll(input, site)", " && false"),
+  ],
+  [
+    "the confirmation covers agents that fall silent later",
+    "S1 OnePrimary",
+    "falls silent",
+    witness("takeover", "missing.length === 0", "true"),
+  ],
+  [
+    "a failed fence is excused in every failover",
+    "S1 OnePrimary",
+    "failed step",
+    plan("agent-steps", " || !isTakeoverPlan(state, plan.kind)", ""),
+  ],
+  [
+    "one returning witness gets its vote alone",
+    REJOIN,
+    "in pairs",
+    stateMachine("judge-members", "back.length > 1", "true"),
+  ],
+  [
+    "the epochs that agents have seen are ignored",
+    ENDS,
+    "only an agent",
+    stateMachine("takeover", "byNode, byEpoch)", "byNode)"),
+  ],
+];
+
+export const TAKEOVER: readonly Mutant[] = BUGS.map(([what, breaks, name, edit], at) => ({
+  id: `O${at + 1}`,
+  what,
+  from: "own",
+  breaks,
+  edits: [edit],
+  needs: "takeover",
+  ...(name === null ? {} : { scenario: { file: "sim/takeover", name } }),
+}));
