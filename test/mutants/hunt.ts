@@ -17,8 +17,8 @@ export interface Told {
 
 const [arena = "", first = "1", seeds = "1", seconds = "1", enough = "1", needs = ""] = process.argv.slice(2);
 const play = ARENAS[arena as ArenaName];
-const hasNeeded = ({ cluster, faults }: Plan): boolean =>
-  needs in cluster || faults.some(({ kind }) => kind === needs);
+const hasNeeded = ({ cluster, faults, ending }: Plan): boolean =>
+  needs in cluster || [...faults, ending].some(({ kind }) => kind === needs);
 let left = Number(enough);
 for (let seed = Number(first); seed < Number(first) + Number(seeds) && left > 0; seed++) {
   const found = needs === "" || hasNeeded(drawPlan(seed)) ? play(seed) : null;

@@ -127,6 +127,7 @@ scenario(
     scene.movesTo("b");
     scene.untilPanel(["a-1"]);
     crash(scene, "w-a", "w-b");
+    scene.world.run(3 * LEASE_MS);
     start(scene, "w-c");
     assert.equal(command(scene, "w-c", "a"), "done: site b is primary");
     scene.serves("b");
@@ -186,7 +187,7 @@ scenario("a failed step ends the command, and repeating it completes the takeove
   assert.match(scene.group()?.plan?.endReason ?? "", /^fence failed/, "only a takeover excuses the fence");
 });
 
-scenario("a host that stayed on with `always` stops at its first contact", (seed) => {
+scenario("with `always`, the old site stops when only its witness reaches the survivor", (seed) => {
   const scene = new Scene(seed, {}, withFailsafe("always")).begin();
   lose(scene);
   assert.equal(command(scene, "w-b", "b"), "done: site b is primary");
@@ -194,6 +195,7 @@ scenario("a host that stayed on with `always` stops at its first contact", (seed
   const lift = scene.cut("w-b", "w-a");
   for (const far of ["w-b", "site b"]) scene.cut(far, "w-c");
   scene.cut("site b", "w-a");
+  scene.world.run(3 * LEASE_MS);
   start(scene, "w-a", "w-c");
   scene.host("a-1").start();
   scene.untilOpen("a,b", 10 * LEASE_MS);
@@ -239,24 +241,23 @@ scenario("a takeover exceeds an earlier one that only an agent knows of", (seed)
   assert.match(command(scene, "w-c", "b"), /^done/);
   crash(scene, "w-c");
   scene.cut("site a", "w-a");
+  scene.world.run(3 * LEASE_MS);
   start(scene, "w-a");
   assert.equal(command(scene, "w-a", "b"), "done: site b is primary");
   scene.serves("b");
 });
 
-for (const damage of ["batches", "both_slots", "mark"] as const)
-  scenario(`a survivor whose disk is damaged (${damage}) leads again after a restart`, (seed) => {
-    const scene = new Scene(seed).begin();
-    lose(scene);
-    crash(scene, "w-b");
-    scene.world.process("w-b").disk.damage(damage, new Dice(seed, "damage"));
-    start(scene, "w-b");
-    if (scene.world.process("w-b").witness === null) return;
-    assert.equal(command(scene, "w-b", "b"), "done: site b is primary");
-    crash(scene, "w-b");
-    start(scene, "w-b");
-    assert.equal(scene.leader().id, "w-b");
-  });
+scenario("a survivor whose disk is damaged takes over, and leads again after a restart", (seed) => {
+  const scene = new Scene(seed).begin();
+  lose(scene);
+  crash(scene, "w-b");
+  scene.world.process("w-b").disk.damage("mark", new Dice(seed, "damage"));
+  start(scene, "w-b");
+  assert.equal(command(scene, "w-b", "b"), "done: site b is primary");
+  crash(scene, "w-b");
+  start(scene, "w-b");
+  assert.equal(scene.leader().id, "w-b");
+});
 
 scenario("a backup from after a takeover restores to an ordinary cluster", (seed) => {
   const scene = new Scene(seed).begin();
@@ -266,4 +267,44 @@ scenario("a backup from after a takeover restores to an ordinary cluster", (seed
   scene.replaceCluster(scene.state);
   scene.resume();
   scene.untilOpen("b", 5 * LEASE_MS);
+});
+
+scenario("a witness that returns with a damaged log gets its vote back", (seed) => {
+  const scene = new Scene(seed).begin();
+  lose(scene);
+  assert.match(command(scene, "w-b", "b"), /^done/);
+  scene.world.process("w-a").disk.damage("entry", new Dice(seed, "damage"));
+  start(scene, "w-a", "w-c");
+  scene.serves("b", REJOIN_MS);
+  assert.equal(voters(scene), "w-a,w-b,w-c");
+});
+
+scenario("a survivor that missed a switch does not steer the operator to the old primary", (seed) => {
+  const scene = new Scene(seed, {}, withFailsafe("off")).begin();
+  crash(scene, "w-c");
+  scene.switchover("b");
+  scene.movesTo("b");
+  crash(scene, "w-a", "w-b");
+  scene.world.run(3 * LEASE_MS);
+  start(scene, "w-c");
+  for (const to of ["a", "b"]) assert.match(command(scene, "w-c", to), /^refused: .*has missed/);
+  assert.equal(command(scene, "w-c", "b", { despiteChecks: true }), "done: site b is primary");
+});
+
+scenario("a timed hold outlasts the election of a witness whose old log ran on for longer", (seed) => {
+  const scene = withoutAgents(seed);
+  crash(scene, "w-b");
+  scene.world.run(60_000);
+  scene.hold();
+  scene.world.run(LEASE_MS);
+  lose(scene);
+  start(scene, "w-b");
+  assert.match(command(scene, "w-b", "b"), /^done/);
+  start(scene, "w-a", "w-c");
+  scene.until("all vote", () => voters(scene) === "w-a,w-b,w-c");
+  scene.insist({ kind: "hold", group: "shop", by: "ann", reason: "", forMs: 20_000 });
+  scene.world.run(LEASE_MS);
+  crash(scene, "w-b");
+  scene.world.run(5 * LEASE_MS);
+  assert.equal(scene.group()?.mode, "hold");
 });

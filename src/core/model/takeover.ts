@@ -29,6 +29,8 @@ export interface Takeover {
 export interface GroupTakeover {
   /** The site that was up and serving, and therefore keeps the group; null: none. */
   readonly staysAt: SiteId | null;
+  /** The survivor missed a switch or its end, so the ticket does not show where the newest data is. */
+  readonly isOutdated: boolean;
   /** False: a person has put the group on hold too. */
   readonly endsHold: boolean;
 }

@@ -31,7 +31,7 @@ import { siteBecause } from "./evidence-text.js";
 import { explainMissing, whenHoldEnds } from "./explain.js";
 import { whyPanelsRun } from "./failsafe.js";
 import { judgeApproval, judgeOwnSwitchover, judgeSwitchover } from "./requests.js";
-import { isUpForAll, judgeTakeover } from "./takeover.js";
+import { describeTakeover, isUpForAll, judgeTakeover } from "./takeover.js";
 import { hasOtherCandidate, ifPrimaryFailed } from "./what-if.js";
 
 export type { Decision, Move } from "./approval.js";
@@ -39,6 +39,7 @@ export type { HeardView, PolicyInput } from "./candidates.js";
 
 export {
   decide,
+  describeTakeover,
   explainMissing,
   hasOtherCandidate,
   ifPrimaryFailed,

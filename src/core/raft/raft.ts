@@ -277,6 +277,12 @@ export class RawNode {
     this.step(message({ type: "MsgForgetLeader", from: id, to: id }));
   }
 
+  /** This member still names a leader that it has not heard for two election timeouts, because it may not campaign. */
+  get hasLostLeader(): boolean {
+    const { lead, electionElapsed, settings } = this.#member;
+    return lead !== NO_NODE && electionElapsed > 2 * settings.electionTick;
+  }
+
   /** The transport could not deliver to `id`: appends in flight are likely lost, so go back to probing. */
   reportUnreachable(id: NodeId): void {
     const r = this.#member;

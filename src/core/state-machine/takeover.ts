@@ -22,6 +22,8 @@ export interface TakeoverOptions {
   readonly term: Term;
   /** How far the epochs that agents have seen are ahead of the state's. */
   readonly epochsAhead: number;
+  /** The groups that show signs of a switch that the state lacks. */
+  readonly outdated: ReadonlySet<string>;
   /** By group: the site that is up and serving. */
   readonly staysAt: ReadonlyMap<string, SiteId>;
   /** The agents whose hosts the operator has powered off. */
@@ -69,7 +71,13 @@ export function takenOver(state: State, config: ClusterConfig, options: Takeover
     const before = lookup(state.groups, id);
     const endsHold = before?.takeover?.endsHold ?? before?.mode !== "hold";
     const holdReason = endsHold ? group.holdReason : (before?.holdReason ?? null);
-    return [id, { ...group, holdReason, takeover: { staysAt: options.staysAt.get(id) ?? null, endsHold } }];
+    // A plan that the restore has closed may have been completed, or rolled back.
+    const isOutdated =
+      options.outdated.has(id) || group.plan !== before?.plan || before.takeover?.isOutdated === true;
+    return [
+      id,
+      { ...group, holdReason, takeover: { staysAt: options.staysAt.get(id) ?? null, isOutdated, endsHold } },
+    ];
   });
   const taken: State = {
     ...restored,

@@ -20,6 +20,12 @@ export class ClusterClock {
     this.learntAtMonoMs = monoMs;
   }
 
+  /** A takeover has replaced the log, whose time may have run ahead of the new one's. */
+  restart(stampMs: number, monoMs: number): void {
+    this.stampMs = stampMs;
+    this.learntAtMonoMs = monoMs;
+  }
+
   /** Cluster time at `monoMs`. Unit: whole ms. */
   now(monoMs: number): number {
     const estimate = this.stampMs + Math.max(0, Math.floor(monoMs - this.learntAtMonoMs));

@@ -366,6 +366,8 @@ export class Conductor {
     }
     // A leader that has not heard from everyone yet would report a problem when it merely lacks information.
     if (!isComplete) return true;
+    // The operator who is taking over needs no page about the hold that this causes.
+    if (current.takeover !== undefined) return true;
     if (decision.kind === "propose") {
       const { plan, from, to, reason, evidence } = decision;
       propose({

@@ -42,9 +42,11 @@ export class Generations {
 
   /** A snapshot has replaced the state. What a superseded generation decided survives only in these warnings. */
   onInstalled(before: State, after: State): void {
-    const { raft } = this.context;
-    if (before.config === null || before.takeover?.generation === after.takeover?.generation) return;
-    if (raft.voters.includes(raft.adopted.node)) return raft.node.campaign();
+    const { raft, clock, monoMs } = this.context;
+    if (before.takeover?.generation === after.takeover?.generation) return;
+    clock.restart(after.clusterTimeMs, monoMs);
+    if (raft.voters.every((node) => node === raft.adopted.node)) return raft.node.campaign();
+    if (before.config === null) return;
     this.context.warn("superseded", "another witness has taken over: this one has rejoined it as a learner");
     for (const { id, ticket } of Object.values(before.groups)) {
       if (ticket.site === null || ticket.site === lookup(after.groups, id)?.ticket.site) continue;

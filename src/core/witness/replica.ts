@@ -13,6 +13,7 @@
  * of clients, costs each disk and link one write. Every other call to Raft goes through `node`, which proposes that
  * entry first, so the result is the same as with one entry for each command.
  */
+
 import { assert } from "../base/assert.js";
 import {
   type LogIndex,
@@ -52,8 +53,10 @@ import {
 } from "../raft/types.js";
 import { applyEmpty } from "../state-machine/apply.js";
 import { type AppliedCommand, applyEntry } from "../state-machine/apply-entry.js";
+import { SKIPPED_NODE_IDS } from "../state-machine/restore.js";
 import type { Adopted, Effect, Input, StateSnapshot } from "./contract.js";
 import { mergeAcknowledgements, mergeAppends } from "./merge-messages.js";
+import { replayLog } from "./replay-log.js";
 import { Roster } from "./roster.js";
 
 export interface ReplicaOptions {
@@ -146,6 +149,7 @@ export class Replica {
   /** Unit: bytes of the entries applied since the last snapshot. */
   private appliedBytes = 0;
   private compacting = false;
+  private replayed: { readonly upTo: string; readonly state: ReturnType<typeof replayLog> } | null = null;
   private preferred: "yes" | "no" | "equal" = "equal";
   /** What the storage has lost, as it reported at the start. */
   private readonly lost: Recovering | null;
@@ -272,6 +276,7 @@ export class Replica {
     this.ticks++;
     this.node.setStorageStalled(this.storageStalledTicks !== null);
     this.node.tick();
+    if (this.node.hasLostLeader) this.node.forgetLeader();
   }
 
   /**
@@ -304,6 +309,8 @@ export class Replica {
 
   canBecome(node: NodeId): boolean {
     if (node <= this.adopted.node || this.installing !== null) return false;
+    // After a takeover a snapshot follows, so it does not matter that a damaged log has not been applied.
+    if (node > SKIPPED_NODE_IDS) return true;
     return this.node.status().lastIndex === 0 || this.state.members.length > 0;
   }
 
@@ -340,6 +347,16 @@ export class Replica {
     this.node.setPreferred(this.preferred);
     this.waiting = new Map();
     return this.adopted;
+  }
+
+  /** The state if the whole log were committed. After damage to the disk, none of it is known to be. */
+  get latestState(): ReturnType<typeof replayLog> {
+    const { firstIndex, lastIndex } = this.node.status();
+    if (lastIndex === this.state.appliedIndex || this.installing !== null) return this.state;
+    const upTo = `${this.node.termAt(lastIndex)} ${lastIndex}`;
+    if (this.replayed?.upTo !== upTo)
+      this.replayed = { upTo, state: replayLog(this.state, this.node.entriesFrom(firstIndex)) };
+    return this.replayed.state;
   }
 
   get isInstalling(): boolean {

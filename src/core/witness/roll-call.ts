@@ -4,10 +4,12 @@
  * Raft cannot tell: a witness that follows a leader ignores requests for votes. Silence counts only for the time that
  * this witness was calling and listening.
  */
+
 import type { WitnessId } from "../base/ids.js";
 import type { AgentReport } from "../model/agent.js";
 import { grantorWaitMs, leaseTerms } from "../model/lease.js";
 import { votersOf } from "../model/members.js";
+import { EMPTY_STATE, type State } from "../model/state.js";
 import type { RollCallAnswer } from "../model/takeover.js";
 import type { WitnessContext } from "./witness-context.js";
 
@@ -21,6 +23,8 @@ interface Heard<T> {
 
 export class RollCall {
   private readonly context: WitnessContext;
+  /** Lists whom to call. */
+  private state: State = EMPTY_STATE;
   private sinceMonoMs = 0;
   private untilMonoMs = Number.NEGATIVE_INFINITY;
   private calledAtMonoMs = Number.NEGATIVE_INFINITY;
@@ -35,8 +39,8 @@ export class RollCall {
 
   /** Longer than an election, and than any lease that this witness helped to grant. Unit: ms. */
   get lengthMs(): number {
-    const { state, timings } = this.context;
-    const terms = leaseTerms(state.config?.timings ?? timings);
+    const { timings } = this.context;
+    const terms = leaseTerms(this.state.config?.timings ?? timings);
     return Math.max(2 * timings.electionMaxMs, grantorWaitMs(terms) + 2 * terms.renewEveryMs);
   }
 
@@ -45,8 +49,9 @@ export class RollCall {
   }
 
   /** Starts or continues the calls. Returns whether they have gone on for long enough. */
-  keepCalling(): boolean {
+  keepCalling(state: State): boolean {
     const { monoMs } = this.context;
+    this.state = state;
     if (!this.isCalling) this.sinceMonoMs = monoMs;
     this.untilMonoMs = monoMs + CALLING_MS;
     return monoMs - this.sinceMonoMs >= this.lengthMs;
@@ -92,8 +97,10 @@ export class RollCall {
 
   /** The other members. */
   get others(): readonly WitnessId[] {
-    const { state, self } = this.context;
-    return [...new Set(state.members.map(({ witness }) => witness))].filter((witness) => witness !== self);
+    const { self } = this.context;
+    return [...new Set(this.state.members.map(({ witness }) => witness))].filter(
+      (witness) => witness !== self,
+    );
   }
 
   get answering(): readonly WitnessId[] {
@@ -108,14 +115,14 @@ export class RollCall {
 
   /** Why this witness must not take over, with the remedy; null: it may. */
   objection(): string | null {
-    const { state, self, raft } = this.context;
+    const { self, raft } = this.context;
     const own = this.ownAnswer();
     const answers = new Map(this.recent(this.answers)).set(self, own);
     const disks = new Map(this.recent(this.disks)).set(self, raft.disk);
     for (const [witness, { leader }] of answers)
       if (leader !== null)
         return `${witness} still has a leader, ${leader}: ask ${witness} with --address, and use \`pointsman switchover\``;
-    const voters = votersOf(state);
+    const voters = votersOf(this.state);
     const able = voters.filter(
       ({ witness, disk }) =>
         disks.has(witness) &&

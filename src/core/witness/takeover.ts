@@ -14,20 +14,27 @@ import { hasUnknownPanels } from "../model/failsafe.js";
 import { currentStep, lookup, runningPlan } from "../model/group.js";
 import { agentsAt, grantorWaitMs } from "../model/lease.js";
 import { memberOf, votersOf } from "../model/members.js";
-import type { State, WitnessRecord } from "../model/state.js";
+import type { State } from "../model/state.js";
 import type {
   TakeoverConfirmation,
   TakeoverGroupReport,
   TakeoverReport,
   TakeoverRequest,
 } from "../model/takeover.js";
-import { isUpForAll, judgeTakeover, type Move, type PolicyInput, whyPanelsRun } from "../policy/policy.js";
+import {
+  describeTakeover,
+  isUpForAll,
+  judgeTakeover,
+  type PolicyInput,
+  whyPanelsRun,
+} from "../policy/policy.js";
 import { takenOver } from "../state-machine/takeover.js";
 import type { Generations } from "./generations.js";
 import type { Panels } from "./panels.js";
 import { decideCommand, policyInputOf } from "./policy-input.js";
-import { replayLog } from "./replay-log.js";
+import type { PreflightSchedule } from "./preflights.js";
 import type { RollCall } from "./roll-call.js";
+import { ownRecord, servingSites, signsOfLaterSwitches } from "./takeover-evidence.js";
 import type { Tickets } from "./tickets.js";
 import type { WitnessContext } from "./witness-context.js";
 
@@ -36,6 +43,7 @@ interface Parts {
   readonly detector: Pick<Detector, "viewOf">;
   readonly tickets: Pick<Tickets, "leadingSinceMonoMs" | "terms">;
   readonly panels: Pick<Panels, "isSilent">;
+  readonly preflights: Pick<PreflightSchedule, "reportsOf">;
   readonly generations: Generations;
 }
 
@@ -57,10 +65,15 @@ export class TakeoverHandler {
     // A message in this very step may have brought a leader.
     this.parts.generations.settle();
     const { state, self, role, raft, isStopping } = this.context;
-    const { config } = state;
+    // Entries that are not known to be committed may have been, and may have taken effect.
+    const known = role.leader === null ? raft.latestState : state;
+    if ("error" in known) return refusal(`${known.error}: upgrade ${self}`);
+    const { config } = known;
     if (isStopping) return refuse("stopping", "this witness is stopping; ask another one");
-    if (config === null || memberOf(state, self) === null)
-      return refusal(`${self} is not a member of a cluster: run the command at another witness`);
+    if (config === null || memberOf(known, self) === null)
+      return refusal(
+        `${self} has no log that makes it a member: run the command at another witness, or restore a backup`,
+      );
     const sites = config.sites.map(({ id }) => id);
     if (!sites.includes(request.to))
       return refuse("unknown_site", `no site ${request.to} is configured; there are: ${sites.join(", ")}`);
@@ -72,36 +85,22 @@ export class TakeoverHandler {
       return this.moveGroups(request);
     if (role.leader !== null)
       return refusal(`the cluster has a leader, ${role.leader}: move groups with \`pointsman switchover\``);
-    if (!this.parts.rollCall.keepCalling()) return this.waiting(request);
+    if (!this.parts.rollCall.keepCalling(known)) return this.waiting(request);
     const objection = this.parts.rollCall.objection();
-    return objection === null ? this.begin(request, config) : refusal(objection);
+    return objection === null ? this.begin(request, known, config) : refusal(objection);
   }
 
   /** Reports what a takeover would do and, once that is confirmed, makes this witness the only voter. */
-  private begin(request: TakeoverRequest, applied: ClusterConfig): AdminResponse {
+  private begin(request: TakeoverRequest, known: State, config: ClusterConfig): AdminResponse {
     const { raft, self, wallMs } = this.context;
-    // Entries that are not known to be committed may have been, and may have taken effect.
-    const known = replayLog(raft.state, raft.node.entriesFrom(raft.status().firstIndex));
-    if ("error" in known) return refusal(`${known.error}: upgrade ${self}`);
-    if (memberOf(known, self) === null)
-      return refusal(`${self} was removed: run the command at another witness`);
-    const { reports } = this.parts.rollCall;
-    const claims = [...reports.values()].flatMap(({ groups }) => groups);
-    const ahead = claims.map(({ group, seen }) => seen - (lookup(known.groups, group)?.lastEpoch ?? seen));
+    const { rollCall, detector, preflights } = this.parts;
+    const { reports } = rollCall;
+    const { epochsAhead, outdated } = signsOfLaterSwitches(known, reports, preflights);
+    const own = { self, node: raft.adopted.node, disk: raft.disk, term: raft.status().term };
     const firstState = (staysAt: ReadonlyMap<string, SiteId>, hostsOff: readonly string[]): State =>
-      takenOver(known, known.config ?? applied, {
-        self,
-        node: raft.adopted.node,
-        disk: raft.disk,
-        term: raft.status().term,
-        epochsAhead: ahead.reduce((most, one) => Math.max(most, one), 0),
-        staysAt,
-        hostsOff,
-        by: request.by,
-        wallMs,
-      });
-    const witnesses = { [self]: this.ownRecord(applied) };
-    const staysAt = this.servingSites(this.inputsOf({ ...firstState(new Map(), []), witnesses }));
+      takenOver(known, config, { ...own, epochsAhead, outdated, staysAt, hostsOff, by: request.by, wallMs });
+    const witnesses = { [self]: ownRecord(this.context, detector) };
+    const staysAt = servingSites(this.inputsOf({ ...firstState(new Map(), []), witnesses }), reports);
     const inputs = this.inputsOf({ ...firstState(staysAt, []), witnesses });
     const groups = inputs.map((input) => ({ group: input.group.id, ...preview(input, request) }));
     // The lost majority may be alive, and would be superseded for nothing.
@@ -118,37 +117,6 @@ export class TakeoverHandler {
     if (unvouched !== null) return refuse("outdated", `${unvouched}; nothing was done`);
     this.parts.generations.found(firstState(staysAt, confirmation.agents));
     return this.waiting(request);
-  }
-
-  /** This witness's opinions, as the log would have them. */
-  private ownRecord({ groups }: ClusterConfig): WitnessRecord {
-    const { self, state, wallMs } = this.context;
-    const since = { sinceMs: 0, sinceWallMs: wallMs, index: state.appliedIndex };
-    const observations = groups
-      .flatMap(({ id }) => this.parts.detector.viewOf(id, []).observations)
-      .map(({ target, opinion, evidence }) => [target, { opinion, evidence, ...since }]);
-    return {
-      witness: self,
-      stale: false,
-      abstaining: false,
-      sinceMs: 0,
-      observations: Object.fromEntries(observations),
-    };
-  }
-
-  /** By group: the site that is up, and whose agents serve the group or a partner on the failsafe. */
-  private servingSites(inputs: readonly PolicyInput[]): ReadonlyMap<string, SiteId> {
-    const { reports } = this.parts.rollCall;
-    const isServing = ({ group }: PolicyInput, site: SiteId): boolean =>
-      agentsAt(group, site).some((agent) =>
-        reports.get(agent)?.groups.some((claim) => claim.group === group.id && claim.serving !== null),
-      );
-    const sites = new Map<string, SiteId>();
-    for (const input of inputs)
-      for (const { site } of input.group.sites)
-        if (isUpForAll(input, site) && [input, ...(input.partners ?? [])].some((one) => isServing(one, site)))
-          sites.set(input.group.id, site);
-    return sites;
   }
 
   /** As the only voter: starts the switches that are due, and reports on all groups. */
@@ -272,14 +240,7 @@ function notVouchedFor(needed: TakeoverConfirmation, confirmed: TakeoverConfirma
 
 function preview(input: PolicyInput, request: TakeoverRequest): Outcome {
   const move = judgeTakeover(input, request);
-  if (typeof move === "string") return { stage: "blocked", message: move };
-  const { takeover, holdReason } = input.state;
-  const hold = takeover?.endsHold === false ? `, although it is on hold (${holdReason})` : "";
-  return { stage: "ready", message: `${describeMove(input, move)}${hold}` };
-}
-
-function describeMove({ state }: PolicyInput, { from, to }: Move): string {
-  if (state.takeover?.staysAt === to)
-    return `stays at ${to}, which is serving; clients lose the service for a few seconds`;
-  return from === null ? `site ${to} becomes primary` : `fails over from ${from} to ${to}`;
+  return typeof move === "string"
+    ? { stage: "blocked", message: move }
+    : { stage: "ready", message: describeTakeover(input, move) };
 }

@@ -167,8 +167,15 @@ export class Witness {
     this.storageWatch = new StorageWatch(context, (fault) => this.preflights.onDiskFault(fault));
     this.rollCall = new RollCall(context);
     this.generations = new Generations(context, this.bootstrap, () => this.settle(context.raft));
-    const { rollCall, generations, detector, tickets, panels } = this;
-    const takeover = new TakeoverHandler(context, { rollCall, generations, detector, tickets, panels });
+    const { rollCall, generations, detector, preflights, tickets, panels } = this;
+    const takeover = new TakeoverHandler(context, {
+      rollCall,
+      generations,
+      detector,
+      preflights,
+      tickets,
+      panels,
+    });
     this.requestHandler = new RequestHandler(context, {
       requests: this.requests,
       leadershipTransfer: this.leadershipTransfer,

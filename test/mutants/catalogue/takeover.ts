@@ -72,7 +72,7 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     "a primary that is up is left",
     DATA,
     "on a guess",
-    policy("takeover", " && isUpForAll(input, site)", " && false"),
+    policy("takeover", "one === input.state.ticket.site", "false"),
   ],
   [
     "the confirmation covers agents that fall silent later",
@@ -97,6 +97,24 @@ const BUGS: readonly (readonly [what: string, breaks: string, scenario: string |
     ENDS,
     "only an agent",
     stateMachine("takeover", "byNode, byEpoch)", "byNode)"),
+  ],
+  [
+    "a ticket is trusted although agents have seen a later epoch",
+    DATA,
+    "missed a switch",
+    witness("takeover-evidence", "ahead > 0", "false"),
+  ],
+  [
+    "a learner follows a dead leader for ever",
+    ENDS,
+    "learner takes over",
+    witness("replica", "this.node.hasLostLeader", "false"),
+  ],
+  [
+    "a returning witness keeps the old generation's time",
+    "S5 HoldLasts",
+    "timed hold",
+    witness("generations", "clock.restart(after.clusterTimeMs, monoMs);", ""),
   ],
 ];
 
