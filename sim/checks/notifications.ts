@@ -8,6 +8,7 @@
  */
 import {
   type Digest,
+  isCritical,
   type NotifyEvent,
   REPORT_WITHIN_MS,
   type ReceiverConfig,
@@ -16,6 +17,7 @@ import type { AuditRecord, State } from "../../src/core/model/state.js";
 import { Violation } from "../violation.js";
 import type { Fate, NotifyEffect } from "../world/receivers.js";
 import type { World } from "../world.js";
+import { Paging, RESOLVED } from "./paging.js";
 
 const TOLD = "S7 PeopleAreTold";
 const ONCE = "S7 ToldOnce";
@@ -55,6 +57,7 @@ export class Notifications {
   readonly #world: World;
   readonly #stormMs: number;
   readonly #sent = new Map<string, Sent>();
+  readonly #paging = new Paging();
   #starts = 0;
 
   /** Makes a receiver unreliable during the storm, and has every witness warn about the same token halfway through. */
@@ -63,7 +66,10 @@ export class Notifications {
     this.#stormMs = stormMs;
     world.receivers.unreliableUntilMs = stormMs;
     world.receivers.onAttempt = (effect, witness, fate) => this.#onAttempt(effect, witness, fate);
-    world.watch({ onStart: () => void this.#starts++ });
+    world.watch({
+      onStart: () => void this.#starts++,
+      onState: ({ witness }) => void (witness && this.#paging.onState(witness.state)),
+    });
     world.agenda.in(stormMs / 2, () => this.#warn());
   }
 
@@ -77,9 +83,14 @@ export class Notifications {
     const untilMs = world.agenda.nowMs + TOLD_WITHIN_MS;
     for (;;) {
       const [untold] = receivers.flatMap((receiver) => this.#compare(receiver, due, (a, b) => a < b));
-      if (untold === undefined) break;
+      const state = this.#newest();
+      const open = state && this.#paging.unresolved(state);
+      if (untold === undefined && open === undefined) break;
       if (world.agenda.nowMs > untilMs)
-        throw new Violation(TOLD, `${untold}; ${JSON.stringify(this.#newest()?.notifications)}`);
+        throw new Violation(
+          untold ? TOLD : RESOLVED,
+          `${untold ?? `${open} stays open`}; ${JSON.stringify(state?.notifications)}`,
+        );
       world.run(250);
     }
     const [twice] = receivers.flatMap((receiver) => this.#compare(receiver, records(), (a, b) => a > b));
@@ -118,7 +129,10 @@ export class Notifications {
     });
   }
 
-  #onAttempt({ receiver, message }: NotifyEffect, witness: string, fate: Fate): void {
+  #onAttempt(effect: NotifyEffect, witness: string, fate: Fate): void {
+    const { receiver, message } = effect;
+    const state = this.#world.processes.find(({ id }) => id === witness)?.witness?.state;
+    if (state !== undefined) this.#paging.onAttempt(effect, state);
     const name = `message ${message.index} to ${receiver.id}`;
     const digest = { notices: message.notices, omitted: message.omitted };
     const sent = this.#sent.get(name) ?? {
@@ -142,7 +156,9 @@ export class Notifications {
         throw new Violation(ONCE, `${witness} sends ${name} again, by a claim ${apartMs} ms from the last`);
     }
     if (fate === "accepted") sent.accepted = { claimedAtMs: message.sinceMs, calm };
-    if (fate === "accepted" || fate === "unanswered") sent.isReceived = true;
+    if (sent.isReceived || (fate !== "accepted" && fate !== "unanswered")) return;
+    sent.isReceived = true;
+    this.#paging.onReceived(effect);
   }
 
   /**
@@ -167,13 +183,18 @@ export class Notifications {
   #checkDistance(next: Sent): void {
     const { receiver, madeAtMs, digest } = next;
     if (madeAtMs === null) return;
+    const isUrgent = digest.notices.some(isCritical);
     const earlier = [...this.#sent.values()].filter(
-      (one) => one.receiver.id === receiver.id && one.index < next.index,
+      (one) =>
+        one.receiver.id === receiver.id &&
+        one.index < next.index &&
+        one.digest.notices.some(isCritical) === isUrgent,
     );
     const within = (ms: number): Sent[] =>
       earlier.filter((one) => one.madeAtMs !== null && madeAtMs - one.madeAtMs < ms);
-    // The gaps in a burst are 2, 4, 8 and 16 times the gathering time.
-    if (within(2 * receiver.gatherMs).length > 0 || within(30 * receiver.gatherMs).length >= 4)
+    // The gaps in a burst are 2, 4, 8 and 16 times the gathering time. Four critical messages may come on top.
+    const burst = within(30 * receiver.gatherMs).length;
+    if (isUrgent ? burst >= 8 : within(2 * receiver.gatherMs).length > 0 || burst >= 4)
       throw new Violation(FEW, `message ${next.index} to ${receiver.id} follows the others too soon`);
     const witness = onlyWitnessOf(digest);
     // Three changes in each of two adjacent windows.

@@ -26,13 +26,20 @@ function receiver(
 }
 
 const GONE = receiver("gone", ["switch_done", "witness_lost"]);
-const PAGER = receiver("pager", ["switch_failed", "switch_done", "witness_lost", "witness_back"], ["sh*"]);
+const PAGER_URL = "https://pager.invalid/simulated";
+const PAGER: ReceiverConfig = {
+  ...receiver("pager", ["switch_failed", "switch_done", "on_hold", "witness_lost", "witness_back"], ["sh*"]),
+  channel: { kind: "webhook", format: "pagerduty", url: PAGER_URL, secret: null, chat: null, caFile: null },
+};
 const CHAT = receiver("chat", NOTIFY_EVENTS);
 
 export const RECEIVERS = [GONE, PAGER, CHAT];
 
 /** `unanswered`: the receiver has the message, and its sender does not learn that. */
-export type Fate = "accepted" | "unanswered" | "refused" | "silent";
+export type Fate = "accepted" | "unanswered" | "refused" | "throttled" | "silent";
+
+/** The pause that a receiver asks for with `throttled`. */
+export const RETRY_AFTER_MS = 4000;
 
 export class Receivers {
   /** Until this time `chat` is unreliable. Unit: ms. */
@@ -56,7 +63,11 @@ export class Receivers {
     const fate = this.#fateOf(effect.receiver, sender.leads);
     this.onAttempt(effect, sender.witness, fate);
     this.#end(effect.receiver, fate, () =>
-      onEnd({ ...effect.key, error: fate === "accepted" ? null : fate }),
+      onEnd({
+        ...effect.key,
+        error: fate === "accepted" ? null : fate,
+        ...(fate === "throttled" ? { retryAfterMs: RETRY_AFTER_MS } : {}),
+      }),
     );
   }
 
@@ -67,15 +78,16 @@ export class Receivers {
   }
 
   #end({ timeoutMs }: ReceiverConfig, fate: Fate, onEnd: () => void): void {
-    const isAnswered = fate === "accepted" || fate === "refused";
+    const isAnswered = fate !== "unanswered" && fate !== "silent";
     this.#agenda.in(isAnswered ? this.#dice.between(1, timeoutMs) : timeoutMs, onEnd);
   }
 
   #fateOf({ id, channel }: ReceiverConfig, leads: boolean): Fate {
+    if ("url" in channel && channel.url === PAGER_URL) return leads ? "silent" : "accepted";
     if (!("command" in channel) || channel.command[0] !== "/bin/true") return "accepted";
-    if (id === GONE.id || (id === PAGER.id && leads)) return "silent";
+    if (id === GONE.id) return "silent";
     return id === CHAT.id && this.#agenda.nowMs < this.unreliableUntilMs
-      ? this.#dice.pick(["accepted", "accepted", "accepted", "unanswered", "refused", "silent"])
+      ? this.#dice.pick(["accepted", "accepted", "accepted", "unanswered", "refused", "throttled", "silent"])
       : "accepted";
   }
 }

@@ -15,6 +15,7 @@ import { modeWarning } from "../io/tls/warnings.js";
 import { checkConfigOf } from "../kinds/checks/configs.js";
 import { findSlowInput } from "../kinds/checks/http/pattern.js";
 import { checkSpecOf } from "../kinds/checks/specs.js";
+import { notifierConfigOf } from "../kinds/notifiers/configs.js";
 import { isInside } from "../kinds/routes/zone/zone-names.js";
 import type { Advice, Warn } from "../schema/advice-codes.js";
 import type { Path } from "../schema/problem.js";
@@ -58,6 +59,8 @@ export function adviseConfig(config: ClusterConfig, measured: readonly MeasuredR
   advisePatterns(config, warn);
   for (const { command, path } of commandsOfReceivers(config.notify ?? []))
     adviseCommand(command, path, warn);
+  for (const { id, channel } of config.notify ?? [])
+    notifierConfigOf(channel).advise?.(channel, ["notify", id], warn);
   return advice;
 }
 

@@ -6,7 +6,7 @@
  */
 
 import type { ClusterConfig } from "../core/model/config.js";
-import { secretOfChannel } from "../core/model/notify.js";
+import { secretsOfChannel } from "../core/model/notify.js";
 import { secretOf } from "../core/model/route.js";
 import { normalHostName } from "../io/net/host-port.js";
 import { resolveSecret, SecretError, type SecretErrorCode } from "../io/secrets/secret.js";
@@ -34,10 +34,9 @@ export async function checkSecretFiles(
     ...config.groups.flatMap(({ id, route }) =>
       route.map((one, at) => ({ secret: secretOf(one), at: ["groups", id, "route", at] })),
     ),
-    ...(config.notify ?? []).map(({ id, channel }) => ({
-      secret: secretOfChannel(channel),
-      at: ["notify", id],
-    })),
+    ...(config.notify ?? []).flatMap(({ id, channel }) =>
+      secretsOfChannel(channel).map((secret) => ({ secret, at: ["notify", id] })),
+    ),
   ];
   for (const { secret, at } of needs) {
     if (secret?.ref.kind !== "file" || checked.has(secret.ref.path)) continue;

@@ -18,6 +18,8 @@ export const ADVICE_CODES = {
     "with `--witness`, in `status` and in the log: a certificate expires within 30 days, or has expired; [renew it](security.md#renew-certificates)",
   certificate_hosts:
     "with `--witness`: the certificate lacks a host of this witness, so curl, grpcurl and Prometheus refuse it there",
+  service_retired:
+    "a receiver uses a service that its vendor is shutting down: [use its successor](notify.md#pagers)",
   election_below_rtt: "the election timeout is short for the measured round trip",
   view_timeout_tight: "a few lost messages are enough to discard a healthy witness's observations",
   lease_below_election: "a site may stop serving for a moment when the leader is lost",

@@ -2,7 +2,13 @@
 import { setMaxListeners } from "node:events";
 import { type Refusal, refuse } from "../core/model/admin.js";
 import type { ClusterConfig } from "../core/model/config.js";
-import type { AlarmResult, DeliveryResult, NotifyTestReport, ReceiverConfig } from "../core/model/notify.js";
+import {
+  type AlarmResult,
+  type DeliveryResult,
+  type NotifyTestReport,
+  RETRY_AFTER_MS_MAX,
+  type ReceiverConfig,
+} from "../core/model/notify.js";
 import type { Effect } from "../core/witness/contract.js";
 import type { Log } from "../io/log/log.js";
 import { deliver } from "../kinds/notifiers/deliver.js";
@@ -12,6 +18,8 @@ export class Notifications {
   readonly #witness: string;
   readonly #log: Log;
   readonly #closed = new AbortController();
+  /** By receiver: the end of the pause that it asked for. Alarms cannot keep that in the log. */
+  readonly #pausedUntil = new Map<string, number>();
 
   constructor(witness: string, log: Log) {
     this.#witness = witness;
@@ -26,11 +34,10 @@ export class Notifications {
     cluster,
     receiver,
     message: owed,
+    dashboard,
   }: Extract<Effect, { kind: "notify" }>): Promise<DeliveryResult> {
-    return {
-      ...key,
-      error: await this.#attempt(receiver, messageOf(cluster, receiver.id, owed), key.attempt),
-    };
+    const message = { ...messageOf(cluster, receiver.id, owed), dashboard };
+    return { ...key, ...(await this.#attempt(receiver, message, key.attempt)) };
   }
 
   /** Never rejects. */
@@ -38,21 +45,29 @@ export class Notifications {
     cluster,
     receiver,
     alarm,
+    dashboard,
     attempt,
   }: Extract<Effect, { kind: "alarm" }>): Promise<AlarmResult> {
-    const message = alarmMessage(cluster, receiver.id, this.#witness, alarm);
-    return { receiver: receiver.id, isAccepted: (await this.#attempt(receiver, message, attempt)) === null };
+    const { id } = receiver;
+    if (performance.now() < (this.#pausedUntil.get(id) ?? 0)) return { receiver: id, isAccepted: false };
+    const message = { ...alarmMessage(cluster, id, this.#witness, alarm), dashboard };
+    const { error, retryAfterMs = 0 } = await this.#attempt(receiver, message, attempt);
+    this.#pausedUntil.set(id, performance.now() + Math.min(retryAfterMs, RETRY_AFTER_MS_MAX.critical));
+    return { receiver: id, isAccepted: error === null };
   }
 
-  /** Returns why the message was not delivered, or null. */
-  async #attempt(receiver: ReceiverConfig, message: Message, attempt: number): Promise<string | null> {
+  async #attempt(
+    receiver: ReceiverConfig,
+    message: Message,
+    attempt: number,
+  ): Promise<Pick<DeliveryResult, "error" | "retryAfterMs">> {
     const sender = { witness: this.#witness, attempt, signal: this.#closed.signal };
-    const { accepted, text } = await deliver(receiver, message, sender);
+    const { accepted, text, ...pause } = await deliver(receiver, message, sender);
     const fields = { receiver: receiver.id, id: message.id, attempt };
     if (accepted === "yes")
       this.#log.info({ event: "notified", ...fields }, `${receiver.id} was told: ${message.title}`);
     else this.#log.warn({ code: "notify_failed", ...fields }, `notification to ${receiver.id}: ${text}`);
-    return accepted === "no" ? text : null;
+    return accepted === "no" ? { error: text, ...pause } : { error: null };
   }
 
   /** Sends a test message to the named receivers, or to all, concurrently. `by`: who requested it. */

@@ -321,6 +321,8 @@ describe("config check warns of", () => {
       // test/cli/check/many-groups.slow.ts
       "too_many_probes",
       "much_memory",
+      // test/kinds/notifiers/paging.test.ts
+      "service_retired",
       // test/cli/setup.test.ts
       "tls_prefer",
       "expired_refused",

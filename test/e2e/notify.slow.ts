@@ -117,7 +117,7 @@ test("people hear of it", { timeout: 300_000 }, async (t) => {
         const [{ isEncrypted, user, headers, body } = assert.fail("no mail")] = smtp.mails;
         assert.deepEqual(
           [isEncrypted, user, headers["subject"]],
-          [true, MAIL_USER, "e2e: switch FAILED (shop)"],
+          [true, MAIL_USER, "e2e: failover FAILED for shop"],
         );
         assert.match(body, /failover of shop to b \(epoch 2\) failed: .*promote/);
         for (const event of [

@@ -13,6 +13,10 @@ import { type Notifiers, notifierSpecOf } from "../../kinds/notifiers/specs.js";
 import type { NeededSecret } from "../../kinds/spec.js";
 import type { Epoch, LogIndex, SiteId, WitnessId } from "../base/ids.js";
 import type { PlanKind } from "./state.js";
+import { matchesGlob } from "./status-filter.js";
+
+/** The log version from which critical events go first, pagers' incidents are kept, and Retry-After counts. */
+export const PAGING_VERSION = 11;
 
 export type Severity = "critical" | "warning" | "info";
 
@@ -36,11 +40,28 @@ export const NOTIFY_EVENTS = [
 export const ALL_EVENTS = ["not_served", "no_leader", ...NOTIFY_EVENTS, "served", "leader_back"] as const;
 export type NotifyEvent = (typeof ALL_EVENTS)[number];
 
+/** The events that end a condition, each with the event that reports it. */
+export const RECOVERIES: Readonly<Partial<Record<NotifyEvent, NotifyEvent>>> = {
+  resumed: "on_hold",
+  ready: "not_ready",
+  witness_back: "witness_lost",
+  served: "not_served",
+  leader_back: "no_leader",
+};
+
+/** The stored default of a pager's `events`. A pager that has all of them also gets failovers. */
+export const PAGER_EVENTS: readonly NotifyEvent[] = ["switch_failed", "switch_blocked", "proposal"];
+
 export type Channel = Notifiers[keyof Notifiers];
 
-/** The secret that the channel needs, or null. */
-export function secretOfChannel(channel: Channel): NeededSecret | null {
-  return notifierSpecOf(channel).secret?.(channel) ?? null;
+/** The channel's own secret, if it has one, and then its signing key. */
+export function secretsOfChannel(channel: Channel): NeededSecret[] {
+  const spec = notifierSpecOf(channel);
+  return [spec.secret?.(channel), spec.signingKey?.(channel)].flatMap((one) => one ?? []);
+}
+
+export function isPager({ channel }: ReceiverConfig): boolean {
+  return notifierSpecOf(channel).isPager?.(channel) === true;
 }
 
 /** Each has an outbox in the replicated state. */
@@ -74,6 +95,7 @@ export interface Notice {
     readonly to: SiteId;
     /** Null: it is only proposed. */
     readonly epoch: Epoch | null;
+    readonly drill?: true;
   } | null;
   readonly count: number;
   /** Of the first and of the latest event. Unit: ms since 1970. */
@@ -89,6 +111,17 @@ export interface Digest {
   readonly omitted: Readonly<Partial<Record<NotifyEvent, number>>>;
 }
 
+/** A condition that a pager was told of. */
+export type Incident = Pick<Notice, "event" | "subject">;
+
+/** So many subjects get their own incident for one event. The rest share one, whose subject is `OTHER_SUBJECTS`. */
+export const OWN_INCIDENTS_MAX = 5;
+export const OTHER_SUBJECTS = "*";
+
+export function isSameIncident(one: Incident, other: Incident): boolean {
+  return one.event === other.event && one.subject === other.subject;
+}
+
 /** The right of one process of a witness to make one attempt. */
 export interface Claim {
   readonly by: WitnessId;
@@ -97,7 +130,7 @@ export interface Claim {
   readonly askedAtMonoMs: number;
 }
 
-/** A message that has not been delivered. Its content never changes, so that its id names one text. */
+/** A message that has not been delivered. Its events never change, so that its id names one text. */
 export interface OwedMessage extends Digest {
   /** Log index and wall time of its first claim; together they are its id. */
   readonly index: LogIndex;
@@ -110,14 +143,27 @@ export interface OwedMessage extends Digest {
   readonly sinceMs: number;
   /** Why the last attempt that failed did so; null: none has. */
   readonly error: string | null;
+  /** Only for a pager. */
+  readonly opens?: readonly Incident[];
+  readonly resolves?: readonly Incident[];
 }
 
 /** What is owed to one receiver. Its own notices wait for the next message. Times are cluster time. */
 export interface Outbox extends Digest {
   readonly receiver: string;
-  /** When the waiting notices are due; null: none wait. */
+  /** When the waiting routine notices, or the ends of incidents, are due; null: none wait. */
   readonly dueAtMs: number | null;
+  /** When the waiting critical notices are due; absent: none wait. */
+  readonly criticalAtMs?: number;
+  /** When a whole burst of critical messages is allowed again (`CRITICAL_PACE`). */
+  readonly refilledAtMs?: number;
   readonly message: OwedMessage | null;
+  /** A routine message that waits until `message`, a critical one, is delivered. */
+  readonly overtaken?: OwedMessage;
+  /** The last pause between attempts that the receiver asked for, or that its rate limit needs. */
+  readonly pause?: { readonly sinceMs: number; readonly forMs: number };
+  /** At a pager: the incidents that are open once all messages made so far are delivered. */
+  readonly open?: readonly Incident[];
   /** Counts all claims, so that one that arrives late or twice is refused. */
   readonly claims: number;
   /** When the last message was made, and the minimum time from then to the next one. */
@@ -163,10 +209,12 @@ export interface DeliveryKey {
 export interface DeliveryResult extends DeliveryKey {
   /** Null: the receiver has accepted the message. */
   readonly error: string | null;
+  /** How long the receiver asked us to wait. */
+  readonly retryAfterMs?: number;
 }
 
 /** What one witness says about a time in which it has no leader. */
-export interface Alarm {
+export interface Alarm extends Pick<OwedMessage, "opens" | "resolves"> {
   readonly event: "no_leader" | "leader_back" | "not_served" | "served";
   /**
    * With `not_served` and `served`: one notice for each group. A group's incident is the same as for these events from
@@ -213,11 +261,44 @@ export const START_WITHIN_MS = 5000;
 export const REPORT_WITHIN_MS = 10_000;
 /** The pause after a failed attempt doubles each time that all witnesses have tried. Unit: ms. */
 const RETRY_MS = { first: 1000, most: 60_000 } as const;
+/** The longest pause that a receiver can ask for. Unit: ms. */
+export const RETRY_AFTER_MS_MAX = { routine: 600_000, critical: 60_000 } as const;
+/** Critical notices are gathered for `gatherMs` at most. `burst` messages go at once, and then one per `gapMs`. */
+export const CRITICAL_PACE = { gatherMs: 1000, burst: 4, gapMs: 15_000 } as const;
+
+/** How the reason of a drill's switchovers begins. The cluster has no other sign of a drill. */
+export const DRILL_REASON = "drill, move ";
 
 export function severityOf(event: NotifyEvent): Severity {
   const rank = ALL_EVENTS.indexOf(event);
   if (rank <= ALL_EVENTS.indexOf("proposal")) return "critical";
   return rank <= ALL_EVENTS.indexOf("switch_done") ? "warning" : "info";
+}
+
+type What = Pick<Notice, "event" | "switch">;
+
+export function isFailover(what: What): boolean {
+  return what.event === "switch_done" && what.switch?.kind === "failover";
+}
+
+/** That of its event, except that a completed failover is critical and a drill's move is only information. */
+export function severityOfNotice(what: What): Severity {
+  if (isFailover(what)) return "critical";
+  return what.event === "switch_done" && what.switch?.drill ? "info" : severityOf(what.event);
+}
+
+export function isCritical(what: What): boolean {
+  return severityOfNotice(what) === "critical";
+}
+
+/** Lower is more severe. A failover comes last of the critical events. */
+export function rankOf(what: What): number {
+  if (isFailover(what)) return ALL_EVENTS.indexOf("proposal") + 0.5;
+  return ALL_EVENTS.indexOf(what.event) + (what.switch?.drill ? 0.5 : 0);
+}
+
+export function wantsGroup({ groups }: ReceiverConfig, group: string): boolean {
+  return groups.length === 0 || groups.some((pattern) => matchesGlob(pattern, group));
 }
 
 /**
@@ -248,10 +329,56 @@ export function retryPauseMs({ attempts }: Pick<OwedMessage, "attempts">, witnes
 
 /** The cluster time from which the outbox can be claimed; null: nothing is owed. */
 export function claimableAtMs(outbox: Outbox, receiver: ReceiverConfig, witnesses: number): number | null {
-  const { message, dueAtMs, pace } = outbox;
+  const atMs = Math.min(urgentAtMs(outbox, receiver), regularAtMs(outbox, receiver, witnesses));
+  return atMs === Infinity ? null : atMs;
+}
+
+/** The cluster time from which a claim makes a new message of the critical notices; else infinity. */
+export function urgentAtMs(outbox: Outbox, receiver: ReceiverConfig): number {
+  const { criticalAtMs, refilledAtMs = 0, message, notices } = outbox;
+  if (criticalAtMs === undefined || (message !== null && !mayOvertake(outbox, message))) return Infinity;
+  // A resolve that is on its way could arrive after the incident was opened again.
+  const isRace = message?.resolves?.some(({ event, subject }) =>
+    notices.some(
+      (one) => one.event === event && isCritical(one) && [one.subject, OTHER_SUBJECTS].includes(subject),
+    ),
+  );
+  return Math.max(
+    criticalAtMs,
+    refilledAtMs - (CRITICAL_PACE.burst - 1) * CRITICAL_PACE.gapMs,
+    pauseEndMs(outbox, "critical"),
+    isRace && message?.claim ? claimEndMs(message, receiver) : 0,
+  );
+}
+
+/** A late `served` must not be the last word on a group that is not served. */
+function mayOvertake({ notices, overtaken }: Outbox, message: OwedMessage): boolean {
+  const isUndone = ({ event, subject }: Notice): boolean =>
+    event === "served" && notices.some((one) => isSameIncident(one, { event: "not_served", subject }));
+  return overtaken === undefined && !message.notices.some((one) => isCritical(one) || isUndone(one));
+}
+
+/** The same for the next attempt at the current message, or for a message that waits its turn. */
+function regularAtMs(outbox: Outbox, receiver: ReceiverConfig, witnesses: number): number {
+  const { message, dueAtMs, criticalAtMs = Infinity, pace } = outbox;
   if (message === null)
-    return dueAtMs === null ? null : Math.max(dueAtMs, pace === null ? 0 : pace.lastAtMs + pace.gapMs);
-  return message.claim === null
-    ? message.sinceMs + retryPauseMs(message, witnesses)
-    : message.sinceMs + START_WITHIN_MS + receiver.timeoutMs + REPORT_WITHIN_MS;
+    return Math.max(
+      dueAtMs ?? Infinity,
+      pace === null ? 0 : pace.lastAtMs + pace.gapMs,
+      pauseEndMs(outbox, "routine"),
+    );
+  if (message.claim !== null) return claimEndMs(message, receiver);
+  const retryAtMs = message.sinceMs + retryPauseMs(message, witnesses);
+  if (mayOvertake(outbox, message)) return Math.max(retryAtMs, pauseEndMs(outbox, "routine"));
+  // A critical notice that has to follow this message cuts one pause short.
+  const hurriedAtMs = criticalAtMs > message.sinceMs ? criticalAtMs : Infinity;
+  return Math.max(Math.min(retryAtMs, hurriedAtMs), pauseEndMs(outbox, "critical"));
+}
+
+function claimEndMs({ sinceMs }: OwedMessage, receiver: ReceiverConfig): number {
+  return sinceMs + START_WITHIN_MS + receiver.timeoutMs + REPORT_WITHIN_MS;
+}
+
+function pauseEndMs({ pause }: Outbox, urgency: keyof typeof RETRY_AFTER_MS_MAX): number {
+  return pause === undefined ? 0 : pause.sinceMs + Math.min(pause.forMs, RETRY_AFTER_MS_MAX[urgency]);
 }

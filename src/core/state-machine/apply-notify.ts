@@ -1,24 +1,27 @@
 /**
  * `notify_claim`, `notify_result` and `notify_warn`: how a message leaves its outbox (model/notify.ts).
  *
- * Invariants: a receiver has at most one message in flight, with at most one claim; and a message leaves the state only
- * when a witness reports it delivered, or its receiver is removed.
+ * Invariants: a receiver has at most one message in flight, besides a routine one that it has overtaken; each has at
+ * most one claim; and a message leaves the state only when a witness reports it delivered, or its receiver is removed.
  */
+import { notifierSpecOf } from "../../kinds/notifiers/specs.js";
 import {
   type CredentialWarning,
   claimableAtMs,
   type DeliveryResult,
+  type Digest,
   NO_NOTIFICATIONS,
   type NotifyCommand,
   type Outbox,
+  type OwedMessage,
   type ReceiverConfig,
+  urgentAtMs,
 } from "../model/notify.js";
 import type { State } from "../model/state.js";
 import { type AuditEvent, type Change, refused, type Stamp } from "./change.js";
+import { withNextMessage } from "./next-message.js";
 import { withOccurrences } from "./notices.js";
 
-/** In a burst, the gap between messages doubles, from twice the gathering time up to this multiple of it. */
-const GAP_FACTOR_MAX = 30;
 /** The maximum number of warning keys that are remembered. */
 const WARNED_MAX = 2000;
 /** Unit: characters. */
@@ -37,7 +40,6 @@ export function changeNotifications(state: State, stamp: Stamp, command: NotifyC
     : result(state, stamp, outbox, command);
 }
 
-/** The first claim combines all waiting notices, due or not, into one message, so that they stay in order. */
 function claim(
   state: State,
   { nowMs, index, wallMs }: Stamp,
@@ -49,39 +51,48 @@ function claim(
   const atMs = claimableAtMs(outbox, receiver, state.config?.witnesses.length ?? 1);
   if (atMs === null || nowMs < atMs) return refused(`no message to ${receiver.id} is due`);
   const claimed = { claim: { by, incarnation, askedAtMonoMs }, sinceMs: nowMs };
-  const { message, notices, omitted } = outbox;
-  if (message !== null) {
+  const { message } = outbox;
+  const gapMs = notifierSpecOf(receiver.channel).gapMs?.(receiver.channel);
+  const counted = { ...paused(outbox, nowMs, gapMs), claims: claims + 1 };
+  const isUrgent = nowMs >= urgentAtMs(outbox, receiver);
+  if (message !== null && !isUrgent) {
     const error =
       message.claim === null ? message.error : `${message.claim.by} did not report how its attempt ended`;
     const again = { ...message, ...claimed, attempts: message.attempts + 1, error };
-    return withOutbox(state, { ...outbox, claims: claims + 1, message: again });
+    return withOutbox(state, { ...counted, message: again });
   }
-  return withOutbox(state, {
-    ...outbox,
-    notices: [],
-    omitted: {},
-    dueAtMs: null,
-    claims: claims + 1,
-    message: { index, wallMs, notices, omitted, ...claimed, attempts: 1, error: null },
-    pace: { lastAtMs: nowMs, gapMs: nextGapMs(outbox, receiver, nowMs) },
+  const made = ({ notices, omitted }: Digest): OwedMessage => ({
+    index,
+    wallMs,
+    notices,
+    omitted,
+    ...claimed,
+    attempts: 1,
+    error: null,
   });
+  return withOutbox(state, withNextMessage(state, receiver, counted, { nowMs, isUrgent }, made));
 }
 
-function nextGapMs({ pace }: Outbox, { gatherMs }: ReceiverConfig, nowMs: number): number {
-  const mostMs = GAP_FACTOR_MAX * gatherMs;
-  const isBurst = pace !== null && nowMs < pace.lastAtMs + pace.gapMs + mostMs;
-  return Math.min(mostMs, 2 * (isBurst ? pace.gapMs : gatherMs));
+function paused(outbox: Outbox, sinceMs: number, forMs: number | undefined): Outbox {
+  return forMs === undefined ? outbox : { ...outbox, pause: { sinceMs, forMs } };
 }
 
 /** A delivery counts however late it is reported; a failure only while its attempt is the current one. */
 function result(state: State, stamp: Stamp, outbox: Outbox, reported: DeliveryResult): Change {
-  const { message, receiver } = outbox;
+  const { receiver } = outbox;
+  const { overtaken = null, ...rest } = outbox;
+  const slot = overtaken?.index === reported.index ? "overtaken" : "message";
+  const message = outbox[slot];
   if (message?.index !== reported.index) return refused(`message ${reported.index} is not owed`);
-  if (reported.error === null) return withOutbox(state, { ...outbox, message: null });
+  if (reported.error === null)
+    return withOutbox(state, slot === "message" ? { ...rest, message: overtaken } : rest);
   if (message.claim === null || message.attempts !== reported.attempt)
     return refused(`attempt ${reported.attempt} is over`);
   const error = `${message.claim.by}: ${reported.error}`.slice(0, ERROR_MAX);
-  const failed = { ...outbox, message: { ...message, claim: null, sinceMs: stamp.nowMs, error } };
+  const failed = {
+    ...paused(outbox, stamp.nowMs, reported.retryAfterMs),
+    [slot]: { ...message, claim: null, sinceMs: stamp.nowMs, error },
+  };
   if (message.attempts !== state.config?.witnesses.length) return withOutbox(state, failed);
   const text = `receiver ${receiver} could not be notified in ${message.attempts} attempts, and is tried again: ${error}`;
   return withOutbox(state, failed, {

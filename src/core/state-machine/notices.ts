@@ -5,57 +5,39 @@
  * Invariant: an outbox is bounded, and counts every event that it was given, in a notice or as omitted.
  */
 import type { Command } from "../model/command.js";
-import { PRIMARY_SILENT } from "../model/failsafe.js";
 import { lookup } from "../model/group.js";
 import { logVersionOf } from "../model/log-version.js";
 import {
   ALL_EVENTS,
+  CRITICAL_PACE,
+  DRILL_REASON,
+  isCritical,
+  isFailover,
+  isPager,
+  isSameIncident,
   NO_NOTIFICATIONS,
   type Notice,
   type NotifyEvent,
+  OTHER_SUBJECTS,
   type Outbox,
+  PAGER_EVENTS,
+  PAGING_VERSION,
+  RECOVERIES,
   type ReceiverConfig,
+  rankOf,
   wantsClientEvents,
+  wantsGroup,
 } from "../model/notify.js";
 import { PRIMARY_UNKNOWN, PRIMARY_UNKNOWN_VERSION } from "../model/readiness.js";
 import type { State } from "../model/state.js";
-import { matchesGlob } from "../model/status-filter.js";
-import { STEP_RETRIED } from "../model/step.js";
 import type { AuditEvent, Stamp } from "./change.js";
+import { countChange } from "./flapping.js";
+import { BLOCKED, endedIncidents } from "./incidents.js";
 
 /** The maximum number of notices waiting for one receiver. */
 const NOTICES_MAX = 200;
 /** Unit: characters. */
 const TEXT_MAX = 500;
-/** The maximum number of causes whose changes are counted for one receiver. */
-const CAUSES_MAX = 1000;
-/** The number of changes of one cause per window that are sent without delay: failure, recovery, and failure again. */
-const CHANGES_SENT_AT_ONCE = 3;
-
-/** Events that can flap, and the cause that they share. Policy already bounds switches, and people ask for holds. */
-const CAUSES: Readonly<Partial<Record<NotifyEvent, string>>> = {
-  not_ready: "readiness",
-  ready: "readiness",
-  not_served: "clients",
-  served: "clients",
-  witness_lost: "witness",
-  witness_back: "witness",
-  proposal: "proposal",
-  switch_blocked: "blocked",
-};
-
-/** The codes of notes on a group that should move but does not. */
-const BLOCKED: ReadonlySet<string | null> = new Set([
-  "agents_missing",
-  "all_down",
-  "hold_down",
-  "budget_spent",
-  "no_candidate",
-  "hold_blocks",
-  "partner_blocks",
-  STEP_RETRIED,
-  PRIMARY_SILENT,
-]);
 
 /** The events that follow from the kind of an audit record alone. */
 const EVENT_OF_RECORD: Readonly<Record<string, NotifyEvent>> = {
@@ -82,18 +64,36 @@ export function withNotices(
   const occurrences = events.flatMap((event) =>
     event.kind === "witness" ? ofWitness(before, command, event) : ofGroup(state, command, event),
   );
-  return withOccurrences(state, stamp, occurrences);
+  return withResolvesDue(withOccurrences(state, stamp, occurrences), stamp);
+}
+
+/** Makes a message due for each pager that has an incident to resolve. */
+function withResolvesDue(state: State, { nowMs }: Stamp): State {
+  const { notifications, config } = state;
+  if (!notifications?.outboxes.some(({ open }) => open?.length)) return state;
+  const outboxes = notifications.outboxes.map((outbox) => {
+    const receiver = config?.notify?.find(({ id }) => id === outbox.receiver);
+    if (receiver === undefined || !isPager(receiver)) return outbox;
+    const times = endedIncidents(state, receiver, outbox).map(({ atMs }) => atMs);
+    const dueAtMs = Math.max(nowMs + receiver.gatherMs, Math.min(...times));
+    return dueAtMs < (outbox.dueAtMs ?? Infinity) ? { ...outbox, dueAtMs } : outbox;
+  });
+  return { ...state, notifications: { ...notifications, outboxes } };
 }
 
 /** The state with these occurrences queued for each receiver that wants them. */
 export function withOccurrences(state: State, stamp: Stamp, occurrences: readonly Occurrence[]): State {
   const notifications = state.notifications ?? NO_NOTIFICATIONS;
   let { outboxes } = notifications;
+  const isPaging = logVersionOf(state) >= PAGING_VERSION;
   for (const receiver of state.config?.notify ?? []) {
-    const wanted = occurrences.filter((one) => wants(receiver, one));
+    const wanted = occurrences.filter((one) => wants(receiver, one, isPaging));
     if (wanted.length === 0) continue;
     const old = outboxes.find((one) => one.receiver === receiver.id);
-    const outbox = wanted.reduce((box, one) => add(box, receiver, stamp, one), old ?? emptyOutbox(receiver));
+    const outbox = wanted.reduce(
+      (box, one) => add(box, receiver, stamp, one, isPaging),
+      old ?? emptyOutbox(receiver),
+    );
     outboxes = old === undefined ? [...outboxes, outbox] : outboxes.with(outboxes.indexOf(old), outbox);
   }
   return outboxes === notifications.outboxes
@@ -145,13 +145,25 @@ function ofGroup(state: State, command: Command, { kind, group: id, message }: A
   if (plan === null || !event.startsWith("switch_")) return [{ event, ...told }];
   // Choosing the first primary moves nothing, so only its failure is reported.
   if (plan.kind === "initial" && event !== "switch_failed") return [];
-  return [{ event, ...told, switch: { kind: plan.kind, from: plan.from, to: plan.to, epoch: plan.epoch } }];
+  const move = { kind: plan.kind, from: plan.from, to: plan.to, epoch: plan.epoch };
+  const isDrill =
+    plan.kind === "switchover" &&
+    plan.reason.startsWith(DRILL_REASON) &&
+    logVersionOf(state) >= PAGING_VERSION;
+  return [{ event, ...told, switch: isDrill ? { ...move, drill: true } : move }];
 }
 
-function wants({ events, groups }: ReceiverConfig, { event, group }: Occurrence): boolean {
-  const isOfClients = event === "not_served" || event === "served";
-  if (!(isOfClients ? wantsClientEvents({ events }) : events.includes(event))) return false;
-  return group === null || groups.length === 0 || groups.some((pattern) => matchesGlob(pattern, group));
+/** `isPaging`, here and below: the log has `PAGING_VERSION`. */
+function wants(receiver: ReceiverConfig, occurrence: Occurrence, isPaging: boolean): boolean {
+  const { events } = receiver;
+  const { event, group } = occurrence;
+  if (group !== null && !wantsGroup(receiver, group)) return false;
+  if (isPaging && isPager(receiver)) {
+    // Whatever its severity, an incident may wake somebody.
+    if (event in RECOVERIES || (occurrence.switch?.drill && !isCritical(occurrence))) return false;
+    if (isFailover(occurrence) && PAGER_EVENTS.every((one) => events.includes(one))) return true;
+  }
+  return event === "not_served" || event === "served" ? wantsClientEvents(receiver) : events.includes(event);
 }
 
 function emptyOutbox({ id }: ReceiverConfig): Outbox {
@@ -167,9 +179,19 @@ function emptyOutbox({ id }: ReceiverConfig): Outbox {
   };
 }
 
-function add(outbox: Outbox, receiver: ReceiverConfig, stamp: Stamp, occurrence: Occurrence): Outbox {
-  const { event, subject, text } = occurrence;
-  const same = outbox.notices.find((one) => one.event === event && one.subject === subject);
+function add(
+  outbox: Outbox,
+  receiver: ReceiverConfig,
+  stamp: Stamp,
+  occurrence: Occurrence,
+  isPaging: boolean,
+): Outbox {
+  const { text, switch: move } = occurrence;
+  const isSameMove = (other: Notice["switch"]): boolean =>
+    other?.kind === move?.kind && other?.drill === move?.drill;
+  const same = outbox.notices.find(
+    (one) => isSameIncident(one, occurrence) && (!isPaging || isSameMove(one.switch)),
+  );
   const notice: Notice = {
     ...occurrence,
     text: text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX - 1)}…` : text,
@@ -177,45 +199,33 @@ function add(outbox: Outbox, receiver: ReceiverConfig, stamp: Stamp, occurrence:
     firstWallMs: same?.firstWallMs ?? stamp.wallMs,
     wallMs: stamp.wallMs,
   };
-  const { causes, dueAtMs } = countChange(outbox, receiver, stamp.nowMs, occurrence);
-  return bounded({
-    ...outbox,
-    notices: [...outbox.notices.filter((one) => one !== same), notice],
-    dueAtMs: Math.min(outbox.dueAtMs ?? dueAtMs, dueAtMs),
-    causes,
-  });
+  const { causes, heldUntilMs } = countChange(outbox, receiver, stamp.nowMs, occurrence);
+  const isUrgent = isPaging && isCritical(occurrence);
+  const gatherMs = Math.min(receiver.gatherMs, isUrgent ? CRITICAL_PACE.gatherMs : Infinity);
+  const isHeld = heldUntilMs !== null && !(isPaging && isNews(outbox, receiver, occurrence));
+  const atMs = isHeld ? heldUntilMs : stamp.nowMs + gatherMs;
+  const due = isUrgent ? "criticalAtMs" : "dueAtMs";
+  const notices = [...outbox.notices.filter((one) => one !== same), notice];
+  return bounded({ ...outbox, notices, [due]: Math.min(outbox[due] ?? atMs, atMs), causes }, isPaging);
 }
 
-/** Counts a change of the event's cause, and says when its notice is due: at the end of the window if it flaps. */
-function countChange(
-  outbox: Outbox,
-  { gatherMs, flapWindowMs }: ReceiverConfig,
-  nowMs: number,
+/** Whether the receiver's last word is that all is well, so that the event must not wait even if its cause flaps. */
+function isNews(
+  { open = [], notices }: Outbox,
+  receiver: ReceiverConfig,
   { event, subject }: Occurrence,
-): { readonly causes: Outbox["causes"]; readonly dueAtMs: number } {
-  if (CAUSES[event] === undefined) return { causes: outbox.causes, dueAtMs: nowMs + gatherMs };
-  const cause = `${CAUSES[event]} ${subject}`;
-  // A cause that has flapped is remembered until a whole window has passed without a change.
-  const recent = outbox.causes.filter(
-    ({ count, untilMs }) => nowMs < untilMs + (count > CHANGES_SENT_AT_ONCE ? flapWindowMs : 0),
-  );
-  const known = recent.find((one) => one.cause === cause);
-  const count = (known?.count ?? 0) + 1;
-  const endMs = known?.untilMs ?? nowMs;
-  const untilMs = nowMs < endMs ? endMs : endMs + flapWindowMs;
-  return {
-    causes: [...recent.filter((one) => one !== known), { cause, count, untilMs }].slice(-CAUSES_MAX),
-    dueAtMs: count > CHANGES_SENT_AT_ONCE ? untilMs : nowMs + gatherMs,
-  };
+): boolean {
+  if (isPager(receiver))
+    return !open.some((one) => one.event === event && [subject, OTHER_SUBJECTS].includes(one.subject));
+  return event === "not_served" && !notices.some((one) => isSameIncident(one, { event: "served", subject }));
 }
 
 /** A full outbox drops its oldest notice of the lowest severity, and only counts it. */
-function bounded(outbox: Outbox): Outbox {
+function bounded(outbox: Outbox, isPaging: boolean): Outbox {
   const { notices, omitted } = outbox;
   if (notices.length <= NOTICES_MAX) return outbox;
-  const least = notices.reduce((found, one) =>
-    ALL_EVENTS.indexOf(one.event) > ALL_EVENTS.indexOf(found.event) ? one : found,
-  );
+  const rank = (one: Notice): number => (isPaging ? rankOf(one) : ALL_EVENTS.indexOf(one.event));
+  const least = notices.reduce((found, one) => (rank(one) > rank(found) ? one : found));
   return {
     ...outbox,
     notices: notices.filter((one) => one !== least),

@@ -254,6 +254,8 @@ export type Effect =
       readonly cluster: string;
       readonly receiver: ReceiverConfig;
       readonly message: OwedMessage;
+      /** The URL to link to. */
+      readonly dashboard?: string | undefined;
     }
   /** Send this witness's own alarm, once. Answered by `alarmed`, within the receiver's timeout. */
   | {
@@ -261,6 +263,7 @@ export type Effect =
       readonly cluster: string;
       readonly receiver: ReceiverConfig;
       readonly alarm: Alarm;
+      readonly dashboard?: string | undefined;
       /** From 1. */
       readonly attempt: number;
     }

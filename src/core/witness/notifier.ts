@@ -8,6 +8,7 @@
 import type { WitnessId } from "../base/ids.js";
 import type { ClusterConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
+import { logVersionOf } from "../model/log-version.js";
 import {
   CREDENTIAL_WARNINGS_MAX,
   type CredentialWarning,
@@ -18,11 +19,13 @@ import {
   type NotifyCommand,
   type Outbox,
   type OwedMessage,
+  PAGING_VERSION,
   REPORT_WITHIN_MS,
   type ReceiverConfig,
   type ReceiverReport,
   retryPauseMs,
   START_WITHIN_MS,
+  urgentAtMs,
 } from "../model/notify.js";
 import type { State } from "../model/state.js";
 import { changeNotifications } from "../state-machine/apply-notify.js";
@@ -40,8 +43,8 @@ interface Attempt extends DeliveryKey {
 
 export class Notifier {
   private readonly context: WitnessContext;
-  /** By receiver: the last attempt of this process. */
-  private readonly attempts = new Map<string, Attempt>();
+  /** By receiver: the last attempt of this process at each message that may still be owed. */
+  private readonly attempts = new Map<string, readonly Attempt[]>();
   /** By topic: when the leader was last asked, by the monotonic clock. */
   private readonly askedAt = new Map<string, number>();
   /** On the leader, by topic: what witnesses have asked it to write. */
@@ -66,9 +69,10 @@ export class Notifier {
 
   /** An attempt of this process has ended. */
   onNotified(result: DeliveryResult): void {
-    const attempt = this.attempts.get(result.receiver);
-    if (attempt?.index !== result.index || attempt.attempt !== result.attempt) return;
-    attempt.result = result;
+    const attempt = this.attemptAt(result.receiver, result);
+    if (attempt?.attempt !== result.attempt) return;
+    const { retryAfterMs: _, ...older } = result;
+    attempt.result = logVersionOf(this.context.state) < PAGING_VERSION ? older : result;
     this.askedAt.delete(result.receiver);
   }
 
@@ -87,7 +91,7 @@ export class Notifier {
     if (config?.notify === undefined || this.context.isStopping) return;
     if (this.warnings.length > 0) this.warn(notifications?.warned ?? []);
     for (const outbox of notifications?.outboxes ?? []) {
-      if (outbox.message === null && outbox.dueAtMs === null) continue;
+      if (outbox.message === null && outbox.dueAtMs === null && outbox.criticalAtMs === undefined) continue;
       const receiver = config.notify.find(({ id }) => id === outbox.receiver);
       if (receiver !== undefined) this.serve(config, receiver, outbox);
     }
@@ -108,9 +112,11 @@ export class Notifier {
   /** A sender that had no leader to report to gets a fresh timeout, before its claim goes to another witness. */
   private awaitsResult(command: NotifyCommand): boolean {
     if (command.kind !== "notify_claim") return false;
-    const { state, monoMs } = this.context;
+    const { state, monoMs, moment } = this.context;
     const outbox = state.notifications?.outboxes.find(({ receiver }) => receiver === command.receiver);
-    return outbox?.message?.claim != null && monoMs - this.leadingSinceMonoMs < REPORT_WITHIN_MS;
+    const receiver = state.config?.notify?.find(({ id }) => id === command.receiver);
+    if (outbox?.message?.claim == null || receiver === undefined) return false;
+    return moment.nowMs < urgentAtMs(outbox, receiver) && monoMs - this.leadingSinceMonoMs < REPORT_WITHIN_MS;
   }
 
   private warn(warned: readonly string[]): void {
@@ -118,34 +124,63 @@ export class Notifier {
     if (this.warnings.length > 0) this.ask({ kind: "notify_warn", warnings: this.warnings });
   }
 
+  private attemptAt(receiver: string, { index }: Pick<OwedMessage, "index">): Attempt | undefined {
+    return this.attempts.get(receiver)?.find((one) => one.index === index);
+  }
+
   private serve(config: ClusterConfig, receiver: ReceiverConfig, outbox: Outbox): void {
+    const { self, options, monoMs, moment, isLeader } = this.context;
+    const [isBusy = false] = messagesOf(outbox).map((message) =>
+      this.attend(config, receiver, outbox, message),
+    );
+    const isUrgent = moment.nowMs >= urgentAtMs(outbox, receiver);
+    if (isUrgent ? !isLeader : isBusy || !this.isTurn(config, receiver, outbox)) return;
+    const claim = { by: self, incarnation: options.incarnation, askedAtMonoMs: monoMs };
+    this.ask({ kind: "notify_claim", receiver: receiver.id, claims: outbox.claims, ...claim });
+  }
+
+  /** Starts, awaits or reports this process's attempt at the message. False: it has none. */
+  private attend(
+    config: ClusterConfig,
+    receiver: ReceiverConfig,
+    outbox: Outbox,
+    message: OwedMessage,
+  ): boolean {
     const { self, options, monoMs } = this.context;
-    const { message } = outbox;
-    const own = this.attempts.get(receiver.id);
-    if (message !== null && own?.index === message.index) {
-      if (own.result === null) return;
-      const isOpen = own.attempt === message.attempts && message.claim !== null;
-      if (isOpen || own.result.error === null) return this.ask({ kind: "notify_result", ...own.result });
+    const own = this.attemptAt(receiver.id, message);
+    const isOpen = own?.attempt === message.attempts && message.claim !== null;
+    if (own !== undefined && (isOpen || own.result === null || own.result.error === null)) {
+      if (own.result !== null) this.ask({ kind: "notify_result", ...own.result });
+      return true;
     }
     const { incarnation } = options;
-    if (message?.claim?.by === self && message.claim.incarnation === incarnation)
-      return this.send(config, receiver, message, monoMs - message.claim.askedAtMonoMs);
-    if (!this.isTurn(config, receiver, outbox)) return;
-    const claim = { by: self, incarnation, askedAtMonoMs: monoMs };
-    this.ask({ kind: "notify_claim", receiver: receiver.id, claims: outbox.claims, ...claim });
+    if (!(message.claim?.by === self && message.claim.incarnation === incarnation)) return false;
+    const others = messagesOf(outbox).flatMap((one) =>
+      one === message ? [] : (this.attemptAt(receiver.id, one) ?? []),
+    );
+    const attempt = this.send(config, receiver, message, monoMs - message.claim.askedAtMonoMs);
+    this.attempts.set(receiver.id, [...others, attempt]);
+    return true;
   }
 
   /**
    * `ageMs`: since this witness asked for the claim. A claim that it learns of late may have gone to another witness.
    */
-  private send(config: ClusterConfig, receiver: ReceiverConfig, message: OwedMessage, ageMs: number): void {
+  private send(
+    config: ClusterConfig,
+    receiver: ReceiverConfig,
+    message: OwedMessage,
+    ageMs: number,
+  ): Attempt {
     const key = { receiver: receiver.id, index: message.index, attempt: message.attempts };
-    const isLate = ageMs > START_WITHIN_MS;
-    const result = isLate
-      ? { ...key, error: "the witness learned too late that it was its turn to send" }
-      : null;
-    this.attempts.set(receiver.id, { ...key, result });
-    if (!isLate) this.context.emit({ kind: "notify", key, cluster: config.cluster, receiver, message });
+    if (ageMs > START_WITHIN_MS)
+      return {
+        ...key,
+        result: { ...key, error: "the witness learned too late that it was its turn to send" },
+      };
+    const dashboard = dashboardUrl(this.context);
+    this.context.emit({ kind: "notify", key, cluster: config.cluster, receiver, message, dashboard });
+    return { ...key, result: null };
   }
 
   private isTurn({ witnesses }: ClusterConfig, receiver: ReceiverConfig, outbox: Outbox): boolean {
@@ -174,6 +209,22 @@ export class Notifier {
   }
 }
 
+/** The current message first. */
+function messagesOf({ message, overtaken }: Outbox): OwedMessage[] {
+  return [message, overtaken].flatMap((one) => one ?? []);
+}
+
+/** A dashboard that should answer: this witness's own, or else that of one that is heard. */
+function dashboardUrl({ state, self }: Pick<WitnessContext, "state" | "self">): string | undefined {
+  const known = state.config?.witnesses.filter(
+    ({ dashboard }) => dashboard && !/^(0\.0\.0\.0|\[::\]):/.test(dashboard),
+  );
+  const witness =
+    known?.find(({ id }) => id === self) ??
+    known?.find(({ id }) => lookup(state.witnesses, id)?.stale === false);
+  return witness && `${state.config?.tls === undefined ? "http" : "https"}://${witness.dashboard}/`;
+}
+
 /** The receiver; no receiver has an empty name. */
 function topicOf(command: NotifyCommand): string {
   return command.kind === "notify_warn" ? "" : command.receiver;
@@ -186,7 +237,10 @@ export function receiverReports({ config, notifications }: State): ReceiverRepor
     const message = outbox?.message ?? null;
     return {
       receiver: id,
-      owed: (outbox === undefined ? 0 : countEvents(outbox)) + (message === null ? 0 : countEvents(message)),
+      owed: (outbox === undefined ? [] : [outbox, ...messagesOf(outbox)]).reduce(
+        (sum, one) => sum + countEvents(one),
+        0,
+      ),
       failing:
         message === null || message.error === null
           ? null

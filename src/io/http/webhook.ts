@@ -26,6 +26,8 @@ export interface WebhookRequest {
   /** For connecting, sending and the answer's status. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
+  /** Called if the answer has a `Retry-After`. */
+  readonly onRetryAfter?: (ms: number) => void;
 }
 
 /** Maps the codes of failed exchanges to those of announcements. */
@@ -67,6 +69,7 @@ export async function postWebhook(webhook: WebhookRequest): Promise<StepOutcome>
       { product, method: "POST", url, caFile, headers, body, answerStart },
       { timeoutMs, signal },
     );
+    if (answer.retryAfterMs) webhook.onRetryAfter?.(answer.retryAfterMs);
     return outcomeOfStatus(product, answer.status, oneLine(answer.text, WEBHOOK_ANSWER_BYTES_MAX));
   } catch (error) {
     if (!(error instanceof ProviderError)) throw error;

@@ -1,7 +1,9 @@
 /** How a kind of notifier is read from the configuration. */
 import type { z } from "zod";
 import type { NotifyEvent } from "../../core/model/notify.js";
+import type { Warn } from "../../schema/advice-codes.js";
 import { describe } from "../../schema/describe.js";
+import type { Path } from "../../schema/problem.js";
 import { secretPlaces } from "../../schema/secret-place.js";
 import { filePath } from "../../schema/values.js";
 
@@ -11,6 +13,8 @@ export interface NotifierConfig<C, Written = unknown> {
   build(written: Written, key: string): C;
   /** The events that a receiver gets unless it lists its own. Absent or undefined: all. */
   defaultEvents?(key: string): readonly NotifyEvent[] | undefined;
+  /** Warns of valid but unwise settings. `path`: the receiver's. */
+  advise?(channel: C, path: Path, warn: Warn): void;
 }
 
 /** The keys for a secret and for whom to trust. */

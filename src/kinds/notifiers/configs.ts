@@ -11,3 +11,9 @@ export const NOTIFIER_CONFIGS: { readonly [K in keyof Notifiers]: NotifierConfig
   exec,
   webhook,
 };
+
+export function notifierConfigOf({
+  kind,
+}: Notifiers[keyof Notifiers]): NotifierConfig<Notifiers[keyof Notifiers]> {
+  return NOTIFIER_CONFIGS[kind];
+}

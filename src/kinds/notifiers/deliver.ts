@@ -1,7 +1,7 @@
 /** One attempt to hand a message to its receiver: by webhook, by mail or to a command. */
 
 import type { ReceiverConfig } from "../../core/model/notify.js";
-import { secretOfChannel } from "../../core/model/notify.js";
+import { RETRY_AFTER_MS_MAX, secretsOfChannel } from "../../core/model/notify.js";
 import { oneLine } from "../../io/log/printable.js";
 import { protectedSecrets, scrubLine } from "../../io/log/redact.js";
 import { resolveSecret } from "../../io/secrets/secret.js";
@@ -27,16 +27,19 @@ export async function deliver(receiver: ReceiverConfig, message: Message, sender
   const sent = send(receiver, message, { ...sender, signal: end.signal }).catch(
     (error: Error): Delivery => ({ accepted: "no", text: error.message }),
   );
-  const { accepted, text } = await Promise.race([sent, givenUp]);
+  const { accepted, text, retryAfterMs } = await Promise.race([sent, givenUp]);
   clearTimeout(timer);
   sender.signal.removeEventListener("abort", abort);
-  return { accepted, text: oneLine(scrubLine(text, protectedSecrets()), 280) };
+  const pause = retryAfterMs ? { retryAfterMs: Math.min(retryAfterMs, RETRY_AFTER_MS_MAX.routine) } : {};
+  return { accepted, text: oneLine(scrubLine(text, protectedSecrets()), 280), ...pause };
 }
 
 async function send(receiver: ReceiverConfig, message: Message, sender: Sender): Promise<Delivery> {
   const { channel, timeoutMs } = receiver;
-  const place = secretOfChannel(channel);
-  const secret =
-    place === null ? "" : String((await resolveSecret(place.ref, process.env, place.form, "start")).bytes);
-  return notifierDriverOf(channel).send(channel, message, { ...sender, secret, timeoutMs });
+  const [secret = "", signingKey = ""] = await Promise.all(
+    secretsOfChannel(channel).map(async ({ ref, form }) =>
+      String((await resolveSecret(ref, process.env, form, "start")).bytes),
+    ),
+  );
+  return notifierDriverOf(channel).send(channel, message, { ...sender, secret, signingKey, timeoutMs });
 }

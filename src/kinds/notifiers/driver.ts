@@ -15,11 +15,14 @@ export interface Delivery {
   readonly accepted: "yes" | "partly" | "no";
   /** One line for people, without secrets. */
   readonly text: string;
+  /** How long the receiver asks us to wait; absent or 0: it does not say. */
+  readonly retryAfterMs?: number;
 }
 
 export interface SendContext extends Sender {
   /** The text of the channel's secret; empty if it has none. */
   readonly secret: string;
+  readonly signingKey?: string;
   readonly timeoutMs: number;
 }
 

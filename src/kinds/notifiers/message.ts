@@ -1,18 +1,25 @@
 /** A notification as text and as JSON, the same for every channel. docs/notify.md shows it. */
-import { shortened } from "../../core/base/shortened.js";
 import {
   ALL_EVENTS,
   type Alarm,
+  countEvents,
   type Digest,
+  type Incident,
+  isCritical,
+  isSameIncident,
   type Notice,
-  type NotifyEvent,
+  OTHER_SUBJECTS,
   type OwedMessage,
+  RECOVERIES,
+  rankOf,
   type Severity,
   severityOf,
+  severityOfNotice,
 } from "../../core/model/notify.js";
 import { oneLine } from "../../io/log/printable.js";
+import { titleOf } from "./title.js";
 
-export interface Message extends Digest {
+export interface Message extends Digest, Pick<OwedMessage, "opens" | "resolves"> {
   /** The same for every attempt, at every witness. */
   readonly id: string;
   readonly cluster: string;
@@ -27,77 +34,85 @@ export interface Message extends Digest {
   readonly test: string | null;
   /** Present if a later message ends this one's incident, or this one ends it. All witnesses use the same `key`. */
   readonly incident?: { readonly key: string; readonly isOver: boolean };
+  /** The URL of a dashboard's first page. */
+  readonly dashboard?: string | undefined;
 }
 
-const HEADINGS: Readonly<Record<NotifyEvent, string>> = {
-  not_served: "NOT SERVED",
-  served: "served again",
-  no_leader: "NO LEADER heard",
-  switch_failed: "switch FAILED",
-  switch_blocked: "cannot fail over",
-  proposal: "switch needs approval",
-  on_hold: "on hold",
-  not_ready: "not ready to fail over",
-  witness_lost: "witness lost",
-  credentials: "credentials need attention",
-  switch_done: "switch done",
-  switch_begun: "switch started",
-  resumed: "resumed",
-  ready: "ready again",
-  witness_back: "witness back",
-  leader_back: "leader heard again",
-};
-
-/** Maximum number of event kinds in a title, and of subjects for each. */
-const TITLE = { events: 3, subjects: 3 } as const;
 /** Unit: characters. */
 const LINE_MAX = 600;
-/** Room for the line that counts what was left out. Unit: characters. */
+/** Room for the line that counts what was left out. Unit: bytes. */
 const LAST_LINE_MAX = 400;
 
 export function messageOf(cluster: string, receiver: string, owed: OwedMessage): Message {
-  const { notices, omitted, index, wallMs } = owed;
-  const events = ALL_EVENTS.filter(
-    (event) => omitted[event] !== undefined || notices.some((one) => one.event === event),
-  );
-  const headings = events.slice(0, TITLE.events).map((event) => heading(event, owed));
-  return {
-    id: `${index}.${Math.round(wallMs)}.${receiver}.${cluster}`,
-    cluster,
-    receiver,
-    severity: events[0] === undefined ? "info" : severityOf(events[0]),
-    title: oneLine(`${cluster}: ${[...headings, ...(events.length > TITLE.events ? ["…"] : [])].join("; ")}`),
-    wallMs,
-    notices,
-    omitted,
-    test: null,
+  const { index, wallMs, opens = [], resolves = [] } = owed;
+  const id = `${index}.${Math.round(wallMs)}.${receiver}.${cluster}`;
+  return { id, cluster, receiver, wallMs, test: null, opens, resolves, ...contentOf(cluster, owed) };
+}
+
+function contentOf(cluster: string, digest: Digest): Digest & Pick<Message, "severity" | "title"> {
+  const { notices, omitted } = digest;
+  const severities = [
+    ...notices.map(severityOfNotice),
+    ...ALL_EVENTS.filter((event) => omitted[event]).map(severityOf),
+  ];
+  const severity = (["critical", "warning"] as const).find((one) => severities.includes(one)) ?? "info";
+  const title = severities.length === 0 ? `${cluster}: resolved` : titleOf(cluster, digest);
+  return { notices, omitted, severity, title };
+}
+
+/** The requests to a pager: one for each incident, and one for all events that no recovery will end. */
+export function pagesOf(message: Message): Message[] {
+  const { cluster, receiver, opens = [], resolves = [] } = message;
+  if (message.test !== null || message.incident !== undefined) return [message];
+  const incidentOf = (what: Incident): Incident | undefined =>
+    opens.find((one) => isSameIncident(one, what)) ??
+    opens.find((one) => isSameIncident(one, { event: what.event, subject: OTHER_SUBJECTS }));
+  const page = (incident?: Incident): Message => {
+    const fits = (what: Incident): boolean => !(what.event in RECOVERIES) && incidentOf(what) === incident;
+    const unlisted = ALL_EVENTS.filter(
+      (event) => message.omitted[event] && fits({ event, subject: OTHER_SUBJECTS }),
+    );
+    const omitted = Object.fromEntries(unlisted.map((event) => [event, message.omitted[event]]));
+    const part = { ...message, ...contentOf(cluster, { notices: message.notices.filter(fits), omitted }) };
+    if (incident === undefined) return part;
+    const name = `${incident.event}.${incident.subject}`;
+    const key = `${name}.${receiver}.${cluster}`;
+    return { ...part, id: `${name}.${message.id}`, incident: { key, isOver: resolves.includes(incident) } };
   };
+  const rest = page();
+  return [...[...opens, ...resolves].map(page), ...(countEvents(rest) > 0 ? [rest] : [])];
+}
+
+/** The group's page if the message is about one group; else the first page. */
+export function linkOf({ dashboard, notices }: Message): string | undefined {
+  const [group, other] = new Set(notices.flatMap((one) => one.group ?? []));
+  return dashboard && group && !other ? `${dashboard}#/groups/${encodeURIComponent(group)}` : dashboard;
 }
 
 /** The alarm of one witness, or its end. */
 export function alarmMessage(cluster: string, receiver: string, witness: string, alarm: Alarm): Message {
-  const { event, index, text, wallMs } = alarm;
-  const notice = {
-    event,
-    subject: witness,
-    group: null,
-    text,
-    switch: null,
-    count: 1,
-    firstWallMs: wallMs,
-    wallMs,
-  };
+  const { event, index, wallMs, groups, opens = [], resolves = [] } = alarm;
+  const notices = (groups ?? [{ group: null, text: alarm.text }]).map(
+    ({ group, text }): Notice => ({
+      event,
+      subject: group ?? witness,
+      group,
+      text,
+      switch: null,
+      count: 1,
+      firstWallMs: wallMs,
+      wallMs,
+    }),
+  );
+  const incident = { key: `no_leader.${index}.${receiver}.${cluster}`, isOver: event === "leader_back" };
   return {
     id: `${event}.${index}.${Math.round(wallMs)}.${witness}.${receiver}.${cluster}`,
     cluster,
     receiver,
-    severity: severityOf(event),
-    title: oneLine(`${cluster}: ${HEADINGS[event]} by ${witness}`),
     wallMs,
-    notices: [notice],
-    omitted: {},
+    ...contentOf(cluster, { notices, omitted: {} }),
     test: null,
-    incident: { key: `no_leader.${index}.${receiver}.${cluster}`, isOver: event === "leader_back" },
+    ...(groups === undefined ? { incident } : { opens, resolves }),
   };
 }
 
@@ -117,27 +132,27 @@ export function testMessage(cluster: string, receiver: string, witness: string, 
   };
 }
 
-function heading(event: NotifyEvent, { notices, omitted }: Digest): string {
-  const subjects = notices.flatMap((one) => (one.event === event ? [one.subject] : []));
-  const more = omitted[event];
-  if (more === undefined) return `${HEADINGS[event]} (${shortened(subjects, TITLE.subjects)})`;
-  const named = notices.reduce((sum, one) => sum + (one.event === event ? one.count : 0), 0);
-  return `${HEADINGS[event]} (${named + more} times)`;
-}
-
 /**
- * The events in order, one per line, in at most `maxChars` (1200 or more). If not all fit, the most severe are
- * kept and a last line counts the others.
+ * The events in order, one per line, and the link, in at most `maxBytes` (1200 or more). If not all fit, the most
+ * severe are kept and a line counts the others. `plain` disarms markup in quoted text.
  */
-export function linesOf({ notices, omitted, test }: Message, maxChars = Number.POSITIVE_INFINITY): string[] {
-  if (test !== null) return [test];
+export function linesOf(
+  message: Message,
+  maxBytes = Number.POSITIVE_INFINITY,
+  plain = (text: string): string => text,
+): string[] {
+  const { notices, omitted, test } = message;
+  if (test !== null) return [plain(test)];
+  const link = linkOf(message);
   const left = { ...omitted };
   const kept = new Map<Notice, string>();
-  let room = maxChars - LAST_LINE_MAX;
-  const rank = ({ event }: Notice): number => ALL_EVENTS.indexOf(event);
-  for (const notice of notices.toSorted((a, b) => rank(a) - rank(b))) {
-    const line = lineOf(notice);
-    room -= line.length + 1;
+  let room = maxBytes - LAST_LINE_MAX - (link?.length ?? 0);
+  for (const notice of notices.toSorted((a, b) => rankOf(a) - rankOf(b))) {
+    let line = plain(lineOf(notice, LINE_MAX));
+    // The most severe event is shortened rather than left out. A character takes up to three bytes.
+    if (kept.size === 0 && Buffer.byteLength(line) >= room)
+      line = plain(lineOf(notice, Math.floor(room / 4)));
+    room -= Buffer.byteLength(line) + 1;
     if (room >= 0) kept.set(notice, line);
     else left[notice.event] = (left[notice.event] ?? 0) + notice.count;
   }
@@ -145,19 +160,20 @@ export function linesOf({ notices, omitted, test }: Message, maxChars = Number.P
   return [
     ...notices.flatMap((notice) => kept.get(notice) ?? []),
     ...(counts.length === 0 ? [] : [`Not listed: ${counts.join(", ")}. See: pointsman history`]),
+    ...(link === undefined ? [] : [link]),
   ];
 }
 
-function lineOf(notice: Notice): string {
+function lineOf(notice: Notice, maxChars: number): string {
   const { event, group, text, count, firstWallMs, wallMs } = notice;
   const repeats = count === 1 ? "" : ` (${count} times since ${clock(firstWallMs)})`;
   const next =
     event === "proposal"
       ? ` To approve: pointsman approve ${group} --to ${notice.switch?.to}`
-      : severityOf(event) === "critical"
+      : isCritical(notice)
         ? ` See: pointsman ${group === null ? "status" : `explain ${group}`}`
         : "";
-  const sentence = oneLine(`${clock(wallMs)}${repeats}: ${text}`, LINE_MAX);
+  const sentence = oneLine(`${clock(wallMs)}${repeats}: ${text}`, maxChars);
   return next === "" ? sentence : `${sentence.replace(/\.$/, "")}.${next}`;
 }
 
@@ -176,9 +192,10 @@ export function jsonOf(message: Message, witness: string, attempt: number): obje
     attempt,
     test: test !== null,
     ...(message.incident === undefined ? {} : { incident: message.incident.key }),
+    link: linkOf(message),
     events: notices.map(({ firstWallMs, wallMs, ...notice }) => ({
       ...notice,
-      severity: severityOf(notice.event),
+      severity: severityOfNotice(notice),
       firstTime: isoTime(firstWallMs),
       time: isoTime(wallMs),
     })),

@@ -16,7 +16,7 @@ import {
 } from "../../core/model/config.js";
 import type { TrialFinding } from "../../core/model/config-change.js";
 import { lookup, runningPlan } from "../../core/model/group.js";
-import { secretOfChannel } from "../../core/model/notify.js";
+import { secretsOfChannel } from "../../core/model/notify.js";
 import type { ProbeResult } from "../../core/model/observation.js";
 import type { State } from "../../core/model/state.js";
 import { withChangedRecords } from "../../core/state-machine/apply-records.js";
@@ -251,12 +251,13 @@ function programJobs(before: ClusterConfig, config: ClusterConfig): Job[] {
 /** Checks that the secrets of new receivers can be read. No message is sent, because it would page people. */
 function receiverJobs(before: ClusterConfig, config: ClusterConfig): Job[] {
   return (config.notify ?? []).flatMap((receiver) => {
-    const place = secretOfChannel(receiver.channel);
-    if (place === null || before.notify?.some(({ channel }) => isSame(channel, receiver.channel))) return [];
+    const places = secretsOfChannel(receiver.channel);
+    if (places.length === 0 || before.notify?.some(({ channel }) => isSame(channel, receiver.channel)))
+      return [];
     return async () => {
       const subject = `the secret of receiver ${receiver.id}`;
       try {
-        await resolveSecret(place.ref, process.env, place.form);
+        for (const { ref, form } of places) await resolveSecret(ref, process.env, form);
         return finding(subject, "passed", "it can be read");
       } catch (error) {
         if (!(error instanceof SecretError)) throw error;

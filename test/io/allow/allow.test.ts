@@ -69,6 +69,7 @@ test("a secret goes only where it is listed", () => {
     [{ kind: "webhook", url: "https://api.example.com@other.example/", secret: KEY }, false],
     [{ kind: "webhook", url: "https://api.example.com/", secret: { kind: "env", name: "OTHER" } }, false],
     [{ kind: "webhook", url: null, secret: KEY }, true],
+    [{ kind: "webhook", url: null, sign: { kind: "file", path: "/etc/other" } }, false],
     [{ kind: "webhook", url: null, secret: { kind: "file", path: "/etc/other" } }, false],
     [{ kind: "mail", host: "mail.example.com", port: 587, login: { secret: KEY } }, true],
     [{ kind: "mail", host: "mail.example.com", port: 25, login: { secret: KEY } }, false],
@@ -87,7 +88,7 @@ test("every key of the configuration that could hold a program or a secret is kn
   const paths = entryPaths()
     .map(({ path }) => path)
     .filter((path) => path.startsWith("configure.config."));
-  const holders = paths.flatMap((path) => /:(\w+)\.(?:\w+\.)?secret:file$/.exec(path)?.[1] ?? []);
+  const holders = paths.flatMap((path) => /:(\w+)\.(?:\w+\.)?(?:secret|sign):file$/.exec(path)?.[1] ?? []);
   assert.equal(
     holders.length,
     paths.filter((path) => path.endsWith(":file")).length,

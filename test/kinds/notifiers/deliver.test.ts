@@ -24,7 +24,7 @@ after(() => rmSync(root, { recursive: true, force: true }));
 
 const WALL_MS = Date.UTC(2030, 0, 2, 3, 4, 5);
 const ID = `7.${WALL_MS}.ops.prod`;
-const TITLE = "prod: switch FAILED (shop)";
+const TITLE = "prod: switch FAILED for shop";
 const LINE = "2030-01-02 03:04:05 UTC: it failed. See: pointsman explain shop";
 
 function notice(change: Partial<Notice> = {}): Notice {
@@ -167,7 +167,7 @@ test("a webhook and a command get the same JSON", async (t) => {
 test("each service gets its own form, in which quoted text is no markup", async (t) => {
   const { posts, url } = await web(t);
   const quoted = message([notice({ event: "on_hold", text: "<!channel> ``` @all\n& more" })]);
-  const [title, start] = ["prod: on hold (shop)", "2030-01-02 03:04:05 UTC:"];
+  const [title, start] = ["prod: shop is on hold", "2030-01-02 03:04:05 UTC:"];
   const line = `${start} <!channel> \`\`\` @all & more`;
   const fenced = (bracket: string): string =>
     `${title}\n\`\`\`\n${start} ${bracket}!channel> ''' @all & more\n\`\`\``;
@@ -229,7 +229,10 @@ test("a long message keeps its gravest events, counts the others and fits Discor
     notice({ event: "switch_done", subject: `g${at}`.padEnd(63, "x"), text: "x".repeat(500) }),
   );
   const long = message([...done, notice()], { switch_done: 100, switch_begun: 300 });
-  assert.equal(long.title, "prod: switch FAILED (shop); switch done (299 times); switch started (300 times)");
+  assert.match(
+    long.title,
+    /^prod: switch FAILED for shop; g0x+, g1x+, g2x+ and others moved; switch of others started$/,
+  );
   assert.equal(linesOf(long).length, 201);
   await send({ discord: { secretFile: secret(url) } }, long);
   const { content } = (posts[0] ?? assert.fail("no post")).body as { content: string };

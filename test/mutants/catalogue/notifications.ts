@@ -24,7 +24,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "notices stay in the outbox when they become a message",
     from: "own",
     breaks: ONCE,
-    edits: [stateMachine("apply-notify", "notices: [],", "")],
+    edits: [stateMachine("next-message", "...left,", "")],
   },
   {
     id: "N4",
@@ -71,7 +71,7 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     what: "the messages of a burst are not spaced out",
     from: "own",
     breaks: "S7 FewMessages",
-    edits: [stateMachine("apply-notify", "gapMs: nextGapMs(outbox, receiver, nowMs)", "gapMs: 0")],
+    edits: [stateMachine("next-message", "gapMs: nextGapMs(outbox, receiver, nowMs)", "gapMs: 0")],
   },
   {
     id: "N9",
@@ -100,6 +100,54 @@ export const NOTIFICATIONS: readonly Mutant[] = [
     from: "own",
     breaks: "S7 AlarmIsTrue",
     edits: [witness("leader-alarm", 'last?.state === "sending"', 'last?.state === "sending" && !hasLeader')],
+  },
+  {
+    id: "N30",
+    what: "a critical event waits for the gap between routine messages",
+    from: "own",
+    breaks: "S7 CriticalGoesFirst",
+    edits: [stateMachine("notices", "isPaging && isCritical(occurrence)", "false")],
+  },
+  {
+    id: "N31",
+    what: "a critical event waits for a routine message that cannot be delivered",
+    from: "own",
+    breaks: "S7 CriticalGoesFirst",
+    edits: [
+      {
+        file: "src/core/model/notify.js",
+        find: "message !== null && !mayOvertake(outbox, message)",
+        replace: "message !== null",
+      },
+    ],
+  },
+  {
+    id: "N32",
+    what: "a message that was overtaken is forgotten",
+    from: "own",
+    breaks: TOLD,
+    edits: [stateMachine("apply-notify", "message: overtaken", "message: null")],
+  },
+  {
+    id: "N33",
+    what: "the end of a condition makes no message due",
+    from: "own",
+    breaks: "S7 IncidentsEnd",
+    edits: [stateMachine("notices", "dueAtMs < (outbox.dueAtMs ?? Infinity)", "false")],
+  },
+  {
+    id: "N34",
+    what: "an incident is resolved while its condition lasts",
+    from: "own",
+    breaks: "S7 IncidentsEnd",
+    edits: [stateMachine("incidents", "!lasts(state, receiver, open, one)", "true")],
+  },
+  {
+    id: "N35",
+    what: "Retry-After is ignored",
+    from: "own",
+    breaks: "S7 FewMessages",
+    edits: [stateMachine("apply-notify", "reported.retryAfterMs", "undefined")],
   },
   {
     id: "N40",

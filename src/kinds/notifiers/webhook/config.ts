@@ -1,12 +1,17 @@
 /** The keys of a plain webhook, and of each chat and pager service. */
 import { z } from "zod";
-import type { NotifyEvent } from "../../../core/model/notify.js";
+import { PAGER_EVENTS } from "../../../core/model/notify.js";
 import { always, exactlyOne, shortOr } from "../../../schema/combine.js";
 import { describe } from "../../../schema/describe.js";
-import { buildOptionalSecret, SECRET_PLACES } from "../../../schema/secret-place.js";
+import {
+  buildOptionalSecret,
+  buildSecret,
+  SECRET_PLACES,
+  secretPlaces,
+} from "../../../schema/secret-place.js";
 import { httpUrl, leaf, Refused } from "../../../schema/values.js";
 import { access, type NotifierConfig } from "../config.js";
-import type { WebhookChannel, WebhookFormat } from "./spec.js";
+import { isPagerFormat, type WebhookChannel, type WebhookFormat } from "./spec.js";
 
 const SERVICE_URLS: Readonly<Partial<Record<WebhookFormat, string>>> = {
   telegram: "https://api.telegram.org",
@@ -14,8 +19,8 @@ const SERVICE_URLS: Readonly<Partial<Record<WebhookFormat, string>>> = {
   opsgenie: "https://api.opsgenie.com/v2/alerts",
 };
 
-/** A pager wakes someone up, so by default it gets only events that need immediate attention. */
-const PAGER_EVENTS: readonly NotifyEvent[] = ["switch_failed", "switch_blocked", "proposal"];
+/** Jira Service Management, which takes Opsgenie's requests. */
+const OPSGENIE_SUCCESSOR = "https://api.atlassian.com/jsm/ops/integration/v2/alerts";
 
 /** A service's URL or key in the place of its mapping is a secret, and must not be shown. */
 function withSecret<Shape extends z.ZodRawShape>(shape: Shape) {
@@ -37,6 +42,12 @@ function withSecret<Shape extends z.ZodRawShape>(shape: Shape) {
 
 /** Its URL is the secret. */
 const chat = withSecret(access);
+
+const signingKey = withSecret(secretPlaces);
+const signedChat = withSecret({
+  ...access,
+  sign: describe(signingKey.optional(), "The robot's signing key, if it verifies signatures."),
+});
 
 const serviceShape = {
   ...access,
@@ -70,6 +81,9 @@ const services = {
   teams: describe(chat, "Posts to Microsoft Teams. The secret is the URL of a Workflows webhook."),
   discord: describe(chat, "Posts to Discord. The secret is the URL of the incoming webhook."),
   googlechat: describe(chat, "Posts to Google Chat. The secret is the URL of the incoming webhook."),
+  dingtalk: describe(signedChat, "Posts to DingTalk. The secret is the URL of the group robot."),
+  feishu: describe(signedChat, "Posts to Feishu or Lark. The secret is the URL of the custom bot."),
+  wecom: describe(chat, "Posts to WeCom. The secret is the URL of the group robot."),
   telegram: describe(
     withSecret({ ...serviceShape, chat: describe(chatId, "The chat id.") }),
     "Posts to Telegram. The secret is the bot token.",
@@ -80,11 +94,14 @@ const services = {
   ),
   opsgenie: describe(
     service,
-    "Opens an Opsgenie alert. The secret is the API key. For the EU, set `url` to `https://api.eu.opsgenie.com/v2/alerts`.",
+    `Opens an alert in Opsgenie or its successor. The secret is the API key. For Jira Service Management, set \`url\` to \`${OPSGENIE_SUCCESSOR}\`; for Opsgenie in the EU, to \`https://api.eu.opsgenie.com/v2/alerts\`.`,
   ),
 } satisfies Record<Exclude<WebhookFormat, "json">, unknown>;
 
-type Written = z.output<z.ZodObject<typeof serviceShape>> & { readonly chat?: string };
+type Written = z.output<z.ZodObject<typeof serviceShape>> & {
+  readonly chat?: string;
+  readonly sign?: z.output<typeof signingKey> | undefined;
+};
 
 export const webhook: NotifierConfig<WebhookChannel, Written> = {
   schemas: { webhook: plain, ...services },
@@ -97,7 +114,17 @@ export const webhook: NotifierConfig<WebhookChannel, Written> = {
       secret: buildOptionalSecret(written),
       chat: written.chat ?? null,
       caFile: written.caFile ?? null,
+      ...(written.sign === undefined ? {} : { sign: buildSecret(written.sign) }),
     };
   },
-  defaultEvents: (key) => (key === "pagerduty" || key === "opsgenie" ? PAGER_EVENTS : undefined),
+  defaultEvents: (key) => (isPagerFormat(key) ? PAGER_EVENTS : undefined),
+  advise({ format, url }, path, warn) {
+    if (format !== "opsgenie" || !/^https?:\/\/[^/]*\.opsgenie\.com\b/i.test(url ?? "")) return;
+    warn(
+      "service_retired",
+      [...path, format],
+      "Opsgenie's API ends on 5 April 2027, and from then on this receiver pages nobody",
+      `Move to Jira Service Management, write \`url: ${OPSGENIE_SUCCESSOR}\`, and allow the key to go there in each local file.`,
+    );
+  },
 };

@@ -4,7 +4,8 @@
  */
 import type { Severity } from "../../../core/model/notify.js";
 import { oneLine } from "../../../io/log/printable.js";
-import { isoTime, jsonOf, linesOf, type Message } from "../message.js";
+import { isoTime, jsonOf, linesOf, linkOf, type Message } from "../message.js";
+import { robotPost } from "./robots.js";
 import type { WebhookChannel } from "./spec.js";
 
 export interface Post {
@@ -13,8 +14,8 @@ export interface Post {
   readonly body: object;
 }
 
-/** Below Discord's 2,000, and below the 4,000 or so of the other chats, with room for the title. Unit: characters. */
-const TEXT_MAX = { discord: 1700, chat: 3500, pager: 10_000 } as const;
+/** Below Discord's 2,000, and below the 4,000 or so of the other chats, with room for the title. Unit: bytes. */
+const TEXT_MAX = { discord: 1650, chat: 3500, pager: 10_000 } as const;
 const OPSGENIE_TITLE_MAX = 130;
 const PRIORITIES: Readonly<Record<Severity, string>> = { critical: "P1", warning: "P3", info: "P5" };
 
@@ -23,14 +24,14 @@ export function postOf(
   channel: WebhookChannel,
   secret: string,
   message: Message,
-  sender: { readonly witness: string; readonly attempt: number },
+  sender: { readonly witness: string; readonly attempt: number; readonly signingKey?: string },
 ): Post {
   const url = channel.url ?? secret;
   const { cluster, title, severity, incident } = message;
   const id = incident?.key ?? message.id;
-  const text = (maxChars: number): string => linesOf(message, maxChars).join("\n");
-  const fenced = (maxChars: number): string =>
-    `${title}\n\`\`\`\n${text(maxChars).replaceAll("`", "'")}\n\`\`\``;
+  const text = (maxBytes: number): string => linesOf(message, maxBytes).join("\n");
+  const fenced = (maxBytes: number): string =>
+    `${title}\n\`\`\`\n${text(maxBytes).replaceAll("`", "'")}\n\`\`\``;
   switch (channel.format) {
     case "json": {
       const login = channel.url === null || secret === "" ? {} : { authorization: `Bearer ${secret}` };
@@ -46,6 +47,10 @@ export function postOf(
       return { url, body: { content: fenced(TEXT_MAX.discord), allowed_mentions: { parse: [] } } };
     case "teams":
       return { url, body: adaptiveCard(title, linesOf(message, TEXT_MAX.chat)) };
+    case "dingtalk":
+    case "feishu":
+    case "wecom":
+      return robotPost(channel.format, url, sender.signingKey ?? "", message);
     case "telegram":
       return {
         url: `${url.replace(/\/$/, "")}/bot${secret}/sendMessage`,
@@ -61,7 +66,12 @@ export function postOf(
         timestamp: isoTime(message.wallMs),
         custom_details: { events: linesOf(message, TEXT_MAX.pager) },
       };
-      return { url, body: { routing_key: secret, event_action: "trigger", dedup_key: id, payload } };
+      const href = linkOf(message);
+      const links = href === undefined ? {} : { links: [{ href, text: "Dashboard" }] };
+      return {
+        url,
+        body: { routing_key: secret, event_action: "trigger", dedup_key: id, payload, ...links },
+      };
     }
     case "opsgenie": {
       const authorization = `GenieKey ${secret}`;
@@ -69,7 +79,7 @@ export function postOf(
         return {
           url: closeUrl(url, id),
           authorization,
-          body: { source: cluster, note: text(TEXT_MAX.pager) },
+          body: { source: cluster, note: title },
         };
       return {
         url,

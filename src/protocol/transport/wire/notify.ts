@@ -11,6 +11,7 @@ import {
   type MessageCodec,
   message,
   nullable,
+  optional,
   real,
   union,
 } from "../../protobuf/codec.js";
@@ -32,6 +33,7 @@ export const notifyCommand: MessageCodec<NotifyCommand> = union<NotifyCommand>("
     index: indexCount,
     attempt: count,
     error: nullable(text),
+    retryAfterMs: optional(count),
   }),
   notify_warn: message<Of<"notify_warn">>({
     warnings: list(message<CredentialWarning>({ key: name, subject: text, text }), CREDENTIAL_WARNINGS_MAX),
