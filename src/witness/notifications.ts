@@ -52,7 +52,8 @@ export class Notifications {
     if (performance.now() < (this.#pausedUntil.get(id) ?? 0)) return { receiver: id, isAccepted: false };
     const message = { ...alarmMessage(cluster, id, this.#witness, alarm), dashboard };
     const { error, retryAfterMs = 0 } = await this.#attempt(receiver, message, attempt);
-    this.#pausedUntil.set(id, performance.now() + Math.min(retryAfterMs, RETRY_AFTER_MS_MAX.critical));
+    if (retryAfterMs > 0)
+      this.#pausedUntil.set(id, performance.now() + Math.min(retryAfterMs, RETRY_AFTER_MS_MAX.critical));
     return { receiver: id, isAccepted: error === null };
   }
 

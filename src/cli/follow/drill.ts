@@ -10,6 +10,7 @@ import { AdminError } from "../../client/error.js";
 import type { GroupReport } from "../../core/model/admin.js";
 import { currentStep } from "../../core/model/group.js";
 import { outageOf } from "../../core/model/move.js";
+import { DRILL_REASON } from "../../core/model/notify.js";
 import type { GroupState, Plan } from "../../core/model/state.js";
 import { Deadline } from "../../io/net/deadline.js";
 import type { AcceptedResponse } from "../../protocol/admin/wire.js";
@@ -164,7 +165,7 @@ class Drill {
   /** Both reasons have the same length, so the second cannot be refused as too long if the first was accepted. */
   #switchover(number: 1 | 2, to: string): Promise<AcceptedResponse> {
     const { by, reason } = this.#options;
-    const why = `drill, move ${number} of 2${reason === undefined ? "" : `: ${reason}`}`;
+    const why = `${DRILL_REASON}${number} of 2${reason === undefined ? "" : `: ${reason}`}`;
     return this.#client.switchover({ group: this.#group, to, by, reason: why });
   }
 

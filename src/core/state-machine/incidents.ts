@@ -38,6 +38,7 @@ export const BLOCKED: ReadonlySet<string | null> = new Set([
 
 /** Whether what an event reported of a group is still true. */
 const CONDITIONS: Readonly<Partial<Record<NotifyEvent, (group: GroupState) => boolean>>> = {
+  not_served: ({ notServed }) => notServed !== undefined,
   switch_failed: ({ plan }) => plan?.status !== "done" || plan.kind === "rollback",
   switch_blocked: ({ notedCode, notReady }) =>
     BLOCKED.has(notedCode) || notedCode === PRIMARY_UNKNOWN || notReady === PRIMARY_UNKNOWN,

@@ -5,12 +5,15 @@
 import {
   type Alarm,
   type AlarmResult,
+  CRITICAL_PACE,
   type ReceiverConfig,
   retryPauseMs,
   wantsClientEvents,
+  wantsGroup,
 } from "../model/notify.js";
-import { matchesGlob } from "../model/status-filter.js";
+import { AlarmIncidents } from "./alarm-incidents.js";
 import type { ClientStatuses } from "./client-status.js";
+import { dashboardUrl } from "./notifier.js";
 import type { WitnessContext } from "./witness-context.js";
 
 /** Groups that fail within this time share a message. Unit: ms. */
@@ -21,6 +24,9 @@ const GROUPS_MAX = 200;
 interface Told {
   /** The groups whose alarm may have arrived, and whose end has not. True: the alarm is known to stand there. */
   readonly open: Map<string, boolean>;
+  readonly incidents: AlarmIncidents;
+  /** When a whole burst of messages is allowed again. */
+  refilledAtMonoMs: number;
   /** The attempt that is running, or has failed. */
   last: { readonly alarm: Alarm; readonly attempt: number; retryAtMonoMs: number | null } | null;
 }
@@ -60,7 +66,12 @@ export class ClientAlarm {
 
   private serve(cluster: string, receiver: ReceiverConfig, unserved: readonly string[]): void {
     const { context } = this;
-    const told: Told = this.told.get(receiver.id) ?? { open: new Map(), last: null };
+    const told: Told = this.told.get(receiver.id) ?? {
+      open: new Map(),
+      incidents: new AlarmIncidents(),
+      refilledAtMonoMs: 0,
+      last: null,
+    };
     this.told.set(receiver.id, told);
     const { open, last } = told;
     if (last?.retryAtMonoMs === null) return;
@@ -72,12 +83,17 @@ export class ClientAlarm {
     const isRepeat =
       last?.alarm.event === event && last.alarm.groups?.map(({ group }) => group).join() === ids.join();
     if (isRepeat && context.monoMs < last.retryAtMonoMs) return;
+    if (!isRepeat) {
+      const { burst, gapMs } = CRITICAL_PACE;
+      if (context.monoMs < told.refilledAtMonoMs - (burst - 1) * gapMs) return;
+      told.refilledAtMonoMs = Math.max(context.monoMs, told.refilledAtMonoMs) + gapMs;
+    }
     const next = isRepeat
       ? { alarm: last.alarm, attempt: last.attempt + 1 }
-      : { alarm: this.alarmOf(event, ids), attempt: 1 };
+      : { alarm: told.incidents.added(this.alarmOf(event, ids), context.state, receiver, open), attempt: 1 };
     for (const id of ids) open.set(id, false);
     told.last = { ...next, retryAtMonoMs: null };
-    context.emit({ kind: "alarm", cluster, receiver, ...next });
+    context.emit({ kind: "alarm", cluster, receiver, ...next, dashboard: dashboardUrl(context) });
   }
 
   private alarmOf(event: "not_served" | "served", ids: readonly string[]): Alarm {
@@ -96,8 +112,5 @@ export class ClientAlarm {
 }
 
 function wants(receiver: ReceiverConfig, group: string): boolean {
-  const { groups } = receiver;
-  return (
-    wantsClientEvents(receiver) && (groups.length === 0 || groups.some((one) => matchesGlob(one, group)))
-  );
+  return wantsClientEvents(receiver) && wantsGroup(receiver, group);
 }

@@ -215,7 +215,7 @@ function messagesOf({ message, overtaken }: Outbox): OwedMessage[] {
 }
 
 /** A dashboard that should answer: this witness's own, or else that of one that is heard. */
-function dashboardUrl({ state, self }: Pick<WitnessContext, "state" | "self">): string | undefined {
+export function dashboardUrl({ state, self }: Pick<WitnessContext, "state" | "self">): string | undefined {
   const known = state.config?.witnesses.filter(
     ({ dashboard }) => dashboard && !/^(0\.0\.0\.0|\[::\]):/.test(dashboard),
   );

@@ -9,6 +9,7 @@ import type { Command } from "../../../src/core/model/command.js";
 import type { ClusterConfig } from "../../../src/core/model/config.js";
 import { NOTIFY_EVENTS } from "../../../src/core/model/notify.js";
 import type { PlanKind } from "../../../src/core/model/state.js";
+import { AlarmIncidents } from "../../../src/core/witness/alarm-incidents.js";
 import {
   A,
   B,
@@ -21,7 +22,7 @@ import {
   W,
   withPrimary,
 } from "../../core/model/fixture.js";
-import { type Request, type Scene, sceneOf, secretFileOf } from "./receiver.js";
+import { type Request, type Scene, sceneOf, secretFileOf, senderAt } from "./receiver.js";
 
 const MINUTE_MS = 60_000;
 const HOLD = { kind: "hold", group: "shop", by: "ann", reason: "" } as const;
@@ -40,6 +41,7 @@ const DRILL = "drill, move 1 of 2 (asked for by ann)";
 interface Json {
   readonly id: string;
   readonly title: string;
+  readonly events: readonly { readonly event: string; readonly subject: string }[];
   readonly severity: string;
 }
 
@@ -59,6 +61,10 @@ const actions = (requests: Request<Page>[]): string[] =>
   requests.map(({ body }) => `${body.event_action} ${body.dedup_key.replace(/\.ops\.prod$/, "")}`);
 const names = (length: number): string[] => Array.from({ length }, (_, at) => `g${at}`);
 const withGroups = (ids: string[]): ClusterConfig => config([group(), ...ids.map((id) => group({ id }))]);
+
+function clients(group: string, isServed: boolean): Command {
+  return { kind: "clients", group, isServed, witnesses: [...W], text: "503", forMs: 0 };
+}
 
 function begin(log: Log, plan: PlanKind, reason = "because"): void {
   const { lastEpoch, ticket } = log.group;
@@ -233,6 +239,65 @@ test("1,000 failing groups are a few requests and six incidents, of which the la
   assert.deepEqual(open(), ["trigger switch_blocked.*"]);
   await change(ids.slice(-1), null);
   assert.deepEqual(open(), []);
+});
+
+test("a chat's last word on flapping groups is never `served` while they are not", async (t) => {
+  const { log, pass } = await webhook(t, {}, withGroups(["g0"]));
+  const all: Json[] = [];
+  for (let round = 0; round < 100; round++) {
+    const [down, up] = round % 2 === 0 ? (["shop", "g0"] as const) : (["g0", "shop"] as const);
+    log.push(clients(up, true));
+    log.must(clients(down, false));
+    all.push(...(await pass(35_000)).map(({ body }) => body));
+    assert.equal(
+      all.flatMap(({ events }) => events).findLast(({ subject }) => subject === down)?.event,
+      "not_served",
+    );
+  }
+  // For each group: three changes at once, and then a summary and a relapse in each of six windows.
+  assert.ok(all.length <= 2 * (3 + 2 * 6), `${all.length}`);
+});
+
+test("the log and single witnesses use the same incidents for groups that are not served", async (t) => {
+  const ids = names(20);
+  const { log, pass, receiver } = await pager(t, {}, withGroups(ids));
+  for (const isServed of [false, true]) log.must(clients("shop", isServed));
+  assert.deepEqual(actions(await pass(MINUTE_MS)), ["trigger not_served.shop", "resolve not_served.shop"]);
+  const checked = withGroups(ids).groups.map((one) => ({
+    ...one,
+    client: {} as NonNullable<typeof one.client>,
+  }));
+  for (const witness of W) {
+    const [incidents, open] = [new AlarmIncidents(), new Map<string, true>()];
+    const tell = async (
+      event: "not_served" | "served",
+      which: string[],
+      groups = checked,
+    ): Promise<string[]> => {
+      const plain = {
+        event,
+        index: logIndex(7),
+        text: "",
+        wallMs: 0,
+        groups: which.map((group) => ({ group, text: "" })),
+      };
+      const alarm = incidents.added(plain, { ...log.state, config: config(groups) }, receiver, open);
+      for (const id of which) event === "served" ? open.delete(id) : open.set(id, true);
+      await senderAt(witness).alarm({ kind: "alarm", cluster: "prod", receiver, alarm, attempt: 1 });
+      return actions(await pass(0)).sort();
+    };
+    assert.deepEqual(await tell("not_served", ["shop", ...ids.slice(4)]), [
+      "trigger not_served.*",
+      "trigger not_served.shop",
+    ]);
+    assert.deepEqual(await tell("served", ids.slice(5)), []);
+    assert.deepEqual(await tell("served", ["g4"]), ["resolve not_served.*"]);
+    assert.deepEqual(
+      await tell("served", ["shop"], checked.slice(1)),
+      ["resolve not_served.shop"],
+      "removed meanwhile",
+    );
+  }
 });
 
 test("Retry-After is obeyed in seconds and as a date, for ten minutes at most, or one if it is critical", async (t) => {
