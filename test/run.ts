@@ -15,6 +15,7 @@ import { join } from "node:path";
 import { run } from "node:test";
 import { fileURLToPath } from "node:url";
 import { inspect, parseArgs } from "node:util";
+import { clearProxyVariables } from "./support/proxy-variables.js";
 import { withSourceLines } from "./support/source-lines.js";
 
 /** Of what a file prints, so much of its end stands beside its failures. Unit: characters. */
@@ -146,6 +147,7 @@ if (files.length === 0) {
   );
   process.exit(2);
 }
+clearProxyVariables();
 process.env["UV_THREADPOOL_SIZE"] ??= "16";
 /** A cluster needs the machine to itself to keep its leases, and the fuzzer to tell a hang from a wait for CPU. */
 const runsAlone = (file: string): boolean => /^(e2e|upgrade|fuzz)\/.*\.(system|slow)\.js$/.test(file);

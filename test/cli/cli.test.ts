@@ -840,3 +840,10 @@ describe("members", () => {
     assert.match(stdout, /"role":"learner","message":"w3 \(node 4\) has caught up/);
   });
 });
+
+it("the command reaches a witness directly, although its gRPC library knows the proxy variables", async () => {
+  const proxy = `http://127.0.0.1:${await freePort()}`;
+  const { exit, stderr } = await start(["status", "-a", address], { grpc_proxy: proxy, https_proxy: proxy })
+    .done;
+  assert.equal(exit, 0, stderr);
+});

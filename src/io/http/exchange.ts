@@ -1,15 +1,14 @@
 /**
  * One HTTP exchange with the API of a product: JSON in both directions, one deadline for all of it, an answer of
- * bounded length, a connection of its own.
+ * bounded length, a connection of its own, through the environment's proxy if there is one.
  *
- * No redirects, no proxy, TLS verified. An abandoned exchange resets its connection, so that the kernel does not
+ * No redirects, TLS verified. An abandoned exchange resets its connection, so that the kernel does not
  * deliver the request after a broken link recovers. Its outcome is then unknown, and the error says so. Reads change
  * nothing, so a slow one is repeated in parallel (`askHedged`).
  */
 import { request as httpRequest, type IncomingMessage, type RequestOptions } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
-import { TLSSocket } from "node:tls";
 import { HEADER_BYTES_MAX, INTERIM_ANSWERS_MAX } from "../limits/http.js";
 import {
   LIST_BYTES_MAX,
@@ -20,6 +19,8 @@ import {
 import { protectedSecrets, scrubLine } from "../log/redact.js";
 import { BoundedBytes } from "../net/bounded-bytes.js";
 import { httpConnection } from "../net/http-connection.js";
+import { ProxyError, proxyFor, viaText } from "../net/proxy-settings.js";
+import { ProxyRefusal } from "../net/proxy-tunnel.js";
 import { CaFileError, isTlsCode } from "../net/trust.js";
 import { TaskError, TaskThread } from "../worker/thread.js";
 import { type Budget, ProviderError } from "./error.js";
@@ -47,6 +48,8 @@ export interface HttpAnswer {
   readonly text: string;
   /** How long it asks us to wait before retrying. Unit: ms. */
   readonly retryAfterMs?: number;
+  /** Follows the server's name in messages, and names the proxy, whose own answer this may be. */
+  readonly via?: string;
 }
 
 /** Providers are called in bursts during a switch, with long gaps in between. Unit: ms. */
@@ -57,6 +60,8 @@ const thread = new TaskThread({ memoryMb: LIST_MEMORY_MB, idleMs: IDLE_MS });
 const HEDGE_AFTER_MS = 800;
 /** Maximum number of concurrent copies of a read. */
 const COPIES_MAX = 4;
+/** A proxy's refusals of a tunnel that a plain request would meet too: a wrong login, or an unreachable server. */
+const PROXY_FAULTS: readonly number[] = [401, 407, 500, 502, 503, 504];
 
 /** For a body that messages will quote: a server may echo the request, with its token. */
 function redacted(body: string): string {
@@ -70,6 +75,10 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
     const startedAt = performance.now();
     const url = new URL(request.url);
     const isTls = url.protocol === "https:";
+    const proxy = proxyFor(url);
+    const via = viaText(proxy);
+    // Most proxies allow tunnels only to port 443, so a plain request is handed over whole.
+    const forwarder = isTls || proxy instanceof ProxyError ? null : proxy;
     let raw: Socket | null = null;
     let isConnected = false;
     let isAnswered = false;
@@ -86,9 +95,11 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
       if (!end()) return;
       // Order matters: destroying the request first would close the connection without a reset.
       if (raw !== null) dropSocket(raw);
-      sent.destroy();
+      // After a reset, TLS closes synchronously. Inside one of the request's events, Node would then free its parser
+      // twice, and crash when two later connections share it.
+      process.nextTick(() => sent.destroy());
       const maybeDone = isConnected && method !== "GET";
-      reject(new ProviderError(code, `${product} ${what}`, { maybeDone, retriable, isSilent: true }));
+      reject(new ProviderError(code, `${product}${via} ${what}`, { maybeDone, retriable, isSilent: true }));
     };
     const onAbort = (): void => fail("cancelled", "had not answered when the step was stopped");
     const timer = setTimeout(() => {
@@ -98,6 +109,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
     const payload = request.body === undefined ? null : Buffer.from(JSON.stringify(request.body));
     const connection = httpConnection({
       url,
+      proxy,
       caFile: request.caFile ?? null,
       timeoutMs: budget.timeoutMs,
       onTcp: (socket) => {
@@ -107,6 +119,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
     });
     const options: RequestOptions = {
       ...connection.options,
+      ...(forwarder === null ? {} : { path: `${url.origin}${url.pathname}${url.search}` }),
       method,
       maxHeaderSize: HEADER_BYTES_MAX,
       headers: {
@@ -115,6 +128,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
         connection: "close",
         ...(payload === null ? {} : { "content-type": "application/json", "content-length": payload.length }),
         ...request.headers,
+        ...forwarder?.headers,
       },
     };
     const sent = (isTls ? httpsRequest : httpRequest)(url, options);
@@ -126,6 +140,11 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
     sent.on("response", (response) => {
       isAnswered = true;
       const status = response.statusCode ?? 0;
+      if (forwarder !== null && status === 407) {
+        isConnected = false;
+        fail(...describeFailure(new ProxyRefusal(forwarder, status), false));
+        return;
+      }
       const retryAfterMs = readRetryAfter(response.headers["retry-after"]);
       const { answerStart } = request;
       if (answerStart !== undefined) {
@@ -133,7 +152,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
         void readStart(response, answerStart).then((text) => {
           if (!end()) return;
           sent.destroy();
-          resolve({ status, text: redacted(text), retryAfterMs });
+          resolve({ status, text: redacted(text), retryAfterMs, via });
         });
         return;
       }
@@ -153,7 +172,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
           sent.destroy();
           if (pick === undefined || bytes.length <= LIST_INLINE_MAX) {
             const text = bytes.toString("utf8");
-            resolve({ status, text: isSuccess ? text : redacted(text), retryAfterMs });
+            resolve({ status, text: isSuccess ? text : redacted(text), retryAfterMs, via });
             return;
           }
           const timeMs = startedAt + budget.timeoutMs - performance.now();
@@ -183,6 +202,7 @@ export function exchangeHttp(request: HttpRequest, budget: Budget): Promise<Http
 function describeFailure(error: NodeJS.ErrnoException, isConnected: boolean): [string, string, boolean] {
   const code = error.code ?? "unknown error";
   if (error instanceof CaFileError) return ["api_tls", `was not asked: this witness ${error.message}`, false];
+  if (error instanceof ProxyError) return ["api_unreachable", `could not be reached: ${error.message}`, true];
   if (isTlsCode(code))
     return ["api_tls", `has no valid certificate (${code}): renew it, or correct the host in the URL`, false];
   if (isConnected) return ["api_broken", `closed the connection without a valid answer (${code})`, true];
@@ -195,7 +215,9 @@ export function connectHttp(
   { timeoutMs, signal }: Budget,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const connection = httpConnection({ url: new URL(url), caFile, timeoutMs });
+    const to = new URL(url);
+    const proxy = proxyFor(to);
+    const connection = httpConnection({ url: to, caFile, timeoutMs, proxy, alwaysTunnel: true });
     let opened: Socket | null = null;
     const end = (failure: [string, string, boolean] | null): void => {
       clearTimeout(timer);
@@ -206,17 +228,25 @@ export function connectHttp(
       else {
         const [code, what, retriable] = failure;
         reject(
-          new ProviderError(code, `${product} ${what}`, { maybeDone: false, retriable, isSilent: true }),
+          new ProviderError(code, `${product}${viaText(proxy)} ${what}`, {
+            maybeDone: false,
+            retriable,
+            isSilent: true,
+          }),
         );
       }
     };
     const onLate = (): void => end(["api_timeout", `could not be reached within ${timeoutMs} ms`, true]);
-    const onError = (error: Error): void => end(describeFailure(error, false));
+    const onError = (error: Error): void => {
+      const bansOnlyTunnel =
+        to.protocol === "http:" && error instanceof ProxyRefusal && !PROXY_FAULTS.includes(error.status);
+      end(bansOnlyTunnel ? null : describeFailure(error, false));
+    };
     const timer = setTimeout(onLate, timeoutMs);
     signal.addEventListener("abort", onLate);
     connection.open().then((socket) => {
       opened = socket.on("error", onError);
-      if (socket instanceof TLSSocket) socket.once("secureConnect", () => end(null));
+      if (to.protocol === "https:") socket.once("secureConnect", () => end(null));
       else end(null);
     }, onError);
   });

@@ -70,7 +70,11 @@ export async function postWebhook(webhook: WebhookRequest): Promise<StepOutcome>
       { timeoutMs, signal },
     );
     if (answer.retryAfterMs) webhook.onRetryAfter?.(answer.retryAfterMs);
-    return outcomeOfStatus(product, answer.status, oneLine(answer.text, WEBHOOK_ANSWER_BYTES_MAX));
+    return outcomeOfStatus(
+      product + (answer.via ?? ""),
+      answer.status,
+      oneLine(answer.text, WEBHOOK_ANSWER_BYTES_MAX),
+    );
   } catch (error) {
     if (!(error instanceof ProviderError)) throw error;
     return { ...outcomeOf(error), code: announceCodeOf(error.code) };

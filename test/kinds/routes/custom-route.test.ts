@@ -14,7 +14,7 @@ import { done, failed, joinIndependent, unknown } from "../../../src/io/outcome.
 import { stoppedClock } from "../../support/loop-clock.js";
 import { actuatorOf, configure, directoryOf, order, script } from "../../witness/steps/fixture.js";
 
-stoppedClock();
+const clock = stoppedClock();
 
 interface Call {
   readonly headers: IncomingHttpHeaders;
@@ -28,7 +28,8 @@ async function api(context: TestContext, ...statuses: number[]): Promise<{ url: 
     let text = "";
     for await (const chunk of request) text += chunk;
     calls.push({ headers: request.headers, body: JSON.parse(text) as Record<string, unknown> });
-    response.writeHead(statuses[Math.min(calls.length, statuses.length) - 1] ?? 200).end();
+    const status = statuses[Math.min(calls.length, statuses.length) - 1] ?? 200;
+    response.writeHead(status, status === 429 ? { "retry-after": "3600" } : {}).end();
   });
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -117,4 +118,18 @@ test("a step of several routes goes on while one can still succeed, and stops fo
   const { message, detail } = joinIndependent([part(hopeless), part(stranger), part(done("fine"))]);
   assert.match(message, /wrong key; somebody \(1 of 3 done\)/);
   assert.match(detail, /part: failed: wrong key\npart: failed: somebody\npart: done: fine/);
+});
+
+test("a webhook's Retry-After is obeyed, but cannot hold up a switch for an hour", async (context) => {
+  const { url, calls } = await api(context, 429, 200);
+  const config = configure(`    route: [{ webhook: "${url}" }]`);
+  const { actuator } = actuatorOf(context, config);
+  await actuator.run(order(config, "route"));
+  const early = await clock.run(actuator.run(order(config, "route", { attempt: 2 })));
+  assert.deepEqual(
+    [early.kind, early.code, early.retriable, calls.length],
+    ["failed", "webhook_429", true, 1],
+  );
+  clock.jump(60_000);
+  assert.equal((await actuator.run(order(config, "route", { attempt: 3 }))).kind, "done");
 });

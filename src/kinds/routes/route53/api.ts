@@ -8,7 +8,6 @@
  *
  * The client's own types are not imported, so that the project builds without it; the parts used are declared below.
  */
-import { Agent } from "node:https";
 import { pipeline, type Readable, Transform } from "node:stream";
 import { z } from "zod";
 import { type Budget, ProviderError } from "../../../io/http/error.js";
@@ -16,7 +15,8 @@ import { readRetryAfter } from "../../../io/http/exchange.js";
 import { ROUTE53_BYTES_MAX } from "../../../io/limits/providers.js";
 import { oneLine } from "../../../io/log/printable.js";
 import { pause } from "../../../io/net/pause.js";
-import { isTlsCode, trustOf } from "../../../io/net/trust.js";
+import { ProxyError } from "../../../io/net/proxy-settings.js";
+import { isTlsCode } from "../../../io/net/trust.js";
 import { TokenBucket } from "../../../io/token-bucket.js";
 import {
   isMovedType,
@@ -29,6 +29,7 @@ import {
   type ZoneReading,
   type ZoneSet,
 } from "../zone/zone-api.js";
+import { agentsOf } from "./agents.js";
 
 export interface Route53Options {
   readonly zone: string;
@@ -150,21 +151,19 @@ function waitForRateLimit(queue: Set<() => void>, signal: AbortSignal): Promise<
 /** The hosted zone of that id. */
 export function route53Zone(options: Route53Options, load: LoadClient = () => import(PACKAGE)): ZoneApi {
   const product = `Route 53 (zone ${options.hostedZoneId})`;
+  let via = "";
   let opened: Promise<{ readonly aws: Module; readonly client: Client }> | null = null;
   const open = async (): Promise<{ readonly aws: Module; readonly client: Client }> => {
     const aws = await loadModule(load);
     const { credentials, url } = options;
-    // The client dials by itself (io/net/dial.ts does it for all others): half of its time for the first address.
-    const httpsAgent = new Agent({
-      keepAlive: true,
-      secureContext: await trustOf(null),
-      autoSelectFamilyAttemptTimeout: CONNECT_MS / 2,
+    const agents = agentsOf(CONNECT_MS, (text) => {
+      via = text;
     });
     const settings = {
       region: signingRegion(process.env["AWS_REGION"] ?? ""),
       // Retries are decided here: the client's own retries would hide an unknown outcome.
       maxAttempts: 1,
-      requestHandler: { connectionTimeout: CONNECT_MS, httpsAgent },
+      requestHandler: { connectionTimeout: CONNECT_MS, ...agents },
       ...(credentials === null ? {} : { credentials }),
       ...(url === null ? {} : { endpoint: url }),
     };
@@ -207,7 +206,7 @@ export function route53Zone(options: Route53Options, load: LoadClient = () => im
       return shape.parse(await client.send(command, { abortSignal }));
     } catch (error) {
       const isChange = name === "ChangeResourceRecordSetsCommand";
-      throw errorOf(product, error, isChange && wasSent, abortSignal.aborted);
+      throw errorOf(product + via, error, isChange && wasSent, abortSignal.aborted);
     } finally {
       clearTimeout(timer);
     }
@@ -466,8 +465,16 @@ function errorOf(product: string, error: unknown, wasSent: boolean, isLate: bool
       retryAfterMs: readRetryAfter($response?.headers?.["retry-after"]),
       words,
     });
+  if (error instanceof ProxyError) return make("api_unreachable", `could not be reached: ${message}`, true);
   if (isLate) return make("api_timeout", "did not answer in time", true, true);
-  if (syscall === "connect" || syscall === "getaddrinfo" || name === "TimeoutError")
+  // The client also calls it a timeout, with a code, when a connection breaks after the request has left.
+  const isConnectTimeout = name === "TimeoutError" && code === undefined;
+  if (
+    syscall === "connect" ||
+    syscall === "getaddrinfo" ||
+    error instanceof AggregateError ||
+    isConnectTimeout
+  )
     return make("api_unreachable", `could not be reached (${code ?? "no connection in time"})`, true);
   if (code !== undefined && isTlsCode(code))
     return make(

@@ -166,13 +166,13 @@ export function refusalOf(
   isChange: boolean,
   reason: string,
 ): ProviderError | null {
-  const { status, retryAfterMs = 0 } = answer;
+  const { status, retryAfterMs = 0, via = "" } = answer;
   if (status >= 200 && status < 300) return null;
   const error = (code: string, remedy: string, retriable: boolean, maybeDone = false): ProviderError => {
     const words = oneLine(reason, 300);
     return new ProviderError(
       code,
-      `${product} answered ${status}${words === "" ? "" : ` (${words})`}: ${remedy}`,
+      `${product}${via} answered ${status}${words === "" ? "" : ` (${words})`}: ${remedy}`,
       {
         maybeDone: isChange && maybeDone,
         retriable,
