@@ -12,6 +12,7 @@
 import type { VirtualAddress } from "../../config/host-config.js";
 import { addCommands, prefixOn, removeCommand } from "./address-commands.js";
 import { firstLine, HostError } from "./host-error.js";
+import { linkState } from "./interface.js";
 import { askNeighbours, plain } from "./neighbours.js";
 import { ipBatch, ipShow } from "./tools.js";
 
@@ -52,6 +53,8 @@ export class Addresses {
   readonly #addresses: readonly VirtualAddress[];
   /** The addresses that we added, as far as we know. */
   readonly #held = new Set<VirtualAddress>();
+  /** Those that were probed without a carrier, when nobody could answer. */
+  #unasked: readonly VirtualAddress[] = [];
   /** The lifetimes as last set; null: an address still has to be added. */
   #lifetime: { readonly forMs: number; readonly endsAt: number } | null = null;
   #verdict: Verdict = UNKNOWN;
@@ -112,6 +115,7 @@ export class Addresses {
    */
   take(forMs: number): Promise<HostError[]> {
     return this.#enqueue(async () => {
+      await this.#dropUnasked();
       await this.#evaluate();
       for (const one of this.#verdict.free) {
         this.#held.add(one);
@@ -122,10 +126,23 @@ export class Addresses {
     });
   }
 
+  /** Once their link is up, they have to pass the check like any other. */
+  async #dropUnasked(): Promise<void> {
+    const due = this.#unasked.filter((one) => this.#held.has(one) && linkState(one.interface) === "up");
+    if (due.length === 0) return;
+    await remove(due);
+    for (const one of due) this.#held.delete(one);
+    this.#verdict = UNKNOWN;
+  }
+
   /** Evaluates the addresses that are not held, unless that was done a moment ago. */
   async #evaluate(): Promise<void> {
     const missing = this.#addresses.filter((one) => !this.#held.has(one));
     if (missing.length === 0 || performance.now() < this.#verdict.at + VERDICT_MS) return;
+    this.#unasked = [
+      ...this.#unasked.filter((one) => this.#held.has(one)),
+      ...missing.filter((one) => linkState(one.interface) !== "up"),
+    ];
     const [foreign, owners] = await Promise.all([this.foreign(), askNeighbours(missing)]);
     const free: VirtualAddress[] = [];
     const refused: HostError[] = [];

@@ -26,6 +26,8 @@ interface Armed {
 
 /** An interface may disappear briefly while the network is reconfigured. Unit: ms. */
 const AWAY_MS = 3000;
+/** A granted lease is opened or renewed within half its length; after this share of it, the request went unanswered. */
+const UNANSWERED_SHARE = 0.75;
 
 export class HostedGroup {
   readonly #group: GroupResources;
@@ -44,6 +46,8 @@ export class HostedGroup {
   #lease: RouteLease | null = null;
   /** Between the beginning of an `open` and that of a `close`. */
   #isServing = false;
+  /** When the last request behind the shut gate counts as unanswered (`hostMs`). Once that has passed, it stays. */
+  #answerByMs = Number.POSITIVE_INFINITY;
   /** An interface that is not there: since when (`performance.now()`), and what was found. Null: all are there. */
   #missing: { readonly since: number; isChecked: boolean; trouble: string | null } | null = null;
 
@@ -129,6 +133,7 @@ export class HostedGroup {
       // The ticket is held here already: the addresses are added behind the shut gate while the lease request is in
       // flight.
       if (this.#lease === null) {
+        if (hostMs() < this.#answerByMs) this.#answerByMs = hostMs() + forMs * UNANSWERED_SHARE;
         soon(() => {
           this.#addresses.take(forMs).catch(() => {
             // `open` will report it.
@@ -143,6 +148,9 @@ export class HostedGroup {
       const { forMs, untilMs } = this.#armed.get(slot) ?? { forMs: 0, untilMs: 0 };
       const lease = { epoch, untilMs };
       const isNew = isFresh || this.#lease === null;
+      // A host that heard no witness may have heard no neighbour either, so they are asked again.
+      if (this.#lease === null && hostMs() >= this.#answerByMs)
+        await this.#try(() => this.#addresses.release());
       this.#lease = lease;
       this.#isServing = true;
       await this.#gate.open(this.#group, slot);
@@ -159,6 +167,7 @@ export class HostedGroup {
       this.#announcer.stop();
       await this.#gate.shut(this.#group);
       this.#lease = null;
+      this.#answerByMs = Number.POSITIVE_INFINITY;
     });
     void this.#enqueue(() => new Promise<void>((resolve) => soon(() => resolve(this.#release()))));
     return shut;

@@ -8,6 +8,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { unpackDebian } from "../../support/debian.js";
 import { skipWithoutNetns } from "../../support/netns.js";
 import { Segment } from "../../support/segment.js";
@@ -71,6 +72,54 @@ case "$lines" in *" use"*) echo 'Error: either "to" is duplicate, or "use" is a 
 test("an interface that came up a moment ago is waited for", { skip }, async (t) => {
   sh(1, "ip link set eth0 down; ip link set eth0 up");
   await refuses(t);
+});
+
+const hasAddress = (): boolean => sh(1, "ip addr show dev eth0").includes(V4);
+
+async function startAgent(t: TestContext): Promise<HostProcess> {
+  const agent = new HostProcess(segment, 1, { groups: [GROUP] });
+  t.after(() => agent.process.kill("SIGKILL"));
+  await agent.call("start");
+  // It adopts the gate that the test before left open.
+  await agent.call("close");
+  await until("no address is left over", () => !hasAddress());
+  return agent;
+}
+
+test("the silence that an agent met while it was cut off does not count when its lease returns", {
+  skip,
+}, async (t) => {
+  const agent = await startAgent(t);
+  // The cut is behind the switch: the host keeps its carrier.
+  sh(0, "ip link set h1 nomaster");
+  await agent.call("arm", { forMs: 2000 });
+  // An unanswered request is repeated when its lease would have ended.
+  await sleep(2000);
+  await agent.call("arm", { forMs: 60_000 });
+  await until("the address waits behind the gate", hasAddress);
+  sh(0, "ip link set h1 master br0");
+  assert.match(
+    String(await agent.call("open")),
+    /10\.77\.0\.50 on eth0 is not taken.*fd77::50 on eth0 is not taken/,
+  );
+  assert.equal(hasAddress(), false);
+});
+
+test("an address that was added without a carrier is given up if its owner answers later", {
+  skip,
+}, async (t) => {
+  const agent = await startAgent(t);
+  segment.plug(1, false);
+  await until("the carrier is gone", () => sh(1, "ip link show eth0").includes("NO-CARRIER"));
+  await agent.serve({ forMs: 60_000 });
+  segment.plug(1, true);
+  await until("the owner is reported", async () => {
+    await agent.serve({ forMs: 60_000, fresh: false });
+    return agent.problems.some(
+      ({ code, message }) => code === "hands_address_in_use" && message.includes(V4),
+    );
+  });
+  assert.equal(hasAddress(), false);
 });
 
 test("a ping that may not ask proves nothing", { skip }, async (t) => {
