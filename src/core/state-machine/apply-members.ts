@@ -11,6 +11,7 @@ import { type NodeId, nodeId } from "../base/ids.js";
 import type { Command } from "../model/command.js";
 import { type ClusterConfig, WITNESSES_MAX, type WitnessConfig } from "../model/config.js";
 import { lookup } from "../model/group.js";
+import { logVersionOf } from "../model/log-version.js";
 import {
   diskHolder,
   type Member,
@@ -253,7 +254,12 @@ export function membersAfterConfig(state: Membership, config: ClusterConfig): re
 function withVoters(state: State, stamp: Stamp, left: Member | null, joined: Member | null): State {
   const { config } = state;
   if (config === null) return state;
-  const next = joined === null ? [] : [witnessConfigOf(joined)];
+  // A member has no `metrics` or `dashboard`: a witness that is replaced in place keeps those of the configuration.
+  const kept =
+    logVersionOf(state) < 11
+      ? undefined
+      : config.witnesses.find(({ id, peers }) => id === joined?.witness && samePeers(peers, joined.peers));
+  const next = joined === null ? [] : [{ ...kept, ...witnessConfigOf(joined) }];
   const witnesses =
     left === null
       ? [...config.witnesses, ...next]

@@ -418,3 +418,18 @@ test("a new member may stand at a site of its own", () => {
   assert.equal(memberOf(log.state, D)?.site, "a");
   assert.equal(memberOf(log.state, D)?.dns, "10.0.3.1:53");
 });
+
+test("a witness that is replaced in place keeps its metrics and dashboard, from log version 11 on", () => {
+  const served = { metrics: "10.0.2.1:7402", dashboard: "10.0.2.1:7403" };
+  for (const [version, host, kept] of [
+    [11, "10.0.2.1", served],
+    [11, "10.9.0.5", {}],
+    [10, "10.0.2.1", {}],
+  ] as const) {
+    const witnesses = [...config().witnesses.slice(0, 2), { ...witness("w-c", "10.0.2.1"), ...served }];
+    const log = started({ ...config(), witnesses });
+    log.must({ kind: "upgrade", version, nodes: log.state.members.map(({ node }) => node) });
+    for (const command of [add(log, witness("w-c", host), 3), bind(4, "new"), promote(4)]) log.must(command);
+    assert.deepEqual(log.state.config?.witnesses[2], { ...witness("w-c", host), ...kept });
+  }
+});
