@@ -196,7 +196,10 @@ async function chooseTarget(
   for (const to of targets) {
     const { refusal } = await client.plan({ group: reports[0]?.group.id ?? "", to });
     if (refusal === null) return { reports, to, problem: null };
-    if (refusal.code === "not_eligible" && refusal.remedy === "wait") later ??= to;
+    const isUp = reports.every(({ sites }) =>
+      sites.some(({ site, verdict }) => site === to && verdict === "up"),
+    );
+    if (isUp && refusal.code === "not_eligible" && refusal.remedy === "wait") later ??= to;
     problems.push(refusal.message);
   }
   return {

@@ -1,6 +1,6 @@
 /**
- * Requests a switchover. With `--wait`, retries after a temporary refusal: the site is up but not for long enough, or
- * another switch of the group is still running.
+ * Requests a switchover. With `--wait`, retries after a temporary refusal: the site is up but not for long enough, it
+ * lacks only its agents, or another switch of the group is still running.
  *
  * Meanwhile only the preview is polled, because each refusal of the switchover itself would add a log entry.
  */

@@ -2,7 +2,9 @@
 import type { SiteId } from "../base/ids.js";
 import type { PlanRefusal, PlanRemedy } from "../model/admin.js";
 import type { RefusalCode } from "../model/code.js";
+import { targetKey } from "../model/config.js";
 import { isLastPlanFailed, rollbackOwed, runningPlan, takenFrom } from "../model/group.js";
+import { agentsAt, agentTarget } from "../model/lease.js";
 import { validateApproval } from "./approval.js";
 import { type PolicyInput, verdictOn, whyNotUp, whyUnable, whyUnfit } from "./candidates.js";
 import { wantedOf } from "./decide.js";
@@ -88,8 +90,9 @@ export function judgeOwnSwitchover(
   if (mayServe !== null) return refuse("not_eligible", "repair", mayServe);
   const why = whyNotUp(input, to, group.stabilityMs);
   if (why !== null) {
-    const remedy = verdictOn(input, to).verdict === "up" ? "wait" : "repair";
-    return refuse("not_eligible", remedy, `site ${to} ${why}; wait until it is up and stable`);
+    return verdictOn(input, to).verdict === "up" || lacksOnlyAgents(input, to)
+      ? refuse("not_eligible", "wait", `site ${to} ${why}; wait until it is up and stable`)
+      : refuse("not_eligible", "repair", `site ${to} ${why}; try again when it is up`);
   }
   const unfit = whyUnfit(input, to);
   if (unfit !== null && !despiteChecks)
@@ -106,6 +109,16 @@ export function judgeOwnSwitchover(
       `site ${to} ${unable}; repair that, or add --despite-checks to try anyway`,
     );
   return { kind: "ok", from: takenFrom(ticket, to), evidence: allEvidence(input), despite: unfit ?? unable };
+}
+
+/** An agent that is starting cannot be told from one that is gone, so `--wait` gives it time. */
+function lacksOnlyAgents(input: PolicyInput, site: SiteId): boolean {
+  const { group } = input;
+  const agents = agentsAt(group, site).map((agent) => targetKey(group.id, site, agentTarget(agent)));
+  const lacking = verdictOn(input, site).targets.filter(
+    ({ required, verdict }) => required && verdict !== "up",
+  );
+  return lacking.length > 0 && lacking.every(({ target }) => agents.includes(target));
 }
 
 /** The result of approving the proposal now: the switch as proposed, or the reason for refusing. */

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../../src/core/base/ids.js";
+import { agentTarget } from "../../../src/core/model/lease.js";
 import { newConfigRefusal } from "../../../src/core/state-machine/apply-config.js";
 import { type GroupWrite, previewPlan, validateGroupWrite } from "../../../src/core/witness/judge-write.js";
 import { A, B, config, group, type Log, seen, W, withPrimary } from "../model/fixture.js";
@@ -82,4 +83,24 @@ test("a removed group that needed approval cannot come back with mode hold, whic
     newConfigRefusal(log.state, { ...config([group({ mode })]), version: 3 });
   assert.match(refusal("hold") ?? "", /shop would fail over without approval/);
   assert.equal(refusal("approve"), null);
+});
+
+test("a site that lacks only its agent is worth waiting for, and one whose service is down is not", () => {
+  const remedy = (service: "up" | "down", agent: "down" | "unknown"): string | undefined => {
+    const log = withPrimary(config([group({ fence: { kind: "agent", drainMs: null, promoteMs: null } })]));
+    const observations = [
+      seen("shop/b/web", service),
+      seen("shop/b/db", service),
+      seen(`shop/b/${agentTarget("b")}`, agent),
+    ];
+    for (const witness of W) log.must({ kind: "observe", witness, abstaining: false, observations });
+    const { state, nowMs } = log;
+    const refusal = previewPlan(state, state.witnesses, nowMs, { group: "shop", to: B })?.refusal;
+    assert.match(refusal?.message ?? "", /^site b is (down|neither)/);
+    return refusal?.remedy;
+  };
+  assert.deepEqual(
+    [remedy("up", "down"), remedy("up", "unknown"), remedy("down", "down")],
+    ["wait", "wait", "repair"],
+  );
 });
