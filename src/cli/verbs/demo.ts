@@ -5,6 +5,7 @@
  *
  * A process that the user kills is restarted after a delay, as by a supervisor, so one demo shows failure and recovery.
  */
+import { once } from "node:events";
 import type { Command } from "commander";
 import type { Cli } from "../../text/terminal.js";
 import { ADDRESS, GROUP, Lab, NAME, SITES } from "../demo/lab.js";
@@ -29,7 +30,7 @@ export function registerDemo(program: Command, cli: Cli): void {
       const { interrupted } = cli;
       cli.out("Starting two sites with three services each, and three witnesses …");
       const { Observer } = await import("../demo/observer.js");
-      const lab = await Lab.start();
+      const lab = await Lab.start().catch(({ message }: Error) => Promise.reject(failure(message)));
       const observer = new Observer(lab.witnesses.map(({ admin }) => admin));
       const startedAtMs = Date.now();
       const narrator = new Narrator(
@@ -74,8 +75,12 @@ async function script(lab: Lab, observer: Observer, narrator: Narrator, cli: Cli
     await stopOutput(observer, narrator);
     for (const { id } of lab.witnesses) cli.note(await lab.lastLog(id));
     cli.json({ ok: false, tookMs: Date.now() - startedAtMs, failed: message });
-    throw new CliError(EXIT.unfinished, "expectation_failed", `the demo failed: ${message}`);
+    throw failure(message);
   }
+}
+
+function failure(why: string): CliError {
+  return new CliError(EXIT.unfinished, "expectation_failed", `the demo failed: ${why}`);
 }
 
 /** The JSON is the last line: nothing is printed after it. */
@@ -85,12 +90,20 @@ async function stopOutput(observer: Observer, narrator: Narrator): Promise<void>
 }
 
 async function interactive(lab: Lab, observer: Observer, cli: Cli, interrupted: AbortSignal): Promise<void> {
-  await observer.expect(
+  const stopped = interrupted.aborted ? Promise.resolve() : once(interrupted, "abort");
+  const started = observer.expect(
     "the group gets its first primary site",
-    60_000,
+    120_000,
     0,
-    (record) => record.kind === "plan_done",
+    ({ kind }) => kind === "plan_done",
   );
+  await Promise.race([started, stopped]).catch(async ({ message }: Error) => {
+    for (const { id } of lab.witnesses) cli.note(await lab.lastLog(id));
+    throw failure(
+      `${message}. The machine may be too busy. The ends of the logs are above; --keep keeps the files`,
+    );
+  });
+  if (interrupted.aborted) return;
   cli.out(instructions(lab, cli));
   const timers = new Set<NodeJS.Timeout>();
   lab.onExit = (id) => {
@@ -108,10 +121,7 @@ async function interactive(lab: Lab, observer: Observer, cli: Cli, interrupted: 
     }, delayMs);
     timers.add(timer);
   };
-  await new Promise<void>((resolve) => {
-    if (interrupted.aborted) resolve();
-    interrupted.addEventListener("abort", () => resolve());
-  });
+  await stopped;
   for (const timer of timers) clearTimeout(timer);
   cli.out("\nStopping …");
 }

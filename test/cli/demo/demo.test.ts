@@ -1,10 +1,12 @@
 /** The demo with its real processes. It prefers fixed ports, so these tests share a file and run in turn. */
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Lab } from "../../../src/cli/demo/lab.js";
+import { scratchDirectory } from "../../support/daemon.js";
+import { start } from "../command.js";
 import { startDemo } from "./fixture.js";
 
 test("the script fails over, finishes a switchover whose leader is killed, and leaves nothing behind", async (t) => {
@@ -40,4 +42,19 @@ test("a lab that cannot start leaves neither processes nor a directory behind", 
     }
   }
   assert.deepEqual(readdirSync(directory), []);
+});
+
+test("a demo that does not get going shows the witnesses' logs, and no stack trace", async (t) => {
+  const TMPDIR = scratchDirectory(t);
+  const preload = join(TMPDIR, "slow.cjs");
+  // No witness comes up, and the demo's long wait is cut short.
+  writeFileSync(
+    preload,
+    `if (process.argv.includes("run")) process.exit(1);
+    const set = setTimeout;
+    globalThis.setTimeout = (work, ms, ...rest) => set(work, ms >= 60000 ? 1 : ms, ...rest);`,
+  );
+  const { stderr } = await start(["demo"], { TMPDIR, NODE_OPTIONS: `--require ${preload}` }).done;
+  assert.match(stderr, /--- w-a.*--keep.*\[expectation_failed\]/s);
+  assert.doesNotMatch(stderr, /internal|\n +at /);
 });
