@@ -5,7 +5,7 @@
  * whichever witness is asked.
  */
 
-import type { WitnessId } from "../core/base/ids.js";
+import { type WitnessId, witnessId } from "../core/base/ids.js";
 import type {
   AdminRequest,
   AdminResponse,
@@ -116,8 +116,18 @@ export async function answerAfterPreflight(
     return request.kind === "plan" ? planned : ask(request);
   const { remedy = null } = preview.refusal ?? {};
   if (request.kind === "plan") {
-    const obstacles = await findObstacles(subject, preview, remedy === "wait" ? POLLED : PLANNED, preflight);
-    if (obstacles.length === 0) return planned;
+    const { obstacles, findings } = await findObstacles(
+      subject,
+      preview,
+      remedy === "wait" ? POLLED : PLANNED,
+      preflight,
+    );
+    const warned = withWarnings(
+      preview,
+      findings.filter((one) => one.stops === "nobody" && !obstacles.includes(one)),
+      witness,
+    );
+    if (obstacles.length === 0) return { kind: "plan", preview: warned };
     const isForLeaderToo = isLeader() || obstacles.some(({ stops }) => stops === "any_witness");
     // The core's own refusal goes first, unless --despite-checks would overcome only that one.
     const refusal = remedy === "despite_checks" && obstacles.some(isMissingFile) ? null : preview.refusal;
@@ -129,7 +139,7 @@ export async function answerAfterPreflight(
     const { readiness, ...rest } = preview;
     const named = [...(readiness?.obstacles ?? []), ...(readiness?.warnings ?? [])].map(({ code }) => code);
     const isCurrent = obstacles.every(({ code }) => named.includes(code));
-    return { kind: "plan", preview: { ...(isCurrent ? preview : rest), ...outcome } };
+    return { kind: "plan", preview: { ...(isCurrent ? warned : rest), ...outcome } };
   }
   const isDespite = request.despiteChecks === true;
   const isOff = request.primaryOff === true;
@@ -140,7 +150,7 @@ export async function answerAfterPreflight(
     (isDespite || isOff || request.primaryDown === true) &&
     leavesDownSite(preflight.state(), subject.group, preview.from);
   const steps = preview.steps.filter(({ step }) => !(skipsDrain && step === "drain"));
-  const found = await findObstacles(
+  const { obstacles: found } = await findObstacles(
     subject,
     { ...preview, steps },
     isDespite ? DESPITE_CHECKS : FRESH,
@@ -160,19 +170,30 @@ export async function answerAfterPreflight(
   return { kind: "refused", code, message, leader: null };
 }
 
+/** Adds the warnings of a fresh check, which reach the replicated readiness only later. */
+function withWarnings(preview: PlanPreview, found: readonly Fault[], witness: string): PlanPreview {
+  const { readiness } = preview;
+  if (readiness === undefined) return preview;
+  const warnings = [...readiness.warnings];
+  for (const { code, message } of found)
+    if (!warnings.some((known) => known.message === cutFaultText(message)))
+      warnings.push({ code, message: cutFaultText(message), witnesses: [witnessId(witness)] });
+  return { ...preview, readiness: { ...readiness, warnings } };
+}
+
 function subjectIn(preflight: SwitchoverPreflight, id: string): Subject | null {
   const state = preflight.state();
   const group = state.config === null ? undefined : findGroup(state.config, id);
   return state.config === null || group === undefined ? null : subjectOf(state.config, group, state);
 }
 
-/** Checks the group, reports the result to the core, and returns what would make this switchover fail. */
+/** Checks the group, reports the result to the core, and returns it with what would make this switchover fail. */
 async function findObstacles(
   subject: Subject,
   { from, to, steps }: PlanPreview,
   urgency: Urgency,
   { actuator, state, report }: SwitchoverPreflight,
-): Promise<readonly Fault[]> {
+): Promise<Record<"findings" | "obstacles", readonly Fault[]>> {
   const { group, config, epoch, routed, primary } = subject;
   const findings = await actuator.freshPreflight(subject, urgency);
   if (urgency !== DESPITE_CHECKS)
@@ -181,7 +202,8 @@ async function findObstacles(
   const isRepair = routed?.site !== primary || (current !== undefined && isLastPlanFailed(current));
   const isDown = leavesDownSite(state(), group, from);
   const run = steps.map(({ step }) => step);
-  return obstaclesOf(findings, { group, to, steps: run, isRepair, leavesDownSite: isDown });
+  const obstacles = obstaclesOf(findings, { group, to, steps: run, isRepair, leavesDownSite: isDown });
+  return { findings, obstacles };
 }
 
 function refusalFor(obstacles: readonly Fault[], witness: string): Required<PlanRefusal> {

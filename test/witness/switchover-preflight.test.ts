@@ -22,6 +22,14 @@ const OBSTACLE: Fault = {
   code: "hook_missing",
   message: "/x does not exist",
 };
+const READINESS = {
+  state: "ready",
+  to: B,
+  needsApproval: false,
+  outage: null,
+  obstacles: [],
+  warnings: [{ code: "known", message: "an old warning", witnesses: W }],
+} as const;
 const { state } = withPrimary();
 
 async function ask(
@@ -64,7 +72,7 @@ async function ask(
           return { kind: "accepted", index: logIndex(1), epoch: null, message: "" };
         const preview = { group: "shop", from: siteId("a"), to: B, steps: [{ ...STEP, step }], refusal };
         return request.kind === "plan"
-          ? { kind: "plan", preview }
+          ? { kind: "plan", preview: { ...preview, readiness: READINESS } }
           : { kind: "refused", code: "busy", message: "the core's own answer", leader: null };
       },
       others: () => others.map(witnessId),
@@ -222,4 +230,21 @@ test("a missing drain hook does not stop a switchover that skips its drain", asy
   assert.equal(await asked(withSiteADown(), false), "plan");
   assert.equal(await asked(state, true), "plan");
   assert.equal(await asked(withSiteADown(), false, true), "plan admit switchover");
+});
+
+test("a plan shows the warnings that its own check has just found, and known ones only once", async () => {
+  const findings = ["known", "fresh"].map(
+    (code): Fault => ({
+      ...OBSTACLE,
+      stops: "nobody",
+      code,
+      message: code === "known" ? "an old warning" : "a new one",
+    }),
+  );
+  const { answer } = await ask("plan", true, null, [], undefined, { findings });
+  assert.ok(answer.kind === "plan" && answer.preview.refusal === null);
+  assert.deepEqual(
+    answer.preview.readiness?.warnings.map(({ code }) => code),
+    ["known", "fresh"],
+  );
 });
