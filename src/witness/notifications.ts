@@ -12,6 +12,7 @@ import {
 import type { Effect } from "../core/witness/contract.js";
 import type { Log } from "../io/log/log.js";
 import { deliver } from "../kinds/notifiers/deliver.js";
+import { retryingDeferred } from "../kinds/notifiers/mail/deferred.js";
 import { alarmMessage, type Message, messageOf, testMessage } from "../kinds/notifiers/message.js";
 
 export class Notifications {
@@ -63,7 +64,8 @@ export class Notifications {
     attempt: number,
   ): Promise<Pick<DeliveryResult, "error" | "retryAfterMs">> {
     const sender = { witness: this.#witness, attempt, signal: this.#closed.signal };
-    const { accepted, text, ...pause } = await deliver(receiver, message, sender);
+    const retrying = retryingDeferred(sender, receiver, message, this.#log);
+    const { accepted, text, ...pause } = await deliver(receiver, message, retrying);
     const fields = { receiver: receiver.id, id: message.id, attempt };
     if (accepted === "yes")
       this.#log.info({ event: "notified", ...fields }, `${receiver.id} was told: ${message.title}`);

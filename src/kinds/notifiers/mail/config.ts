@@ -26,6 +26,12 @@ const mailServer = leaf("a mail server such as smtp.example.com", (value) =>
     : new Refused("is not a host or host:port", "Write smtp.example.com or smtp.example.com:587."),
 );
 
+const greeting = leaf("a host name such as pointsman.example.com", (value) =>
+  typeof value === "string" && isHostName(value.toLowerCase())
+    ? value
+    : new Refused("is not a host name", "Write a name in your domain, such as pointsman.example.com."),
+);
+
 const schema = describe(
   z
     .strictObject({
@@ -42,6 +48,9 @@ const schema = describe(
       to: describe(oneOrMore(address), "The recipients' plain addresses."),
       user: describe(text("the name to log in with").optional(), "The user name for the login.", {
         defaultText: "no login",
+      }),
+      helo: describe(greeting.optional(), "The name with which a witness greets the server (EHLO).", {
+        defaultText: "the host's name if it is fully qualified, otherwise the domain of `from`",
       }),
       ...access,
     })
@@ -66,11 +75,21 @@ export const mail: NotifierConfig<MailChannel, z.output<typeof schema>> = {
 };
 
 function build(section: z.output<typeof schema>): MailChannel {
-  const { from, to, user, caFile = null } = section;
+  const { from, to, user, helo, caFile = null } = section;
   const server = readHostPort(section.server, PORTS[section.security ?? "starttls"]);
   const { host, port } = typeof server === "string" ? { host: "", port: 0 } : server;
   const security = section.security ?? (port === PORTS.tls ? "tls" : "starttls");
   const secret = buildOptionalSecret(section);
   const login = user === undefined || secret === null ? null : { user, secret };
-  return { kind: "mail", host, port, security, from, to, login, caFile };
+  return {
+    kind: "mail",
+    host,
+    port,
+    security,
+    from,
+    to,
+    login,
+    caFile,
+    ...(helo === undefined ? {} : { helo }),
+  };
 }

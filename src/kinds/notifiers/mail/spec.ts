@@ -1,5 +1,5 @@
 /** How a mail channel is stored. */
-import { count, list, oneOf, orNull, shape, text } from "../../../core/model/shape.js";
+import { count, list, oneOf, optional, orNull, shape, since, text } from "../../../core/model/shape.js";
 import { addressText, type SecretRef, secretRef } from "../../spec.js";
 import type { NotifierSpec } from "../spec.js";
 
@@ -15,6 +15,8 @@ export interface MailChannel {
   readonly to: readonly string[];
   readonly login: { readonly user: string; readonly secret: SecretRef } | null;
   readonly caFile: string | null;
+  /** The name in the greeting; absent: each witness chooses its own. */
+  readonly helo?: string;
 }
 
 export const mail: NotifierSpec<MailChannel> = {
@@ -27,6 +29,7 @@ export const mail: NotifierSpec<MailChannel> = {
     to: list(text),
     login: orNull(shape<NonNullable<MailChannel["login"]>>({ user: text, secret: secretRef })),
     caFile: orNull(text),
+    helo: since(11, optional(text)),
   },
   secret: ({ login }) => login && { ref: login.secret, form: "password", path: ["mail"] },
   destinations: (channel) => [addressText(channel)],
