@@ -19,7 +19,7 @@ import type { RouteDriver, RouteTools } from "../driver.js";
 import { checkWebhook } from "./preflight.js";
 import type { WebhookRoute } from "./spec.js";
 
-/** The longest `Retry-After` that is obeyed: clients are waiting, and a maintenance page may ask for hours. Unit: ms. */
+/** The longest `Retry-After` that is obeyed: clients wait, and a maintenance page may ask for hours. Unit: ms. */
 const RETRY_AFTER_MAX_MS = 60_000;
 
 export const webhook: RouteDriver<WebhookRoute> = {
